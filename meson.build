@@ -110,30 +110,14 @@ ncurses = dependency('ncursesw')
 threads = dependency('threads')
 
 subdir('proto')
-# Rooms, lowest first: an arrow only points up this list (scripts/check-includes).
-subdir('daemon/base')
-subdir('daemon/health')
-subdir('daemon/supervisor')
-subdir('daemon/raft')
-subdir('daemon/state')
-subdir('daemon/node')
-subdir('daemon/wire')
-subdir('daemon/call')
-subdir('daemon/native')
-subdir('daemon/etcd')
-subdir('daemon/store')
-subdir('daemon/net')
-subdir('daemon/owners')
-subdir('daemon/admin')
-subdir('daemon/http')
-subdir('daemon/monitor')
-subdir('daemon/dns')
-subdir('daemon/api')
-subdir('daemon/openapi')
-subdir('daemon/config')
-subdir('daemon/raftd')
-subdir('daemon/raftctl')
-subdir('daemon/manual')
+# Lowest first: a directory uses only those before it (scripts/check-includes).
+foreach room : ['base', 'config',
+    'core/health', 'core/raft', 'core/state', 'core/node', 'core/wire', 'core/call', 'core/native', 'core/etcd',
+    'store', 'net',
+    'ports/owners', 'ports/admin', 'ports/http', 'ports/monitor', 'ports/dns', 'ports/api', 'ports/openapi',
+    'raftd', 'client', 'supervisor/rules', 'supervisor', 'raftctl', 'manual']
+  subdir('daemon' / room)
+endforeach
 subdir('conf')
 if get_option('tests')
   cmocka = dependency('cmocka')

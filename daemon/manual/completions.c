@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "core/state/txn.h"
 #include "raftctl/commands.h"
-#include "state/txn.h"
 
 /* ---- What a value may be, as the tables write it ---- */
 

@@ -1,6 +1,6 @@
 #include "manual/manual.h"
 
-#include "openapi/schema.h"
+#include "ports/openapi/schema.h"
 
 /* ---- Paths ---- */
 

@@ -1,9 +1,9 @@
 /* raftd-lists: the options of raftd.conf, the paths of HTTP and the metrics, for the manual. */
 #include <string.h>
 
-#include "api/api.h"
 #include "config/config.h"
 #include "manual/manual.h"
+#include "ports/api/api.h"
 #include "raftd/show/metrics.h"
 
 struct options {

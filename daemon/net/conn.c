@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "wire/peer.h"
+#include "core/wire/peer.h"
 
 /* ---- Ends ---- */
 

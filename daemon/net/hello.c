@@ -7,8 +7,8 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "core/wire/peer.h"
 #include "net/internal.h"
-#include "wire/peer.h"
 
 /* ---- Our hello ---- */
 

@@ -31,9 +31,9 @@
 #include <event2/event.h>
 
 #include "base/units.h"
+#include "core/node/node.h"
 #include "net/socket.h"
 #include "net/tls.h"
-#include "node/node.h"
 
 struct net;
 

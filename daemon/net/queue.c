@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "wire/peer.h"
+#include "core/wire/peer.h"
 
 enum {
     QUEUE_SPARE_MAX = 2 * QUEUE_BLOCK_SIZE,

@@ -17,7 +17,7 @@
 #include <sys/uio.h>
 
 #include "base/buf.h"
-#include "node/types.h"
+#include "core/node/types.h"
 
 enum {
     QUEUE_BLOCK_SIZE = 64 * 1024,

@@ -23,7 +23,7 @@
 #include <sys/types.h>
 
 #include "base/buf.h"
-#include "node/types.h"
+#include "core/node/types.h"
 
 enum {
     TLS_WHY_SIZE = 224,

@@ -1,8 +1,8 @@
 #include "raftctl/commands.h"
 
-#include "node/locks/lock_words.h"
+#include "client/error.h"
+#include "core/node/locks/lock_words.h"
 #include "raftctl/bench/bench.h"
-#include "raftctl/client/error.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/commands.h"
 #include "raftctl/cluster/holders.h"
@@ -17,9 +17,9 @@
 #include "raftctl/keys/keys.h"
 #include "raftctl/keys/leases.h"
 #include "raftctl/setup/commands.h"
-#include "raftctl/sidecar/commands.h"
-#include "raftctl/sidecar/details.h"
 #include "raftctl/top/top.h"
+#include "supervisor/commands.h"
+#include "supervisor/details.h"
 
 /* What to do if no answer came. */
 #define CHECK_FIRST "It may or may not have been applied: check before you repeat it"

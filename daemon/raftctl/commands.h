@@ -3,7 +3,7 @@
 #ifndef RAFTD_RAFTCTL_COMMANDS_H
 #define RAFTD_RAFTCTL_COMMANDS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 extern const struct command command_table[]; /* ends with a row without a name */
 

@@ -1,8 +1,8 @@
 #include "raftctl/help.h"
 #include "base/minmax.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
 
 #include <string.h>
 

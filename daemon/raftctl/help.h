@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_HELP_H
 #define RAFTD_RAFTCTL_HELP_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 void help_all(const struct command *table, struct buf *out);
 void help_command(const struct command *command, struct buf *out);

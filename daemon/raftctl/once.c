@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "raftctl/client/output.h"
-#include "raftctl/sidecar/once.h"
+#include "client/output.h"
 #include "raftctl/top/runs.h"
+#include "supervisor/once.h"
 
 /* NULL: it is correct. A command that an empty variable has removed must not look like a
  * success. */

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "net/modules.h"
-#include "openapi/documents.h"
+#include "ports/openapi/documents.h"
 #include "raftd/internal.h"
 
 enum { SOCKET_MODE = 0660 };

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "node/locks/lock_history_file.h"
+#include "core/node/locks/lock_history_file.h"
 #include "raftd/internal.h"
 
 enum { RETRY_MS = 50 }; /* the end of a write causes no turn */

@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/minmax.h"
-#include "openapi/documents.h"
+#include "ports/openapi/documents.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
 

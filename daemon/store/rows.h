@@ -2,7 +2,7 @@
  * one checkpoint. A checkpoint is durable as a whole, together with a mark that names the last log
  * entry whose result is in the rows.
  *
- * daemon/state defines what a row means. The mark has a digest of the state, so rows that do
+ * daemon/core/state defines what a row means. The mark has a digest of the state, so rows that do
  * not match the mark are found when they are read.
  *
  * Threads:   the loop thread calls these functions. The state thread writes a submitted checkpoint.

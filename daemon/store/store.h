@@ -16,7 +16,7 @@
 #define RAFTD_STORE_STORE_H
 
 #include "base/buf.h"
-#include "raft/types.h"
+#include "core/raft/types.h"
 
 struct store;
 

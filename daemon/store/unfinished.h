@@ -10,7 +10,7 @@
 #ifndef RAFTD_STORE_UNFINISHED_H
 #define RAFTD_STORE_UNFINISHED_H
 
-#include "raft/types.h"
+#include "core/raft/types.h"
 #include "store/dir.h"
 
 /* The node for which the command `what` is unfinished here; 0: it is not. */

@@ -36,7 +36,7 @@ class Repository:
             shutil.copy(ROOT / name, path / name)
         for name in DIRECTORIES:
             self.write(f"tests/cluster/{name}/test_{name}.py", FILE)
-        self.write("daemon/raft/raft.c", "int raft;\n")
+        self.write("daemon/core/raft/raft.c", "int raft;\n")
         self.git("init", "--initial-branch=main")
         self.commit()
 
@@ -67,10 +67,11 @@ def repository(tmp_path):
 
 
 @pytest.mark.parametrize("path, whole", [
-    ("daemon/raftctl/units/gate.c", ["locks"]), ("daemon/dns/zone.c", ["ports"]), ("conf/raftd.conf", ["setup"]),
+    ("daemon/supervisor/units/gate.c", ["locks"]), ("daemon/ports/dns/zone.c", ["ports"]),
+    ("conf/raftd.conf", ["setup"]),
     ("conf/examples/sidecar.sh", ["ports", "setup"]), ("docs/recovery.md", ["storage"]),
     ("README.md", []), ("tests/unit/raft/test_log.c", []),
-    ("daemon/raft/raft.c", DIRECTORIES), ("tests/lib/harness.py", DIRECTORIES), ("unknown", DIRECTORIES),
+    ("daemon/core/raft/raft.c", DIRECTORIES), ("tests/lib/harness.py", DIRECTORIES), ("unknown", DIRECTORIES),
     ("proto/PROTOCOL.md", DIRECTORIES)])
 def test_a_path_selects_directories_and_the_others_run_their_smoke_tests(repository, path, whole):
     repository.write(path, "changed\n")
@@ -85,8 +86,8 @@ def test_a_path_selects_directories_and_the_others_run_their_smoke_tests(reposit
 
 def test_commits_of_a_branch_count_and_so_does_the_old_place_of_a_file(repository):
     repository.git("switch", "-c", "work")
-    (repository.path / "daemon/dns").mkdir()
-    repository.git("mv", "daemon/raft/raft.c", "daemon/dns")
+    (repository.path / "daemon/ports/dns").mkdir(parents=True)
+    repository.git("mv", "daemon/core/raft/raft.c", "daemon/ports/dns")
     repository.commit()
     assert repository.select() == [f"tests/cluster/{name}" for name in DIRECTORIES]
 

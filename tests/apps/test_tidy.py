@@ -11,11 +11,12 @@ from harness import ROOT
 
 # A repository with one rule, two traps and one invariant.
 TREE = {
-    "daemon/raft/raft.c": "/* The core (rule 1, traps 1 and 2). */\n",
+    "daemon/core/raft/raft.c": "/* The core (rule 1, traps 1 and 2). */\n",
     "tests/golden/meson.build": "foreach script : ['rule-one', 'trap-01-one']\n",
-    "tests/golden/rule-one.txt": "# Rule 1: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\ncluster 1\n",
-    "tests/golden/trap-01-one.txt": "# Trap 1: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\ncluster 1\n",
-    "tests/untraced-traps.txt": "# Trap 2: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\n"
+    "tests/golden/rule-one.txt": "# Rule 1: It holds.\n# Otherwise: It fails.\n# Code: core/raft/raft.c\ncluster 1\n",
+    "tests/golden/trap-01-one.txt":
+        "# Trap 1: It holds.\n# Otherwise: It fails.\n# Code: core/raft/raft.c\ncluster 1\n",
+    "tests/untraced-traps.txt": "# Trap 2: It holds.\n# Otherwise: It fails.\n# Code: core/raft/raft.c\n"
                                 "# Test: tests/sim/check.c\n",
     "tests/sim/invariants.c": 'const char *const sim_invariants[] = {\n    [1] = "It holds.",\n};\n',
     "tests/sim/check.c": 'void f(void)\n{\n    sim_breaks(s, h, 1, "it fails");\n}\n',
@@ -71,7 +72,7 @@ def test_a_trace_has_to_be_in_the_build(tree):
 
 @pytest.mark.parametrize("old, new, expected", [
     ("Otherwise:", "Else:", "the first comment has another form"),
-    ("raft/raft.c", "raft/absent.c", "daemon/raft/absent.c does not exist")])
+    ("core/raft/raft.c", "core/raft/absent.c", "daemon/core/raft/absent.c does not exist")])
 def test_a_trace_begins_with_its_rule_and_its_code(tree, old, new, expected):
     trace = tree / "tests/golden/rule-one.txt"
     trace.write_text(trace.read_text().replace(old, new))
@@ -153,4 +154,4 @@ def test_fuzz_names_only_sources_that_exist(tmp_path):
     shutil.copytree(ROOT / "daemon", tmp_path / "daemon", ignore=shutil.ignore_patterns("heap.c"))
     done = subprocess.run([tmp_path / "scripts/fuzz", "--help"], check=False, capture_output=True, text=True,
                           timeout=60)
-    assert done.returncode == 1 and "daemon/call/heap.c does not exist" in done.stderr
+    assert done.returncode == 1 and "daemon/core/call/heap.c does not exist" in done.stderr

@@ -10,17 +10,17 @@
 #include <string.h>
 
 #include "../lib/transcode.h"
-#include "api/exchange.h"
-#include "api/grpc_codec.h"
-#include "api/json.h"
-#include "api/json_scan.h"
-#include "api/v1_query.h"
 #include "base/check.h"
 #include "base/err.h"
-#include "etcd/compile.h"
-#include "native/request.h"
-#include "state/answer.h"
-#include "state/walk.h"
+#include "core/etcd/compile.h"
+#include "core/native/request.h"
+#include "core/state/answer.h"
+#include "core/state/walk.h"
+#include "ports/api/exchange.h"
+#include "ports/api/grpc_codec.h"
+#include "ports/api/json.h"
+#include "ports/api/json_scan.h"
+#include "ports/api/v1_query.h"
 #include "target.h"
 
 enum { LEASE = 7, OWN = 'p' };

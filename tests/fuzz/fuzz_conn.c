@@ -16,9 +16,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/wire/peer.h"
 #include "net/conn.h"
 #include "target.h"
-#include "wire/peer.h"
 
 enum { TRUSTED = 1, BY_BYTES = 2, PIECE_MAX = 16384, QUEUE_MAX = 65536 };
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
-#include "dns/internal.h"
+#include "ports/dns/internal.h"
 #include "target.h"
 
 static void check_records(const struct dns_packet *answer)

@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/wire/frame.h"
 #include "target.h"
-#include "wire/frame.h"
 
 enum { LENGTH_SIZE = 4, PIECE_MASK = 0x3c, STEPS_MAX = 100 };
 

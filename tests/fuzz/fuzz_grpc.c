@@ -10,7 +10,7 @@
 #include "../unit/api/frames.h"
 #include "base/check.h"
 #include "base/minmax.h"
-#include "etcd/etcd.h"
+#include "core/etcd/etcd.h"
 #include "target.h"
 
 enum { FRAMED = 1, IN_PIECES = 2, NARROW = 4, STOPS = 8, PIECE_MAX = 4096, PATHS = 24 };

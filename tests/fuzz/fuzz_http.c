@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
-#include "http/message.h"
+#include "ports/http/message.h"
 #include "target.h"
 
 enum { BODY_MAX = 1000 };

@@ -11,8 +11,8 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
-#include "http/internal.h"
-#include "monitor/internal.h"
+#include "ports/http/internal.h"
+#include "ports/monitor/internal.h"
 #include "target.h"
 
 enum { PIECE_MAX = 4096, TURNS_LAST = 20, ASKED_MAX = 64 };

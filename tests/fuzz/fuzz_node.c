@@ -17,12 +17,12 @@
 #include "base/minmax.h"
 #include "base/units.h"
 #include "base/utf8.h"
+#include "core/node/node.h"
+#include "core/raft/membership.h"
+#include "core/wire/peer.h"
 #include "msgs.h"
-#include "node/node.h"
-#include "raft/membership.h"
 #include "target.h"
 #include "vdisk.h"
-#include "wire/peer.h"
 
 enum {
     SELF = 1,

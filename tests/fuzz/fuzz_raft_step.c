@@ -12,11 +12,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/raft/membership.h"
+#include "core/wire/peer.h"
 #include "msgs.h"
-#include "raft/membership.h"
 #include "raft_rules.h"
 #include "target.h"
-#include "wire/peer.h"
 
 enum { PEERS = 8, STEPS_MAX = 1000, ENTRIES_MAX = 5, LOG_MAX = 3000 };
 

@@ -10,9 +10,9 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "core/state/saved.h"
+#include "core/state/watch.h"
 #include "load_rows.h"
-#include "state/saved.h"
-#include "state/watch.h"
 #include "target.h"
 
 enum { ENTRIES = 12, HEAD_SIZE = 57, VERSION_SIZE = 32, KEEP_SUMS = 0x80, COST_FACTOR = 8 };

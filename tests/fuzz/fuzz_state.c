@@ -16,11 +16,11 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/state/answer.h"
+#include "core/state/rows.h"
+#include "core/state/state.h"
+#include "core/state/stream.h"
 #include "load_rows.h"
-#include "state/answer.h"
-#include "state/rows.h"
-#include "state/state.h"
-#include "state/stream.h"
 #include "target.h"
 
 enum {

@@ -13,8 +13,8 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
-#include "raft/membership.h"
-#include "state/command.h"
+#include "core/raft/membership.h"
+#include "core/state/command.h"
 #include "store/record.h"
 #include "target.h"
 

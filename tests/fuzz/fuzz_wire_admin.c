@@ -4,9 +4,9 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/wire/admin.h"
 #include "replies.h"
 #include "target.h"
-#include "wire/admin.h"
 
 static struct frame only_frame(const struct buf *b)
 {

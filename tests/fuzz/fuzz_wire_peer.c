@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
+#include "core/wire/peer.h"
 #include "target.h"
-#include "wire/peer.h"
 
 static void encode_done(struct peer_msg *msg, struct buf *out)
 {

@@ -30,10 +30,10 @@ fuzz_targets = {
   'wire_peer': [wire, raft],
 }
 fuzz_sources = {
-  'conn': files('../../daemon/node/types.c'),
+  'conn': files('../../daemon/core/node/types.c'),
   'node': files('../lib/msgs.c', '../lib/vdisk.c'),
-  'raft_step': files('raft_rules.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/node/types.c'),
-  'wire_peer': files('../../daemon/node/types.c'),
+  'raft_step': files('raft_rules.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/core/node/types.c'),
+  'wire_peer': files('../../daemon/core/node/types.c'),
 }
 fuzz_inc = [inc, include_directories('../lib')]
 foreach name, needs : fuzz_targets

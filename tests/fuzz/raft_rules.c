@@ -19,7 +19,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "wire/peer.h"
+#include "core/wire/peer.h"
 
 enum { MESSAGES_MAX = 2000 };
 

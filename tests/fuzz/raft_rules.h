@@ -4,8 +4,8 @@
 #ifndef RAFTD_TESTS_FUZZ_RAFT_RULES_H
 #define RAFTD_TESTS_FUZZ_RAFT_RULES_H
 
-#include "node/types.h"
-#include "raft/raft.h"
+#include "core/node/types.h"
+#include "core/raft/raft.h"
 #include "vdisk.h"
 
 enum { SELF = 1, SENT_MAX = 32, READS_TOLD_MAX = 256, TIMEOUT_MS = 500, HEARTBEAT_MS = 100 };

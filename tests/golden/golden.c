@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/raft/membership.h"
 #include "msgs.h"
-#include "raft/membership.h"
 
 void golden_say(struct golden *g, const char *format, ...)
 {

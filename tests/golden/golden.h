@@ -50,7 +50,7 @@
 #define RAFTD_TESTS_GOLDEN_GOLDEN_H
 
 #include "base/buf.h"
-#include "raft/raft.h"
+#include "core/raft/raft.h"
 #include "vdisk.h"
 
 enum { GOLDEN_CORES_MAX = 7, GOLDEN_SAVES_MAX = 1, GOLDEN_PAST_MAX = 64 };

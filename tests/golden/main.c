@@ -11,9 +11,9 @@
 
 #include "base/check.h"
 #include "base/units.h"
+#include "core/raft/membership.h"
 #include "golden.h"
 #include "msgs.h"
-#include "raft/membership.h"
 
 enum { WORDS_MAX = 24 };
 

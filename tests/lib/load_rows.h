@@ -2,7 +2,7 @@
 #ifndef RAFTD_TESTS_LIB_LOAD_ROWS_H
 #define RAFTD_TESTS_LIB_LOAD_ROWS_H
 
-#include "state/state.h"
+#include "core/state/state.h"
 
 /* Leaves out deleted rows, as the store does. Returns the first error of state_load_row(), or 0. */
 static inline int load_rows(struct state *s, const struct state_rows *rows)

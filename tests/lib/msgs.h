@@ -5,8 +5,8 @@
 #define RAFTD_TESTS_LIB_MSGS_H
 
 #include "base/buf.h"
-#include "node/types.h"
-#include "raft/raft.h"
+#include "core/node/types.h"
+#include "core/raft/raft.h"
 
 /* Short stable names, as the golden scripts write them; "?" when there is none. */
 const char *msgs_type_name(enum raft_msg_type type);

@@ -88,7 +88,7 @@ class Port:
             if field := schema.get("properties", {}).get(name):
                 seen |= {(name, field["description"])} | self.check(field, inner, f"{where}.{name}")
             elif (others := schema.get("additionalProperties", {})) is not True:
-                require(others, f"{where}.{name} is not described: add it to a table in daemon/openapi")
+                require(others, f"{where}.{name} is not described: add it to a table in daemon/ports/openapi")
                 self.check(others, inner, f"{where}.{name}")
         return seen
 

@@ -2,7 +2,7 @@
 #ifndef RAFTD_TESTS_LIB_REPLIES_H
 #define RAFTD_TESTS_LIB_REPLIES_H
 
-#include "wire/admin.h"
+#include "core/wire/admin.h"
 
 /* Returns as admin_reply_put(). */
 static inline int admin_reply_encode(const struct admin_reply *r, struct buf *out)

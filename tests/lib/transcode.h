@@ -2,7 +2,7 @@
 #ifndef RAFTD_TESTS_TRANSCODE_H
 #define RAFTD_TESTS_TRANSCODE_H
 
-#include "api/json.h"
+#include "ports/api/json.h"
 
 static inline void transcode_out(const ProtobufCMessage *message, struct buf *out)
 {

@@ -4,7 +4,7 @@
 #ifndef RAFTD_TESTS_LIB_VDISK_H
 #define RAFTD_TESTS_LIB_VDISK_H
 
-#include "raft/raft.h"
+#include "core/raft/raft.h"
 
 struct vdisk {
     struct uuid cluster;

@@ -2,7 +2,7 @@
 weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
-    'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'supervisor': supervisor_sources,
+    'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
     'health': maintenance_sources}
   made = []
   foreach source : sources
@@ -15,7 +15,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
   endforeach
   woven += {room: made}
 endforeach
-mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], woven['supervisor'], 'switch.c',
+mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], woven['rules'], 'switch.c',
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)

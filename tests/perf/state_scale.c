@@ -8,8 +8,8 @@
 
 #include "../lib/load_rows.h"
 #include "base/check.h"
-#include "state/state.h"
-#include "state/watch.h"
+#include "core/state/state.h"
+#include "core/state/watch.h"
 
 enum { KEY_SIZE = 11, PUTS = 100000, HISTORY_BYTES = 16 * 1024 * 1024 };
 

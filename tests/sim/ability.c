@@ -1,7 +1,7 @@
 /* Invariant 31: no change without force needs a voter that the leader knew to be unable. */
 #include "sim.h"
 
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 
 static bool is_known_unable(const struct sim *s, const struct sim_host *h, raft_id id)
 {

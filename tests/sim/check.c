@@ -6,8 +6,8 @@
 
 #include "base/err.h"
 #include "base/minmax.h"
-#include "node/internal.h"
-#include "raft/membership.h"
+#include "core/node/internal.h"
+#include "core/raft/membership.h"
 
 typedef unsigned long long ull;
 

@@ -1,14 +1,15 @@
 /* Clients that contest the name "m", one for each lease id: invariants 25 and 26. The owners renew
- * and revoke these leases, or let them expire. The calls are those of daemon/native and daemon/etcd. */
+ * and revoke these leases, or let them expire. The calls are those of daemon/core/native and
+ * daemon/core/etcd. */
 #include "contestants.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/err.h"
-#include "call/contestant.h"
-#include "etcd/etcd.h"
-#include "native/native.h"
+#include "core/call/contestant.h"
+#include "core/etcd/etcd.h"
+#include "core/native/native.h"
 
 typedef unsigned long long ull;
 

@@ -1,8 +1,8 @@
-/* contestants.h - clients of a lock, and the engines (daemon/call) that run their calls. */
+/* contestants.h - clients of a lock, and the engines (daemon/core/call) that run their calls. */
 #ifndef RAFTD_TESTS_SIM_CONTESTANTS_H
 #define RAFTD_TESTS_SIM_CONTESTANTS_H
 
-#include "call/calls.h"
+#include "core/call/calls.h"
 #include "sim.h"
 
 enum { SIM_ATTEMPTS = 12 };

@@ -1,4 +1,4 @@
-/* What raftctl/sidecar/loop.c, the resources and their enforcers do for a copy, and its faults. A
+/* What supervisor/loop.c, the resources and their enforcers do for a copy, and its faults. A
  * resource may take longer than the TTL to start or to stop, and only SIGKILL is sure to end it. */
 #include "copies.h"
 
@@ -8,7 +8,8 @@ typedef unsigned long long ull;
 
 enum {
     LINGER_MS = 2250,
-    SLACK_MS = 250, /* of the linger time, which the kernel does not need (supervisor/lifetime.h) */
+    SLACK_MS =
+        250, /* of the linger time, which the kernel does not need (supervisor/rules/lifetime.h) */
 };
 
 /* ---- The clock of a copy ---- */

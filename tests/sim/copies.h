@@ -5,7 +5,7 @@
 #define RAFTD_TESTS_SIM_COPIES_H
 
 #include "outage.h"
-#include "supervisor/supervisor.h"
+#include "supervisor/rules/supervisor.h"
 
 enum { COPIES_UNDER_LOCK = 3, COPY_PARCELS = 64, COPY_CALLS = 8, COPY_PARTS = 3 };
 

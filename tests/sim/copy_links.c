@@ -1,4 +1,4 @@
-/* What raftctl/sidecar/uplink.c and raftd's admin socket do for a copy. Some messages are very late. */
+/* What supervisor/uplink.c and raftd's admin socket do for a copy. Some messages are very late. */
 #include "copies.h"
 
 #include <stdio.h>
@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "native/native.h"
-#include "state/notes.h"
+#include "core/native/native.h"
+#include "core/state/notes.h"
 
 void copy_wake(struct copy *c, sim_us at)
 {
@@ -136,7 +136,7 @@ static void release_claim(struct copy *c)
     host_end(c->sim, h);
 }
 
-/* ---- The lock "s", with the calls of daemon/native ---- */
+/* ---- The lock "s", with the calls of daemon/core/native ---- */
 
 static uint64_t number_in(const void *json, const char *name, int base)
 {

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "copies.h"
-#include "native/native.h"
-#include "state/pauses.h"
+#include "core/native/native.h"
+#include "core/state/pauses.h"
 
 static void on_end(void *pauser, const void *json, const struct call_error *error)
 {

@@ -4,7 +4,7 @@
 #include "outage.h"
 
 #include "base/check.h"
-#include "state/own.h"
+#include "core/state/own.h"
 
 static struct attempt *attempt_of(const struct sim_host *h, uint64_t token)
 {

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "node/internal.h"
+#include "core/node/internal.h"
 
 typedef unsigned long long ull;
 

@@ -3,7 +3,7 @@
 #ifndef RAFTD_TESTS_SIM_EXPIRY_H
 #define RAFTD_TESTS_SIM_EXPIRY_H
 
-#include "node/node.h"
+#include "core/node/node.h"
 
 enum { SIM_LEASE_IDS = 3 }; /* from 1 */
 

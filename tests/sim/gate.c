@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "node/internal.h"
+#include "core/node/internal.h"
 
 /* ---- Versions ---- */
 

@@ -4,7 +4,7 @@
 #include "hints.h"
 #include "sim.h"
 
-#include "raft/raft.h"
+#include "core/raft/raft.h"
 
 static bool has_written(struct sim *s)
 {

@@ -11,7 +11,7 @@ sim_sources = files(
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,
-  dependencies: [base, supervisor, raft, state, node, wire, call, native, etcd], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
+  dependencies: [base, rules, raft, state, node, wire, call, native, etcd], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
 test('sim', sim, args: ['--seeds', '1..2000'], suite: 'long', timeout: 600)
 
 # Each of these seeds has found a mistake that the regular seeds do not show. With the clients that were

@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 #ifdef SIM_WIRE
-#include "wire/peer.h"
+#include "core/wire/peer.h"
 #endif
 
 bool network_is_blocked(const struct sim *s, uint32_t from, uint32_t to)

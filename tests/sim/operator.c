@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 
 typedef unsigned long long ull;
 

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
-#include "native/lock.h"
-#include "node/locks/eviction.h"
-#include "raft/membership.h"
+#include "core/native/lock.h"
+#include "core/node/locks/eviction.h"
+#include "core/raft/membership.h"
 
 typedef unsigned long long ull;
 

@@ -7,7 +7,7 @@
 #define RAFTD_TESTS_SIM_OUTAGE_H
 
 #include "base/prng.h"
-#include "call/calls.h"
+#include "core/call/calls.h"
 #include "sim.h"
 
 enum { OUTAGE_TENANTS = 4, OUTAGE_TTL_MAX_MS = 3000, SUBSCRIBER_WATCHES = 3 };

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 
 typedef unsigned long long ull;
 

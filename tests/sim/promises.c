@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 
 typedef unsigned long long ull;
 

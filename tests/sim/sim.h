@@ -1,7 +1,7 @@
 /* sim.h - a deterministic simulator of whole nodes: virtual time, network, disks and clients.
  *
  * One seed decides everything: the cluster, the settings, the faults, the clients. The nodes are
- * the product's own (daemon/node). The simulator replaces clocks, sockets and disks. After every
+ * the product's own (daemon/core/node). The simulator replaces clocks, sockets and disks. After every
  * step it checks the invariants (invariants.c). The first violation ends the process and prints the
  * seed, the time and the node.
  *
@@ -11,12 +11,12 @@
 #define RAFTD_TESTS_SIM_SIM_H
 
 #include "base/prng.h"
+#include "core/node/node.h"
+#include "core/state/watch.h"
 #include "expiry.h"
 #include "msgs.h"
-#include "node/node.h"
 #include "raftd/server/holders.h"
 #include "raftd/server/stall.h"
-#include "state/watch.h"
 #include "vdisk.h"
 
 enum {
@@ -386,7 +386,7 @@ struct sim_slot { /* all entries ever saved at one index */
     struct {
         raft_term term;
         uint64_t chain;
-    } *seen;
+    } * seen;
     uint32_t count;
 };
 

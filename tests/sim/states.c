@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
-#include "state/stream.h"
+#include "core/state/stream.h"
 
 struct sim_row {
     struct blob *key, *value;

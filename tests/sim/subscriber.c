@@ -3,7 +3,7 @@
  * turns that happen anyway, and has its own dice. */
 #include "outage.h"
 
-#include "etcd/etcd.h"
+#include "core/etcd/etcd.h"
 
 typedef unsigned long long ull;
 

@@ -1,7 +1,7 @@
 /* The clients in an outage, and what they may be told: invariants 28 and 29. They follow the rules
  * of docs/api.md. But some work until the last moment after a refusal, and go on renewing. */
 #include "base/minmax.h"
-#include "node/locks/contest.h"
+#include "core/node/locks/contest.h"
 #include "outage.h"
 
 #include <stdio.h>
@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "etcd/etcd.h"
-#include "native/native.h"
+#include "core/etcd/etcd.h"
+#include "core/native/native.h"
 
 typedef unsigned long long ull;
 typedef void answer_taker(struct errand *e, const void *answer);

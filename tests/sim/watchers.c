@@ -7,7 +7,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/minmax.h"
-#include "call/calls.h"
+#include "core/call/calls.h"
 
 typedef unsigned long long ull;
 

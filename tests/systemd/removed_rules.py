@@ -58,21 +58,21 @@ def failure_of(test: Callable[[Hosts], str], hosts: Hosts, *reasons: str) -> str
 
 def without_gates(hosts: Hosts) -> str:
     """U1: the drop-in has no conditions. By U2, Redis may be killed before its first write."""
-    with changed_raftctl(hosts, "raftctl/units/drop_in.c", "put_gate(t, s, &text);",
+    with changed_raftctl(hosts, "supervisor/units/drop_in.c", "put_gate(t, s, &text);",
                          'put_gate(t, s, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'):
         return failure_of(units.starts_on_a_standby, hosts, "two hosts accept writes", "has started Redis")
 
 
 def without_the_guardian(hosts: Hosts) -> str:
     """U5: the guardian kills nothing."""
-    with changed_raftctl(hosts, "raftctl/units/units.c",
+    with changed_raftctl(hosts, "supervisor/units/units.c",
                          "return gate_kill(((const struct units *)units)->task.dir.text);", "return !units;"):
         return failure_of(units.raftctl_frozen, hosts, "two hosts accept writes")
 
 
 def with_a_named_group(hosts: Hosts) -> str:
     """U7: raftctl names its control group to raftd."""
-    with changed_raftctl(hosts, "supervisor/lock.c", " && !settings->resources[i].outlasts_group", " && settings"):
+    with changed_raftctl(hosts, "supervisor/rules/lock.c", " && !settings->resources[i].outlasts_group", " && settings"):
         return failure_of(units.unit_killed_unnoticed, hosts, "two hosts accept writes")
 
 

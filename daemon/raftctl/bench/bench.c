@@ -7,10 +7,10 @@
 
 #include "base/entropy.h"
 #include "base/minmax.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
 #include "raftctl/bench/load.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
 
 enum {
     CONNECTIONS_DEFAULT_MAX = 8,

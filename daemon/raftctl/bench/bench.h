@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_BENCH_BENCH_H
 #define RAFTD_RAFTCTL_BENCH_BENCH_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn bench_run;
 

@@ -12,11 +12,11 @@
 #include "base/mem.h"
 #include "base/mono.h"
 #include "base/prng.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "wire/admin.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "core/wire/admin.h"
 
 enum { READ_SIZE = 256 * 1024, SECOND_US = 1000000 };
 

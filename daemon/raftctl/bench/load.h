@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/command.h"
 #include "raftctl/bench/histogram.h"
-#include "raftctl/client/command.h"
 
 enum { LOAD_KEYS_MAX = 1000, LOAD_PAUSE_MS = 10, LOAD_CODES_MAX = 16 };
 

@@ -7,12 +7,12 @@
 #include "base/human.h"
 #include "base/minmax.h"
 #include "base/units.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "client/terminal.h"
 
 _Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
                "what was checked fits");

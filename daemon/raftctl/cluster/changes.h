@@ -4,7 +4,7 @@
 #define RAFTD_RAFTCTL_CLUSTER_CHANGES_H
 
 #include "base/units.h"
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 fill_fn fill_add_server, fill_replace_server, fill_set_address;
 fill_fn fill_member;    /* argument ID: promote, demote, remove-server, transfer */

@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_CLUSTER_COMMANDS_H
 #define RAFTD_RAFTCTL_CLUSTER_COMMANDS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn version_run;
 

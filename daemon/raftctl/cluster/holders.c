@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "base/human.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/lock_name.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/resumed.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/lock_name.h"
+#include "client/output.h"
+#include "client/resumed.h"
+#include "client/terminal.h"
 
 int fill_holder(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {

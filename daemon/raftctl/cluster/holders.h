@@ -2,8 +2,8 @@
 #ifndef RAFTD_RAFTCTL_CLUSTER_HOLDERS_H
 #define RAFTD_RAFTCTL_CLUSTER_HOLDERS_H
 
-#include "raftctl/client/command.h"
-#include "raftctl/client/holder_text.h"
+#include "client/command.h"
+#include "client/holder_text.h"
 
 fill_fn fill_holder, fill_forget;
 render_fn render_holder, render_forget;

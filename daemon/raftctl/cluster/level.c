@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/types.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/output.h"
-#include "state/txn.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "core/node/types.h"
+#include "core/state/txn.h"
 
 #define NO_KEY_HAS_IT ((uint64_t)INT64_MAX) /* a revision */
 

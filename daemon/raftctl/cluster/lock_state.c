@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/lock_name.h"
+#include "client/answer.h"
+#include "client/client.h"
+#include "client/lock_name.h"
 
 int fill_lock_state(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {

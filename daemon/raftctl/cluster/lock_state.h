@@ -3,7 +3,7 @@
 #ifndef RAFTD_RAFTCTL_CLUSTER_LOCK_STATE_H
 #define RAFTD_RAFTCTL_CLUSTER_LOCK_STATE_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 fill_fn fill_lock_state; /* does nothing without --lock */
 

@@ -7,11 +7,11 @@
 
 #include "base/human.h"
 #include "base/minmax.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/lock_name.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/lock_name.h"
+#include "client/output.h"
+#include "client/terminal.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/holders.h"
 

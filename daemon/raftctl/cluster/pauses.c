@@ -7,12 +7,12 @@
 
 #include "base/human.h"
 #include "base/minmax.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/holder_text.h"
-#include "raftctl/client/lock_name.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/holder_text.h"
+#include "client/lock_name.h"
+#include "client/output.h"
+#include "client/terminal.h"
 
 enum {
     LOOK_MS_MAX = 50,

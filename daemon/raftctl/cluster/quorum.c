@@ -1,7 +1,7 @@
 #include "raftctl/cluster/quorum.h"
 
-#include "raft/mesh.h"
-#include "raftctl/client/answer.h"
+#include "client/answer.h"
+#include "core/raft/mesh.h"
 
 bool quorum_can_write(const json_t *member)
 {

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "client/terminal.h"
 
 int fill_log_level(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/human.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/output.h"
+#include "client/terminal.h"
 #include "raftctl/cluster/holders.h"
 #include "raftctl/cluster/lock_state.h"
 #include "raftctl/cluster/verdict.h"

@@ -3,8 +3,8 @@
 #ifndef RAFTD_RAFTCTL_CLUSTER_STATUS_H
 #define RAFTD_RAFTCTL_CLUSTER_STATUS_H
 
-#include "raftctl/client/command.h"
-#include "raftctl/client/terminal.h"
+#include "client/command.h"
+#include "client/terminal.h"
 
 render_fn render_status, render_members, render_leader, render_is_leader;
 

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "raft/mesh.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "core/raft/mesh.h"
 
 enum {
     MEMBERS_MAX = 31,

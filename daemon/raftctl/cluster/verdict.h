@@ -3,8 +3,8 @@
 #ifndef RAFTD_RAFTCTL_CLUSTER_VERDICT_H
 #define RAFTD_RAFTCTL_CLUSTER_VERDICT_H
 
-#include "health/health.h"
-#include "raftctl/client/command.h"
+#include "client/command.h"
+#include "core/health/health.h"
 
 /* The verdict in an answer to `status`. Its sentence is appended to `line`. An older raftd sends no
  * verdict: then it is made here from the other fields. */

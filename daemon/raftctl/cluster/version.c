@@ -1,8 +1,8 @@
 #include "raftctl/cluster/commands.h"
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
 
 enum { PATIENCE_MS = 1000 }; /* without --timeout */
 

@@ -9,12 +9,12 @@
 
 #include "base/human.h"
 #include "base/mono.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
 #include "raftctl/cluster/lock_state.h"
 #include "raftctl/cluster/status.h"
 

@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_CLUSTER_WATCH_H
 #define RAFTD_RAFTCTL_CLUSTER_WATCH_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn watch_run, wait_run;
 

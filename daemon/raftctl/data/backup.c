@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include "base/mono.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/series.h"
 

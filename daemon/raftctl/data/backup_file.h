@@ -3,7 +3,7 @@
  *
  *   u32 size, u32 crc (CRC32C of size and piece), the piece: a byte (enum stream_kind), its bytes
  *
- * state/stream.h describes the pieces: origin, head, any number of rows, tail. All numbers are
+ * core/state/stream.h describes the pieces: origin, head, any number of rows, tail. All numbers are
  * little-endian. The format is the level of the state, 1 to 3. Another layout needs a new
  * format number.
  *
@@ -18,9 +18,9 @@
 
 #include <jansson.h>
 
-#include "raftctl/client/error.h"
-#include "state/state.h"
-#include "state/stream.h"
+#include "client/error.h"
+#include "core/state/state.h"
+#include "core/state/stream.h"
 
 /* ---- Reading ---- */
 

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/human.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 #include "store/offline.h"
 
 #define STORE_LINE "store: "

@@ -9,7 +9,7 @@
 #include <stddef.h>
 
 #include "base/buf.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 /* Runs in the child. `answer` is plain data, and all that the caller gets. A negative code is
  * explained by the store's log or in the answer. */

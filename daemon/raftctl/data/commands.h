@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_DATA_COMMANDS_H
 #define RAFTD_RAFTCTL_DATA_COMMANDS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn backup_run;  /* writes the state of a running cluster to a file */
 run_fn restore_run; /* makes a data directory from a backup: a new cluster of one node */

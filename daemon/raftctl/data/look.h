@@ -3,8 +3,8 @@
 #define RAFTD_RAFTCTL_DATA_LOOK_H
 
 #include "base/buf.h"
-#include "raft/membership.h"
-#include "state/state.h"
+#include "core/raft/membership.h"
+#include "core/state/state.h"
 #include "store/offline.h"
 
 enum { LOOK_WHY_SIZE = 512 };

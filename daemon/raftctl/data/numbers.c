@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "base/mono.h"
-#include "raft/types.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
+#include "core/raft/types.h"
 
 /* Half of each range is left for the cluster to count. JSON numbers are exact up to 2^53, and
  * members ignore a term that is more than RAFT_AHEAD_MAX above theirs. */

@@ -5,7 +5,7 @@
 #ifndef RAFTD_RAFTCTL_DATA_NUMBERS_H
 #define RAFTD_RAFTCTL_DATA_NUMBERS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 /* What both commands say before the next step. */
 #define NUMBERS_EVICTED                                                                            \

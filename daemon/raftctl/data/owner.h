@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 struct owner {
     uid_t user;

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/buf.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 struct place {
     int dir;      /* O_PATH. If directories are missing, the last one that exists */

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/target.h"

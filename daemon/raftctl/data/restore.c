@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include "base/entropy.h"
-#include "node/locks/eviction.h"
-#include "raft/membership.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "core/node/locks/eviction.h"
+#include "core/raft/membership.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/child.h"

@@ -11,7 +11,7 @@
 
 #include "base/fd.h"
 #include "base/mono.h"
-#include "raftctl/client/output.h"
+#include "client/output.h"
 
 #define STEM "raftd-unfinished"
 #define ANY_TIME "raftd-????????T??????Z"

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/uuid.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 struct series {
     const char *path; /* borrowed */

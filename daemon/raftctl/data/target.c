@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "raftctl/client/output.h"
+#include "client/output.h"
 
 /* With another socket, all other commands go to another node than that of the default file. */
 static bool means_other_node(const struct ctl *ctl, const struct invocation *inv,

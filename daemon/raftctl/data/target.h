@@ -2,8 +2,8 @@
 #ifndef RAFTD_RAFTCTL_DATA_TARGET_H
 #define RAFTD_RAFTCTL_DATA_TARGET_H
 
-#include "raftctl/client/command.h"
-#include "raftctl/client/node_config.h"
+#include "client/command.h"
+#include "client/node_config.h"
 
 struct target {
     const char *data_dir; /* points into the command line, or into `config` */

@@ -3,7 +3,7 @@
 #ifndef RAFTD_RAFTCTL_FOLLOW_FOLLOW_H
 #define RAFTD_RAFTCTL_FOLLOW_FOLLOW_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn follow_run;
 

@@ -10,9 +10,9 @@
 
 #include "base/mem.h"
 #include "base/mono.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/ctl.h"
+#include "client/output.h"
 #include "raftctl/cluster/lock_state.h"
 
 /* ---- What it is told ---- */

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 bool hook_list_is_name(const char *name)
 {

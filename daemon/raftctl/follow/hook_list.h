@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 struct hook_list { /* zeroed: empty */
     uint32_t count;

@@ -6,9 +6,9 @@
 #include "base/human.h"
 #include "base/minmax.h"
 #include "base/mono.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/error.h"
+#include "client/output.h"
 #include "raftctl/cluster/lock_state.h"
 
 enum { AGAIN_MIN_MS = 1000, AGAIN_MAX_MS = 30000 };

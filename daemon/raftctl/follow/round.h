@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raftctl/client/error.h"
+#include "client/error.h"
 #include "raftctl/follow/hook.h"
 #include "raftctl/follow/hook_list.h"
 

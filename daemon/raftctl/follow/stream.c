@@ -2,10 +2,10 @@
 
 #include "base/human.h"
 #include "base/mono.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/ctl.h"
+#include "client/error.h"
 #include "raftctl/cluster/lock_state.h"
 
 enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };

@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "supervisor/retry.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "supervisor/rules/retry.h"
 
 struct stream {      /* the caller sets the first three fields, and closes ctl->client at the end */
     struct ctl *ctl; /* borrowed; ctl->client is the connection, NULL if there is none */

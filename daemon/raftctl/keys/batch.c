@@ -3,14 +3,14 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "core/state/command.h"
 #include "raftctl/keys/pipeline.h"
 #include "raftctl/keys/words.h"
-#include "state/command.h"
 
 enum {
     /* A value of 1 MiB with a backslash before each byte, and the rest of the command. */

@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_KEYS_COMMANDS_H
 #define RAFTD_RAFTCTL_KEYS_COMMANDS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 /* Reads commands from standard input, one a line. Prints a line of JSON for each, in their
  * order. */

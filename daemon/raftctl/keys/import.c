@@ -9,16 +9,16 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "core/state/state.h"
 #include "raftctl/keys/key_json.h"
 #include "raftctl/keys/key_text.h"
 #include "raftctl/keys/leases.h"
 #include "raftctl/keys/pipeline.h"
-#include "state/state.h"
 
 const char import_details[] =
     "Reads FILE, or standard input if FILE is - or missing. It has the text of export, or JSON: "

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/output.h"
 
 #define EXPECTED "Give the output of etcdctl get -w json, or of raftctl list --json"
 

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
-#include "state/own.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "core/state/own.h"
 
 enum { NAMES_MAX = 5, NAME_SIZE_MAX = 100 }; /* in messages */
 

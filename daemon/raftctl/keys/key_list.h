@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 struct key_item {
     struct blob *key, *value;

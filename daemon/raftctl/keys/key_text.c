@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 
 const char key_text_head[] =
     "# KEY, a tab, VALUE. \\n is a newline, \\t a tab, \\\\ a backslash, \\xHH any byte.\n"

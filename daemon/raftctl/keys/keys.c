@@ -8,14 +8,14 @@
 
 #include "base/mem.h"
 #include "base/units.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/lock_name.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/lock_name.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "core/state/command.h"
 #include "raftctl/keys/leases.h"
-#include "state/command.h"
 
 /* ---- Requests ---- */
 

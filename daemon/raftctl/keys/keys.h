@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_KEYS_KEYS_H
 #define RAFTD_RAFTCTL_KEYS_KEYS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 fill_fn fill_put, fill_list;
 fill_fn fill_with_key; /* get, del */

@@ -3,11 +3,11 @@
 #include "base/human.h"
 #include "base/typed.h"
 #include "base/units.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/terminal.h"
-#include "state/state.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "core/state/state.h"
 
 /* ---- Requests ---- */
 

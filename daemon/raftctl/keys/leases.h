@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_KEYS_LEASES_H
 #define RAFTD_RAFTCTL_KEYS_LEASES_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 /* Reads an id as raftctl prints it. 0, or -RD_EUSAGE. */
 int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e);

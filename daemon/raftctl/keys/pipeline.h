@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 struct pipeline;
 

@@ -5,10 +5,10 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/output.h"
-#include "raftctl/client/resumed.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "client/resumed.h"
 #include "raftctl/keys/keys.h"
 
 struct watcher {

@@ -13,11 +13,11 @@
 
 #include "base/fd.h"
 #include "base/human.h"
-#include "raftctl/client/interruption.h"
-#include "raftctl/client/output.h"
+#include "client/interruption.h"
+#include "client/output.h"
 #include "raftctl/maintain/record.h"
-#include "raftctl/process/spawn.h"
-#include "supervisor/supervisor.h"
+#include "supervisor/process/spawn.h"
+#include "supervisor/rules/supervisor.h"
 
 enum { POLL_MS = 10, ASK_MS = 30000 };
 

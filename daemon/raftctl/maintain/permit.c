@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
 #include "raftctl/maintain/record.h"
 
 static json_t *ask_about_key(struct ctl *ctl, const char *command, struct admin_request req,

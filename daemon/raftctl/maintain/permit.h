@@ -1,12 +1,12 @@
-/* permit.h - reads and writes the permit (state/permit.h) with requests that each raftd has.
+/* permit.h - reads and writes the permit (core/state/permit.h) with requests that each raftd has.
  *
  * Threads: one. Errors: 0, or a negative code and the error. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_PERMIT_H
 #define RAFTD_RAFTCTL_MAINTAIN_PERMIT_H
 
-#include "health/maintenance.h"
-#include "raftctl/client/command.h"
-#include "state/permit.h"
+#include "client/command.h"
+#include "core/health/maintenance.h"
+#include "core/state/permit.h"
 
 struct permit_view { /* zeros: nothing has been read */
     json_t *status;  /* owned. It is newer than the permit, also after an error. NULL: no answer */

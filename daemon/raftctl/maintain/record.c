@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/fd.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/output.h"
 #include "raftctl/data/place.h"
 
 #define BOOT_ID "/proc/sys/kernel/random/boot_id"

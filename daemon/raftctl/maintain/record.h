@@ -9,7 +9,7 @@
 #include <jansson.h>
 #include <sys/types.h>
 
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 /* Makes its directory, and locks it against a second command. Returns a descriptor. */
 int record_lock(struct ctl_error *e);

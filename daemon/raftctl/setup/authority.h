@@ -8,7 +8,7 @@
 #define RAFTD_RAFTCTL_SETUP_AUTHORITY_H
 
 #include "base/buf.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 #include "raftctl/setup/certificate.h"
 
 enum { AUTHORITY_DAYS = 20 * 365 + 5, AUTHORITY_NODE_DAYS = 10 * 365 + 2 };

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 /* The id of the node of this cluster that it names. 0: it names none, or is no certificate. */
 uint32_t certificate_node(const struct buf *cert, const char *cluster);

@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_SETUP_COMMANDS_H
 #define RAFTD_RAFTCTL_SETUP_COMMANDS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn init_run;   /* makes this host the only member of a new cluster with TLS */
 run_fn invite_run; /* prints the line for a new host, or for a member's new certificate */

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/typed.h"
-#include "raftctl/client/output.h"
+#include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/authority.h"

@@ -9,9 +9,9 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "client/output.h"
+#include "core/raft/membership.h"
 #include "net/net.h"
-#include "raft/membership.h"
-#include "raftctl/client/output.h"
 #include "raftctl/setup/pem.h"
 
 enum {

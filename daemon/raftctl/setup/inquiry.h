@@ -3,8 +3,8 @@
 #ifndef RAFTD_RAFTCTL_SETUP_INQUIRY_H
 #define RAFTD_RAFTCTL_SETUP_INQUIRY_H
 
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
+#include "client/ctl.h"
+#include "client/error.h"
 #include "raftctl/setup/invitation.h"
 
 /* Takes at most ctl->timeout_ms, and shows its progress on stderr. Not for a renewal.

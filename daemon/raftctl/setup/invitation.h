@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/units.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 
 enum { INVITATION_MEMBERS_MAX = 16, INVITATION_NAME_SIZE = 65 };
 

@@ -14,9 +14,9 @@
 
 #include "base/jw.h"
 #include "base/mem.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/node_config.h"
-#include "raftctl/client/output.h"
+#include "client/call.h"
+#include "client/node_config.h"
+#include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/setup/authority.h"
 #include "raftctl/setup/endpoint.h"

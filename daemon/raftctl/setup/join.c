@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/typed.h"
-#include "raftctl/client/output.h"
+#include "client/output.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/certificate.h"
 #include "raftctl/setup/endpoint.h"

@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/jw.h"
 #include "base/user_line.h"
-#include "raftctl/client/output.h"
+#include "client/output.h"
 
 enum { SECRET_BYTES = 20 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/jw.h"
-#include "raftctl/client/output.h"
+#include "client/output.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:@,"
 

@@ -6,11 +6,11 @@
 #include "base/check.h"
 #include "base/entropy.h"
 #include "base/mem.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "core/state/txn.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
-#include "state/txn.h"
 
 /* As after `bootstrap`: entry 1 is the membership, and entry 2 raises the state to level 2. */
 enum { FOUNDED_INDEX = 2, FOUNDED_TERM = 1 };

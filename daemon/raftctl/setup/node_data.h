@@ -5,8 +5,8 @@
 
 #include <stdint.h>
 
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
+#include "client/ctl.h"
+#include "client/error.h"
 
 enum node_data_kind {
     DATA_NONE,

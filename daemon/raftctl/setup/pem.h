@@ -4,8 +4,8 @@
 #define RAFTD_RAFTCTL_SETUP_PEM_H
 
 #include "base/buf.h"
+#include "client/error.h"
 #include "net/tls_x509.h"
-#include "raftctl/client/error.h"
 
 /* Call this before a command uses OpenSSL. It fails if the host's openssl.cnf leaves no TLS. */
 int pem_check_library(struct ctl_error *e);

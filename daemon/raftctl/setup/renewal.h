@@ -3,8 +3,8 @@
 #ifndef RAFTD_RAFTCTL_SETUP_RENEWAL_H
 #define RAFTD_RAFTCTL_SETUP_RENEWAL_H
 
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/options.h"
+#include "client/ctl.h"
+#include "client/options.h"
 #include "raftctl/setup/invitation.h"
 
 /* Writes the files that [tls] names, makes a running raftd read them, and prints the result. 0, or

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
 
 enum { LOOK_EVERY_MS = 50 };
 

@@ -3,9 +3,9 @@
 #ifndef RAFTD_RAFTCTL_SETUP_ROSTER_H
 #define RAFTD_RAFTCTL_SETUP_ROSTER_H
 
-#include "raft/membership.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "core/raft/membership.h"
 #include "raftctl/setup/invitation.h"
 
 struct roster_member {

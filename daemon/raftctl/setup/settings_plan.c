@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/typed.h"
-#include "raftctl/client/node_config.h"
+#include "client/node_config.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/conf_text.h"
 #include "raftctl/setup/secret.h"

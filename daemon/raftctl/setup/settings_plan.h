@@ -5,8 +5,8 @@
 #ifndef RAFTD_RAFTCTL_SETUP_SETTINGS_PLAN_H
 #define RAFTD_RAFTCTL_SETUP_SETTINGS_PLAN_H
 
+#include "client/error.h"
 #include "config/config.h"
-#include "raftctl/client/error.h"
 
 enum { PLAN_CHANGES_MAX = 20, PLAN_VALUE_SIZE = 2048 };
 

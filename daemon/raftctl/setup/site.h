@@ -10,7 +10,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
-#include "raftctl/client/options.h"
+#include "client/options.h"
 #include "raftctl/data/owner.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/node_data.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "raftctl/client/answer.h"
+#include "client/answer.h"
 
 /* If a name is not UTF-8, the field "name" has only a repaired text. */
 void cell_put_name(const json_t *row, struct buf *out)

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 
 /* Append the exact bytes of the name of a lock. */
 void cell_put_name(const json_t *row, struct buf *out);

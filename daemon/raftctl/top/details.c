@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "raftctl/client/answer.h"
+#include "client/answer.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/lists.h"

@@ -1,7 +1,7 @@
 #include "raftctl/top/feed.h"
 
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
+#include "client/call.h"
+#include "client/client.h"
 
 enum { SILENCE_MS = 1000 };
 

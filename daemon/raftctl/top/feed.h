@@ -4,7 +4,7 @@
 #ifndef RAFTD_RAFTCTL_TOP_FEED_H
 #define RAFTD_RAFTCTL_TOP_FEED_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 #include "raftctl/top/rates.h"
 #include "raftctl/top/view.h"
 

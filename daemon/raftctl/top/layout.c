@@ -5,7 +5,7 @@
 
 #include "base/human.h"
 #include "base/minmax.h"
-#include "raftctl/client/answer.h"
+#include "client/answer.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/top/details.h"

@@ -6,7 +6,7 @@
 
 #include "base/human.h"
 #include "base/mem.h"
-#include "raftctl/client/answer.h"
+#include "client/answer.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/locks.h"

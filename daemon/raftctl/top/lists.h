@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 
 enum list_id { LIST_MEMBERS, LIST_LOCKS, LIST_LEASES, LIST_HISTORY, LIST_COUNT };
 

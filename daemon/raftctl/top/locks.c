@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/human.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/holder_text.h"
+#include "client/answer.h"
+#include "client/holder_text.h"
 #include "raftctl/top/cells.h"
 
 static bool has(const json_t *row, const char *flag)

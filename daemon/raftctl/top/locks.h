@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 #include "raftctl/top/picture.h"
 
 /* A new array of the locks with and without a holder. Each row gains the field "state", a number

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 
 void picture_add(struct picture *p, enum style style, const char *line)
 {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "raftctl/client/answer.h"
+#include "client/answer.h"
 
 void rates_take(struct rates *r, const json_t *overview)
 {

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/lock_name.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/lock_name.h"
+#include "client/output.h"
 #include "raftctl/top/cells.h"
 
 /* In UTC, as the periods are. */

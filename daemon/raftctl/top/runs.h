@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_TOP_RUNS_H
 #define RAFTD_RAFTCTL_TOP_RUNS_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn runs_show;
 

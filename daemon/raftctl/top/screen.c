@@ -8,7 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 
 enum { DEFAULT_COLOUR = -1, ESCAPE_MS = 100, ESCAPE = 0x1b, CTRL_L = 0x0c };
 

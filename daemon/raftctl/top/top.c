@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include "base/human.h"
-#include "raftctl/client/answer.h"
-#include "raftctl/client/call.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/lock_name.h"
-#include "raftctl/client/output.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/lock_name.h"
+#include "client/output.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/feed.h"
 #include "raftctl/top/layout.h"

@@ -2,7 +2,7 @@
 #ifndef RAFTD_RAFTCTL_TOP_TOP_H
 #define RAFTD_RAFTCTL_TOP_TOP_H
 
-#include "raftctl/client/command.h"
+#include "client/command.h"
 
 run_fn top_run;
 call_fn locks_list;

@@ -1,6 +1,6 @@
 /* Answers clients on the admin socket and over HTTP. The slot of a request has the function that
  * answers it. */
-#include "call/calls.h"
+#include "core/call/calls.h"
 #include "raftd/commands/commands.h"
 
 enum { TEXT_KEEP = 256 << 10 }; /* a larger reply buffer is freed */

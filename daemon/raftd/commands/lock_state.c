@@ -2,8 +2,8 @@
  * read, which they all share. */
 #include "base/crc.h"
 #include "base/err.h"
-#include "native/lock.h"
-#include "native/request.h"
+#include "core/native/lock.h"
+#include "core/native/request.h"
 #include "raftd/commands/commands.h"
 
 /* Between two reads while no lock changes. Without them, a node that is cut off would stay

@@ -4,8 +4,8 @@
 #ifndef RAFTD_RAFTD_COMMANDS_REQUESTS_H
 #define RAFTD_RAFTD_COMMANDS_REQUESTS_H
 
-#include "native/request.h"
-#include "node/types.h"
+#include "core/native/request.h"
+#include "core/node/types.h"
 
 const char *request_check_level(const struct admin_request *r);
 const char *request_check_member(const struct admin_request *r); /* an id or a name */

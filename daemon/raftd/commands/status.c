@@ -2,7 +2,7 @@
  * leader's report first. Without it only its numbers are missing. */
 #include "base/err.h"
 #include "base/minmax.h"
-#include "native/request.h"
+#include "core/native/request.h"
 #include "raftd/commands/commands.h"
 
 enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */

@@ -7,7 +7,7 @@
 #ifndef RAFTD_RAFTD_SERVER_SHARED_READ_H
 #define RAFTD_RAFTD_SERVER_SHARED_READ_H
 
-#include "call/calls.h"
+#include "core/call/calls.h"
 
 enum {
     /* Longer than an election with the default timeouts, and shorter than the 2 s for which HAProxy

@@ -1,7 +1,7 @@
 /* Reads the rows on disk, as a snapshot for a member or as a backup. */
 #include "base/log.h"
+#include "core/state/stream.h"
 #include "raftd/server/server.h"
-#include "state/stream.h"
 
 struct snapshot { /* reads one row ahead, because it has to know which piece is the last */
     struct store_snapshot *rows;

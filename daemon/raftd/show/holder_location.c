@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "native/lock.h"
-#include "node/locks/lock_words.h"
-#include "raft/membership.h"
+#include "core/native/lock.h"
+#include "core/node/locks/lock_words.h"
+#include "core/raft/membership.h"
+#include "core/state/own.h"
 #include "raftd/show/show.h"
-#include "state/own.h"
 
 /* ---- Is it held through this node? ---- */
 

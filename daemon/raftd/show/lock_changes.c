@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "native/lock.h"
-#include "node/locks/lock_verdict.h"
-#include "state/pauses.h"
+#include "core/native/lock.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/state/pauses.h"
 
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
 {

@@ -1,11 +1,12 @@
-/* lock_changes.h - the history of a lock (node/locks/lock_history.h) as JSON. Threads: that of the node. */
+/* lock_changes.h - the history of a lock (core/node/locks/lock_history.h) as JSON. Threads: that of
+ * the node. */
 #ifndef RAFTD_RAFTD_SHOW_LOCK_CHANGES_H
 #define RAFTD_RAFTD_SHOW_LOCK_CHANGES_H
 
 #include "base/jw.h"
-#include "node/leader_history.h"
-#include "node/locks/lock_history.h"
-#include "node/node.h"
+#include "core/node/leader_history.h"
+#include "core/node/locks/lock_history.h"
+#include "core/node/node.h"
 
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member); /* 0: null */
 void lock_changes_put_names(struct jw *j, const struct node *node);          /* of the members */

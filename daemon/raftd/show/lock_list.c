@@ -4,13 +4,13 @@
 
 #include "base/minmax.h"
 #include "base/utf8.h"
-#include "native/lock.h"
-#include "native/once.h"
-#include "native/report.h"
-#include "node/locks/lock_verdict.h"
+#include "core/native/lock.h"
+#include "core/native/once.h"
+#include "core/native/report.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/state/own.h"
 #include "raftd/show/lock_changes.h"
 #include "raftd/show/lock_survey.h"
-#include "state/own.h"
 
 static const struct state_lease *lease_after(const struct state *state, const struct state_lease *l)
 {

@@ -1,11 +1,11 @@
-/* lock_list.h - the locks (native/lock.h), key leases and jobs of the overview, as JSON.
+/* lock_list.h - the locks (core/native/lock.h), key leases and jobs of the overview, as JSON.
  *
  * The lists have a limited length, and the counts say what they leave out. Threads: that of the state. */
 #ifndef RAFTD_RAFTD_SHOW_LOCK_LIST_H
 #define RAFTD_RAFTD_SHOW_LOCK_LIST_H
 
 #include "base/jw.h"
-#include "node/node.h"
+#include "core/node/node.h"
 
 enum {
     LOCK_LIST_ROWS_MAX = 100,       /* of each list */

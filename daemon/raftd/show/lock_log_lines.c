@@ -1,10 +1,11 @@
-/* The lines of the log about the holders of locks. node/locks/lock_news.h limits their rate. */
+/* The lines of the log about the holders of locks. core/node/locks/lock_news.h limits their
+ * rate. */
 
 #include "base/log.h"
 #include "base/units.h"
-#include "node/locks/lock_verdict.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/state/pauses.h"
 #include "raftd/show/show.h"
-#include "state/pauses.h"
 
 enum { LATE_MS = 2000, TEXT_SIZE = 32 };
 

@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "native/lock.h"
-#include "node/locks/lock_verdict.h"
-#include "state/own.h"
-#include "state/pauses.h"
+#include "core/native/lock.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/state/own.h"
+#include "core/state/pauses.h"
 
 /* ---- The hosts of one lock ---- */
 

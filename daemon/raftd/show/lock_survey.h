@@ -1,13 +1,13 @@
 /* lock_survey.h - how the locks and their hosts fare, from the history and the notes
- * (state/notes.h).
+ * (core/state/notes.h).
  *
  * Threads: that of the state. Ownership: results borrow from the node until its state changes. */
 #ifndef RAFTD_RAFTD_SHOW_LOCK_SURVEY_H
 #define RAFTD_RAFTD_SHOW_LOCK_SURVEY_H
 
-#include "node/locks/lock_history.h"
-#include "node/node.h"
-#include "state/notes.h"
+#include "core/node/locks/lock_history.h"
+#include "core/node/node.h"
+#include "core/state/notes.h"
 
 enum {
     LOCK_HOSTS_MAX = 32,          /* of one lock, so many notes and waiting contestants are read */

@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 #include "raftd/show/show.h"
 
 /* If an assertion fails in a later turn, its message uses this copy, because reading the node

@@ -5,7 +5,7 @@
 #ifndef RAFTD_RAFTD_SHOW_METRICS_H
 #define RAFTD_RAFTD_SHOW_METRICS_H
 
-#include "native/once.h"
+#include "core/native/once.h"
 #include "raftd/server/server.h"
 #include "raftd/show/lock_survey.h"
 #include "raftd/show/report.h"

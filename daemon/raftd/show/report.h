@@ -7,8 +7,8 @@
 #define RAFTD_RAFTD_SHOW_REPORT_H
 
 #include "base/jw.h"
-#include "health/health.h"
-#include "native/report.h"
+#include "core/health/health.h"
+#include "core/native/report.h"
 
 #define REPORT_SCHEMA "raftd/1"
 #define REPORT_UNKNOWN UINT64_MAX /* a number that this node does not know: null */

@@ -7,10 +7,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "raft/membership.h"
+#include "core/raft/membership.h"
+#include "core/state/permit.h"
 #include "raftd/show/lock_survey.h"
 #include "raftd/show/show.h"
-#include "state/permit.h"
 
 /* What a member says of itself in its hello, or what this node knows of itself. */
 struct words {

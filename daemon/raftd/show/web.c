@@ -3,7 +3,7 @@
 #include <sys/resource.h>
 
 #include "base/crc.h"
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 #include "raftd/show/metrics.h"
 #include "raftd/show/show.h"
 

@@ -3,8 +3,8 @@
 #ifndef TESTS_ADMIN_FIXTURE_H
 #define TESTS_ADMIN_FIXTURE_H
 
-#include "admin/internal.h"
 #include "base/mem.h"
+#include "ports/admin/internal.h"
 
 enum { ASKED_MAX = 8192, SIDECARS_MAX = 128 };
 

@@ -14,8 +14,8 @@
 #include "../../lib/replies.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/state/command.h"
 #include "fixture.h"
-#include "state/command.h"
 
 static void answer_all(struct fixture *f)
 {

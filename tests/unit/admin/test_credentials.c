@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "admin/credentials.h"
+#include "ports/admin/credentials.h"
 
 static const struct credentials_policy with_group = {
     .daemon_uid = 500, .group_set = true, .group = 77};

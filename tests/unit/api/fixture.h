@@ -11,9 +11,9 @@
 
 #include <string.h>
 
-#include "api/json.h"
 #include "base/err.h"
 #include "etcd.pb-c.h"
+#include "ports/api/json.h"
 
 #define TYPE(name) (&etcd__##name##__descriptor)
 

@@ -3,7 +3,7 @@
 #define RAFTD_TESTS_API_PORT_H
 
 #include "../call/desk.h"
-#include "api/api.h"
+#include "ports/api/api.h"
 
 extern struct api *port;
 

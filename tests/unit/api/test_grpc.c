@@ -2,9 +2,9 @@
 #include <endian.h>
 
 #include "../../lib/transcode.h"
-#include "api/grpc.h"
 #include "fixture.h"
 #include "frames.h"
+#include "ports/api/grpc.h"
 
 #define RANGE "/etcdserverpb.KV/Range"
 #define PUT "/etcdserverpb.KV/Put"

@@ -1,7 +1,7 @@
 /* What protobuf-c must not get, and large messages that are encoded in pieces. */
-#include "api/grpc_codec.h"
 #include "base/prng.h"
 #include "fixture.h"
+#include "ports/api/grpc_codec.h"
 
 static struct pool pool;
 

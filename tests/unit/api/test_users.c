@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/users.h"
 #include "base/err.h"
-#include "call/access.h"
+#include "core/call/access.h"
+#include "ports/api/users.h"
 
 /* Of the secret "s:1". */
 #define HASH " sha256:1b25f38c1aa8553b03240e793e2562c520496a0469d683b8fcf52ce8206a7e81"

@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "api/v1_query.h"
 #include "base/err.h"
-#include "http/server.h"
+#include "ports/api/v1_query.h"
+#include "ports/http/server.h"
 
 #define ALL (~0U)
 

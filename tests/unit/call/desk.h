@@ -4,8 +4,8 @@
 #define RAFTD_TESTS_CALL_DESK_H
 
 #include "../node/leasing.h"
-#include "call/calls.h"
-#include "native/native.h"
+#include "core/call/calls.h"
+#include "core/native/native.h"
 
 enum { DESK_HELD_MAX = 4, DESK_WATCHES_MAX = 10000 };
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "call/seats.h"
+#include "core/call/seats.h"
 
 enum { MAX = 10 };
 

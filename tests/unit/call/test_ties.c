@@ -1,9 +1,9 @@
 /* Leases that end with their owner. The tests say when an owner has ended. */
-#include "call/revocations.h"
+#include "core/call/revocations.h"
+#include "core/node/internal.h"
+#include "core/node/locks/contest.h"
+#include "core/state/own.h"
 #include "desk.h"
-#include "node/internal.h"
-#include "node/locks/contest.h"
-#include "state/own.h"
 
 enum { HOUR_MS = 3600000, LEASE = 1 };
 

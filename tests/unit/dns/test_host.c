@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "dns/internal.h"
+#include "ports/dns/internal.h"
 
 static const char *found(const char *value, const char *address, const char *ip, bool is_leader)
 {

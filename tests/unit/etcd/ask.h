@@ -5,7 +5,7 @@
 #include "../../lib/transcode.h"
 #include "../api/fixture.h"
 #include "../call/desk.h"
-#include "etcd/etcd.h"
+#include "core/etcd/etcd.h"
 
 typedef void answer_reader(struct client *c, const void *message, bool is_answer);
 

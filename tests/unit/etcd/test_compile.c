@@ -1,6 +1,6 @@
 #include "../api/fixture.h"
-#include "etcd/compile.h"
-#include "state/walk.h"
+#include "core/etcd/compile.h"
+#include "core/state/walk.h"
 
 #define A "'key':'YQ=='"
 #define B "'key':'Yg=='"

@@ -4,9 +4,9 @@
 
 #include "../api/fixture.h"
 #include "../call/desk.h"
-#include "call/revocations.h"
-#include "etcd/etcd.h"
-#include "node/internal.h"
+#include "core/call/revocations.h"
+#include "core/etcd/etcd.h"
+#include "core/node/internal.h"
 
 enum { LONG_S = 60, UNKNOWN = 9999 };
 

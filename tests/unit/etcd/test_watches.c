@@ -7,8 +7,8 @@
 #include "../call/desk.h"
 #include "base/minmax.h"
 #include "base/prng.h"
-#include "etcd/etcd.h"
-#include "node/internal.h"
+#include "core/etcd/etcd.h"
+#include "core/node/internal.h"
 
 enum { IDS = 64, KIB = 1024, MINUTE_MS = 60000 };
 

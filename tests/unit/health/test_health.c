@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "health/health.h"
+#include "core/health/health.h"
 
 enum { MEMBERS = 5 };
 

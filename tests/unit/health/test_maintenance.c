@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "health/maintenance.h"
+#include "core/health/maintenance.h"
 
 /* A healthy cluster in which each act works. The tests spoil its facts. */
 struct world {

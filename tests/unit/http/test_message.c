@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "http/message.h"
+#include "ports/http/message.h"
 
 #define POST "POST / HTTP/1.1\r\n"
 #define CHUNKED POST "Transfer-Encoding: chunked\r\n\r\n"

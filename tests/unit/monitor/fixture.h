@@ -13,9 +13,9 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "http/internal.h"
-#include "monitor/internal.h"
 #include "net/tls.h"
+#include "ports/http/internal.h"
+#include "ports/monitor/internal.h"
 
 enum { WATCHERS_MAX = 4, BEAT_MS = 100, ASKED_MAX = 512 };
 

@@ -3,8 +3,8 @@
 
 #include "../call/desk.h"
 #include "../state/build.h"
-#include "node/locks/eviction.h"
-#include "state/own.h"
+#include "core/node/locks/eviction.h"
+#include "core/state/own.h"
 
 #define NONE ((struct admin_request){0})
 #define LEASE(id) ((struct admin_request){.lease = (id)})

@@ -9,8 +9,8 @@
 
 #include "base/err.h"
 #include "base/prng.h"
-#include "native/lock.h"
-#include "native/request.h"
+#include "core/native/lock.h"
+#include "core/native/request.h"
 
 enum { CLIENTS = 6, NATIVE = 4, SEEDS = 60, STEPS = 300, MANY = 20 };
 

@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "native/lock.h"
-#include "node/locks/contest.h"
+#include "core/native/lock.h"
+#include "core/node/locks/contest.h"
 
 static void apply(struct state *s, struct blob *txn)
 {

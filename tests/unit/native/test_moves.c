@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "../call/desk.h"
-#include "node/locks/contest.h"
-#include "node/locks/lock_end.h"
-#include "state/notes.h"
-#include "state/own.h"
+#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_end.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
 
 #define TO(id) ((struct admin_request){.member_id = (id)})
 #define LEASE(id) ((struct admin_request){.lease = (id), .yields = true})

@@ -1,9 +1,9 @@
 /* What a holder says about itself, and what others see of that. */
 #include "../call/desk.h"
-#include "node/known.h"
-#include "node/locks/contest.h"
-#include "state/notes.h"
-#include "state/own.h"
+#include "core/node/known.h"
+#include "core/node/locks/contest.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
 
 #define SAYS(id, ...) ((struct admin_request){.lease = (id), .yields = true, __VA_ARGS__})
 #define NOTHING ((struct admin_request){0})

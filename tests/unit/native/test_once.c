@@ -1,8 +1,8 @@
 /* The handlers of `raftctl once`. */
 #include "../call/desk.h"
-#include "native/lock.h"
-#include "native/request.h"
-#include "state/runs.h"
+#include "core/native/lock.h"
+#include "core/native/request.h"
+#include "core/state/runs.h"
 
 #define DAY UINT64_C(86400000)
 #define NONE ((struct admin_request){0})

@@ -1,9 +1,9 @@
 /* The record of a pause, its refusals, and what contestants are told. */
 #include "../call/desk.h"
-#include "node/known.h"
-#include "node/locks/contest.h"
-#include "state/notes.h"
-#include "state/own.h"
+#include "core/node/known.h"
+#include "core/node/locks/contest.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
 
 #define SAYS(id, flags)                                                                            \
     ((struct admin_request){.lease = (id), .yields = true, .note_flags = NOTE_ABILITIES | (flags)})

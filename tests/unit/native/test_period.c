@@ -4,7 +4,7 @@
 #include "../../lib/scale.h"
 #include "../call/desk.h"
 #include "base/minmax.h"
-#include "native/period.h"
+#include "core/native/period.h"
 
 #define SECOND UINT64_C(1000)
 #define MINUTE (60 * SECOND)

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "call/calls.h"
-#include "native/report.h"
+#include "core/call/calls.h"
+#include "core/native/report.h"
 
 static void expect(struct buf *out, const char *text)
 {

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "native/request.h"
+#include "core/native/request.h"
 
 static struct blob *blob_of(const char *text)
 {

@@ -9,8 +9,8 @@
 #include <event2/event_struct.h>
 
 #include "base/mono.h"
+#include "core/wire/peer.h"
 #include "net/internal.h"
-#include "wire/peer.h"
 
 enum { FIXTURE_NODES_MAX = 4, FIXTURE_MESSAGES_MAX = 512 };
 

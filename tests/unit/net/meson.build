@@ -1,6 +1,6 @@
 make_certs = meson.project_source_root() / 'tests/lib/make-certs'
 # A message that arrives is freed by the rooms it is made for.
-net_fixture_lib = static_library('net_fixture', 'far.c', 'fixture.c', files('../../../daemon/node/types.c'),
+net_fixture_lib = static_library('net_fixture', 'far.c', 'fixture.c', files('../../../daemon/core/node/types.c'),
   include_directories: inc, dependencies: [net, raft, cmocka], c_args: unit_args)
 net_fixture = declare_dependency(link_with: net_fixture_lib, dependencies: [net, raft, cmocka])
 foreach file : ['attempt', 'conn', 'duplicates', 'inbound', 'link', 'listener', 'log_limit', 'net', 'pace', 'queue', 'resolver', 'review',

@@ -1,7 +1,7 @@
 #include "fixture.h"
 
+#include "core/state/stream.h"
 #include "disk.h"
-#include "state/stream.h"
 
 /* ---- The log ---- */
 

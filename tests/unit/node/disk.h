@@ -2,7 +2,7 @@
 #ifndef RAFTD_TESTS_NODE_DISK_H
 #define RAFTD_TESTS_NODE_DISK_H
 
-#include "node/node.h"
+#include "core/node/node.h"
 
 struct disk_row {
     struct blob *key, *value;

@@ -13,9 +13,9 @@
 #include <cmocka.h>
 
 #include "base/err.h"
+#include "core/node/node.h"
+#include "core/raft/membership.h"
 #include "disk.h"
-#include "node/node.h"
-#include "raft/membership.h"
 
 enum { RIG_NODES_MAX = 9, RIG_ANSWERS_MAX = 1024, RIG_QUEUE_MAX = 4096 };
 enum { RIG_FIRST_REVISION = 1 }; /* of a new cluster, before any write */

@@ -1,7 +1,7 @@
 /* A name has one holder, and its contestants win in the order in which they entered. */
 #include "leasing.h"
 
-#include "node/locks/contest.h"
+#include "core/node/locks/contest.h"
 
 /* With the leases 1 to 3. */
 static struct rig *begin(void **state)

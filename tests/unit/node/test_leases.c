@@ -1,6 +1,6 @@
 /* Key leases expire on time and never early. */
+#include "core/node/internal.h"
 #include "leasing.h"
-#include "node/internal.h"
 
 /* The length of the log, without the readings of stopwatches. */
 static raft_index logged(struct rig *g, raft_id id)

@@ -9,12 +9,12 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "node/locks/contest.h"
-#include "node/locks/lock_history_file.h"
-#include "node/locks/lock_news.h"
-#include "node/locks/lock_verdict.h"
-#include "state/forgotten.h"
-#include "state/own.h"
+#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_history_file.h"
+#include "core/node/locks/lock_news.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/state/forgotten.h"
+#include "core/state/own.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR, TTL_S = 10 };
 

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "asking.h"
+#include "core/node/internal.h"
 #include "leasing.h"
-#include "node/internal.h"
 
 enum { LASTING_MS = 2000, SLACK_MS = 1200 };
 

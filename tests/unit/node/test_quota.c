@@ -1,10 +1,10 @@
 /* Locks and leases have a reserve above the quota. */
 #include <stdio.h>
 
+#include "core/node/locks/contest.h"
+#include "core/node/locks/eviction.h"
+#include "core/state/runs.h"
 #include "leasing.h"
-#include "node/locks/contest.h"
-#include "node/locks/eviction.h"
-#include "state/runs.h"
 
 enum { QUOTA = 4096, RESERVE = 65536 };
 

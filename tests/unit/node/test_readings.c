@@ -1,6 +1,6 @@
 /* The leader logs its stopwatches, so that they outlast restarts and snapshots. */
+#include "core/node/internal.h"
 #include "leasing.h"
-#include "node/internal.h"
 
 enum { GRACE_MS = 1000, LONG_MS = 100000 };
 

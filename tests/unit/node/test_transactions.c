@@ -1,7 +1,7 @@
 /* Transactions with answers, deletes in parts, and watches across a snapshot. */
 #include "leasing.h"
 
-#include "state/watch.h"
+#include "core/state/watch.h"
 
 static bool drop_commit(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {

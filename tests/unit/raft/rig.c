@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 #include "rig.h"
 
 const struct uuid rig_cluster = {.bytes = {0xc1}};

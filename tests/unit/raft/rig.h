@@ -4,7 +4,7 @@
 #ifndef RAFTD_TESTS_UNIT_RAFT_RIG_H
 #define RAFTD_TESTS_UNIT_RAFT_RIG_H
 
-#include "raft/raft.h"
+#include "core/raft/raft.h"
 
 struct rig {
     struct raft *r;

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "raft/internal.h"
-#include "raft/membership.h"
+#include "core/raft/internal.h"
+#include "core/raft/membership.h"
 #include "rig.h"
 
 static void propose(struct rig *g, int count)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "raft/internal.h"
+#include "core/raft/internal.h"
 
 enum { DISK_MAX = 4096 };
 

@@ -10,7 +10,7 @@
 
 #include "base/err.h"
 #include "base/prng.h"
-#include "raft/membership.h"
+#include "core/raft/membership.h"
 
 static struct raft_member member(raft_id id, enum raft_role role)
 {

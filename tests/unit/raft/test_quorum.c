@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raft/internal.h"
+#include "core/raft/internal.h"
 
 static void known_cases(void **state)
 {

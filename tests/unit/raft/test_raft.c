@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "raft/membership.h"
-#include "raft/raft.h"
+#include "core/raft/membership.h"
+#include "core/raft/raft.h"
 #include "rig.h"
 
 static void proposals_are_appended_by_leaders_only(void **state)

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "raft/raft.h"
+#include "core/raft/raft.h"
 #include "rig.h"
 
 static int ask(struct rig *g, raft_id target)

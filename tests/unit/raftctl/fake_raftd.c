@@ -34,7 +34,7 @@
 #include "base/jw.h"
 #include "base/mem.h"
 #include "base/mono.h"
-#include "wire/admin.h"
+#include "core/wire/admin.h"
 
 enum { CONNS_MAX = 64, KEYS_MAX = 2048, LATE_MS = 150, RUNNING_MAX = 4, SAID_MAX = 8 };
 

@@ -18,7 +18,7 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/mono.h"
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 #include "raftctl/keys/words.h"
 
 enum { PATIENCE_MS = 30000 };

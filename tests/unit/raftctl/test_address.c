@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "base/mono.h"
-#include "raftctl/address/cidr.h"
-#include "raftctl/address/timely.h"
-#include "supervisor/lifetime.h"
-#include "supervisor/vacancy.h"
+#include "supervisor/address/cidr.h"
+#include "supervisor/address/timely.h"
+#include "supervisor/rules/lifetime.h"
+#include "supervisor/rules/vacancy.h"
 
 /* ---- Addresses ---- */
 

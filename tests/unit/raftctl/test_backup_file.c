@@ -19,7 +19,7 @@
 
 #include "../../lib/scale.h"
 #include "base/mem.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 #include "raftctl/data/backup_file.h"
 
 static char dir[64];

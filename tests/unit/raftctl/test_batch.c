@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "raftctl/client/ctl.h"
-#include "state/command.h"
+#include "client/ctl.h"
+#include "core/state/command.h"
 
 static void expect_batch(const char *in, int status, const char *out)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "raftctl/client/progress_line.h"
+#include "client/progress_line.h"
 
 #define DIALLING "dialling node 43 ..."
 #define COMMITTING "waiting for a majority to store the change ..."

@@ -11,9 +11,9 @@
 
 #include "base/err.h"
 #include "base/mono.h"
-#include "raftctl/client/client.h"
-#include "raftctl/client/error.h"
-#include "state/command.h"
+#include "client/client.h"
+#include "client/error.h"
+#include "core/state/command.h"
 
 static const char *const commands[] = {
     "status",

@@ -9,10 +9,10 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
-#include "raftctl/client/output.h"
-#include "state/command.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "core/state/command.h"
 
 static void version_and_help(void **state)
 {

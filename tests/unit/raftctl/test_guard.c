@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 #include "base/mono.h"
-#include "raftctl/process/family.h"
-#include "raftctl/process/guard.h"
+#include "supervisor/process/family.h"
+#include "supervisor/process/guard.h"
 
 enum { LONG_MS = 60000, GIVE_UP_MS = 20000 };
 

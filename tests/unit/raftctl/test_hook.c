@@ -19,7 +19,7 @@
 
 #include "base/mem.h"
 #include "base/mono.h"
-#include "raftctl/client/error.h"
+#include "client/error.h"
 #include "raftctl/follow/follow.h"
 #include "raftctl/follow/hook.h"
 #include "raftctl/follow/hook_list.h"

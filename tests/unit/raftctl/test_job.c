@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/mono.h"
-#include "raftctl/process/job.h"
+#include "supervisor/process/job.h"
 
 enum { LONG_MS = 600000, GIVE_UP_MS = 30000 };
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
 #include "raftctl/keys/key_json.h"
 
 /* In these texts, ' stands for a quote. */

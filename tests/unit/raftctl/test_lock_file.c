@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "raftctl/client/lock_file.h"
 #include "raftctl/commands.h"
 #include "raftctl/keys/words.h"
+#include "supervisor/lockfile/lock_file.h"
 
 static char dir[] = "/tmp/raftd-lock-file-XXXXXX";
 static struct words words;

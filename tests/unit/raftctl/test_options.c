@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "raftctl/client/error.h"
+#include "client/error.h"
 #include "raftctl/commands.h"
 #include "raftctl/help.h"
 #include "raftctl/keys/words.h"

@@ -14,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "raftctl/units/gate.h"
-#include "raftctl/units/packages.h"
+#include "supervisor/units/gate.h"
+#include "supervisor/units/packages.h"
 
 #define DPKG "var/lib/dpkg/"
 #define PACKAGE(name, state) "Package: " name "\nStatus: install ok " state "\nArchitecture: all\n"

@@ -14,10 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "raftctl/process/family.h"
-#include "raftctl/process/guard.h"
-#include "raftctl/process/pin.h"
-#include "raftctl/units/gate.h"
+#include "supervisor/process/family.h"
+#include "supervisor/process/guard.h"
+#include "supervisor/process/pin.h"
+#include "supervisor/units/gate.h"
 
 enum { MAPPINGS_MAX = 1024, ENFORCER_STACK_BYTES = 32 * 1024 };
 

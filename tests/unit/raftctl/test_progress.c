@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raftctl/client/progress_line.h"
+#include "client/progress_line.h"
 
 static struct progress progress;
 static struct buf out;

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "raftctl/client/answer.h"
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/terminal.h"
+#include "client/answer.h"
+#include "client/ctl.h"
+#include "client/terminal.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/watch.h"

@@ -8,10 +8,10 @@
 #include <cmocka.h>
 
 #include "base/utf8.h"
-#include "raftctl/client/terminal.h"
+#include "client/terminal.h"
+#include "core/state/span.h"
 #include "raftctl/top/layout.h"
 #include "raftctl/top/top.h"
-#include "state/span.h"
 
 _Static_assert((int)VIEW_NAME_MAX >= (int)STATE_SHORT_KEY_MAX, "the cursor holds each name");
 

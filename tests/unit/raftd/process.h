@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "wire/admin.h"
+#include "core/wire/admin.h"
 
 extern const char *process_binary; /* of raftd; the test's first argument */
 

@@ -10,10 +10,10 @@
 #include "../../lib/scale.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "node/internal.h"
+#include "core/node/internal.h"
+#include "core/state/txn.h"
 #include "raftd/show/lock_list.h"
 #include "raftd/show/lock_survey.h"
-#include "state/txn.h"
 
 static struct node *node;
 static struct state *s;

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "native/lock.h"
-#include "native/request.h"
+#include "core/native/lock.h"
+#include "core/native/request.h"
 #include "raftd/commands/commands.h"
 
 static struct config config = {.http_show_locks = true};

@@ -10,9 +10,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "state/command.h"
-#include "state/kv.h"
-#include "state/state.h"
+#include "core/state/command.h"
+#include "core/state/kv.h"
+#include "core/state/state.h"
 
 static inline struct state_txn *txn_new(void)
 {

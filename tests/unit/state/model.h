@@ -4,8 +4,8 @@
 #define RAFTD_TESTS_UNIT_STATE_MODEL_H
 
 #include "base/prng.h"
-#include "state/answer.h"
-#include "state/watch.h"
+#include "core/state/answer.h"
+#include "core/state/watch.h"
 
 enum {
     KEYS = 24,

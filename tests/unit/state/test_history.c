@@ -9,9 +9,9 @@
 
 #include "../../lib/load_rows.h"
 #include "build.h"
-#include "state/own.h"
-#include "state/saved.h"
-#include "state/watch.h"
+#include "core/state/own.h"
+#include "core/state/saved.h"
+#include "core/state/watch.h"
 
 static const struct saved_owner OWNER = {.cluster.bytes = {1}, .store.bytes = {2}};
 

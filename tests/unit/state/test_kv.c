@@ -11,7 +11,7 @@
 #include "../../lib/chance.h"
 #include "base/prng.h"
 #include "build.h"
-#include "state/kv.h"
+#include "core/state/kv.h"
 
 #define GOLDEN_KV_DIGEST 0x109ae30a0d243829U
 

@@ -10,9 +10,9 @@
 
 #include "../../lib/load_rows.h"
 #include "build.h"
-#include "state/answer.h"
-#include "state/walk.h"
-#include "state/watch.h"
+#include "core/state/answer.h"
+#include "core/state/walk.h"
+#include "core/state/watch.h"
 
 static struct world world;
 static struct state_txn *request;

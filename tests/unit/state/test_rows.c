@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "build.h"
-#include "state/rows.h"
+#include "core/state/rows.h"
 
 /* Existing data directories have these bytes, so they must never change. */
 static const uint8_t GOLDEN_KEY[] = {'k', 'n', 'a', 'm', 'e'};

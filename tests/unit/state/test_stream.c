@@ -11,7 +11,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "state/stream.h"
+#include "core/state/stream.h"
 
 static struct stream_head head_of(const char *membership)
 {

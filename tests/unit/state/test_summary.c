@@ -10,8 +10,8 @@
 
 #include "../../lib/chance.h"
 #include "base/prng.h"
-#include "state/saved.h"
-#include "state/summary.h"
+#include "core/state/saved.h"
+#include "core/state/summary.h"
 
 enum { SEEDS = 12, CHANGES = 4000, KEY_MAX = SUMMARY_KEY_SIZE + 8, BUSY_KEYS = 50000 };
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "build.h"
-#include "state/window.h"
+#include "core/state/window.h"
 
 #define GOLDEN_WINDOW_DIGEST 0x338a29ee29c70759U
 

@@ -24,7 +24,7 @@
 #include "../../lib/chance.h"
 #include "base/log.h"
 #include "base/minmax.h"
-#include "raft/raft.h"
+#include "core/raft/raft.h"
 #include "store/shape.h"
 
 #define WAIT_MS 20000

@@ -12,8 +12,8 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/raft/raft.h"
 #include "fixture.h"
-#include "raft/raft.h"
 #include "store/record.h"
 
 static void reopen(struct store **s, const char *dir, struct store_info *info)

@@ -1,6 +1,6 @@
 foreach file : ['check_plan', 'deadline']
   test('supervisor/' + file,
-    executable('test_supervisor_' + file, 'test_' + file + '.c', dependencies: [supervisor, cmocka],
+    executable('test_supervisor_' + file, 'test_' + file + '.c', dependencies: [rules, cmocka],
       include_directories: inc, c_args: unit_args))
 endforeach
 traces_args = ['-DTRACES="' + meson.current_source_dir() / 'traces"']
@@ -8,6 +8,6 @@ supervisor_test_sources = {'traces': files('trace_files.c'), 'agenda': files('tr
   'attach': files('trace_files.c'), 'hearing': [], 'providers': []}
 foreach file, sources : supervisor_test_sources
   test('supervisor/' + file,
-    executable('test_supervisor_' + file, 'test_' + file + '.c', sources, dependencies: [supervisor, cmocka],
+    executable('test_supervisor_' + file, 'test_' + file + '.c', sources, dependencies: [rules, cmocka],
       include_directories: inc, c_args: unit_args + traces_args))
 endforeach

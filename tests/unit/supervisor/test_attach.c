@@ -8,7 +8,7 @@
  * A holder's claim does not end unless `facts` says so. */
 #include <inttypes.h>
 
-#include "supervisor/attach.h"
+#include "supervisor/rules/attach.h"
 #include "trace_files.h"
 
 static struct attach attach;

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/mono.h"
-#include "supervisor/check_plan.h"
+#include "supervisor/rules/check_plan.h"
 
 enum { BEGAN = 5000 };
 

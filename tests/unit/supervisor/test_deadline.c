@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "supervisor/deadline.h"
+#include "supervisor/rules/deadline.h"
 
 static struct deadline d;
 

@@ -11,7 +11,7 @@
 
 #include "../../lib/chance.h"
 #include "../../lib/scale.h"
-#include "supervisor/attach.h"
+#include "supervisor/rules/attach.h"
 
 enum { HOSTS = 3, NOBODY = HOSTS, TICK_MS = 100, TTL_MS = 3000, LATE_MS = 15000 };
 enum { FAULTS_MS = 400000, CALM_MS = 120000, SETTLED_MS = 30000, REQUESTS = 64 };

@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "supervisor/supervisor.h"
+#include "supervisor/rules/supervisor.h"
 #include "trace_files.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

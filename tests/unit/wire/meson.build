@@ -1,6 +1,6 @@
 # The codec gives messages to others; what they own is freed by the rooms they are made for.
 wire_samples_lib = static_library('wire_samples', 'samples.c', 'samples_admin.c', 'samples_leases.c',
-  files('../../../daemon/node/types.c'),
+  files('../../../daemon/core/node/types.c'),
   include_directories: inc, dependencies: [wire, raft, proto, cmocka], c_args: unit_args)
 wire_samples = declare_dependency(link_with: wire_samples_lib, dependencies: [wire, raft, cmocka],
   include_directories: include_directories('.'))

@@ -15,8 +15,8 @@
 #include "../../lib/chance.h"
 #include "base/err.h"
 #include "base/minmax.h"
+#include "core/wire/field.h"
 #include "samples.h"
-#include "wire/field.h"
 
 struct prng sample_prng(void)
 {

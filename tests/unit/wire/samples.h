@@ -6,8 +6,8 @@
 
 #include "base/err.h"
 #include "base/prng.h"
-#include "wire/admin.h"
-#include "wire/peer.h"
+#include "core/wire/admin.h"
+#include "core/wire/peer.h"
 
 /* Seeded with RAFTD_TEST_SEED, or with 1. Prints the seed. */
 struct prng sample_prng(void);

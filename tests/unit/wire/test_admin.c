@@ -14,9 +14,9 @@
 #include "../../lib/scale.h"
 #include "admin.pb-c.h"
 #include "base/err.h"
+#include "core/state/command.h"
+#include "core/wire/field.h"
 #include "samples.h"
-#include "state/command.h"
-#include "wire/field.h"
 
 static void test_request_identity(void **arg)
 {

@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "admin.pb-c.h"
+#include "core/wire/arena.h"
 #include "peer.pb-c.h"
 #include "samples.h"
-#include "wire/arena.h"
 
 static void *take(struct arena *a, size_t size)
 {

@@ -10,8 +10,8 @@
 #include "base/err.h"
 #include "base/units.h"
 #include "base/utf8.h"
+#include "core/wire/field.h"
 #include "samples.h"
-#include "wire/field.h"
 
 static void assert_repaired(const char *in, size_t size_max, const char *expected)
 {

@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "core/wire/field.h"
 #include "peer.pb-c.h"
 #include "samples.h"
-#include "wire/field.h"
 
 #define OVER (1ULL << 63)
 

@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "core/wire/field.h"
 #include "peer.pb-c.h"
 #include "samples.h"
-#include "wire/field.h"
 
 static struct peer_hello *small_hello(struct peer_hello *h)
 {
@@ -330,7 +330,7 @@ static void test_numbers_and_ids(void **arg)
 }
 
 #define LIMIT(field, size)                                                                         \
-    ACCEPTS(#field " at its limit", hello.field.len = (size) - 1);                                 \
+    ACCEPTS(#field " at its limit", hello.field.len = (size)-1);                                   \
     REFUSES(#field " above its limit", hello.field.len = (size))
 
 static void test_text(void **arg)

@@ -1,0 +1,91 @@
+#include "client/answer.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/base64.h"
+
+json_t *answer_parse(const struct buf *text)
+{
+    return json_loadb((const char *)text->data, text->size, JSON_ALLOW_NUL, NULL);
+}
+
+bool answer_bytes(const json_t *object, const char *key, struct buf *out)
+{
+    char key_base64[32];
+    const json_t *text = json_object_get(object, key);
+
+    if (json_is_string(text)) {
+        buf_put(out, json_string_value(text), json_string_length(text));
+        return true;
+    }
+    (void)snprintf(key_base64, sizeof key_base64, "%s_base64", key);
+    text = json_object_get(object, key_base64);
+    return json_is_string(text) &&
+           base64_decode(json_string_value(text), json_string_length(text), out);
+}
+
+bool answer_escaped(const json_t *object, const char *key, struct buf *out)
+{
+    struct buf bytes = BUF_INIT;
+    const bool has = answer_bytes(object, key, &bytes);
+
+    terminal_escaped(out, bytes.data, bytes.size);
+    buf_done(&bytes);
+    return has;
+}
+
+const char *answer_text(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+uint64_t answer_number(const json_t *object, const char *key, uint64_t absent)
+{
+    const json_t *v = json_object_get(object, key);
+
+    return json_is_integer(v) ? (uint64_t)json_integer_value(v) : absent;
+}
+
+bool answer_says(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+bool answer_is(const json_t *object, const char *key, const char *text)
+{
+    const char *own = answer_text(object, key);
+    return own && strcmp(own, text) == 0;
+}
+
+const char *answer_or_dash(const json_t *object, const char *key)
+{
+    const char *text = answer_text(object, key);
+
+    return text && text[0] ? text : "-";
+}
+
+struct human_text answer_digits(const json_t *object, const char *key)
+{
+    const uint64_t v = answer_number(object, key, UINT64_MAX);
+    struct human_text digits = {"-"};
+
+    if (v != UINT64_MAX) {
+        (void)snprintf(digits.text, sizeof digits.text, "%" PRIu64, v);
+    }
+    return digits;
+}
+
+void answer_number_cell(struct table *t, const json_t *object, const char *key)
+{
+    table_cell(t, "%s", answer_digits(object, key).text);
+}
+
+void answer_duration_cell(struct table *t, const json_t *object, const char *key)
+{
+    uint64_t ms = answer_number(object, key, UINT64_MAX);
+    struct human_text duration = human_duration_text(ms);
+
+    table_cell(t, "%s", ms == UINT64_MAX ? "-" : duration.text);
+}

@@ -1,0 +1,299 @@
+#include "client/call.h"
+
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/mono.h"
+#include "client/answer.h"
+#include "client/client.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+
+int command_unanswered(struct ctl *ctl, const struct command *command, int code,
+                       struct ctl_error *e)
+{
+    if (code == -RD_EDAEMON) {
+        client_close(&ctl->client);
+    }
+    if (command->unanswered) {
+        return ctl_fail(e, -RD_EUNKNOWN_OUTCOME, "%s. %s", e->message, command->unanswered);
+    }
+    return code;
+}
+
+int command_refused(const struct command *command, const struct admin_reply *reply,
+                    struct ctl_error *e)
+{
+    static const char unknown[] = "unknown command '";
+    const struct blob *m = reply->message;
+
+    if (m && m->size > strlen(unknown) && memcmp(m->data, unknown, strlen(unknown)) == 0) {
+        (void)ctl_fail(
+            e, reply->code,
+            "raftd is older than raftctl, and does not know this request: upgrade and restart it");
+    } else if (m && m->size) {
+        (void)ctl_fail(e, reply->code, "%.*s", (int)m->size, (const char *)m->data);
+    } else {
+        (void)ctl_fail(e, reply->code, "%s%s", err_text(reply->code),
+                       reply->code == -RD_EPERMISSION && command->needs == NEEDS_OPERATOR
+                           ? ": needs root, raftd's own user or the group in [admin] group"
+                           : "");
+    }
+    if (reply->code == -RD_EPERMISSION && command->instead) {
+        (void)ctl_fail(e, e->code, "%s. Try %s", e->message, command->instead);
+    }
+    e->leader = reply->leader;
+    return reply->code;
+}
+
+int command_unreadable(const struct ctl *ctl, struct ctl_error *e)
+{
+    return ctl_fail(e, -RD_EDAEMON,
+                    "raftd at %s sent an answer that is not JSON: is it of the same version?",
+                    ctl->socket);
+}
+
+int command_reply(struct ctl *ctl, const struct command *command, const struct admin_reply *reply,
+                  struct buf *out, struct ctl_error *e)
+{
+    if (client_is_refusal(reply)) {
+        /* It is about the connection, which raftd closes. The request was not read. */
+        client_close(&ctl->client);
+    }
+    if (reply->code) {
+        return command_refused(command, reply, e);
+    }
+    if (reply->more) {
+        client_close(&ctl->client);
+        return ctl_fail(e, -RD_EDAEMON,
+                        "raftd at %s sent several replies to %s: is it of the same version?",
+                        ctl->socket, command->name);
+    }
+    if (reply->json && out) {
+        buf_put(out, reply->json->data, reply->json->size);
+    }
+    return 0;
+}
+
+/* ---- Waiting ---- */
+
+struct waiting {
+    struct ctl *ctl;
+    const struct command *command;
+    uint64_t id, deadline;
+    struct progress progress;
+    struct buf words; /* progress to print on stderr */
+};
+
+enum progress_style command_style(const struct ctl *ctl, const struct command *command)
+{
+    if (ctl->quiet || ctl->batch) {
+        return PROGRESS_SILENT;
+    }
+    if (isatty(STDERR_FILENO)) {
+        return PROGRESS_TERMINAL;
+    }
+    return command->progress ? PROGRESS_LINES : PROGRESS_SILENT;
+}
+
+/* Receive the next reply, and show progress meanwhile. */
+static int receive(struct waiting *w, struct admin_reply *out, struct ctl_error *e)
+{
+    for (;;) {
+        uint64_t due = progress_due(&w->progress);
+        int code = client_receive(w->ctl->client, mono_earlier(due, w->deadline), out, e);
+        uint64_t now = mono_now_ms();
+        if (code != -RD_ETIMEOUT || now >= w->deadline) {
+            return code;
+        }
+        progress_tick(&w->progress, now, &w->words);
+        ctl_say(&w->words);
+    }
+}
+
+/* Wait for the last reply to one request. */
+static int await_reply(struct waiting *w, struct buf *out, struct ctl_error *e)
+{
+    for (;;) {
+        struct admin_reply reply;
+        int code = receive(w, &reply, e);
+        if (code) {
+            return command_unanswered(w->ctl, w->command, code, e);
+        }
+        bool ours = reply.id == w->id || client_is_refusal(&reply);
+        bool last = ours && !(w->command->unanswered && reply.more && reply.code == 0);
+        if (last) {
+            code = command_reply(w->ctl, w->command, &reply, out, e);
+        } else if (ours) {
+            const struct blob *json = reply.json;
+            progress_take(&w->progress, json ? json->data : NULL, json ? json->size : 0,
+                          mono_now_ms(), &w->words);
+            ctl_say(&w->words);
+        } /* else a late answer to an earlier request */
+        admin_reply_done(&reply);
+        if (last) {
+            return code;
+        }
+    }
+}
+
+/* Uses only async-signal-safe functions. The signal then ends the process as usual. */
+static void on_interrupt(int number)
+{
+    static const char words[] =
+        "\nraftctl: interrupted: the change may still happen; see raftctl status\n";
+
+    (void)!write(STDERR_FILENO, words, sizeof words - 1);
+    (void)raise(number);
+}
+
+/* Handle SIGINT while a command waits. If it is ignored, it stays ignored. */
+static void mind_interrupts(bool mind)
+{
+    const struct sigaction words = {.sa_handler = on_interrupt,
+                                    .sa_flags = (int)(SA_RESETHAND | SA_NODEFER)};
+    const struct sigaction usual = {.sa_handler = SIG_DFL};
+    struct sigaction now;
+
+    if (sigaction(SIGINT, NULL, &now) == 0 && now.sa_handler == (mind ? SIG_DFL : on_interrupt)) {
+        (void)sigaction(SIGINT, mind ? &words : &usual, NULL);
+    }
+}
+
+static int await(struct ctl *ctl, const struct command *command, uint64_t id, uint64_t deadline,
+                 struct buf *out, struct ctl_error *e)
+{
+    struct waiting w = {.ctl = ctl, .command = command, .id = id, .deadline = deadline};
+    enum progress_style style = command_style(ctl, command);
+
+    mind_interrupts(command->progress && style != PROGRESS_SILENT);
+    progress_begin(&w.progress, style, mono_now_ms());
+    progress_await(&w.progress, "waiting for the answer (no leader yet?) ...");
+    int code = await_reply(&w, out, e);
+    mind_interrupts(false);
+    progress_end(&w.progress, &w.words);
+    ctl_say(&w.words);
+    return code;
+}
+
+uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv)
+{
+    return (uint32_t)options_number(inv, OPT_TIMEOUT, ctl->timeout_ms);
+}
+
+void command_name_request(const struct command *command, struct admin_request *req)
+{
+    if (!req->command[0]) {
+        memcpy(req->command, command->name, strlen(command->name) + 1);
+    }
+}
+
+int command_ask(struct ctl *ctl, const struct command *command, struct admin_request *req,
+                struct buf *out, struct ctl_error *e)
+{
+    uint64_t timeout_ms = req->timeout_ms;
+    uint64_t deadline = ctl_deadline(timeout_ms + CTL_GRACE_MS);
+    int code =
+        ctl->client ? 0 : client_open(ctl->socket, ctl_deadline(timeout_ms), &ctl->client, e);
+
+    if (code) {
+        return code;
+    }
+    command_name_request(command, req);
+    code = client_send(ctl->client, req, deadline, e);
+    if (code) {
+        /* Part of a frame may have been sent, so the connection cannot be used any more. */
+        client_close(&ctl->client);
+        return code;
+    }
+    return await(ctl, command, req->id, deadline, out, e);
+}
+
+json_t *command_ask_json(struct ctl *ctl, const struct command *command, struct admin_request *req,
+                         struct ctl_error *e)
+{
+    struct buf text = BUF_INIT;
+    int code = command_ask(ctl, command, req, &text, e);
+    json_t *answer = code ? NULL : answer_parse(&text);
+
+    if (code == 0 && !answer) {
+        (void)command_unreadable(ctl, e);
+    }
+    buf_done(&text);
+    return answer;
+}
+
+json_t *command_query(struct ctl *ctl, const char *name, struct admin_request req,
+                      struct ctl_error *e)
+{
+    req.timeout_ms = req.timeout_ms ? req.timeout_ms : (uint32_t)ctl->timeout_ms;
+    return command_ask_json(ctl, command_find(ctl->commands, name), &req, e);
+}
+
+/* Exit status, or a negative code. */
+static int judge(const struct ctl *ctl, const struct invocation *inv, const struct buf *answer,
+                 struct ctl_error *e)
+{
+    json_t *json = answer_parse(answer);
+    int code = json ? inv->command->judge(json, e) : command_unreadable(ctl, e);
+
+    json_decref(json);
+    return code;
+}
+
+static int ask_once(struct ctl *ctl, const struct invocation *inv, struct buf *out,
+                    struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = inv->command->fill ? inv->command->fill(inv, &req, e) : 0;
+
+    code = code ? code : command_ask(ctl, inv->command, &req, out, e);
+    admin_request_done(&req);
+    return code;
+}
+
+int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
+                 struct ctl_error *e)
+{
+    call_fn *call = inv->set[OPT_PREFIX] ? inv->command->call_prefix : inv->command->call;
+    int code = call ? call(ctl, inv, out, e) : ask_once(ctl, inv, out, e);
+
+    return code == 0 && inv->command->judge ? judge(ctl, inv, out, e) : code;
+}
+
+static int print(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                 struct ctl_error *e)
+{
+    struct buf text = BUF_INIT;
+    json_t *json = answer_parse(answer);
+
+    if (!ctl->json && !json) {
+        return command_unreadable(ctl, e);
+    }
+    if (!ctl->json) {
+        inv->command->render(&(struct result){ctl, inv, json}, &text);
+    }
+    int code = ctl->json ? ctl_write_line(answer, e) : ctl_print(&text, e);
+    if (code == 0 && inv->command->advise && !ctl->quiet) {
+        inv->command->advise(ctl, inv, json);
+    }
+    json_decref(json);
+    return code;
+}
+
+int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct buf answer = BUF_INIT;
+    run_fn *run = inv->set[OPT_WATCH] ? inv->command->run_watch : inv->command->run;
+
+    if (run) {
+        return run(ctl, inv, e);
+    }
+    int status = command_call(ctl, inv, &answer, e);
+    int code = status < 0 ? status : print(ctl, inv, &answer, e);
+    buf_done(&answer);
+    return code ? code : status;
+}

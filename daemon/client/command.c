@@ -1,0 +1,150 @@
+#include "client/command.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/similar.h"
+
+const struct command *command_find(const struct command *table, const char *name)
+{
+    for (const struct command *c = table; c->name; c++) {
+        if (strcmp(c->name, name) == 0) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
+struct command_args command_args(const struct command *command)
+{
+    struct command_args a = {0};
+
+    for (const char *word = command->args; *word && !a.rest; word += strspn(word, " ")) {
+        a.min += *word != '[';
+        a.max++;
+        a.rest = word[*word == '['] == '-' ? word : NULL;
+        word += strcspn(word, " ");
+    }
+    return a;
+}
+
+static bool is_listed(const enum option_id *list, enum option_id option)
+{
+    while (*list != OPT_END && *list != option) {
+        list++;
+    }
+    return *list != OPT_END;
+}
+
+bool command_takes(const struct command *command, enum option_id option)
+{
+    return is_listed(command->options, option);
+}
+
+bool command_requires(const struct command *command, enum option_id option)
+{
+    return is_listed(command->required, option);
+}
+
+/* ---- Near misses ---- */
+
+/* Names of the same commands in etcdctl, consul, redis-cli and shells. */
+static const struct {
+    const char *command;
+    const char *others[6]; /* up to NULL */
+} elsewhere[] = {
+    {"members", {"member list", "operator raft", "member", "peers", "nodes"}},
+    {"add-server", {"member add", "add", "join"}},
+    {"remove-server", {"member remove", "remove", "leave", "force-leave"}},
+    {"promote", {"member promote"}},
+    {"set-address", {"member update"}},
+    {"health", {"endpoint health", "ping"}},
+    {"restore", {"snapshot restore"}},
+    {"check", {"snapshot status"}},
+    {"put", {"kv put", "set"}},
+    {"get", {"kv get"}},
+    {"del", {"kv delete", "delete", "rm", "unset"}},
+    {"export", {"kv export", "dump"}},
+    {"import", {"kv import"}},
+    {"add-lease", {"lease grant"}},
+    {"renew-lease", {"lease keep-alive"}},
+    {"remove-lease", {"lease revoke"}},
+    {"leases", {"lease", "ttl"}},
+    {"list", {"ls", "keys", "scan", "kv"}},
+    {"transfer", {"move-leader"}},
+    {"batch", {"txn"}},
+    {"watch", {"monitor", "subscribe"}},
+    {"status", {"info", "endpoint"}},
+    {"backup", {"snapshot", "save"}},
+    {"lock", {"elect", "flock"}},
+};
+
+/* Two words count more than one. */
+static const char *by_other_word(const char *name, const char *next)
+{
+    const size_t size = strlen(name);
+    const char *found = NULL;
+    for (size_t i = 0; i < sizeof elsewhere / sizeof elsewhere[0]; i++) {
+        for (const char *const *other = elsewhere[i].others; *other; other++) {
+            if (strcasecmp(*other, name) == 0) {
+                found = elsewhere[i].command;
+            } else if (next && strncasecmp(*other, name, size) == 0 && (*other)[size] == ' ' &&
+                       strcasecmp(*other + size + 1, next) == 0) {
+                return elsewhere[i].command;
+            }
+        }
+    }
+    return found;
+}
+
+/* The command that begins with `name`, as replace-server with "replace". NULL: none, or several. */
+static const char *by_beginning(const struct command *table, const char *name)
+{
+    const char *found = NULL;
+
+    for (const struct command *c = table; c->name; c++) {
+        if (strncmp(c->name, name, strlen(name)) == 0) {
+            if (found) {
+                return NULL;
+            }
+            found = c->name;
+        }
+    }
+    return found;
+}
+
+/* The number of wrong letters that is allowed. For a command that changes something it is small:
+ * "remote" or "pub" may mean anything. */
+static uint32_t slips_max(const struct command *c, const char *name)
+{
+    enum { LONG = 6 };
+    bool changes = c->unanswered || command_takes(c, OPT_DATA_DIR);
+
+    return !changes ? 2 : strlen(name) >= LONG && strncmp(c->name, name, 2) == 0 ? 1 : 0;
+}
+
+static const char *by_letters(const struct command *table, const char *name)
+{
+    const char *nearest = NULL;
+    uint32_t least = UINT32_MAX;
+
+    for (const struct command *c = table; c->name; c++) {
+        uint32_t d = similar_distance(name, c->name);
+        if (d < least && d <= slips_max(c, name)) {
+            least = d;
+            nearest = c->name;
+        }
+    }
+    return nearest;
+}
+
+const char *command_nearest(const struct command *table, const char *name, const char *next)
+{
+    const char *nearest = by_other_word(name, next);
+
+    if (!nearest && strlen(name) >= 3) {
+        nearest = by_beginning(table, name);
+        nearest = nearest ? nearest : by_letters(table, name);
+    }
+    return nearest;
+}

@@ -1,0 +1,37 @@
+#include "client/holder_text.h"
+
+#include <inttypes.h>
+
+#include "base/human.h"
+#include "client/answer.h"
+#include "client/terminal.h"
+
+bool holder_put_member(const json_t *holder, struct buf *out)
+{
+    const char *name = answer_text(holder, "member_name");
+    uint64_t id = answer_number(holder, "member", 0);
+
+    if (name) {
+        terminal_safe(out, name);
+    } else if (id) {
+        buf_printf(out, "node %" PRIu64, id);
+    }
+    return id != 0;
+}
+
+void holder_put_pause(const json_t *lock, const char *name, uint64_t now_ms, struct buf *out)
+{
+    const json_t *pause = json_object_get(lock, "paused");
+    const uint64_t since_ms = answer_number(pause, "since_ms", 0);
+
+    buf_put_str(out, answer_number(pause, "member", 0) ? "paused on " : "paused and stopped");
+    (void)holder_put_member(pause, out);
+    if (now_ms >= since_ms + 1000) {
+        buf_printf(out, " for %s", human_duration_text(now_ms - since_ms).text);
+    }
+    if (json_object_get(pause, "last")) {
+        buf_put_str(out, ", last held on ");
+        (void)holder_put_member(json_object_get(pause, "last"), out);
+    }
+    buf_printf(out, ". raftctl resume %s ends that", name);
+}

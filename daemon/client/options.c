@@ -1,0 +1,638 @@
+#include "client/options.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/typed.h"
+#include "base/units.h"
+#include "client/command.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "config/config.h"
+#include "core/state/command.h"
+
+static const char *const wait_choices[] = {"has-leader", "leader", "voter", "caught-up", NULL};
+static const char *const op_choices[] = {"put", "get", NULL};
+
+#define DAY_MS CTL_TIMEOUT_MAX_MS
+
+/* No error repeats the line of an invitation, which is a secret. */
+#define LINE_PREFIX "raftd_invite_"
+#define NO_LINE_HERE                                                                               \
+    "an invitation is a secret, and other users can see a command line. Run raftctl join "         \
+    "without it, and paste it there, or use a pipe"
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers" /* most are KEY_NONE */
+const struct option ctl_options[OPT_COUNT] = {
+    [OPT_SOCKET] = {"socket", 's', OPTION_TEXT, "PATH", 0, 0, NULL,
+                    "raftd's admin socket (or RAFTCTL_SOCKET; default " CTL_SOCKET_DEFAULT ")",
+                    KEY_FIXED},
+    [OPT_JSON] = {"json", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                  "results and errors as JSON on standard output"},
+    [OPT_TIMEOUT] = {"timeout", 0, OPTION_DURATION, "DUR", 1, DAY_MS, NULL,
+                     "how long to wait for an answer, as in 500ms, 2s, 1m (default 10s)"},
+    [OPT_QUIET] = {"quiet", 'q', OPTION_FLAG, NULL, 0, 0, NULL,
+                   "no notes, only results and errors"},
+    [OPT_HELP] = {"help", 'h', OPTION_FLAG, NULL, 0, 0, NULL, "show help and exit"},
+    [OPT_VERSION] = {"version", 'V', OPTION_FLAG, NULL, 0, 0, NULL, "show the version and exit"},
+    [OPT_IF_REVISION] = {"if-revision", 0, OPTION_NUMBER, "N", 0, UINT64_MAX, NULL,
+                         "only if the key was last changed at revision N; 0: only if absent"},
+    [OPT_FENCE] = {"fence", 0, OPTION_NUMBER, "N", 1, UINT64_MAX, NULL,
+                   "only while the leader's term is N; for a lock, while its holder has fence N"},
+    [OPT_LOCK] = {"lock", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
+                  "the lock that the command, or its --fence, refers to"},
+    [OPT_VALUE] =
+        {"value", 0, OPTION_TEXT, "V", 0, 0, NULL,
+         "what holder shows, such as an address (default: --address, or this host's name)",
+         KEY_LIVE},
+    [OPT_WATCH] = {"watch", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "also print each change, until interrupted"},
+    [OPT_STALE] = {"stale", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "answer at once from this node's own state, which may be old"},
+    [OPT_LIMIT] = {"limit", 0, OPTION_NUMBER, "N", 1, UINT64_MAX, NULL, "at most N keys"},
+    [OPT_KEYS_ONLY] = {"keys-only", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                       "keys and the sizes of their values"},
+    [OPT_FROM] = {"from", 0, OPTION_TEXT, "KEY", 0, 0, NULL,
+                  "begin with this key, or the next one"},
+    [OPT_PREFIX] = {"prefix", 0, OPTION_FLAG, NULL, 0, 0, NULL, "all keys that begin with KEY"},
+    [OPT_TTL] = {"ttl", 0, OPTION_DURATION, "D", 1, STATE_TTL_MAX_S * 1000, NULL,
+                 "a new lease, which expires D after its last renewal, as in 30s", KEY_FIXED},
+    [OPT_LEASE] = {"lease", 0, OPTION_TEXT, "LEASE", 0, 0, NULL,
+                   "the key is deleted when this lease ends"},
+    [OPT_LEASED] = {"leased", 0, OPTION_FLAG, NULL, 0, 0, NULL, "also the keys that have a lease"},
+    [OPT_AFTER] = {"after", 0, OPTION_NUMBER, "REVISION", 0, INT64_MAX, NULL,
+                   "begin with the changes after this revision (default: the current one)"},
+    [OPT_FOR] = {"for", 0, OPTION_CHOICE, "has-leader|leader|voter|caught-up", 0, 0, wait_choices,
+                 "has-leader: a leader is known; leader: this node leads; voter: this node is a "
+                 "voter; caught-up: this node has applied all committed entries"},
+    [OPT_CLIENTS] = {"clients", 0, OPTION_NUMBER, "N", 1, 10000, NULL,
+                     "clients, each with one request open at a time (default 1)"},
+    [OPT_CONNECTIONS] = {"connections", 0, OPTION_NUMBER, "C", 1, 200, NULL,
+                         "connections the clients share (default: as clients, at most 8)"},
+    [OPT_SIZE] = {"size", 0, OPTION_SIZE, "B", 0, STATE_VALUE_MAX, NULL,
+                  "bytes per value, as in 128 or 4K (default 128)"},
+    [OPT_DURATION] = {"duration", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
+                      "how long the load lasts (default 5s)"},
+    [OPT_OP] = {"op", 0, OPTION_CHOICE, "put|get", 0, 0, op_choices,
+                "what the clients do (default put)"},
+    [OPT_KEEP] = {"keep", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                  "do not delete the keys that the run has written"},
+    [OPT_KEEP_NEWEST] = {"keep", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
+                         "FILE is a directory, which keeps the N newest backups"},
+    [OPT_DATA_DIR] = {"data-dir", 0, OPTION_TEXT, "D", 0, 0, NULL,
+                      "the data directory (default: data_dir of the configuration)"},
+    [OPT_LEARNER] = {"learner", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                     "keep it a learner, which has all data and no vote"},
+    [OPT_NO_WAIT] = {"no-wait", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                     "return when the change has begun"},
+    [OPT_FORCE] = {"force", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "do it although it is unsafe; first read the error that comes without --force",
+                   KEY_FIXED},
+    [OPT_MEMBERS] = {"members", 0, OPTION_TEXT, "ID[@HOST:PORT][,...]", 0, 0, NULL,
+                     "the remaining members of the cluster, which all become voters"},
+    [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
+                      "continue with this revision (default: the microseconds since 1970)"},
+    [OPT_TERM] = {"term", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
+                  "continue with this term (default: the hundredths of a second since 1970)"},
+    [OPT_ID] = {"id", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
+                "the id of the node (default: as configured, or as in the backup)"},
+    [OPT_ADDRESS] = {"address", 0, OPTION_TEXT, "HOST:PORT", 0, 0, NULL,
+                     "the address that other members connect to (default: as for --id)"},
+    [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
+                      "a floating address, which this host has only while it holds the lock; "
+                      "can be repeated. 'dev IF' and 'label LABEL' may follow it",
+                      KEY_FIXED},
+    [OPT_INTERFACE] = {"interface", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
+                       "the interface for --address (default: the one that has its subnet)",
+                       KEY_FIXED},
+    [OPT_UNIT] = {"unit", 0, OPTION_TEXT, "UNIT", 0, 0, NULL,
+                  "a systemd unit that runs only on the holder; can be repeated", KEY_FIXED},
+    [OPT_FORCE_UNMOUNT] = {"force-unmount", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                           "kill the processes that keep a mount of --unit busy when it stops",
+                           KEY_LIVE},
+    [OPT_ATTACH] = {"attach", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                    "calls a provider: SCRIPT where prints here or elsewhere, and SCRIPT move "
+                    "routes the address to this host",
+                    KEY_FIXED, SCRIPT_WITH_ARGUMENTS},
+    [OPT_ATTACH_INTERVAL] = {"attach-interval", 0, OPTION_DURATION, "D", 100, DAY_MS, NULL,
+                             "time between two calls of SCRIPT where (default 30s)", KEY_LIVE},
+    [OPT_ATTACH_TIMEOUT] = {"attach-timeout", 0, OPTION_DURATION, "D", 100, DAY_MS, NULL,
+                            "time for the address to arrive; one call may take a third of it "
+                            "(default 1m)",
+                            KEY_LIVE},
+    [OPT_READY] = {"ready", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                   "this host is in the lock's queue only while this shell command exits with 0",
+                   KEY_LIVE, SCRIPT_PLAIN},
+    [OPT_NOTIFY] = {"notify", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                    "gets keepalived's arguments: INSTANCE, the name, and MASTER, BACKUP or FAULT",
+                    KEY_LIVE, SCRIPT_WITH_ARGUMENTS},
+    [OPT_NOTIFY_TIMEOUT] = {"notify-timeout", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                            "--notify is ended if it runs longer (default 30s; 0s: no limit)",
+                            KEY_LIVE},
+    [OPT_PREFER] = {"prefer", 0, OPTION_TEXT, "MEMBER", 0, 0, NULL,
+                    "the lock moves to this member's host when that host is ready", KEY_LIVE},
+    [OPT_LOCK_FILE] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
+                       "read options from this file, with lines such as: ttl = 10s"},
+    [OPT_DRY_RUN] = {"dry-run", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                     "show and check the options and the file, and take no lock"},
+    [OPT_CLEAN_UP] =
+        {"clean-up", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+         "for ExecStopPost= of raftd-lock@.service: end what a killed raftctl has left"},
+    [OPT_RELOAD] = {"reload", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                    "for ExecReload= of raftd-lock@.service: apply the changes of its file"},
+    [OPT_HOOK] = {"hook", 0, OPTION_TEXT, "DIR|CMD", 0, 0, NULL,
+                  "a directory whose executable files run in the order of their names, or one "
+                  "executable file; they get no arguments"},
+    [OPT_HOOK_TIMEOUT] = {"hook-timeout", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                          "a hook that runs longer gets SIGTERM, and SIGKILL 2s later, with its "
+                          "process group (default 30s; 0s: no limit)"},
+    [OPT_WAIT_TIMEOUT] = {"wait-timeout", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                          "give up if CMD cannot start by then (default: never; 0: try once)",
+                          KEY_FIXED},
+    [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                   "time from SIGTERM to SIGKILL, less if the lease ends before (default 2s)",
+                   KEY_LIVE},
+    [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                   "a shell command that exits with 0 while CMD works", KEY_LIVE, SCRIPT_PLAIN},
+    [OPT_CHECK_INTERVAL] = {"check-interval", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
+                            "time from the start of one check to the next (default 2s)", KEY_LIVE},
+    [OPT_CHECK_TIMEOUT] = {"check-timeout", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
+                           "a check that runs longer is killed, and has failed (default 2s)",
+                           KEY_LIVE},
+    [OPT_CHECK_FAILURES] = {"check-failures", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
+                            "stop CMD after N failed checks in a row (default 3)", KEY_LIVE},
+    [OPT_CHECK_START] = {"check-start", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                         "failures count after the first success, or after this time (default 1m)",
+                         KEY_LIVE},
+    [OPT_REBOOT] = {"reboot", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                    "run systemctl reboot, after CMD if there is one"},
+    [OPT_RELEASE] = {"release", 0, OPTION_TEXT, "MEMBER", 0, 0, NULL,
+                     "only take the permit from a member that will not return soon"},
+    [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
+                       "exit 0 if the cluster works and tolerates N more failures"},
+    [OPT_EVERY] = {"every", 0, OPTION_DURATION, "D", ADMIN_EVERY_MS_MIN, ADMIN_EVERY_MS_MAX, NULL,
+                   "the length of a period, as in 15m, 24h, 7d or month"},
+    [OPT_RETRY] = {"retry", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "a run that failed or whose host died does not count"},
+    [OPT_FORGET] = {"forget", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                    "delete the record of the last run"},
+    [OPT_STOP] = {"stop", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                  "stop the service, and keep it down on all hosts"},
+    [OPT_CONFIG] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
+                    "the configuration of this node (default " CONFIG_DEFAULT_PATH ")"},
+    [OPT_NAME] = {"name", 0, OPTION_TEXT, "CLUSTER", 0, 0, NULL, "the name of the new cluster"},
+    [OPT_ADVERTISE] = {"advertise", 0, OPTION_TEXT, "HOST[:PORT]", 0, 0, NULL,
+                       "the address that other members connect to (default port 7400)"},
+    [OPT_CA_KEY] = {"ca-key", 0, OPTION_TEXT, "FILE", 0, 0, NULL,
+                    "the key of the authority (default: tls/ca.key beside the configuration)"},
+    [OPT_DAYS] = {"days", 0, OPTION_NUMBER, "N", 1, 7300, NULL,
+                  "the node's certificate is valid for N days (default: 10 years)"},
+    [OPT_REPLACE] = {"replace", 0, OPTION_TEXT, "OLD", 0, 0, NULL,
+                     "the new host takes the place of this member, given by its id or name"},
+    [OPT_RENEW] = {"renew", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "a new certificate for the member NAME; the cluster does not change"},
+    [OPT_HOST] = {"host", 0, OPTION_TEXT, "NAME[,...]", 0, 0, NULL,
+                  "more names or IP addresses for the certificate, which HTTPS clients use"},
+};
+#pragma GCC diagnostic pop
+
+/* Options that mean something else for one command. */
+static const struct {
+    const char *command;
+    enum option_id option;
+    const char *help;
+} own_helps[] = {
+    {"lock", OPT_FORCE, "take --address even if another host answers for it"},
+    {"lock", OPT_CHECK_START,
+     "failures count after the first success, or after this time (default 1m). If it is given, "
+     "it also limits the start of the units"},
+    {"lock", OPT_TTL, "how long a host that has failed keeps the lock (default 10s)"},
+    {"once", OPT_TTL, "how long a host that has failed keeps the job's lock (default 10s)"},
+    {"drain", OPT_FORCE, "also stop the holders that have no standby"},
+    {"evict", OPT_FORCE, "also a stuck holder, whose units then run beside the next one"},
+    {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
+    {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
+    {"join", OPT_FORCE,
+     "go on if this host lacks the invited address, if no member answers, or if a renewed "
+     "certificate has fewer names"},
+    {"maintain", OPT_CHECK,
+     "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},
+    {"maintain", OPT_WAIT_TIMEOUT, "give up if it cannot begin by then (default: never)"},
+    {"maintain", OPT_FORCE, "go without a spare voter or a standby, but not without the permit"},
+    {"maintain", OPT_CLEAN_UP, "for raftd-maintain.service: end the maintenance after a boot"},
+    {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
+    {"once", OPT_WAIT_TIMEOUT,
+     "the longest wait for another run or holder (default and limit: one period, at least 30s)"},
+};
+
+const char *options_help(const struct command *command, enum option_id id)
+{
+    for (size_t i = 0; i < sizeof own_helps / sizeof own_helps[0]; i++) {
+        if (own_helps[i].option == id && strcmp(own_helps[i].command, command->name) == 0) {
+            return own_helps[i].help;
+        }
+    }
+    return ctl_options[id].help;
+}
+
+struct parser {
+    const struct command *commands;
+    uint32_t count, at;
+    char *const *words;
+    uint32_t line;  /* of a file; 0: the command line */
+    bool only_args; /* after -- */
+    bool unknown;   /* the command is; the words after it are ignored */
+    struct invocation *inv;
+    struct ctl_error *error; /* code 0: no mistake yet */
+};
+
+static bool option_applies(const struct command *command, enum option_id id)
+{
+    return id < OPT_GLOBALS || (command && command_takes(command, id));
+}
+
+/* Only the first mistake is reported, because later ones are often caused by it. */
+#define MISTAKE(p, ...)                                                                            \
+    do {                                                                                           \
+        if ((p)->error->code == 0) {                                                               \
+            (void)ctl_fail((p)->error, -RD_EUSAGE, __VA_ARGS__);                                   \
+        }                                                                                          \
+    } while (0)
+
+static void take_choice(struct parser *p, const struct option *o, const char *text,
+                        uint64_t *number)
+{
+    char list[128] = "";
+
+    for (uint64_t i = 0; o->choices[i]; i++) {
+        if (strcasecmp(o->choices[i], text) == 0) {
+            *number = i;
+            return;
+        }
+        size_t used = strlen(list);
+        (void)snprintf(list + used, sizeof list - used, "%s%s", i ? ", " : "", o->choices[i]);
+    }
+    MISTAKE(p, "--%s: '%s' is not one of: %s", o->name, text, list);
+}
+
+static bool is_month(const char *text)
+{
+    const char *word = typed_skip_blanks(text + (text[0] == '1' || text[0] == '@'));
+
+    return !strcasecmp(word, "month") || !strcasecmp(word, "months") ||
+           !strcasecmp(word, "monthly") || !strcasecmp(word, "mo");
+}
+
+static void take_duration(struct parser *p, const struct option *o, const char *text,
+                          uint64_t *number)
+{
+    const bool is_long = o->low >= 1000;
+    uint64_t v = 0;
+
+    if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
+        MISTAKE(p,
+                "--%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
+                "h with its unit, as in %s",
+                o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
+                o->high / 3600000, is_long ? "15m, 24h, 7d or month" : "500ms or 2s");
+        return;
+    }
+    *number = v;
+}
+
+static void take_number(struct parser *p, const struct option *o, const char *text,
+                        uint64_t *number)
+{
+    uint64_t v = 0;
+    int code = o->kind == OPTION_SIZE ? units_parse_size(text, &v)
+                                      : units_parse_number(text, 0, UINT64_MAX, &v);
+
+    if (code) {
+        MISTAKE(p, "--%s: '%s' is not a %s", o->name, text,
+                o->kind == OPTION_SIZE ? "size, as in 128 or 4K" : "number");
+    } else if (v < o->low) {
+        MISTAKE(p, "--%s: '%s' is below the minimum, %" PRIu64, o->name, text, o->low);
+    } else if (v > o->high) {
+        MISTAKE(p, "--%s: '%s' is above the limit, %" PRIu64, o->name, text, o->high);
+    } else {
+        *number = v;
+    }
+}
+
+uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent)
+{
+    return inv->set[id] ? inv->number[id] : absent;
+}
+
+struct option_values *options_values(struct invocation *inv, enum option_id id)
+{
+    return id == OPT_FLOATING ? &inv->addresses : id == OPT_UNIT ? &inv->units : NULL;
+}
+
+const char *options_text(const struct invocation *inv, enum option_id id, uint32_t number)
+{
+    if (id == OPT_FLOATING || id == OPT_UNIT) {
+        const struct option_values *values = id == OPT_UNIT ? &inv->units : &inv->addresses;
+
+        return number < values->count ? values->text[number] : NULL;
+    }
+    if (number || !inv->set[id]) {
+        return NULL;
+    }
+    return ctl_options[id].kind == OPTION_FLAG ? "yes" : inv->text[id];
+}
+
+bool options_differ(const struct invocation *a, const struct invocation *b, enum option_id id)
+{
+    if (ctl_options[id].kind != OPTION_TEXT) {
+        return a->set[id] != b->set[id] || (a->set[id] && a->number[id] != b->number[id]);
+    }
+    for (uint32_t i = 0;; i++) {
+        const char *of_a = options_text(a, id, i), *of_b = options_text(b, id, i);
+
+        if (!of_a || !of_b || strcmp(of_a, of_b) != 0) {
+            return of_a || of_b;
+        }
+    }
+}
+
+static void add_value(struct parser *p, enum option_id id, struct option_values *values)
+{
+    const int most = id == OPT_UNIT ? OPTION_UNITS_MAX : OPTION_VALUES_MAX;
+
+    if ((int)values->count == most) {
+        MISTAKE(p, "--%s: '%s' is one too many; a lock can have at most %d", ctl_options[id].name,
+                p->inv->text[id], most);
+    } else {
+        values->line[values->count] = p->line;
+        values->text[values->count++] = p->inv->text[id];
+    }
+    p->inv->text[id] = values->text[0];
+    p->inv->line[id] = values->line[0];
+}
+
+/* Remove quotes and a comment. A key, name, value or script is taken byte for byte. */
+static const char *read_typed(enum option_id id, char *typed)
+{
+    const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
+
+    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || ctl_options[id].script
+               ? typed
+               : typed_read(typed, how | TYPED_ARGUMENT, NULL);
+}
+
+/* `given` is NULL for a flag without a value. */
+static void take_value(struct parser *p, enum option_id id, const char *given)
+{
+    const struct option *o = &ctl_options[id];
+    uint64_t *number = &p->inv->number[id];
+    const char *text = given ? given : "";
+
+    p->inv->set[id] = true;
+    p->inv->text[id] = text;
+    p->inv->line[id] = p->line;
+    if (options_values(p->inv, id)) {
+        add_value(p, id, options_values(p->inv, id));
+    }
+    switch (o->kind) {
+    case OPTION_FLAG: /* --json=no has the same effect as no --json */
+        if (given && units_parse_yes_no(given, &p->inv->set[id])) {
+            MISTAKE(p, "--%s: '%s' is neither yes nor no", o->name, given);
+        }
+        break;
+    case OPTION_TEXT:
+        if (!text[0] && id != OPT_VALUE) {
+            MISTAKE(p, "--%s: the value is empty", o->name);
+        }
+        break;
+    case OPTION_NUMBER:
+    case OPTION_SIZE:
+        take_number(p, o, text, number);
+        break;
+    case OPTION_DURATION:
+        if (id != OPT_EVERY || !is_month(text)) { /* a month is the number 0 */
+            take_duration(p, o, text, number);
+        }
+        break;
+    case OPTION_CHOICE:
+        take_choice(p, o, text, number);
+        break;
+    }
+}
+
+int options_take(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
+                 struct ctl_error *e)
+{
+    e->code = 0;
+    take_value(&(struct parser){.inv = inv, .line = line, .error = e}, id, text);
+    return e->code;
+}
+
+/* By its letter, if `size` is 0. Options of different commands may have the same name. */
+static enum option_id find(const struct command *command, const char *name, size_t size)
+{
+    for (enum option_id id = 0; id < OPT_COUNT; id++) {
+        const struct option *o = &ctl_options[id];
+        const bool is_named =
+            size ? strlen(o->name) == size && memcmp(o->name, name, size) == 0 : o->letter == *name;
+
+        if (is_named && option_applies(command, id)) {
+            return id;
+        }
+    }
+    return OPT_COUNT;
+}
+
+static void unknown_option(struct parser *p, const char *word)
+{
+    const struct command *c = p->inv->command;
+    const bool is_lock =
+        strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
+
+    if (c && is_lock && c->names_lock) {
+        MISTAKE(
+            p,
+            "%s does not take the option '%s': give the name without --lock, as in raftctl %s NAME",
+            c->name, word, c->name);
+    } else if (c) {
+        MISTAKE(p, "%s does not take the option '%s' (write -- before a value that begins with -)",
+                c->name, word);
+    } else {
+        MISTAKE(p,
+                "unknown option '%s' before the command (a command's own options stand after it)",
+                word);
+    }
+}
+
+/* The value is part of the word (`inside`), or it is the next word. */
+static void take_option(struct parser *p, enum option_id id, const char *word, char *inside)
+{
+    if (id >= OPT_COUNT) {
+        unknown_option(p, word);
+        return;
+    }
+    const struct option *o = &ctl_options[id];
+    if (!o->value) {
+        take_value(p, id, inside ? read_typed(id, inside) : NULL);
+        return;
+    }
+    if (!inside) {
+        if (p->at == p->count) {
+            MISTAKE(p, "--%s needs a value: --%s %s", o->name, o->name, o->value);
+            return;
+        }
+        inside = p->words[p->at++];
+    }
+    if (id >= OPT_GLOBALS && p->inv->set[id] && !options_values(p->inv, id)) {
+        MISTAKE(p, "--%s is given twice", o->name); /* it is not clear which one was meant */
+        return;
+    }
+    take_value(p, id, read_typed(id, inside));
+}
+
+static void take_long(struct parser *p, char *word)
+{
+    char *equals = strchr(word, '=');
+    size_t size = equals ? (size_t)(equals - word) - 2 : strlen(word) - 2;
+
+    take_option(p, find(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
+}
+
+/* -q, -s PATH, -sPATH, -qs PATH */
+static void take_letters(struct parser *p, char *word)
+{
+    for (char *c = word + 1; *c; c++) {
+        enum option_id id = find(p->inv->command, c, 0);
+        bool with_value = id < OPT_COUNT && ctl_options[id].value;
+        take_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
+        if (id == OPT_COUNT || with_value) {
+            return;
+        }
+    }
+}
+
+static void take_command(struct parser *p, const char *word)
+{
+    p->inv->command = p->unknown ? NULL : command_find(p->commands, word);
+    if (p->inv->command || p->error->code) {
+        return; /* after an unknown option the word may be its value */
+    }
+    p->unknown = true;
+    const char *near =
+        command_nearest(p->commands, word, p->at < p->count ? p->words[p->at] : NULL);
+    if (near) {
+        MISTAKE(p, "there is no command '%s'; did you mean '%s'?", word, near);
+    } else {
+        MISTAKE(p, "there is no command '%s'", word);
+    }
+}
+
+static void unexpected_argument(struct parser *p, const char *word)
+{
+    const struct invocation *inv = p->inv;
+    const bool is_watch = strcmp(inv->command->name, "watch") == 0;
+
+    if (strcmp(inv->command->name, "join") == 0) {
+        MISTAKE(p, NO_LINE_HERE);
+    } else if (inv->args_count && strcmp(inv->command->name, "transfer") != 0) {
+        MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
+    } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
+        MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word, word,
+                is_watch ? "; for keys: watch-key" : "");
+    } else {
+        MISTAKE(p, "unexpected argument '%s'%s", word, is_watch ? " (for keys: watch-key)" : "");
+    }
+}
+
+static void take_argument(struct parser *p, const char *word)
+{
+    struct invocation *inv = p->inv;
+    const struct command_args args = command_args(inv->command);
+
+    if (args.rest && inv->args_count + 1 == args.max) {
+        inv->args_count++;
+        inv->rest = p->words + p->at - 1;
+        p->at = p->count;
+        return;
+    }
+    if (args.rest && p->only_args) {
+        MISTAKE(p, "an argument is missing before --: %s", inv->command->args);
+    }
+    if (inv->args_count == args.max) {
+        unexpected_argument(p, word);
+        return;
+    }
+    inv->args[inv->args_count++] = word;
+}
+
+static void check_complete(struct parser *p)
+{
+    struct invocation *inv = p->inv;
+
+    if (inv->set[OPT_HELP] || inv->set[OPT_VERSION]) {
+        return;
+    }
+    if (!inv->command) {
+        MISTAKE(p, "a command is missing");
+        return;
+    }
+    const bool needs_no_cmd = inv->set[OPT_FLOATING] || inv->set[OPT_ATTACH] ||
+                              inv->set[OPT_UNIT] || inv->set[OPT_LOCK_FILE] ||
+                              inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD];
+    if (inv->args_count + needs_no_cmd < command_args(inv->command).min) {
+        MISTAKE(p, "an argument is missing: %s", inv->command->args);
+    }
+    for (const enum option_id *o = inv->command->required; *o != OPT_END; o++) {
+        if (!inv->set[*o]) {
+            MISTAKE(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].value);
+        }
+    }
+}
+
+/* Is the word a number, as in "put n -5"? No option has a digit as its letter. */
+static bool is_number(const struct parser *p, const char *word)
+{
+    const struct command *c = p->inv->command;
+
+    return c && c->args[0] && !command_args(c).rest &&
+           isdigit((unsigned char)word[1 + (word[1] == '.')]);
+}
+
+int options_parse(const struct command *commands, uint32_t count, char *const *words,
+                  struct invocation *out, struct ctl_error *e)
+{
+    struct parser p = {
+        .commands = commands, .count = count, .words = words, .inv = out, .error = e};
+
+    *out = (struct invocation){.rest = words + count};
+    e->code = 0;
+    while (p.at < count) {
+        char *word = words[p.at++];
+        bool is_option = !p.only_args && word[0] == '-' && word[1] && !is_number(&p, word);
+        if (is_option && strcmp(word, "--") == 0) {
+            p.only_args = true;
+        } else if (is_option && word[1] == '-') {
+            take_long(&p, word);
+        } else if (is_option) {
+            take_letters(&p, word);
+        } else {
+            if (out->command) {
+                take_argument(&p, word);
+            } else {
+                take_command(&p, word);
+            }
+        }
+    }
+    check_complete(&p);
+    if (e->code && strstr(e->message, LINE_PREFIX)) {
+        (void)ctl_fail(e, -RD_EUSAGE, NO_LINE_HERE);
+    }
+    if (e->code && out->command) {
+        e->status = out->command->usage_status;
+    }
+    return e->code;
+}

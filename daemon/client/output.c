@@ -1,0 +1,185 @@
+#include "client/output.h"
+#include "base/fd.h"
+#include "base/utf8.h"
+#include "client/ctl.h"
+#include "client/error.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static int put_piece(const char *piece, size_t size, void *out)
+{
+    buf_put(out, piece, size);
+    return 0;
+}
+
+json_t *ctl_number(uint64_t number)
+{
+    return json_integer((json_int_t)number);
+}
+
+void ctl_put_json(const json_t *value, struct buf *out)
+{
+    (void)json_dump_callback(value, put_piece, out, JSON_COMPACT | JSON_REAL_PRECISION(12));
+}
+
+void ctl_put_new_json(json_t *value, struct buf *out)
+{
+    ctl_put_json(value, out);
+    json_decref(value);
+}
+
+void ctl_error_json(const struct ctl_error *e, struct buf *out)
+{
+    json_t *leader = e->leader ? json_integer(e->leader) : NULL;
+    json_t *line = e->line ? ctl_number(e->line) : NULL;
+    ctl_put_new_json(json_pack("{s:{s:s, s:s, s:o?, s:o*}}", "error", "code",
+                               ctl_code_name(e->code), "message", e->message, "leader", leader,
+                               "line", line),
+                     out);
+}
+
+int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e)
+{
+    /* A bad command line, and a raftd that does not answer, need no code. */
+    const bool has_code = e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->is_routine;
+    struct buf out = BUF_INIT;
+    struct ctl_error ignored;
+
+    if (ctl->json) {
+        ctl_error_json(e, &out);
+        (void)ctl_print_result(ctl, &out, &ignored);
+    } else {
+        (void)fprintf(stderr, "raftctl: %s%s%s%s%s", command ? command : "", command ? ": " : "",
+                      has_code ? ctl_code_name(e->code) : "", has_code ? ": " : "", e->message);
+        (void)fprintf(stderr,
+                      e->leader && e->code == -RD_ENOT_LEADER ? " (the leader is node %u)\n" : "\n",
+                      e->leader);
+    }
+    return e->status ? e->status : err_exit_ctl(e->code);
+}
+
+__attribute__((format(printf, 2, 0))) static void put_line(struct buf *text, const char *format,
+                                                           va_list args)
+{
+    buf_vprintf(text, format, args);
+    size_t size = strlen(buf_str(text));
+    utf8_make_printable(text->data, size);
+    (void)fprintf(stderr, "%s\n", (const char *)text->data);
+    buf_done(text);
+}
+
+void ctl_note(const struct ctl *ctl, const char *format, ...)
+{
+    struct buf text = BUF_INIT;
+    va_list args;
+
+    if (ctl->quiet) {
+        return;
+    }
+    va_start(args, format);
+    put_line(&text, format, args);
+    va_end(args);
+}
+
+void ctl_say(struct buf *words)
+{
+    if (words->size) { /* an empty buffer may have no data */
+        (void)fwrite(words->data, 1, words->size, stderr);
+    }
+    buf_done(words);
+}
+
+void ctl_warn(const char *command, const char *format, ...)
+{
+    struct buf text = BUF_INIT;
+    va_list args;
+
+    buf_printf(&text, "raftctl: %s: ", command);
+    va_start(args, format);
+    put_line(&text, format, args);
+    va_end(args);
+}
+
+/* JSON has escaped only the control characters of ASCII. */
+int ctl_write(const struct buf *out, struct ctl_error *e)
+{
+    struct buf safe = BUF_INIT;
+
+    if (isatty(STDOUT_FILENO)) {
+        buf_put_visible(&safe, out->data, out->size);
+        out = &safe;
+    }
+    int code = fd_write_all(STDOUT_FILENO, out->data, out->size);
+    buf_done(&safe);
+    return code
+               ? ctl_fail(e, code, "cannot write the result to standard output: %s", err_text(code))
+               : 0;
+}
+
+int ctl_write_line(struct buf *out, struct ctl_error *e)
+{
+    buf_put_u8(out, '\n');
+    return ctl_write(out, e);
+}
+
+int ctl_print_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+{
+    if (!ctl->streams) {
+        return ctl_print_line(out, e);
+    }
+    (void)fprintf(stderr, "%s\n", buf_str(out));
+    buf_done(out);
+    return 0;
+}
+
+int ctl_print(struct buf *out, struct ctl_error *e)
+{
+    int code = ctl_write(out, e);
+
+    buf_done(out);
+    return code;
+}
+
+int ctl_print_line(struct buf *out, struct ctl_error *e)
+{
+    buf_put_u8(out, '\n');
+    return ctl_print(out, e);
+}
+
+int ctl_print_json(json_t *value, struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+
+    ctl_put_new_json(value, &out);
+    return ctl_print_line(&out, e);
+}
+
+int ctl_printf(struct ctl_error *e, const char *format, ...)
+{
+    struct buf out = BUF_INIT;
+    va_list args;
+
+    va_start(args, format);
+    buf_vprintf(&out, format, args);
+    va_end(args);
+    return ctl_print(&out, e);
+}
+
+int ctl_read(struct buf *in, size_t size)
+{
+    enum { READ_SIZE = 64 * 1024 };
+
+    while (in->size < size) {
+        buf_reserve(in, READ_SIZE);
+        ssize_t n = read(STDIN_FILENO, in->data + in->size, READ_SIZE);
+        if (n == 0 || (n < 0 && errno != EINTR)) {
+            return n ? -errno : 0;
+        }
+        in->size += n > 0 ? (size_t)n : 0;
+    }
+    return 1;
+}

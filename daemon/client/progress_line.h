@@ -1,0 +1,64 @@
+/* progress_line.h - shows the progress of a command while it waits.
+ *
+ * Nothing is shown in the first PROGRESS_CALM_MS, so a quick command prints no progress. After
+ * that, the reports of raftd are shown. If there is none within PROGRESS_UNHEARD_MS, a terminal
+ * shows the text of progress_await().
+ *
+ * A terminal shows one line, which is overwritten, and removed at the end. Other outputs get a new
+ * line for each step. If the text changes within a step, they get at most one new line every
+ * PROGRESS_EVERY_MS.
+ *
+ * Pure: the caller gives the time (mono_now_ms()), and text is appended to a buf. Threads: any.
+ * Ownership: a progress owns its texts until progress_end(). */
+#ifndef RAFTD_CLIENT_PROGRESS_LINE_H
+#define RAFTD_CLIENT_PROGRESS_LINE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+enum {
+    PROGRESS_CALM_MS = 200,
+    PROGRESS_UNHEARD_MS = 2000,
+    PROGRESS_EVERY_MS = 2000,
+    PROGRESS_STEP_SIZE = 41,
+};
+
+enum progress_style {
+    PROGRESS_SILENT,
+    PROGRESS_LINES,
+    PROGRESS_TERMINAL, /* one line, overwritten */
+};
+
+struct progress {
+    enum progress_style style;
+    uint64_t began;
+    bool heard; /* raftd has reported progress */
+    bool waits; /* the newest text is not shown yet */
+    char step[PROGRESS_STEP_SIZE];
+    struct buf text;
+    uint64_t told_at; /* when a text was last shown */
+    char told_step[PROGRESS_STEP_SIZE];
+    struct buf told; /* the text shown last; empty: none yet */
+};
+
+void progress_begin(struct progress *p, enum progress_style style, uint64_t now);
+
+/* Set the text that a terminal shows until raftd reports progress. Each byte of it has to take one
+ * column. */
+void progress_await(struct progress *p, const char *words);
+
+/* Take a report of raftd: {"progress":{...}}. Anything else is shown as an unknown step. A step
+ * that only a newer raftd knows is shown by its name. */
+void progress_take(struct progress *p, const void *json, size_t json_size, uint64_t now,
+                   struct buf *out);
+
+/* When to call progress_tick() if nothing else happens; UINT64_MAX: not at all. */
+uint64_t progress_due(const struct progress *p);
+void progress_tick(struct progress *p, uint64_t now, struct buf *out);
+
+void progress_end(struct progress *p, struct buf *out);
+
+#endif

@@ -1,0 +1,310 @@
+#include "client/terminal.h"
+
+#include <langinfo.h>
+#include <locale.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "base/linkage.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
+
+/* ---- Characters ---- */
+
+/* Read one character. A byte that is not UTF-8 counts as a control character. */
+static wchar_t take_char(const char **text)
+{
+    const uint8_t *p = (const uint8_t *)*text;
+    size_t size = *p < 0x80 ? 1 : utf8_sequence(p, strnlen(*text, 4));
+
+    *text += size ? size : 1;
+    return size ? (wchar_t)utf8_decode(p, size) : 0x7f;
+}
+
+void terminal_use_locale(void)
+{
+    /* ssh passes on the name of a locale that this host may not have. */
+    if (!setlocale(LC_CTYPE, "")) {           /* NOLINT(concurrency-mt-unsafe): one thread */
+        (void)setlocale(LC_CTYPE, "C.UTF-8"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    if (linkage_is_static() && strcmp(nl_langinfo(CODESET), "UTF-8") != 0) {
+        (void)setlocale(LC_CTYPE, "C"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+}
+
+wchar_t terminal_take(const char **text)
+{
+    wchar_t c = take_char(text);
+
+    return wcwidth(c) < 0 ? L'?' : c;
+}
+
+static size_t take_width(const char **text)
+{
+    return (size_t)wcwidth(terminal_take(text));
+}
+
+size_t terminal_width(const char *text)
+{
+    size_t width = 0;
+
+    while (*text) {
+        width += take_width(&text);
+    }
+    return width;
+}
+
+void terminal_fill(struct buf *out, char c, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        buf_put_u8(out, (uint8_t)c);
+    }
+}
+
+void terminal_cut(struct buf *out, const char *text, size_t columns)
+{
+    enum { DOTS = 2 };
+    const char *end = text;
+    const char *next = text;
+    size_t width = 0;
+
+    if (terminal_width(text) <= columns) {
+        buf_put_str(out, text);
+        return;
+    }
+    for (size_t more = take_width(&next); width + more + DOTS <= columns;
+         more = take_width(&next)) {
+        width += more;
+        end = next;
+    }
+    buf_put(out, text, (size_t)(end - text));
+    terminal_fill(out, '.', columns - width);
+}
+
+void terminal_safe(struct buf *out, const char *text)
+{
+    while (*text) {
+        const char *begin = text;
+        if (utf8_is_control((uint32_t)take_char(&text))) {
+            buf_put_u8(out, '?');
+        } else {
+            buf_put(out, begin, (size_t)(text - begin));
+        }
+    }
+}
+
+void terminal_printf(struct buf *out, const char *format, ...)
+{
+    const bool is_line = format[strlen(format) - 1] == '\n';
+    struct buf text = BUF_INIT;
+    va_list args;
+
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    text.size -= is_line;
+    terminal_safe(out, buf_str(&text));
+    buf_put_str(out, is_line ? "\n" : "");
+    buf_done(&text);
+}
+
+/* Scripts get all characters beyond ASCII as they are. */
+void terminal_escaped(struct buf *out, const void *data, size_t size)
+{
+    const uint8_t *p = data;
+
+    while (size) {
+        size_t n = utf8_sequence(p, size);
+        if (*p == '\n' || *p == '\t' || *p == '\\') {
+            buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
+        } else if (n == 0 ||
+                   (utf8_is_control(utf8_decode(p, n)) && (n == 1 || isatty(STDOUT_FILENO)))) {
+            buf_printf(out, "\\x%02x", *p);
+            n = 1;
+        } else {
+            buf_put(out, p, n);
+        }
+        p += n;
+        size -= n;
+    }
+}
+
+/* ---- Tables ---- */
+
+void table_cell(struct table *t, const char *format, ...)
+{
+    struct buf text = BUF_INIT;
+    va_list args;
+
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    terminal_safe(&t->cells, buf_str(&text));
+    buf_put_u8(&t->cells, 0);
+    buf_done(&text);
+}
+
+/* Marks the columns to leave out. Returns the gap between the others. */
+static size_t table_hide(const struct table *t, const size_t *widths, bool *hidden)
+{
+    size_t gaps = t->columns - 1;
+    size_t width = gaps;
+
+    for (uint32_t i = 0; i < t->columns; i++) {
+        width += widths[i];
+    }
+    if (t->width_max == 0 || width + gaps <= t->width_max) {
+        return 2;
+    }
+    for (uint32_t i = 0; i < t->columns && t->spare[i] && width > t->width_max; i++) {
+        hidden[t->spare[i]] = true;
+        width -= widths[t->spare[i]] + 1;
+    }
+    return 1;
+}
+
+/* The same, and narrows the columns that may be cut. They share the free space equally. */
+static size_t table_fit(const struct table *t, size_t *widths, bool *hidden)
+{
+    size_t missing[TABLE_COLUMNS_MAX] = {0};
+    size_t used = 0; /* with a gap behind the last column */
+
+    for (uint32_t i = 0; t->width_max && i < t->columns; i++) {
+        missing[i] = t->cut_to[i] && widths[i] > t->cut_to[i] ? widths[i] - t->cut_to[i] : 0;
+        widths[i] -= missing[i];
+    }
+    size_t gap = table_hide(t, widths, hidden);
+    for (uint32_t i = 0; i < t->columns; i++) {
+        used += hidden[i] ? 0 : widths[i] + gap;
+    }
+    for (size_t round = 0; round < t->width_max; round++) {
+        for (uint32_t i = 0; i < t->columns && used < t->width_max + gap; i++) {
+            bool grows = !hidden[i] && round < missing[i];
+            widths[i] += grows;
+            used += grows;
+        }
+    }
+    return gap;
+}
+
+static void put_cell(const struct table *t, const char *text, size_t columns, struct buf *out)
+{
+    size_t rest = terminal_width(text);
+    size_t kept = t->keeps_ends && rest > columns ? columns / 2 : 0;
+    const char *end = text;
+
+    while (rest > kept) {
+        rest -= take_width(&end);
+    }
+    terminal_cut(out, text, columns - rest);
+    buf_put_str(out, rest ? end : "");
+}
+
+void table_heads(struct table *t, const char *const *heads)
+{
+    for (t->columns = 0; heads[t->columns]; t->columns++) {
+        table_cell(t, "%s", heads[t->columns]);
+    }
+}
+
+void table_end(struct table *t, struct buf *out)
+{
+    size_t widths[TABLE_COLUMNS_MAX] = {0};
+    const char *cells = (const char *)t->cells.data;
+    uint32_t column = 0;
+
+    for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
+        size_t width = terminal_width(cells + at);
+        widths[column] = max_u64(width, widths[column]);
+        column = (column + 1) % t->columns;
+    }
+    bool hidden[TABLE_COLUMNS_MAX] = {0};
+    size_t gap = table_fit(t, widths, hidden);
+    size_t owed = 0; /* blanks that are written only if text follows */
+    for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
+        size_t width = terminal_width(cells + at);
+        size_t pad = widths[column] > width ? widths[column] - width : 0;
+        if (t->right[column] && !hidden[column]) {
+            owed += pad;
+            pad = 0;
+        }
+        if (cells[at] && !hidden[column]) {
+            terminal_fill(out, ' ', owed);
+            put_cell(t, cells + at, widths[column], out);
+            owed = 0;
+        }
+        owed += hidden[column] ? 0 : pad + gap;
+        column = (column + 1) % t->columns;
+        if (column == 0) {
+            buf_put_u8(out, '\n');
+            owed = 0;
+        }
+    }
+    buf_done(&t->cells);
+}
+
+/* ---- Width and colours ---- */
+
+bool terminal_has_colour(void)
+{
+    const char *never = getenv("NO_COLOR"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    const char *term = getenv("TERM");      /* NOLINT(concurrency-mt-unsafe): one thread */
+
+    return isatty(STDOUT_FILENO) && !(never && never[0]) && term && strcmp(term, "dumb") != 0;
+}
+
+size_t terminal_columns(void)
+{
+    enum { USUAL = 80, LEAST = 40 };
+    struct winsize window = {0};
+
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) != 0) {
+        return 0;
+    }
+    return window.ws_col == 0 ? USUAL : max_u64(window.ws_col, LEAST);
+}
+
+/* Where to break a line: at the last blank behind column `from` that leaves at most `columns`, else
+ * at the next blank. NULL: the line is short enough or has no blank. Colours take no columns. */
+static const char *find_break(const char *line, size_t from, size_t columns)
+{
+    const char *found = NULL;
+    size_t column = 0;
+
+    for (const char *at = line; *at && *at != '\n';) {
+        if (*at == '\x1b') {
+            at += strcspn(at, "m") + 1;
+            continue;
+        }
+        found = *at == ' ' && column > from ? at : found;
+        column += take_width(&at);
+        if (column > columns && found) {
+            return found;
+        }
+    }
+    return NULL;
+}
+
+void terminal_wrap(struct buf *out, size_t begin, size_t indent, size_t columns)
+{
+    char *text = mem_strdup(buf_str(out) + begin);
+    const char *line = text;
+    size_t column = 0; /* where `line` begins */
+
+    out->size = columns ? begin : out->size;
+    while (columns && *line) {
+        const char *place = find_break(line, column ? 0 : indent, columns - column);
+        const char *end = place ? place : line + strcspn(line, "\n");
+        buf_put(out, line, (size_t)(end - line));
+        buf_put_u8(out, '\n');
+        column = place ? indent : 0;
+        terminal_fill(out, ' ', column);
+        line = *end ? end + 1 : end;
+    }
+    mem_free(text);
+}

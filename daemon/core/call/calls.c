@@ -1,0 +1,600 @@
+#include "core/call/calls.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/err.h"
+
+enum { TEXT_KEEP = 256 << 10 }; /* a larger buffer is freed after its step */
+enum {
+    WRITES_MAX = STATE_WINDOW_MAX / 8 * 7
+}; /* the rest is for the entrance that keeps the order */
+
+bool share_take(const struct calls *calls, struct share *share)
+{
+    mono_ms now = calls->config.clock();
+
+    share->until = share->steps ? share->until : now + SHARE_MS;
+    return share->steps++ < SHARE_STEPS + share->more_steps && now < share->until;
+}
+
+enum lane entrance_lanes(const struct entrance *e)
+{
+    return e->is_resting ? LANE_NORMAL : LANES;
+}
+
+void calls_each(struct calls *calls, call_step *visit)
+{
+    for (uint32_t i = 0; i < calls->slots_count; i++) {
+        if (calls->slots[i].call) {
+            visit(calls->slots[i].call);
+        }
+    }
+}
+
+/* The call no longer waits for anything. Only when all answers of the node's turn are delivered,
+ * because the token is used again. */
+static void withdraw(struct call *call)
+{
+    if (call->ask && !call->queue) {
+        node_cancel(call->calls->config.node, call->token);
+    }
+    blob_unref(blob_take(&call->txn));
+    call->ask = ASK_NOTHING;
+    call->next = NULL;
+}
+
+/* ---- Life ---- */
+
+const struct call_error *calls_stop_error(bool may_change)
+{
+    static const struct call_error errors[] = {
+        {.code = -RD_ENOT_READY, .why = "this raftd is stopping: ask another member"},
+        {.code = -RD_EUNKNOWN_OUTCOME,
+         .why = "this raftd is stopping; the change may still happen"}};
+
+    return &errors[may_change];
+}
+
+void calls_init(struct calls *calls, const struct calls_config *config)
+{
+    *calls = (struct calls){.config = *config};
+    calls->scratch.spare = &calls->chunks;
+    TAILQ_INIT(&calls->asking);
+    TAILQ_INIT(&calls->blocked);
+    TAILQ_INIT(&calls->deferred);
+}
+
+struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *model)
+{
+    rd_assert(calls->entrances_count < CALLS_ENTRANCES_MAX);
+    struct entrance *e = &calls->entrances[calls->entrances_count++];
+
+    *e = *model;
+    e->calls = calls;
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        TAILQ_INIT(&e->ready[lane]);
+    }
+    return e;
+}
+
+void calls_drain(struct entrance *entrance)
+{
+    entrance->is_draining = true;
+    entrance->calls->reviews_all = true;
+}
+
+static void cut_at_stop(struct call *call)
+{
+    call->entrance->is_draining = true;
+    withdraw(call);
+    call_cut(call, calls_stop_error(call->kind == CALL_WRITE));
+}
+
+void calls_done(struct calls *calls)
+{
+    calls_each(calls, cut_at_stop);
+    ties_done(&calls->ties);
+    timers_clear(&calls->renewals);
+    mem_free(calls->slots);
+    heap_done(&calls->heap);
+    pool_done(&calls->scratch);
+    mem_cache_done(&calls->chunks);
+    buf_done(&calls->text);
+}
+
+/* The review comes before the next step of any call, so a doomed one never runs without its
+ * user. */
+void calls_replace_users(struct calls *calls,
+                         const struct user *(*find)(const void *arg, const struct user *user),
+                         const void *arg)
+{
+    for (uint32_t i = 0; i < calls->slots_count; i++) {
+        struct call *call = calls->slots[i].call;
+
+        if (call && call->user) {
+            call->user = find(arg, call->user);
+            call->is_doomed = !call->user;
+        }
+    }
+    calls->reviews_all = true;
+}
+
+void calls_abandon(struct call *call)
+{
+    call->is_abandoned = true;
+    call_review_by(call, 0);
+}
+
+/* ---- New calls ---- */
+
+/* A client must not trust the silence of a node that may be cut off from the others. But the first
+ * question of a call has a deadline of its own, and the node's refusal says more. */
+static mono_ms isolated_at(const struct call *call)
+{
+    mono_ms since = call->calls->leaderless_since;
+    bool is_beginning = call->steps == 1 && (call->ask || call->queue);
+    bool outlasts = call->outlasts_leader && !call->calls->is_behind;
+    bool is_endless = call->is_held || (call->is_duplex && call->method->flags & METHOD_STREAM);
+
+    if (!since || !is_endless || !call->client || outlasts || is_beginning) {
+        return UINT64_MAX;
+    }
+    return mono_later(since, call->began) +
+           (mono_ms)(call->wants_leader ? CALL_IMPATIENT_T : CALL_ISOLATED_T) *
+               call->calls->config.election_timeout_ms;
+}
+
+static void take_step(struct call *call, call_step *step)
+{
+    struct calls *calls = call->calls;
+
+    call->next = NULL;
+    call->needs_answer = false;
+    call_review_by(call, call->is_abandoned && call->client ? 0 : UINT64_MAX);
+    call->steps++;
+    calls->running = call;
+    step(call);
+    pool_done(&calls->scratch);
+    if (calls->text.capacity > TEXT_KEEP) {
+        buf_done(&calls->text);
+    }
+    if (calls->running) {
+        rd_assert(call->next); /* the rule of call.h */
+        call_review_by(call, call->entrance->is_draining ? calls->now : isolated_at(call));
+    }
+}
+
+static void refuse_held(struct call *call)
+{
+    call_refuse_held(call, refuse_held);
+}
+
+static void raised(struct call *call)
+{
+    if (call_lacks_level(call)) {
+        (void)call_failed(call);
+    } else {
+        call->code = 0;
+        call->method->run(call);
+    }
+}
+
+/* A held call that writes or has a lease is a contestant's. */
+static bool is_admitted(struct call *call)
+{
+    const unsigned flags = call->method->flags;
+
+    if (call->is_guest) {
+        return !(flags & (METHOD_HELD | METHOD_SETTLES));
+    }
+    return !(flags & METHOD_HELD) || call_hold(call, call->kind == CALL_WRITE || call->lease) ||
+           flags & METHOD_MANY;
+}
+
+static void begin(struct call *call)
+{
+    if (call->method->flags & METHOD_HELD && node_is_removed(call->calls->config.node)) {
+        call_fail(call, -RD_EREMOVED, node_removed_text);
+        return;
+    }
+    if (!is_admitted(call)) {
+        refuse_held(call);
+        return;
+    }
+    if (call_lacks_level(call)) {
+        call_write(call, state_txn_of(NULL, NULL), raised);
+    } else {
+        call->method->run(call);
+    }
+}
+
+void calls_start(struct call *call)
+{
+    take_step(call, begin);
+}
+
+/* ---- Refusals ---- */
+
+void refusal_no_lease(uint64_t id, char *text, size_t text_size)
+{
+    (void)snprintf(text, text_size,
+                   "there is no lease %" PRIx64 ": if it has expired or was removed, its keys are "
+                   "deleted; get a new one with add-lease",
+                   id);
+}
+
+static void no_space_text(const struct node_answer *answer, char *text, size_t text_size)
+{
+    char quota[80] = "more than storage.state_max_bytes of the leader";
+
+    if (answer->quota) {
+        (void)snprintf(quota, sizeof quota, "storage.state_max_bytes of the leader is %" PRIu64,
+                       answer->quota);
+    }
+    (void)snprintf(text, text_size,
+                   "the state would have %" PRIu64 " bytes, %s; deletes still work",
+                   answer->result.actual, quota);
+}
+
+void refusal_explain(const struct node_answer *answer, char *text, size_t text_size)
+{
+    int code = answer->code ? answer->code : answer->result.code;
+
+    if (answer->message[0]) {
+        (void)snprintf(text, text_size, "%s", answer->message);
+    } else if (code == -RD_ECONFLICT && answer->result.actual == 0) {
+        (void)snprintf(text, text_size, "the key does not exist");
+    } else if (code == -RD_ECONFLICT) {
+        (void)snprintf(text, text_size, "the key's mod_revision is %" PRIu64,
+                       answer->result.actual);
+    } else if (code == -RD_ESTALE_FENCE) {
+        (void)snprintf(text, text_size, "the term is %" PRIu64 " now", answer->result.actual);
+    } else if (code == -RD_ENO_LEASE) {
+        refusal_no_lease(answer->result.actual, text, text_size);
+    } else if (code == -RD_ENO_SPACE) {
+        no_space_text(answer, text, text_size);
+    } else {
+        (void)snprintf(text, text_size, "%s", err_text(code));
+    }
+}
+
+/* ---- The node's turn ---- */
+
+/* Any leader counts that may answer. On a slow link it may never have a valid lease, and a new one
+ * answers before this node has learnt of its first commit. A node that is behind has no use of its
+ * leader: its clients would wait for changes that it does not see. */
+void calls_begin(struct calls *calls, mono_ms now)
+{
+    struct raft_view view;
+
+    calls->now = now;
+    raft_view_get(node_raft(calls->config.node), &view);
+    bool hears_one = view.leader && now < view.leader_contact + calls->config.election_timeout_ms;
+    bool is_behind = node_is_behind(calls->config.node, now);
+
+    calls->reviews_all |= is_behind && !calls->is_behind;
+    calls->is_behind = is_behind;
+    if (view.state == RAFT_LEADER || (hears_one && !is_behind)) {
+        calls->leaderless_since = 0;
+    } else if (!calls->leaderless_since) {
+        calls->leaderless_since = now;
+        calls->reviews_all = true;
+    }
+}
+
+static void ask_node(struct node *node, struct call *call)
+{
+    if (call->is_hopeless) {
+        blob_unref(blob_take(&call->txn));
+        node_refuse(node, call->token, call->ask == ASK_WRITE);
+    } else if (call->ask == ASK_WRITE) {
+        if (call->entrance->keeps_order) {
+            node_write(node, call->token, blob_take(&call->txn), call->deadline);
+        } else {
+            node_transact(node, call->token, blob_take(&call->txn), call->deadline);
+        }
+    } else if (call->ask == ASK_READ) {
+        node_read(node, call->token, call->deadline);
+    } else if (call->ask == ASK_RENEW) {
+        call_note_renewal(call);
+        node_renew_lease(node, call->token, call->lease, call->deadline);
+    } else if (call->ask == ASK_TRANSFER) {
+        node_change(node, call->token,
+                    &(struct peer_change){.kind = PEER_CHANGE_TRANSFER, .id = call->successor},
+                    call->deadline);
+    } else if (call->ask == ASK_PROGRESS) {
+        node_ask_progress(node, call->token, call->deadline);
+    } else if (call->ask == ASK_CONFIRM) {
+        node_confirm_lease(node, call->token, call->lease, call->deadline);
+    } else if (call->leases_count) {
+        node_time_leases(node, call->token, call->leases, call->leases_count, call->deadline);
+    } else {
+        node_time_leases(node, call->token, &call->lease, 1, call->deadline);
+    }
+}
+
+static mono_ms deferred_due(const struct calls *calls)
+{
+    const struct call *first = TAILQ_FIRST(&calls->deferred);
+
+    if (!first) {
+        return UINT64_MAX;
+    }
+    return node_writes_begun(calls->config.node) < WRITES_MAX ? calls->now : first->deadline;
+}
+
+/* Thousands of clients may write at once, and none of them would ask again after a refusal. */
+static bool has_to_wait(const struct call *call)
+{
+    return call->ask == ASK_WRITE && !call->is_hopeless && !call->entrance->keeps_order &&
+           method_lane(call->method) == LANE_NORMAL &&
+           node_writes_begun(call->calls->config.node) >= WRITES_MAX;
+}
+
+void calls_ask(struct calls *calls)
+{
+    struct call *call;
+
+    while (deferred_due(calls) <= calls->now) {
+        call = TAILQ_FIRST(&calls->deferred);
+        call_enqueue(call, NULL);
+        call->is_hopeless = calls->now >= call->deadline;
+        ask_node(calls->config.node, call);
+    }
+    while ((call = TAILQ_FIRST(&calls->asking)) != NULL) {
+        call_enqueue(call, has_to_wait(call) ? &calls->deferred : NULL);
+        if (!call->queue) {
+            ask_node(calls->config.node, call);
+        }
+    }
+}
+
+bool calls_own(uint64_t token)
+{
+    return token & CALL_TOKEN;
+}
+
+/* A renewal promises a whole TTL, which a revocation on its way would cut short. */
+static void follow_ties(struct call *call)
+{
+    struct ties *ties = &call->calls->ties;
+
+    if (call->ask == ASK_WRITE && call->grants) {
+        call->grants = false;
+        if (call->code == 0) {
+            ties_grant(ties, call_state(call), call->lease, call->result.index, call->owner);
+        }
+    } else if (call->ask == ASK_RENEW) {
+        const struct tie *tie = ties_find(ties, call_state(call), call->lease);
+
+        if (tie && tie->is_revoked) {
+            call->time = (struct peer_lease){.id = call->lease, .keep = true};
+        }
+    }
+}
+
+/* The next step may run in a later turn. A read is still linearizable then. */
+void calls_answer(struct calls *calls, struct node_answer *answer)
+{
+    struct call *call = calls->slots[answer->token >> 32U].call;
+
+    rd_assert(call->ask && !call->queue);
+    if (answer->more) {
+        return;
+    }
+    answer_free(call->found);
+    mem_free(call->times);
+    call->found = answer->found;
+    call->times = answer->leases;
+    answer->found = NULL;
+    answer->leases = NULL;
+    call->time = call->times ? call->times->items[0] : call->time;
+    call->code = call->is_hopeless && answer->code != -RD_EREMOVED ? -RD_ENO_LEADER : answer->code;
+    call->leader = answer->leader;
+    call->result = answer->result;
+    if (call->code) {
+        refusal_explain(answer, call->why, sizeof call->why);
+    }
+    follow_ties(call);
+    call->ask = ASK_NOTHING;
+    call_resume(call);
+}
+
+void calls_wake(struct calls *calls, uint64_t token)
+{
+    struct call *call = calls->slots[token >> 32U].call;
+
+    if (call->on_ready) {
+        call->on_ready(call, token % CALL_TOKEN);
+    }
+    call_wake(call);
+}
+
+/* ---- The review: what time, clients and the process do to calls that wait ---- */
+
+static bool has_no_end(const struct call *call)
+{
+    bool is_ready = call->queue == &call->entrance->ready[LANE_URGENT] ||
+                    call->queue == &call->entrance->ready[LANE_NORMAL];
+
+    return !is_ready &&
+           (call->method->flags & METHOD_HELD ? call->ask != ASK_WRITE
+                                              : call->expects_more && call->inputs_count == 0);
+}
+
+/* NULL: it goes on. */
+static const struct call_error *reason_to_cut(const struct call *call)
+{
+    static const struct call_error no_user = {
+        .code = -RD_ENO_USER, .why = "the line of this user in [api] users has changed"};
+    static const struct call_error isolated = {
+        .code = -RD_ENO_QUORUM,
+        .why = "this node has had no leader for 10 election timeouts, and does not know what has "
+               "changed: ask another member"};
+    static const struct call_error behind = {.code = -RD_ENO_LEADER, .why = node_behind_text};
+
+    if (call->is_doomed) {
+        return &no_user;
+    }
+    if (call->calls->now >= isolated_at(call)) {
+        return call->calls->is_behind ? &behind : &isolated;
+    }
+    return call->entrance->is_draining && has_no_end(call) ? calls_stop_error(false) : NULL;
+}
+
+void calls_drop(struct call *call)
+{
+    withdraw(call);
+    call->client = NULL;
+    call->stop = NULL;
+    if (call->leave) {
+        call->timeout_ms = 0;
+        call_yield(call, call->leave);
+    } else {
+        call_cut(call, NULL);
+    }
+}
+
+static void plan_review(struct call *call)
+{
+    struct calls *calls = call->calls;
+
+    if (calls->now >= call->sleeps_until) {
+        call_resume(call);
+    }
+    mono_ms at = mono_earlier(isolated_at(call), call->sleeps_until);
+    at = mono_earlier(at, call->entrance->is_draining ? calls->now + SHARE_MS : UINT64_MAX);
+    call_review_by(call, at);
+}
+
+static void review(struct call *call)
+{
+    const struct call_error *why = reason_to_cut(call);
+    bool drains = call->entrance->is_draining;
+
+    if (drains && call->stop && !call->is_abandoned && !call->is_doomed) {
+        withdraw(call);
+        call_yield(call, call->stop);
+        call->stop = NULL;
+        plan_review(call);
+    } else if (why) {
+        withdraw(call);
+        call_cut(call, call->is_abandoned ? NULL : why);
+    } else if (call->is_abandoned && call->client && !call->needs_answer) {
+        call->sink->cut(call->client, NULL);
+        calls_drop(call);
+    } else if (drains && call->ask && calls_lack_leader(call->calls, CALL_LEADERLESS_T)) {
+        withdraw(call);
+        call_end(call, calls_stop_error(true));
+    } else {
+        plan_review(call);
+    }
+}
+
+/* A removed node gets no more changes, so a call that has sent everything would wait for ever. */
+static void cut_if_idle(struct call *call)
+{
+    if (call->is_held && call->client && !call->ask && !call->queue) {
+        withdraw(call);
+        call_cut(call, &(struct call_error){.code = -RD_EREMOVED, .why = node_removed_text});
+    }
+}
+
+/* ---- Steps ---- */
+
+static void resume_blocked(struct calls *calls)
+{
+    for (struct call *call = TAILQ_FIRST(&calls->blocked), *next; call; call = next) {
+        next = TAILQ_NEXT(call, link);
+        if (call->sink->has_room(call->client)) {
+            call->entrance->resumed_at = calls->now;
+            call_resume(call);
+        }
+    }
+}
+
+/* A keepalive takes three steps. With a single share, a busy port would take in more than it
+ * answers. So the line forms in the sockets, where a client's repeats gather and are read at once. */
+static void run_lane(struct entrance *e, enum lane lane)
+{
+    struct share share = {.more_steps = lane == LANE_URGENT ? 3 * SHARE_STEPS : 0};
+    struct call *call;
+
+    while ((call = TAILQ_FIRST(&e->ready[lane])) != NULL && share_take(e->calls, &share)) {
+        call_enqueue(call, NULL);
+        take_step(call, call->next);
+    }
+}
+
+static void review_due(struct calls *calls)
+{
+    const struct timer *first;
+
+    if (calls->reviews_all) {
+        calls->reviews_all = false;
+        calls_each(calls, review);
+    }
+    while ((first = timers_first(&calls->reviews)) != NULL && first->at <= calls->now) {
+        struct call *call = calls->slots[first->id >> 32U].call;
+
+        timers_remove(&calls->reviews, call->token);
+        call->review_at = UINT64_MAX;
+        review(call);
+    }
+}
+
+void calls_run(struct calls *calls)
+{
+    review_due(calls);
+    resume_blocked(calls);
+    for (struct entrance *e = calls->entrances; e < calls->entrances + calls->entrances_count;
+         e++) {
+        for (enum lane lane = 0; lane < entrance_lanes(e); lane++) {
+            run_lane(e, lane);
+        }
+    }
+    if (node_is_removed(calls->config.node)) {
+        calls_each(calls, cut_if_idle);
+    }
+}
+
+static void wake_contestant(struct call *call)
+{
+    if (call->contestant && call->method->flags & METHOD_STREAM) {
+        call_wake(call);
+    }
+}
+
+void calls_set_drained(struct calls *calls, bool is_drained)
+{
+    calls->is_drained = is_drained;
+    calls_each(calls, wake_contestant);
+}
+
+void calls_checkpoint(struct calls *calls)
+{
+    struct call *call;
+
+    LIST_FOREACH (call, &calls->at_checkpoints, checkpoint_link) {
+        if (!call->is_abandoned && call->sink->has_room(call->client)) {
+            call->checkpoint(call);
+        }
+    }
+}
+
+mono_ms calls_due(struct calls *calls)
+{
+    const struct timer *review = timers_first(&calls->reviews);
+    const mono_ms due = mono_earlier(review ? review->at : UINT64_MAX, deferred_due(calls));
+    bool is_idle = TAILQ_EMPTY(&calls->asking) && !calls->reviews_all;
+
+    resume_blocked(calls);
+    for (struct entrance *e = calls->entrances; e < calls->entrances + calls->entrances_count;
+         e++) {
+        is_idle =
+            is_idle && TAILQ_EMPTY(&e->ready[LANE_URGENT]) && TAILQ_EMPTY(&e->ready[LANE_NORMAL]);
+    }
+    return is_idle ? due : calls->now;
+}

@@ -1,0 +1,230 @@
+#include "core/call/contestant.h"
+
+#include "base/err.h"
+#include "core/call/access.h"
+#include "core/state/own.h"
+
+enum { RENEWALS_PER_TTL = 4 };
+
+const char contestant_is_gone[] =
+    "the lease has expired or was removed, or its key for the lock was deleted";
+
+/* After a loss of entries another holder may run already, so the client gets no time to stop. */
+bool contestant_is_evicted(struct call *call)
+{
+    static const struct call_error by_hand = {.code = -RD_ENO_LEASE,
+                                              .why = "the lease was evicted, and cannot be renewed",
+                                              .json = "{\"evicted\":true}"};
+    static const struct call_error by_loss = {
+        .code = -RD_ENO_LEASE,
+        .why = "the lease was evicted when the data was recovered, or restored as another cluster"};
+
+    if (call->code || !call->time.is_evicted) {
+        return false;
+    }
+    call_end(call, call->time.is_outdated ? &by_loss : &by_hand);
+    return true;
+}
+
+struct contestant *contestant_begin(struct call *call, const void *name, size_t name_size)
+{
+    struct contestant *c = call->contestant = mem_alloc(sizeof *c);
+
+    *c = (struct contestant){.wait_ends = UINT64_MAX};
+    contest_init(&c->contest, name, name_size, call->lease);
+    if (call->lease &&
+        !own_has_other(call_state(call), call->lease, c->contest.own.bytes, c->contest.own.size)) {
+        c->contest.member = call_member_mark(call);
+    }
+    const struct span keys = {.key = c->contest.own.bytes, .key_size = c->contest.prefix_size};
+    return call_may_use(call, &keys) ? c : NULL;
+}
+
+void contestant_watch(struct call *call)
+{
+    if (call->watches_count > 0) {
+        call_unwatch(call->watches);
+    }
+    call_watch(call,
+               contest_watch(&call->contestant->contest, call_state(call), call_watch_token(call)));
+}
+
+/* ---- Without a client: a key that stayed would hold the name for a whole TTL ---- */
+
+static struct blob *revocation(struct call *call)
+{
+    call->stop = NULL;
+    return state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = call->lease});
+}
+
+static void leave(struct call *call);
+
+static void left(struct call *call)
+{
+    int code = call->code;
+
+    if (code && code != -RD_ECONFLICT && code != -RD_ENO_LEASE && code != -RD_EREMOVED) {
+        call_sleep(call, call->calls->now + CALL_RETRY_MS, leave);
+    } else {
+        call_reply(call, NULL);
+    }
+}
+
+/* Each try waits longer, because a slow cluster may never answer within the first deadline. */
+static void leave(struct call *call)
+{
+    struct contestant *c = call->contestant;
+
+    call_write(call, c->owns_lease ? revocation(call) : contest_leave(&c->contest), left);
+    call->deadline += c->leaves++ * call_patience(call);
+}
+
+/* ---- Ends that the client learns of ---- */
+
+static void look(struct call *call);
+
+static void gave_up(struct call *call)
+{
+    if (call->code == -RD_ECONFLICT) {
+        look(call);
+    } else if (!call_failed(call)) {
+        call->undo = NULL;
+        call->contestant->lost(call);
+    }
+}
+
+/* Before the answer, so that the client's next attempt does not wait behind this one. */
+static void give_up(struct call *call)
+{
+    const struct contestant *c = call->contestant;
+
+    call_write(call, c->owns_lease ? revocation(call) : contest_give_up(&c->contest), gave_up);
+}
+
+static void refuse_stopping(struct call *call)
+{
+    call_fail(call, -RD_ENOT_READY, "this raftd is stopping: ask again");
+}
+
+static void stop(struct call *call)
+{
+    call_write(call, revocation(call), refuse_stopping);
+}
+
+/* ---- The loop ---- */
+
+static void plan_renewal(struct contestant *c, mono_ms at)
+{
+    c->renew_at = c->owns_lease ? at : UINT64_MAX;
+}
+
+static mono_ms next_renewal(const struct call *call)
+{
+    return call->calls->now + call->contestant->ttl_s * 1000 / RENEWALS_PER_TTL;
+}
+
+static void wait_until(struct call *call, mono_ms until)
+{
+    call->sink->hold(call->client);
+    call_sleep(call, until, look);
+}
+
+/* Leases that expire together are revoked one by one, and this node may lag. So a contestant wins
+ * only if the leader confirms that its lease has time left. */
+static void asked(struct call *call)
+{
+    struct contestant *c = call->contestant;
+
+    if (contestant_is_evicted(call)) {
+        return;
+    }
+    if (call->code && call->calls->now >= c->wait_ends) {
+        (void)call_failed(call);
+    } else if (call->code || call->time.remaining_ms == 0) {
+        plan_renewal(c, 0);
+        wait_until(call, call->calls->now + CONTESTANT_AGAIN_MS);
+    } else if (contest_look(&c->contest, call_state(call)) == CONTEST_HOLDS) {
+        call->undo = NULL;
+        c->won(call);
+    } else {
+        call_yield(call, look);
+    }
+}
+
+static void look(struct call *call)
+{
+    struct contestant *c = call->contestant;
+    int standing = contest_look(&c->contest, call_state(call));
+    mono_ms now = call->calls->now;
+
+    if (standing < 0) {
+        call_fail(call, standing, contestant_is_gone);
+    } else if (standing == CONTEST_WAITS && now >= c->wait_ends) {
+        give_up(call);
+    } else if (standing == CONTEST_HOLDS || now >= c->renew_at) {
+        plan_renewal(c, next_renewal(call));
+        call_ask(call, c->owns_lease ? ASK_RENEW : ASK_CONFIRM, call_deadline(call), asked);
+    } else {
+        contestant_watch(call);
+        wait_until(call, mono_earlier(c->wait_ends, c->renew_at));
+    }
+}
+
+/* If raftd stops, a client that knows its lease keeps its place, and asks again. */
+static void entered(struct call *call)
+{
+    struct contestant *c = call->contestant;
+
+    if (call->code && call->code != -RD_EUNKNOWN_OUTCOME) {
+        call->undo = NULL;
+    }
+    if (!call_failed(call)) {
+        contest_entered(&c->contest, call->found);
+        call->leave = c->owns_lease ? NULL : leave;
+        call->stop = c->owns_lease ? stop : NULL;
+        look(call);
+    }
+}
+
+/* The call leaves only after the answer, because a deletion needs the fence, and a revocation may overtake the grant. */
+static void enter(struct call *call)
+{
+    struct contestant *c = call->contestant;
+
+    plan_renewal(c, next_renewal(call));
+    call->undo = c->owns_lease ? leave : NULL;
+    call->needs_answer = true;
+    call_write(call, blob_take(&call->txn), entered);
+}
+
+static void enter_if_confirmed(struct call *call)
+{
+    if (!call_failed(call) && !contestant_is_evicted(call)) {
+        call->contestant->enter(call);
+    }
+}
+
+/* The key of an evicted lease would only block the lock. This node may lag, so the leader decides. */
+void contestant_unless_evicted(struct call *call, call_step *next)
+{
+    call->contestant->enter = next;
+    if (own_is_evicted(call_state(call), call->lease)) {
+        call_ask(call, ASK_CONFIRM, call_deadline(call), enter_if_confirmed);
+    } else {
+        next(call);
+    }
+}
+
+static void enter_unless_evicted(struct call *call)
+{
+    contestant_unless_evicted(call, enter);
+}
+
+void contestant_enter(struct call *call, const void *value, size_t value_size)
+{
+    const struct contestant *c = call->contestant;
+
+    call->txn = contest_enter(&c->contest, value, value_size, c->ttl_s);
+    call->grants = c->ttl_s > 0;
+    call_check_leases(call, enter_unless_evicted);
+}

@@ -1,0 +1,126 @@
+#include "core/call/pool.h"
+
+#include <string.h>
+
+#ifdef MEM_CACHE_BLOCKS /* AddressSanitizer has to see the end of each part */
+enum { CHUNK_BYTES = 0 };
+#else
+enum { CHUNK_BYTES = 2032 };
+#endif
+
+struct pool_chunk {
+    struct pool_chunk *next;
+    size_t size; /* CHUNK_BYTES, or that of one larger part */
+    uint8_t data[];
+};
+
+struct pool_duty {
+    struct pool_duty *next;
+    void (*release)(void *thing);
+    void *thing;
+};
+
+static void *alloc_apart(struct pool *p, size_t size)
+{
+    struct pool_chunk *chunk = mem_alloc(sizeof *chunk + size);
+    struct pool_chunk **place = p->chunks ? &p->chunks->next : &p->chunks;
+
+    *chunk = (struct pool_chunk){*place, size};
+    *place = chunk;
+    return chunk->data;
+}
+
+static void add_chunk(struct pool *p)
+{
+    size_t size = sizeof(struct pool_chunk) + CHUNK_BYTES;
+    struct pool_chunk *chunk = p->spare ? mem_cache_take(p->spare, size) : mem_alloc(size);
+
+    *chunk = (struct pool_chunk){p->chunks, CHUNK_BYTES};
+    p->chunks = chunk;
+    p->left = CHUNK_BYTES;
+}
+
+void *pool_alloc(struct pool *p, size_t size)
+{
+    size_t aligned = (size + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t);
+
+    p->size += aligned;
+    if (aligned > CHUNK_BYTES) {
+        return alloc_apart(p, size);
+    }
+    if (aligned > p->left || !p->chunks) {
+        add_chunk(p);
+    }
+    p->left -= aligned;
+    return p->chunks->data + p->left;
+}
+
+void *pool_array(struct pool *p, size_t count, size_t size)
+{
+    return memset(pool_alloc(p, count * size), 0, count * size);
+}
+
+void *pool_list(struct pool *p, size_t count)
+{
+    return pool_array(p, count, sizeof(void *));
+}
+
+void *pool_dup(struct pool *p, const void *data, size_t size)
+{
+    return size ? memcpy(pool_alloc(p, size), data, size) : NULL;
+}
+
+char *pool_text(struct pool *p, const char *text)
+{
+    return pool_dup(p, text, strlen(text) + 1);
+}
+
+void *pool_grow(struct pool *p, void *items, uint32_t count, uint32_t *capacity, size_t size)
+{
+    if (count < *capacity) {
+        return items;
+    }
+    *capacity = 2 * count + 1;
+    void *larger = pool_alloc(p, *capacity * size);
+    return count ? memcpy(larger, items, count * size) : larger;
+}
+
+void pool_defer(struct pool *p, void (*release)(void *thing), void *thing)
+{
+    struct pool_duty *duty = pool_alloc(p, sizeof *duty);
+
+    *duty = (struct pool_duty){p->duties, release, thing};
+    p->duties = duty;
+}
+
+void *pool_keep(struct pool *p, void *block)
+{
+    pool_defer(p, mem_free, block);
+    return block;
+}
+
+struct pool pool_take(struct pool *p)
+{
+    const struct pool all = *p;
+
+    *p = (struct pool){.spare = p->spare};
+    return all;
+}
+
+/* `p` may lie in its own memory. */
+void pool_done(struct pool *p)
+{
+    const struct pool all = pool_take(p);
+
+    for (const struct pool_duty *duty = all.duties; duty; duty = duty->next) {
+        duty->release(duty->thing);
+    }
+    for (struct pool_chunk *chunk = all.chunks, *next; chunk; chunk = next) {
+        next = chunk->next;
+        if (all.spare && chunk->size == CHUNK_BYTES) {
+            mem_cache_give(all.spare, chunk);
+        } else {
+            mem_free(chunk);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+#include "core/call/revocations.h"
+
+#include <string.h>
+
+#include "base/err.h"
+#include "core/call/calls.h"
+#include "core/call/passing.h"
+#include "core/node/locks/lock_end.h"
+#include "core/state/own.h"
+
+enum { AGAIN_MS = 50 };
+
+struct work { /* the `own` of a call */
+    struct revocation revocation;
+    revocation_cb *revoked;
+    uint64_t granted;
+    uint32_t keys; /* that were examined */
+};
+
+static bool note_contestant(void *call, const struct state_kv *kv)
+{
+    struct work *w = ((struct call *)call)->own;
+    uint16_t prefix_size = state_contestant_prefix(kv);
+    struct state_kv ahead;
+
+    if (prefix_size && prefix_size <= sizeof w->revocation.name + 1) {
+        w->revocation.name_size = (uint16_t)(prefix_size - 1);
+        memcpy(w->revocation.name, kv->key, w->revocation.name_size);
+        w->revocation.held = !state_ahead(call_state(call), kv->key, kv->key_size, &ahead);
+    }
+    return !w->revocation.held && ++w->keys < STATE_DELETES_MAX;
+}
+
+/* A client of another member may use the lease. An outdated lease keeps a lock closed for a holder
+ * that the data does not know. */
+static bool is_doubtful(const struct call *call)
+{
+    return node_lease_is_renewed_elsewhere(call->calls->config.node, call->lease) ||
+           own_is_outdated(call_state(call), call->lease);
+}
+
+static void attempt(struct call *call);
+
+/* The longer this node is cut off, the more renewals through other members it may have missed. */
+static void answered(struct call *call)
+{
+    const struct work *w = call->own;
+    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+
+    if (call->code == 0) {
+        w->revoked(call->owner, &w->revocation);
+    }
+    if (call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED || !lease ||
+        call->calls->now - call->began >= lease->ttl_s * 1000) {
+        call_reply(call, NULL);
+    } else {
+        call_sleep(call, call->calls->now + AGAIN_MS, attempt);
+    }
+}
+
+/* Also notes the lock of the lease. NULL: the call has ended. */
+static struct tie *examine(struct call *call)
+{
+    struct work *w = call->own;
+    struct tie *tie = ties_find(&call->calls->ties, call_state(call), call->lease);
+
+    if (!tie || tie->granted != w->granted || is_doubtful(call)) {
+        call_reply(call, NULL);
+        return NULL;
+    }
+    w->keys = 0;
+    state_each_leased(call_state(call), call->lease, note_contestant, call);
+    return tie;
+}
+
+static void attempt(struct call *call)
+{
+    const struct work *w = call->own;
+    const struct state_op revoke = {.type = STATE_OP_REVOKE,
+                                    .flags = STATE_IN_PARTS,
+                                    .lease = call->lease,
+                                    .granted_by = w->granted};
+
+    if (examine(call)) {
+        call_write(call, lock_end_txn(&revoke, LOCK_END_DIED), answered);
+    }
+}
+
+static void pass_and_attempt(struct call *call)
+{
+    const struct revocation *r = &((const struct work *)call->own)->revocation;
+
+    passing_stranded(call, cursor_over(r->name, r->name_size), attempt);
+}
+
+static void begin(struct call *call)
+{
+    const struct work *w = call->own;
+    struct tie *tie = examine(call);
+
+    if (!tie) {
+        return;
+    }
+    tie->is_revoked = true; /* no renewal may succeed while this call waits */
+    if (w->revocation.held) {
+        passing_catch_up(call, pass_and_attempt);
+    } else {
+        attempt(call);
+    }
+}
+
+static void done(struct call *call)
+{
+    call->calls->ties.revoking--;
+}
+
+void revocations_start(struct entrance *entrance, struct owner *owner, revocation_cb *revoked)
+{
+    static const struct method method = {begin, CALL_UNCOUNTED, METHOD_URGENT};
+    struct ties *ties = &entrance->calls->ties;
+
+    while (owner->ties_count > 0 && ties->revoking < REVOCATIONS_MAX) {
+        struct tie *tie = LIST_FIRST(&owner->ties);
+        struct call *call = call_new(entrance, &method, NULL, NULL);
+        struct work *w = call_own(call, sizeof *w, done);
+
+        w->revocation.lease = call->lease = tie->lease;
+        w->granted = tie->granted;
+        w->revoked = revoked;
+        ties->revoking++;
+        call_set_owner(call, owner);
+        tie_loosen(tie);
+        calls_start(call);
+    }
+}

@@ -1,0 +1,48 @@
+/* ties.h - which leases end with an owner: a set of local processes whose end the shell can prove.
+ *
+ * A tie names one grant of a lease, and exists only in this node's memory. If a second client
+ * renews the lease, the end of the first proves nothing, so the tie is loose for the rest of that
+ * grant. Pure. Threads: that of the node. */
+#ifndef RAFTD_CORE_CALL_TIES_H
+#define RAFTD_CORE_CALL_TIES_H
+
+#include <sys/queue.h>
+
+#include "core/state/state.h"
+#include "core/state/tree.h"
+
+struct tie {
+    RB_ENTRY(tie) link;
+    LIST_ENTRY(tie) sibling;
+    uint64_t lease;
+    uint64_t granted;    /* index of the entry */
+    struct owner *owner; /* NULL: it is loose */
+    bool is_revoked;     /* a revocation has begun, and may take effect at any time */
+};
+
+struct owner { /* all zeros: new. Its memory is needed while it has ties or calls */
+    LIST_HEAD(, tie) ties;
+    uint32_t ties_count;
+    uint32_t calls;
+};
+
+RB_HEAD(tie_tree, tie);
+
+struct ties { /* all zeros: empty */
+    struct tie_tree tree;
+    uint64_t swept;    /* the lease that was examined last */
+    uint32_t revoking; /* open calls of revocations.h */
+};
+
+void ties_done(struct ties *t);
+/* A client has granted the lease in that entry, or asks for a renewal. `owner` may be NULL. */
+void ties_grant(struct ties *t, const struct state *state, uint64_t lease, uint64_t index,
+                struct owner *owner);
+void ties_renew(struct ties *t, const struct state *state, uint64_t lease, struct owner *owner);
+/* NULL: there is none, or its grant has ended. */
+struct tie *ties_find(struct ties *t, const struct state *state, uint64_t lease);
+void tie_loosen(struct tie *tie);
+/* Examines the next ties, and frees those whose grant has ended. */
+void ties_sweep(struct ties *t, const struct state *state, uint32_t count);
+
+#endif

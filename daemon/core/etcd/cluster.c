@@ -1,0 +1,150 @@
+/* Calls about the cluster and its users. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/units.h"
+#include "core/call/access.h"
+#include "core/etcd/handlers.h"
+#include "core/raft/membership.h"
+
+static char **list_of(struct call *call, const char *text)
+{
+    char **list = pool_list(&call->calls->scratch, 1);
+
+    list[0] = pool_text(&call->calls->scratch, text);
+    return list;
+}
+
+/* Patroni replaces its hosts by these URLs, and the loopback address of a member on another host
+ * would lead it to this one. */
+static bool is_usable(const char *url, bool is_on_this_host)
+{
+    const char *host = strstr(url, "://");
+
+    return host && (is_on_this_host || !units_is_loopback(host + strlen("://")));
+}
+
+static Etcd__Member *describe(struct call *call, const struct raft_member *member,
+                              const struct peer_hello *own)
+{
+    const struct node *node = call->calls->config.node;
+    const struct peer_hello *hello =
+        member->id == own->id ? own : node_peer_hello(node, member->id);
+    Etcd__Member *out = etcd_message(call, &etcd__member__descriptor);
+    char peer[sizeof "raftd://" + RAFT_ADDRESS_SIZE];
+
+    (void)snprintf(peer, sizeof peer, "raftd://%s", member->address);
+    out->id = member->id;
+    out->islearner = member->role == RAFT_LEARNER;
+    out->n_peerurls = 1;
+    out->peerurls = list_of(call, peer);
+    out->name = pool_text(&call->calls->scratch, node_member_name(node, member->id));
+    if (hello) {
+        out->n_clienturls =
+            is_usable(hello->api_url, hello == own || units_is_loopback(member->address));
+        out->clienturls = list_of(call, hello->api_url);
+    }
+    return out;
+}
+
+static void reply_members(struct call *call)
+{
+    const struct raft_membership *m = raft_membership(node_raft(call->calls->config.node));
+    Etcd__MemberListResponse answer = ETCD__MEMBER_LIST_RESPONSE__INIT;
+    struct peer_hello own;
+
+    node_hello_get(call->calls->config.node, &own);
+    answer.header = etcd_header(call, 0);
+    answer.members = pool_list(&call->calls->scratch, m->members_count);
+    for (; answer.n_members < m->members_count; answer.n_members++) {
+        answer.members[answer.n_members] = describe(call, &m->members[answer.n_members], &own);
+    }
+    etcd_reply(call, &answer.base);
+}
+
+void etcd_members(struct call *call)
+{
+    if (((const Etcd__MemberListRequest *)call_request(call))->linearizable) {
+        call_read(call, reply_members);
+    } else {
+        reply_members(call);
+    }
+}
+
+void etcd_status(struct call *call)
+{
+    const struct raft *raft = node_raft(call->calls->config.node);
+    const struct raft_member *self = membership_find(raft_membership(raft), call->calls->config.id);
+    uint64_t bytes = state_bytes(call_state(call));
+    Etcd__StatusResponse answer;
+    struct raft_view view;
+
+    raft_view_get(raft, &view);
+    etcd__status_response__init(&answer);
+    answer.header = etcd_header_now(call);
+    answer.version = answer.storageversion = pool_text(&call->calls->scratch, ETCD_VERSION);
+    answer.dbsize = answer.dbsizeinuse = bytes ? (int64_t)bytes : 1; /* etcdctl divides by it */
+    answer.dbsizequota = (int64_t)node_quota(call->calls->config.node);
+    answer.downgradeinfo = etcd_message(call, &etcd__empty__descriptor);
+    answer.leader = call->calls->leaderless_since ? 0 : view.leader;
+    answer.raftindex = view.commit;
+    answer.raftterm = view.term;
+    answer.raftappliedindex = state_index(call_state(call));
+    answer.n_errors = answer.leader == 0;
+    answer.errors = list_of(call, etcd_error(ETCD_NO_LEADER).why);
+    answer.islearner = self && self->role == RAFT_LEARNER;
+    etcd_reply(call, &answer.base);
+}
+
+void etcd_nothing(struct call *call)
+{
+    call->result.revision = state_revision(call_state(call));
+    etcd_reply_header(call);
+}
+
+/* etcd has no words for the second kind of refusal. */
+static void moved(struct call *call)
+{
+    int code = -call->code;
+
+    if (code == RD_ENOT_FOUND || code == RD_ENO_TARGET) {
+        etcd_fail(call, ETCD_BAD_TRANSFEREE);
+    } else if (code == RD_EUNREACHABLE || code == RD_ETRANSFER || code == RD_ETRANSFER_FAILED) {
+        etcd_fail_with_why(call, ETCD_NOT_MOVED);
+    } else {
+        etcd_nothing(call);
+    }
+}
+
+void etcd_move_leader(struct call *call)
+{
+    uint64_t target = ((const Etcd__MoveLeaderRequest *)call_request(call))->targetid;
+
+    if (user_is_confined(call->user)) {
+        etcd_fail(call, ETCD_DENIED);
+    } else if (target == 0 || target != (raft_id)target) {
+        etcd_fail(call, ETCD_BAD_TRANSFEREE);
+    } else {
+        call_transfer(call, (raft_id)target, moved);
+    }
+}
+
+void etcd_authenticate(struct call *call)
+{
+    const Etcd__AuthenticateRequest *request = call_request(call);
+    const struct etcd_context *context = call->entrance->context;
+    struct buf *token = call_text(call);
+    enum etcd_failure failure =
+        context->log_in(context->arg, call, request->name, request->password, token);
+    Etcd__AuthenticateResponse answer;
+
+    if (failure) {
+        etcd_fail(call, failure);
+        return;
+    }
+    etcd__authenticate_response__init(&answer);
+    answer.header = etcd_header_now(call);
+    answer.token = pool_text(&call->calls->scratch, buf_str(token));
+    etcd_reply(call, &answer.base);
+}

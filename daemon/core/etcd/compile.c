@@ -1,0 +1,505 @@
+/* The nested transactions are listed from the outside in, and encoded from the inside out. */
+#include "core/etcd/compile.h"
+
+#include <string.h>
+
+#include "base/minmax.h"
+#include "core/state/answer.h"
+#include "core/state/own.h"
+
+struct branch {
+    uint32_t txn; /* its position in the list */
+    bool is_else;
+};
+
+struct nested {
+    const Etcd__TxnRequest *request;
+    struct branch in; /* where it is an operation */
+    uint32_t depth;
+    uint32_t next_child; /* position of the next one of its own nested transactions */
+    const uint8_t *encoded;
+    uint32_t encoded_size;
+    enum etcd_failure failure;
+};
+
+struct write {
+    struct span keys;
+    struct branch in;
+    bool is_put;
+};
+
+struct compiler {
+    const struct compile_setting *in;
+    struct compiled *out;
+    struct branch at;
+    size_t elements, ranges, serializable;
+    struct nested *txns;
+    uint32_t txns_count, txns_capacity;
+    struct write *writes;
+    uint32_t writes_count, writes_capacity;
+};
+
+/* ---- Bounds ---- */
+
+enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
+                               const struct user *user, struct span *out)
+{
+    *out = (struct span){key.data, end.data, (uint16_t)key.len, (uint16_t)end.len};
+    if (key.len == 0) {
+        return ETCD_NO_KEY;
+    }
+    if (key.len > STATE_KEY_MAX || end.len > STATE_END_MAX) {
+        return ETCD_KEY_TOO_LONG;
+    }
+    return user_may_use(user, out) ? ETCD_OK : ETCD_DENIED;
+}
+
+static ProtobufCBinaryData at_most(ProtobufCBinaryData bytes, size_t size)
+{
+    return (ProtobufCBinaryData){min_u64(bytes.len, size), bytes.data};
+}
+
+/* The span with the same keys, if no key is longer than `key_max`. None begins with that many bytes
+ * of a longer bound and is above them. */
+static struct span shorten(ProtobufCBinaryData key, ProtobufCBinaryData end, size_t key_max,
+                           struct pool *pool)
+{
+    struct span span = {key.data, end.data, (uint16_t)at_most(key, key_max).len,
+                        (uint16_t)at_most(end, key_max + 1).len};
+
+    if (key.len <= key_max) {
+        return span;
+    }
+    const struct span below =
+        span_of_prefix(span.key, span.key_size, pool_alloc(pool, STATE_KEY_MAX));
+    if (end.len == 0 || span_is_endless(&below)) {
+        return (struct span){span.key, span.key, span.key_size, span.key_size}; /* empty */
+    }
+    return (struct span){below.end, span.end, below.end_size, span.end_size};
+}
+
+/* The first bytes of a bound decide the rights, because no prefix of a user is longer. */
+static enum etcd_failure compile_bounds(const struct compiler *c, ProtobufCBinaryData key,
+                                        ProtobufCBinaryData end, struct span *out)
+{
+    enum etcd_failure failure =
+        compile_span(at_most(key, STATE_KEY_MAX), at_most(end, STATE_END_MAX), c->in->user, out);
+
+    *out = shorten(key, end, c->out->key_max, c->in->pool);
+    return failure;
+}
+
+/* ---- Compares ---- */
+
+static bool is_contestant(const struct state_compare *c)
+{
+    return state_contestant_prefix(
+        &(struct state_kv){.key = c->key, .key_size = c->key_size, .lease = c->number});
+}
+
+/* An operand that does not belong to the target counts as 0. */
+static enum etcd_failure compile_compare(const struct compiler *c, const Etcd__Compare *from,
+                                         struct state_compare *to)
+{
+    static const enum state_compare_type types[] = {
+        STATE_COMPARE_VERSION, STATE_COMPARE_CREATE_REVISION, STATE_COMPARE_MOD_REVISION,
+        STATE_COMPARE_VALUE, STATE_COMPARE_LEASE};
+    struct span keys;
+    enum etcd_failure failure = compile_bounds(c, from->key, from->range_end, &keys);
+    bool has_operand =
+        (int)from->target_union_case == (int)from->target + ETCD__COMPARE__TARGET_UNION_VERSION;
+
+    *to = (struct state_compare){.type = types[from->target],
+                                 .relation = (enum state_relation)from->result,
+                                 .key = keys.key,
+                                 .key_size = keys.key_size,
+                                 .end = keys.end,
+                                 .end_size = keys.end_size};
+    if (has_operand && to->type == STATE_COMPARE_VALUE) {
+        to->value = from->value.data;
+        to->value_size = (uint32_t)from->value.len;
+    } else if (has_operand) {
+        to->number = (uint64_t)from->version; /* all numbers of the oneof share this place */
+    }
+    c->out->needs_contest |= !failure && to->type == STATE_COMPARE_LEASE && is_contestant(to);
+    return failure;
+}
+
+static bool has_keys(const struct state *state, const struct span *keys)
+{
+    const struct state_op count = {.type = STATE_OP_RANGE,
+                                   .flags = STATE_COUNT_ONLY,
+                                   .key = keys->key,
+                                   .key_size = keys->key_size,
+                                   .end = keys->end,
+                                   .end_size = keys->end_size};
+    struct state_answer found = {0};
+    struct blob *txn = state_txn_of(NULL, &count);
+    struct state_result result;
+
+    state_read(state, txn->data, txn->size, &result, &found);
+    bool has = found.steps_count > 0 && found.steps[0].count > 0;
+    blob_unref(txn);
+    answer_done(&found);
+    return has;
+}
+
+/* Keeps the last compare away from raftd's own keys. An empty span is compared as a missing key, so
+ * one of two parts that is empty now only has to stay empty. */
+static enum etcd_failure cut_compare(struct compiler *c, struct state_txn *txn)
+{
+    const struct state_compare whole = txn->compares[txn->compares_count - 1];
+    struct span parts[2];
+    uint32_t count = own_cut(&SPAN_OF(&whole), parts);
+
+    if (count == 2 && txn->compares_count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    bool is_compared[2] = {count < 2 || has_keys(c->in->state, &parts[0])};
+    is_compared[1] = count == 2 && (!is_compared[0] || has_keys(c->in->state, &parts[1]));
+    c->out->used_state |= count == 2;
+    c->elements += count == 2;
+    txn->compares_count -= count > 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct state_compare *to = &txn->compares[txn->compares_count++];
+
+        *to = is_compared[i] ? whole : (struct state_compare){.type = STATE_COMPARE_VERSION};
+        to->key = parts[i].key;
+        to->key_size = parts[i].key_size;
+        to->end = parts[i].end;
+        to->end_size = parts[i].end_size;
+    }
+    return ETCD_OK;
+}
+
+/* ---- Operations ---- */
+
+static enum etcd_failure set_keys(struct compiler *c, ProtobufCBinaryData key,
+                                  ProtobufCBinaryData end, struct state_op *to)
+{
+    struct span keys;
+    enum etcd_failure failure = compile_bounds(c, key, end, &keys);
+
+    to->key = keys.key;
+    to->key_size = keys.key_size;
+    to->end = keys.end;
+    to->end_size = keys.end_size;
+    if (to->type != STATE_OP_RANGE) {
+        c->writes = pool_grow(c->in->pool, c->writes, c->writes_count, &c->writes_capacity,
+                              sizeof *c->writes);
+        c->writes[c->writes_count++] = (struct write){keys, c->at, to->type == STATE_OP_PUT};
+    }
+    return failure;
+}
+
+static uint64_t or_zero(int64_t number)
+{
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static enum etcd_failure compile_range(struct compiler *c, const Etcd__RangeRequest *r,
+                                       struct state_op *to)
+{
+    bool has_no_keys = r->count_only || r->max_mod_revision < 0 || r->max_create_revision < 0;
+    bool descends = r->sort_order == ETCD__RANGE_REQUEST__SORT_ORDER__DESCEND;
+
+    *to = (struct state_op){.type = STATE_OP_RANGE,
+                            .flags = (uint8_t)((has_no_keys ? STATE_COUNT_ONLY : 0) |
+                                               (descends ? STATE_DESCENDING : 0)),
+                            .query = {.limit = or_zero(r->limit),
+                                      .revision = or_zero(r->revision),
+                                      .mod_min = or_zero(r->min_mod_revision),
+                                      .mod_max = or_zero(r->max_mod_revision),
+                                      .create_min = or_zero(r->min_create_revision),
+                                      .create_max = or_zero(r->max_create_revision),
+                                      .sort = r->sort_target}};
+    c->ranges++;
+    c->serializable += r->serializable != 0;
+    return set_keys(c, r->key, r->range_end, to);
+}
+
+static enum etcd_failure compile_put(struct compiler *c, const Etcd__PutRequest *r,
+                                     struct state_op *to)
+{
+    *to = (struct state_op){.type = STATE_OP_PUT,
+                            .flags = (uint8_t)((r->prev_kv ? STATE_PREVIOUS : 0) |
+                                               (r->ignore_value ? STATE_IGNORE_VALUE : 0) |
+                                               (r->ignore_lease ? STATE_IGNORE_LEASE : 0)),
+                            .value = r->value.data,
+                            .value_size = (uint32_t)r->value.len,
+                            .lease = (uint64_t)r->lease};
+    enum etcd_failure failure = r->key.len > c->out->key_max
+                                    ? ETCD_KEY_TOO_LONG
+                                    : set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
+    if (failure) {
+        return failure;
+    }
+    if (r->ignore_value && r->value.len > 0) {
+        return ETCD_VALUE_PROVIDED;
+    }
+    if (r->ignore_lease && r->lease) {
+        return ETCD_LEASE_PROVIDED;
+    }
+    return r->lease < 0 ? ETCD_NO_LEASE : ETCD_OK;
+}
+
+static enum etcd_failure compile_delete(struct compiler *c, const Etcd__DeleteRangeRequest *r,
+                                        struct state_op *to)
+{
+    bool in_parts = c->in->in_parts && r->range_end.len > 0;
+
+    *to = (struct state_op){
+        .type = STATE_OP_DELETE,
+        .flags = (uint8_t)((r->prev_kv ? STATE_PREVIOUS : 0) | (in_parts ? STATE_IN_PARTS : 0))};
+    return set_keys(c, r->key, r->range_end, to);
+}
+
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
+                            struct span parts[2])
+{
+    const Etcd__DeleteRangeRequest *r = op->request_delete_range;
+
+    if (op->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+        return 0;
+    }
+    const struct span keys = shorten(r->key, r->range_end, key_max, pool);
+    return own_cut(&keys, parts);
+}
+
+/* Keeps the last operation of a branch away from raftd's own keys. */
+static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *op,
+                                    struct state_op *ops, uint32_t *ops_count)
+{
+    struct state_op part = ops[*ops_count - 1];
+    struct span parts[2];
+    uint32_t count = compile_cut_delete(op, c->out->key_max, c->in->pool, parts);
+
+    if (count == 2 && *ops_count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    part.flags &= count == 2 ? STATE_PREVIOUS : UINT8_MAX;
+    c->elements += count == 2;
+    *ops_count -= count > 0;
+    for (uint32_t i = 0; i < count; i++) {
+        part.key = parts[i].key;
+        part.key_size = parts[i].key_size;
+        part.end = parts[i].end;
+        part.end_size = parts[i].end_size;
+        ops[(*ops_count)++] = part;
+    }
+    return ETCD_OK;
+}
+
+/* Its failure counts at its place among the operations, as in etcd. */
+static enum etcd_failure compile_nested(struct compiler *c, struct state_op *to)
+{
+    const struct nested *child = &c->txns[c->txns[c->at.txn].next_child++];
+
+    *to = (struct state_op){
+        .type = STATE_OP_TXN, .value = child->encoded, .value_size = child->encoded_size};
+    return child->failure;
+}
+
+static enum etcd_failure compile_op(struct compiler *c, const Etcd__RequestOp *op,
+                                    struct state_op *to)
+{
+    switch ((int)op->request_case) {
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return compile_range(c, op->request_range, to);
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_PUT:
+        return compile_put(c, op->request_put, to);
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return compile_delete(c, op->request_delete_range, to);
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return compile_nested(c, to);
+    default:
+        return ETCD_KEY_NOT_FOUND;
+    }
+}
+
+/* ---- Transactions ---- */
+
+static const Etcd__RequestOp *op_at(const Etcd__TxnRequest *r, size_t number)
+{
+    return number < r->n_success ? r->success[number] : r->failure[number - r->n_success];
+}
+
+static void list(struct compiler *c, const Etcd__TxnRequest *request, struct branch in,
+                 uint32_t depth)
+{
+    c->txns = pool_grow(c->in->pool, c->txns, c->txns_count, &c->txns_capacity, sizeof *c->txns);
+    c->txns[c->txns_count++] = (struct nested){.request = request, .in = in, .depth = depth};
+}
+
+static enum etcd_failure list_children(struct compiler *c, uint32_t position)
+{
+    const Etcd__TxnRequest *r = c->txns[position].request;
+    uint32_t depth = c->txns[position].depth;
+
+    c->elements += r->n_compare + r->n_success + r->n_failure;
+    if (r->n_compare > STATE_OPS_MAX || r->n_success > STATE_OPS_MAX ||
+        r->n_failure > STATE_OPS_MAX || c->elements > STATE_ELEMENTS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    c->txns[position].next_child = c->txns_count;
+    for (size_t i = 0; i < r->n_success + r->n_failure; i++) {
+        if (op_at(r, i)->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            list(c, op_at(r, i)->request_txn, (struct branch){position, i >= r->n_success},
+                 depth + 1);
+        }
+    }
+    return depth > STATE_DEPTH_MAX ? ETCD_TOO_LARGE : ETCD_OK;
+}
+
+/* A list may be full because earlier elements were cut in two. */
+static enum etcd_failure add_compare(struct compiler *c, const Etcd__Compare *from,
+                                     struct state_txn *txn)
+{
+    if (txn->compares_count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    enum etcd_failure failure = compile_compare(c, from, &txn->compares[txn->compares_count++]);
+    return failure ? failure : cut_compare(c, txn);
+}
+
+static enum etcd_failure add_op(struct compiler *c, const Etcd__RequestOp *op, struct state_op *ops,
+                                uint32_t *count)
+{
+    if (*count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    enum etcd_failure failure = compile_op(c, op, &ops[(*count)++]);
+    return failure ? failure : cut_delete(c, op, ops, count);
+}
+
+/* etcd's libraries enter a lock or an election with "if the key does not exist, put it". Then its
+ * lease gets the mark that contest_enter() gives. */
+static void mark_member(struct compiler *c, struct state_txn *txn, struct own_member *mark)
+{
+    const struct state_op *put = txn->ops;
+
+    c->out->marks_member =
+        c->in->member && c->txns_count == 1 && txn->compares_count == 1 &&
+        txn->compares[0].type == STATE_COMPARE_CREATE_REVISION && txn->ops_count > 0 &&
+        txn->ops_count < STATE_OPS_MAX && put->type == STATE_OP_PUT &&
+        state_contestant_prefix(
+            &(struct state_kv){.key = put->key, .key_size = put->key_size, .lease = put->lease}) &&
+        !own_has_other(c->in->state, put->lease, put->key, put->key_size);
+    if (c->out->marks_member) {
+        const struct own_contestant says = {.member = c->in->member,
+                                            .key = cursor_over(put->key, put->key_size)};
+
+        txn->ops[txn->ops_count++] = own_member_put(put->lease, &says, mark);
+    }
+}
+
+/* The outermost one is the last, and stays in the buffer. */
+static enum etcd_failure store(struct compiler *c, const struct state_txn *txn, struct nested *to)
+{
+    struct buf *bytes = c->in->txn;
+
+    bytes->size = 0;
+    if (state_txn_encode(txn, bytes)) {
+        return ETCD_TOO_LARGE;
+    }
+    if (to != c->txns) {
+        to->encoded = pool_dup(c->in->pool, bytes->data, bytes->size);
+        to->encoded_size = (uint32_t)bytes->size;
+    }
+    return ETCD_OK;
+}
+
+static enum etcd_failure encode(struct compiler *c, uint32_t position)
+{
+    const Etcd__TxnRequest *r = c->txns[position].request;
+    enum etcd_failure failure = ETCD_OK;
+    struct state_txn txn;
+    struct own_member mark;
+
+    state_txn_init(&txn);
+    if (position == 0 && c->out->key_max == STATE_SHORT_KEY_MAX) {
+        txn.compares[txn.compares_count++] = STATE_KEYS_ARE_SHORT;
+        c->elements++;
+    }
+    for (size_t i = 0; !failure && i < r->n_compare; i++) {
+        failure = add_compare(c, r->compare[i], &txn);
+    }
+    for (size_t i = 0; !failure && i < r->n_success + r->n_failure; i++) {
+        c->at = (struct branch){position, i >= r->n_success};
+        failure = c->at.is_else ? add_op(c, op_at(r, i), txn.else_ops, &txn.else_count)
+                                : add_op(c, op_at(r, i), txn.ops, &txn.ops_count);
+    }
+    if (failure) {
+        return failure;
+    }
+    mark_member(c, &txn, &mark);
+    return store(c, &txn, &c->txns[position]);
+}
+
+/* ---- Keys that are written twice ---- */
+
+static bool can_both_run(const struct compiler *c, struct branch a, struct branch b)
+{
+    while (a.txn != b.txn) {
+        struct branch *later = a.txn > b.txn ? &a : &b;
+
+        *later = c->txns[later->txn].in;
+    }
+    return a.is_else == b.is_else;
+}
+
+static bool has_duplicate(const struct compiler *c)
+{
+    for (uint32_t i = 0; i < c->writes_count; i++) {
+        const struct write *put = &c->writes[i];
+
+        for (uint32_t k = 0; put->is_put && k < c->writes_count; k++) {
+            const struct write *other = &c->writes[k];
+
+            if ((k < i || !other->is_put) &&
+                span_has(&other->keys, put->keys.key, put->keys.key_size) &&
+                can_both_run(c, put->in, other->in)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum etcd_failure compile(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                                 size_t key_max, struct compiled *out)
+{
+    struct compiler c = {.in = in, .out = out};
+
+    *out = (struct compiled){.key_max = key_max};
+    list(&c, request, (struct branch){0}, 1);
+    for (uint32_t i = 0; i < c.txns_count; i++) {
+        enum etcd_failure failure = list_children(&c, i);
+        if (failure) {
+            return failure;
+        }
+    }
+    for (uint32_t i = c.txns_count; i-- > 0;) {
+        c.txns[i].failure = encode(&c, i);
+    }
+    out->writes = c.writes_count > 0;
+    out->is_serializable = c.ranges > 0 && c.serializable == c.ranges;
+    if (c.elements > STATE_ELEMENTS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    return c.txns[0].failure || !has_duplicate(&c) ? c.txns[0].failure : ETCD_DUPLICATE_KEY;
+}
+
+/* Long bounds alone do not raise the level, which would end the way back to an earlier raftd. */
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                              struct compiled *out)
+{
+    enum etcd_failure failure = compile(request, in, STATE_KEY_MAX, out);
+
+    if (failure || !out->writes || state_level(in->state) > 2 ||
+        state_txn_version(in->txn->data, in->txn->size) < 3) {
+        return failure;
+    }
+    return compile(request, in, STATE_SHORT_KEY_MAX, out) ? compile(request, in, STATE_KEY_MAX, out)
+                                                          : ETCD_OK;
+}

@@ -1,0 +1,40 @@
+/* compile.h - checks a transaction of etcd, and encodes it for the state. Threads: any. */
+#ifndef RAFTD_CORE_ETCD_COMPILE_H
+#define RAFTD_CORE_ETCD_COMPILE_H
+
+#include "core/call/access.h"
+#include "core/etcd/errors.h"
+#include "core/state/state.h"
+#include "core/state/txn.h"
+#include "etcd.pb-c.h"
+
+struct compiled {
+    bool writes;
+    bool is_serializable; /* all of its ranges accept this node's own state */
+    bool needs_contest;   /* it compares the lease of a contestant's key */
+    bool marks_member;    /* if its compares hold, its last step is not the client's */
+    bool used_state;      /* it is right only if the state was current */
+    size_t key_max; /* of its bounds. If they are short, it begins with STATE_KEYS_ARE_SHORT */
+};
+
+struct compile_setting {
+    const struct user *user;
+    const struct state *state;
+    raft_id member;    /* call_member_mark() */
+    bool in_parts;     /* the only operation may be a delete of any number of keys */
+    struct pool *pool; /* for memory that is needed only meanwhile */
+    struct buf *txn;   /* its bytes are replaced by the encoded transaction */
+};
+
+/* Except in a put, keys and ends may have any length. */
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                              struct compiled *out);
+/* As own_cut(), for a valid operation. A delete with two parts becomes two operations. The parts
+ * borrow from the operation and from the pool. */
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
+                            struct span parts[2]);
+/* The span borrows the bytes. Long ones are refused. */
+enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
+                               const struct user *user, struct span *out);
+
+#endif

@@ -1,0 +1,247 @@
+/* Calls for elections and locks. */
+#include "base/crc.h"
+#include "base/err.h"
+#include "core/call/contestant.h"
+#include "core/etcd/compile.h"
+#include "core/etcd/handlers.h"
+
+enum { UNRENEWED_TTL_MS = 60000 };
+
+/* NULL: the call has ended. */
+static struct contestant *begin(struct call *call, ProtobufCBinaryData name)
+{
+    if (name.len > STATE_NAME_MAX) {
+        etcd_fail(call, ETCD_NAME_TOO_LONG);
+        return NULL;
+    }
+    return contestant_begin(call, name.data, name.len);
+}
+
+/* ---- A contestant ---- */
+
+static void reply_won(struct call *call)
+{
+    const struct contest *c = &call->contestant->contest;
+    Etcd__LeaderKey *key = etcd_message(call, &etcd__leader_key__descriptor);
+    Etcd__CampaignResponse campaign = ETCD__CAMPAIGN_RESPONSE__INIT;
+    Etcd__LockResponse lock = ETCD__LOCK_RESPONSE__INIT;
+
+    campaign.header = lock.header = etcd_header_now(call);
+    campaign.leader = key;
+    key->key = lock.key = etcd_copy(call, c->own.bytes, c->own.size);
+    key->name = etcd_bytes(key->key.data, c->prefix_size - 1U);
+    key->rev = (int64_t)c->own.fence;
+    key->lease = (int64_t)c->lease;
+    etcd_reply(call, call->method->run == etcd_lock ? &lock.base : &campaign.base);
+}
+
+static void enter(struct call *call, ProtobufCBinaryData name, int64_t lease,
+                  ProtobufCBinaryData value)
+{
+    if (lease < 0 || value.len > STATE_VALUE_MAX) {
+        etcd_fail(call, lease < 0 ? ETCD_NO_LEASE : ETCD_TOO_LARGE);
+        return;
+    }
+    call->lease = lease ? (uint64_t)lease : call_draw_lease(call);
+    struct contestant *c = begin(call, name);
+    if (c) {
+        c->ttl_s = lease ? 0 : node_lease_ttl_s(call->calls->config.node, UNRENEWED_TTL_MS);
+        c->won = reply_won;
+        contestant_enter(call, value.data, value.len);
+    }
+}
+
+void etcd_campaign(struct call *call)
+{
+    const Etcd__CampaignRequest *request = call_request(call);
+
+    enter(call, request->name, request->lease, request->value);
+}
+
+void etcd_lock(struct call *call)
+{
+    const Etcd__LockRequest *request = call_request(call);
+
+    enter(call, request->name, request->lease, (ProtobufCBinaryData){0});
+}
+
+/* ---- A holder ---- */
+
+/* With a fence, only if the key still has it. */
+static void write_key(struct call *call, ProtobufCBinaryData key, const int64_t *fence,
+                      struct state_op op, call_step *written)
+{
+    struct span span;
+    enum etcd_failure failure = compile_span(key, (ProtobufCBinaryData){0}, call->user, &span);
+    const struct state_compare has_fence = {.type = STATE_COMPARE_CREATE_REVISION,
+                                            .key = span.key,
+                                            .key_size = span.key_size,
+                                            .number = fence ? (uint64_t)*fence : 0};
+
+    op.key = span.key;
+    op.key_size = span.key_size;
+    if (failure) {
+        etcd_fail(call, failure);
+    } else {
+        call->txn = state_txn_of(fence ? &has_fence : NULL, &op);
+        call_write_if_allowed(call, written);
+    }
+}
+
+static void proclaimed(struct call *call)
+{
+    if (call->code == -RD_ECONFLICT) {
+        etcd_fail(call, ETCD_NOT_HOLDER);
+    } else {
+        etcd_reply_header(call);
+    }
+}
+
+void etcd_proclaim(struct call *call)
+{
+    const Etcd__ProclaimRequest *request = call_request(call);
+    const Etcd__LeaderKey *holder = request->leader;
+
+    if (!holder || request->value.len > STATE_VALUE_MAX) {
+        etcd_fail(call, holder ? ETCD_TOO_LARGE : ETCD_NO_LEADER_KEY);
+    } else if (holder->lease < 0 || holder->rev == 0) {
+        etcd_fail(call, holder->rev ? ETCD_NO_LEASE : ETCD_NOT_HOLDER);
+    } else {
+        const struct state_op put = {.type = STATE_OP_PUT,
+                                     .flags = holder->lease ? 0 : STATE_IGNORE_LEASE,
+                                     .value = request->value.data,
+                                     .value_size = (uint32_t)request->value.len,
+                                     .lease = (uint64_t)holder->lease};
+
+        write_key(call, holder->key, &holder->rev, put, proclaimed);
+    }
+}
+
+void etcd_resign(struct call *call)
+{
+    const Etcd__LeaderKey *holder = ((const Etcd__ResignRequest *)call_request(call))->leader;
+
+    if (holder) {
+        write_key(call, holder->key, &holder->rev, (struct state_op){.type = STATE_OP_DELETE},
+                  etcd_reply_header);
+    } else {
+        etcd_fail(call, ETCD_NO_LEADER_KEY);
+    }
+}
+
+void etcd_unlock(struct call *call)
+{
+    const Etcd__UnlockRequest *request = call_request(call);
+
+    write_key(call, request->key, NULL, (struct state_op){.type = STATE_OP_DELETE},
+              etcd_reply_header);
+}
+
+/* ---- An observer ---- */
+
+static const ProtobufCMessage *answer_holder(struct call *call, struct state_kv holder,
+                                             uint64_t revision)
+{
+    Etcd__LeaderResponse *answer = etcd_message(call, &etcd__leader_response__descriptor);
+
+    answer->header = etcd_header(call, revision);
+    answer->kv = etcd_kv(call, holder);
+    return &answer->base;
+}
+
+static void reply_holder(struct call *call)
+{
+    struct state_kv holder;
+    int code = contest_holder(&call->contestant->contest, call_state(call), 0, &holder);
+
+    if (code) {
+        call_end(call, &(struct call_error){.code = code,
+                                            .detail = code == -RD_ENOT_FOUND ? ETCD_NO_HOLDER : 0});
+    } else {
+        etcd_reply(call, answer_holder(call, holder, state_revision(call_state(call))));
+    }
+}
+
+void etcd_leader(struct call *call)
+{
+    if (begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
+        call_read(call, reply_holder);
+    }
+}
+
+struct observer {         /* the `own` of the call */
+    uint64_t fence, mark; /* of the holder in the last message; 0: none */
+};
+
+static void follow(struct call *call);
+
+/* Sends the holder at this revision, if it is news. */
+static void tell(struct call *call, uint64_t revision)
+{
+    struct observer *seen = call->own;
+    struct state_kv holder = {0};
+    int code = contest_holder(&call->contestant->contest, call_state(call), revision, &holder);
+    uint64_t mark = code ? 0 : hash64(holder.mod_revision, holder.key, holder.key_size);
+
+    if (code && code != -RD_ENOT_FOUND) {
+        call_fail(call, code, NULL);
+        return;
+    }
+    if (code == 0 && mark != seen->mark) {
+        call_send(call, answer_holder(call, holder, revision));
+    }
+    seen->fence = holder.create_revision;
+    seen->mark = mark;
+    call_yield(call, follow);
+}
+
+/* A key that was created after the holder's changes nothing. */
+static void follow(struct call *call)
+{
+    const struct observer *seen = call->own;
+    uint64_t budget = CALL_STEP_CHANGES;
+    struct watch_event event;
+
+    if (call_blocks(call, follow)) {
+        return;
+    }
+    enum watch_found found = watch_read(call->watches->open, &budget, &event);
+    if (found == WATCH_CANCELLED) {
+        contestant_watch(call);
+        tell(call, state_revision(call_state(call)));
+    } else if (found != WATCH_EVENT) {
+        call_wait(call, follow);
+    } else if (seen->fence &&
+               (event.deleted ? event.previous : event.kv).create_revision > seen->fence) {
+        call_yield(call, follow);
+    } else {
+        tell(call, event.kv.mod_revision);
+    }
+}
+
+static void catch_up(struct call *call);
+
+/* The first message waits for a leader, because it must not name a former holder. */
+static void caught_up(struct call *call)
+{
+    if (call->code) {
+        call_sleep(call, call->calls->now + CONTESTANT_AGAIN_MS, catch_up);
+    } else if (!call_blocks(call, caught_up)) {
+        contestant_watch(call);
+        tell(call, state_revision(call_state(call)));
+    }
+}
+
+static void catch_up(struct call *call)
+{
+    call_try_read(call, caught_up);
+}
+
+void etcd_observe(struct call *call)
+{
+    if (begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
+        (void)call_own(call, sizeof(struct observer), NULL);
+        call->sink->hold(call->client);
+        catch_up(call);
+    }
+}

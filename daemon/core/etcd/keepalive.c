@@ -1,0 +1,263 @@
+/* The call keepalive. Go renews all of its leases on one stream. Each request runs as a call of its
+ * own, a *part*, so the rules of etcd_renew() hold for each lease, and the node sends all of them to
+ * the leader together. The stream puts the answers in order. */
+#include "base/err.h"
+#include "core/call/calls.h"
+#include "core/etcd/handlers.h"
+
+/* Parts of one stream, and of all streams of an entrance. A stream may always have one. */
+enum { STREAM_PARTS_MAX = 1024, ENTRANCE_PARTS_MAX = 2048 };
+
+struct renewal { /* of a request and its repeats. It lies in the pool of the last one */
+    STAILQ_ENTRY(renewal) link;
+    struct call *stream;
+    struct call *part;              /* NULL: it has ended */
+    const struct call_input *input; /* the last one */
+    uint32_t requests;              /* that have not got the answer yet */
+    mono_ms came;                   /* the first one */
+    uint64_t ttl_s;
+    mono_ms answered_at;
+    bool is_denied;
+};
+
+struct stream {                      /* the `own` of the call */
+    STAILQ_HEAD(, renewal) renewals; /* of its oldest requests */
+    uint32_t count;
+    struct call_input *newest; /* of these requests */
+    bool is_shared;            /* gRPC, and it has had more than one lease */
+    struct call_error failure; /* of a part, without a text. Code 0: none */
+};
+
+static uint64_t lease_of(const struct call_input *input)
+{
+    return (uint64_t)((const Etcd__LeaseId *)input->request)->id;
+}
+
+/* ---- Parts ---- */
+
+static void part_end(void *renewal, const void *ttl_s, const struct call_error *error)
+{
+    struct renewal *r = renewal;
+    struct stream *s = r->stream->own;
+
+    r->ttl_s = ttl_s ? *(const uint64_t *)ttl_s : 0;
+    r->answered_at = r->stream->calls->now;
+    r->is_denied = error && error->code == -RD_EPERMISSION;
+    if (error && !r->is_denied) {
+        s->failure = (struct call_error){.code = error->code, .detail = error->detail};
+        r->answered_at = UINT64_MAX;
+    }
+    call_wake_first(r->stream); /* after a long line the answer would be stale, each time */
+}
+
+static void part_cut(void *renewal, const struct call_error *why)
+{
+    part_end(renewal, NULL, why);
+}
+
+static void part_hold(void *renewal)
+{
+    const struct call *stream = ((const struct renewal *)renewal)->stream;
+
+    stream->sink->hold(stream->client);
+}
+
+static void part_done(struct call *part)
+{
+    (*(struct renewal **)part->own)->part = NULL;
+    part->entrance->parts--;
+}
+
+static void start_part(struct renewal *r)
+{
+    static const struct method method = {etcd_renew, CALL_UNCOUNTED, METHOD_URGENT};
+    static const struct sink sink = {.end = part_end, .cut = part_cut, .hold = part_hold};
+    const struct call *stream = r->stream;
+    struct call *part = r->part = call_new(stream->entrance, &method, &sink, r);
+
+    *(struct renewal **)call_own(part, sizeof(struct renewal *), part_done) = r;
+    part->entrance->parts++;
+    part->began = r->came;
+    part->user = stream->user;
+    part->lease = lease_of(r->input);
+    if (stream->owner) {
+        call_set_owner(part, stream->owner);
+    }
+    r->answered_at = UINT64_MAX;
+    etcd_renew(part);
+}
+
+/* ---- Requests ---- */
+
+/* The first request is still answered, because some clients open a stream for each renewal. */
+static bool is_stopping(const struct call *call)
+{
+    return call->entrance->is_draining && call->expects_more && call->lease;
+}
+
+static bool may_start(const struct call *call, const struct stream *s)
+{
+    return s->count == 0 ||
+           (s->count < STREAM_PARTS_MAX && call->entrance->parts < ENTRANCE_PARTS_MAX);
+}
+
+/* Go repeats a request every 500 ms until it has an answer. With a renewal for each, a node that is
+ * late would get ten times the work. The renewal begins after all of them have come. */
+static struct renewal *take_with_repeats(const struct call *call, struct stream *s)
+{
+    struct call_input *next = s->count ? STAILQ_NEXT(s->newest, link) : STAILQ_FIRST(&call->inputs);
+    const struct call_input *first = next;
+    uint32_t requests = 0;
+
+    do {
+        s->newest = next;
+        next = STAILQ_NEXT(next, link);
+        requests++;
+    } while (next && lease_of(next) == lease_of(first));
+    s->count += requests;
+    struct renewal *r = pool_alloc(&s->newest->pool, sizeof *r);
+    *r = (struct renewal){.input = s->newest, .requests = requests, .came = first->came};
+    return r;
+}
+
+static void take_requests(struct call *call, struct stream *s)
+{
+    while (s->count < call->inputs_count && may_start(call, s) && !is_stopping(call)) {
+        struct renewal *r = take_with_repeats(call, s);
+
+        r->stream = call;
+        STAILQ_INSERT_TAIL(&s->renewals, r, link);
+        s->is_shared |= call->is_duplex && call->lease && call->lease != lease_of(r->input);
+        call->lease = lease_of(r->input);
+        start_part(r);
+    }
+}
+
+/* ---- Answers ---- */
+
+static bool is_answered(const struct renewal *r)
+{
+    return r && r->answered_at != UINT64_MAX;
+}
+
+/* Clients count the TTL from the arrival of the answer, which may have waited behind another one. */
+static bool is_stale(const struct renewal *r)
+{
+    const struct calls *calls = r->stream->calls;
+
+    return is_answered(r) && r->ttl_s &&
+           calls->now - r->answered_at > calls->config.election_timeout_ms;
+}
+
+static void repeat_stale(const struct call *call, struct stream *s)
+{
+    struct renewal *r;
+
+    STAILQ_FOREACH (r, &s->renewals, link) {
+        if (is_stale(r) &&
+            (r == STAILQ_FIRST(&s->renewals) || call->entrance->parts < ENTRANCE_PARTS_MAX)) {
+            start_part(r);
+        }
+    }
+}
+
+static void send_first(struct call *call, struct stream *s)
+{
+    struct renewal *r = STAILQ_FIRST(&s->renewals);
+    Etcd__LeaseResponse *answer = etcd_message(call, &etcd__lease_response__descriptor);
+
+    answer->header = etcd_header_now(call);
+    answer->id = (int64_t)lease_of(r->input);
+    answer->ttl = (int64_t)r->ttl_s;
+    call_send(call, &answer->base);
+    if (--r->requests == 0) {
+        STAILQ_REMOVE_HEAD(&s->renewals, link);
+    }
+    s->count--;
+    call_drop_request(call);
+}
+
+static void serve(struct call *call);
+
+/* False: the step is over. The end of a shared stream would fail the other leases, so there a lease
+ * of another user counts as unknown. The first answer of JSON does not wait for room. */
+static bool send_answers(struct call *call, struct stream *s)
+{
+    const struct renewal *r;
+
+    for (bool is_first = true; is_answered(r = STAILQ_FIRST(&s->renewals)); is_first = false) {
+        if (r->is_denied && !s->is_shared) {
+            etcd_fail(call, ETCD_DENIED);
+            return false;
+        }
+        if ((call->is_duplex || !is_first) && call_blocks(call, serve)) {
+            return false;
+        }
+        if (is_stale(r)) {
+            repeat_stale(call, s);
+        } else {
+            send_first(call, s);
+        }
+    }
+    return true;
+}
+
+/* ---- Steps ---- */
+
+/* After "no leader", Go gives up all leases that require one. After a cut it asks again. */
+static void fail(struct call *call, const struct stream *s)
+{
+    static const struct call_error no_answer = {
+        .code = -RD_ENO_LEADER,
+        .why = "no leader has renewed a lease of this stream in time: ask another member"};
+    const struct call_error failure = s->failure;
+
+    if (s->is_shared && failure.detail == ETCD_NO_LEADER) {
+        call_cut(call, &no_answer);
+    } else {
+        call_end(call, &failure);
+    }
+}
+
+static void serve(struct call *call)
+{
+    struct stream *s = call->own;
+
+    if (!send_answers(call, s)) {
+        return;
+    }
+    if (s->failure.code) {
+        fail(call, s);
+        return;
+    }
+    take_requests(call, s);
+    if (is_answered(STAILQ_FIRST(&s->renewals))) {
+        call_yield(call, serve);
+    } else if (s->count == 0 && is_stopping(call)) {
+        call_cut(call, calls_stop_error(false));
+    } else if (s->count == 0 && !call->expects_more) {
+        call_reply(call, NULL);
+    } else {
+        call_wait(call, serve);
+    }
+}
+
+static void done(struct call *call)
+{
+    const struct stream *s = call->own;
+    const struct renewal *r;
+
+    STAILQ_FOREACH (r, &s->renewals, link) {
+        if (r->part) {
+            calls_drop(r->part);
+        }
+    }
+}
+
+void etcd_keep_alive(struct call *call)
+{
+    struct stream *s = call_own(call, sizeof *s, done);
+
+    STAILQ_INIT(&s->renewals);
+    serve(call);
+}

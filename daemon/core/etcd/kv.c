@@ -1,0 +1,409 @@
+/* Calls on keys. A range, put or delete is a transaction with one operation. */
+#include <string.h>
+
+#include "base/check.h"
+#include "base/err.h"
+#include "core/etcd/compile.h"
+#include "core/etcd/handlers.h"
+
+/* A holder that stops may send a last write and the revocation of its lease at the same time, to
+ * different members. LavinMQ's last write would leave its cluster without a leader. So a write that
+ * depends on a contestant's lease is delayed: first by a read, because a revocation may need one,
+ * and then by this time. */
+enum { REVOCATION_LEAD_MS = 50 };
+enum { PART_BYTES = 80 }; /* at most, as protobuf, for the numbers of a key or of an operation */
+
+struct kv_call {
+    Etcd__RequestOp op;
+    bool has_read;       /* the state has all that was committed before the call */
+    bool marks_member;   /* as in struct compiled */
+    size_t key_max;      /* the same */
+    const uint8_t *read; /* the encoded transaction, if it only reads */
+    size_t read_size;
+    struct state_answer *below; /* what the first of two deletes has found */
+    uint32_t deleted_below;
+};
+
+static const Etcd__RequestOp *op_of(const struct call *call)
+{
+    return &((const struct kv_call *)call->own)->op;
+}
+
+static bool is_shortened(const struct call *call)
+{
+    return ((const struct kv_call *)call->own)->key_max < STATE_KEY_MAX;
+}
+
+static uint32_t cut_delete(struct call *call, const Etcd__RequestOp *op, struct span parts[2])
+{
+    return compile_cut_delete(op, ((const struct kv_call *)call->own)->key_max,
+                              &call->calls->scratch, parts);
+}
+
+/* ---- The answer to one operation ---- */
+
+struct found { /* what it found */
+    struct call *call;
+    const struct state_answer *all;
+    const Etcd__RequestOp *op;
+    struct answer_step step;
+    Etcd__ResponseHeader *header;
+    size_t *size; /* of the whole answer, at most. Cheaper than to measure it */
+};
+
+static Etcd__KeyValue **keys_of(const struct found *f, bool keys_only)
+{
+    Etcd__KeyValue **keys = pool_list(&f->call->calls->scratch, f->step.keys);
+
+    for (uint32_t i = 0; i < f->step.keys; i++) {
+        struct state_kv kv = answer_key(f->all, f->step.first + i);
+
+        kv.value_size = keys_only ? 0 : kv.value_size;
+        *f->size += PART_BYTES + kv.key_size + kv.value_size;
+        keys[i] = etcd_kv(f->call, kv);
+    }
+    return keys;
+}
+
+static void *answer_range(const struct found *f)
+{
+    Etcd__RangeResponse *answer = etcd_message(f->call, &etcd__range_response__descriptor);
+
+    answer->header = f->header;
+    answer->n_kvs = f->step.keys;
+    answer->kvs = keys_of(f, f->op->request_range->keys_only);
+    answer->more = f->step.more;
+    answer->count = (int64_t)f->step.count;
+    return answer;
+}
+
+static void *answer_put(const struct found *f)
+{
+    Etcd__PutResponse *answer = etcd_message(f->call, &etcd__put_response__descriptor);
+
+    answer->header = f->header;
+    answer->prev_kv = f->step.keys ? keys_of(f, false)[0] : NULL;
+    return answer;
+}
+
+static void *answer_delete(const struct found *f)
+{
+    Etcd__DeleteRangeResponse *answer =
+        etcd_message(f->call, &etcd__delete_range_response__descriptor);
+
+    answer->header = f->header;
+    answer->deleted = (int64_t)f->step.count;
+    answer->n_prev_kvs = f->step.keys;
+    answer->prev_kvs = keys_of(f, false);
+    return answer;
+}
+
+/* Its responses are added by the steps that follow. */
+static void *answer_txn(const struct found *f)
+{
+    const Etcd__TxnRequest *request = f->op->request_txn;
+    Etcd__TxnResponse *answer = etcd_message(f->call, &etcd__txn_response__descriptor);
+
+    answer->header = f->header;
+    answer->succeeded = f->step.succeeded;
+    answer->responses =
+        pool_list(&f->call->calls->scratch, request->n_success + request->n_failure);
+    return answer;
+}
+
+static void *(*const answers[])(const struct found *f) = {[STATE_OP_RANGE] = answer_range,
+                                                          [STATE_OP_PUT] = answer_put,
+                                                          [STATE_OP_DELETE] = answer_delete,
+                                                          [STATE_OP_TXN] = answer_txn};
+
+/* ---- The answer to a transaction ---- */
+
+struct level {
+    const Etcd__TxnRequest *request;
+    Etcd__TxnResponse *answer;
+};
+
+static bool changes_keys(const struct answer_step *step)
+{
+    return step->type == STATE_OP_PUT || (step->type == STATE_OP_DELETE && step->count > 0);
+}
+
+/* Adds the answer to its level. A nested transaction begins the next level. Returns the number of
+ * steps that belong to the operation. */
+static uint32_t add_step(const struct found *whole, struct level *in,
+                         const struct answer_step *step, uint64_t revision)
+{
+    struct call *call = whole->call;
+
+    rd_assert(in->answer);
+    Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
+    Etcd__ResponseOp *answer = etcd_message(call, &etcd__response_op__descriptor);
+    struct found f = {call,
+                      whole->all,
+                      ops[in->answer->n_responses],
+                      *step,
+                      etcd_message(call, &etcd__response_header__descriptor),
+                      whole->size};
+    struct span parts[2];
+    bool is_cut = cut_delete(call, f.op, parts) == 2;
+
+    if (is_cut) {
+        f.step.count += step[1].count;
+        f.step.keys += step[1].keys;
+    }
+    answer->response_case = (Etcd__ResponseOp__ResponseCase)f.op->request_case;
+    answer->response_txn = answers[step->type](&f); /* all members of the oneof share this place */
+    in->answer->responses[in->answer->n_responses++] = answer;
+    if (step->type == STATE_OP_TXN) {
+        in[1] = (struct level){f.op->request_txn, answer->response_txn};
+    } else {
+        f.header->revision = (int64_t)(changes_keys(&f.step) ? call->result.revision : revision);
+    }
+    return is_cut ? 2 : 1;
+}
+
+/* Operations before the first change have the revision before that of the transaction. */
+static void add_steps(const struct found *whole, Etcd__TxnResponse *answer)
+{
+    const struct state_answer *found = whole->all;
+    struct level levels[STATE_DEPTH_MAX + 1] = {{whole->op->request_txn, answer}};
+    uint32_t unchanged = 0;
+
+    while (unchanged < found->steps_count && !changes_keys(&found->steps[unchanged])) {
+        unchanged++;
+    }
+    for (uint32_t i = 0; i < found->steps_count;) {
+        bool is_before = i < unchanged && unchanged < found->steps_count;
+
+        i += add_step(whole, &levels[found->steps[i].depth - 1], &found->steps[i],
+                      whole->call->result.revision - is_before);
+    }
+}
+
+static bool is_txn(const struct call *call)
+{
+    return op_of(call)->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN;
+}
+
+static void reply(struct call *call, const struct state_answer *found)
+{
+    if (etcd_failed(call)) {
+        return;
+    }
+    if (found->keys_count > STATE_EXAMINED_MAX + STATE_ELEMENTS_MAX) { /* a delete in parts */
+        etcd_fail(call, ETCD_APPLIED_TOO_LARGE);
+        return;
+    }
+    size_t size = PART_BYTES * ((size_t)found->steps_count + 1);
+    struct found f = {call,
+                      found,
+                      op_of(call),
+                      {.type = STATE_OP_TXN, .succeeded = call->result.succeeded},
+                      etcd_header(call, call->result.revision),
+                      &size};
+    if (!is_txn(call)) { /* a delete has a step for each part */
+        f.step = found->steps[0];
+        f.step.keys = found->keys_count;
+        f.step.count = f.step.type == STATE_OP_DELETE ? call->result.deleted : f.step.count;
+    }
+    void *answer = answers[f.step.type](&f);
+    if (is_txn(call)) {
+        add_steps(&f, answer);
+    }
+    etcd_reply_within(call, answer, size);
+}
+
+/* ---- Running ---- */
+
+static void read_now(struct call *call);
+
+static void read_when_current(struct call *call)
+{
+    ((struct kv_call *)call->own)->has_read = true;
+    call_read(call, read_now);
+}
+
+/* The revision of a serializable read may come from a member that is ahead of this one. */
+static void read_now(struct call *call)
+{
+    const struct kv_call *own = call->own;
+    struct state_answer found = {0};
+
+    state_read(call_state(call), own->read, own->read_size, &call->result, &found);
+    call->code = call->result.code;
+    if (call->code == -RD_EFUTURE && !own->has_read) {
+        read_when_current(call);
+    } else if (call->code == -RD_ETOO_LARGE) {
+        etcd_fail(call, ETCD_READS_TOO_MUCH);
+    } else {
+        reply(call, &found);
+    }
+    answer_done(&found);
+}
+
+static void delete_part(struct call *call, uint32_t number, call_step *next)
+{
+    bool wants_keys = op_of(call)->request_delete_range->prev_kv;
+    struct span parts[2];
+
+    rd_assert(cut_delete(call, op_of(call), parts) == 2);
+    const struct state_op op = {.type = STATE_OP_DELETE,
+                                .flags =
+                                    wants_keys ? STATE_IN_PARTS | STATE_PREVIOUS : STATE_IN_PARTS,
+                                .key = parts[number].key,
+                                .key_size = parts[number].key_size,
+                                .end = parts[number].end,
+                                .end_size = parts[number].end_size};
+    call_write(call, state_txn_of(is_shortened(call) ? &STATE_KEYS_ARE_SHORT : NULL, &op), next);
+}
+
+static void deleted_above(struct call *call)
+{
+    struct kv_call *own = call->own;
+    struct state_answer *above = call->found;
+
+    if (call->code == 0) {
+        answer_add_keys_of(own->below, above);
+        call->found = own->below;
+        own->below = above;
+        call->result.deleted += own->deleted_below;
+    }
+    reply(call, call->found);
+}
+
+static void deleted_below(struct call *call)
+{
+    struct kv_call *own = call->own;
+
+    if (!etcd_failed(call)) {
+        own->below = call->found;
+        own->deleted_below = call->result.deleted;
+        call->found = NULL;
+        delete_part(call, 1, deleted_above);
+    }
+}
+
+static void compile_and_run(struct call *call);
+
+/* A delete that was cut around raftd's own keys is two operations, and only a single one may take
+ * several entries. */
+static void written(struct call *call)
+{
+    struct span parts[2];
+
+    if (call->code == -RD_ETOO_LARGE && is_shortened(call) && state_level(call_state(call)) > 2) {
+        call->code = 0;
+        compile_and_run(call);
+        return;
+    }
+    if (call->code == -RD_ETOO_LARGE && cut_delete(call, op_of(call), parts) == 2) {
+        delete_part(call, 0, deleted_below);
+        return;
+    }
+    if (call->code == 0 && call->result.succeeded && ((struct kv_call *)call->own)->marks_member) {
+        answer_keep_steps(call->found, call->found->steps_count - 1);
+    }
+    reply(call, call->found);
+}
+
+static void write_if_allowed(struct call *call)
+{
+    call_write_if_allowed(call, written);
+}
+
+static void write_soon(struct call *call)
+{
+    call_sleep(call, call->calls->now + REVOCATION_LEAD_MS, write_if_allowed);
+}
+
+static void compile_and_run(struct call *call)
+{
+    struct kv_call *own = call->own;
+    Etcd__RequestOp *op = &own->op;
+    Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
+    const struct compile_setting in = {.user = call->user,
+                                       .state = call_state(call),
+                                       .member = is_txn(call) ? call_member_mark(call) : 0,
+                                       .in_parts = !is_txn(call),
+                                       .pool = &call->calls->scratch,
+                                       .txn = call_text(call)};
+    struct compiled compiled;
+
+    single.n_success = 1;
+    single.success = &op;
+    enum etcd_failure failure =
+        compile_txn(is_txn(call) ? op->request_txn : &single, &in, &compiled);
+    call->kind = failure || compiled.writes ? call->kind : CALL_READ;
+    own->marks_member = compiled.marks_member;
+    own->key_max = compiled.key_max;
+    if (failure) {
+        etcd_fail(call, failure);
+    } else if (compiled.used_state && !own->has_read &&
+               (compiled.writes || !compiled.is_serializable)) {
+        own->has_read = true;
+        call_read(call, compile_and_run);
+    } else if (compiled.writes) {
+        call->txn = blob_copy(in.txn->data, in.txn->size);
+        if (compiled.needs_contest) {
+            call_read(call, write_soon);
+        } else {
+            write_if_allowed(call);
+        }
+    } else {
+        own->read = pool_dup(call_request_pool(call), in.txn->data, in.txn->size);
+        own->read_size = in.txn->size;
+        if (compiled.is_serializable) {
+            read_now(call);
+        } else {
+            read_when_current(call);
+        }
+    }
+}
+
+static void own_done(struct call *call)
+{
+    answer_free(((struct kv_call *)call->own)->below);
+}
+
+void etcd_operate(struct call *call)
+{
+    const ProtobufCMessage *request = call_request(call);
+    const ProtobufCFieldDescriptor *kind = etcd__request_op__descriptor.fields;
+    struct kv_call *own = call_own(call, sizeof *own, own_done);
+
+    while (kind->descriptor != request->descriptor) {
+        kind++;
+    }
+    etcd__request_op__init(&own->op);
+    own->op.request_case = (Etcd__RequestOp__RequestCase)kind->id;
+    own->op.request_txn = call_request(call); /* all members of the oneof share this place */
+    compile_and_run(call);
+}
+
+/* ---- Compaction ---- */
+
+static void compact_now(struct call *call)
+{
+    const Etcd__CompactionRequest *request = call_request(call);
+    struct etcd_context *context = call->entrance->context;
+
+    call->result.revision = state_revision(call_state(call));
+    if (request->revision <= context->compacted) {
+        etcd_fail(call, ETCD_COMPACTED);
+    } else if ((uint64_t)request->revision > call->result.revision) {
+        etcd_fail(call, ETCD_FUTURE);
+    } else {
+        context->compacted = request->revision;
+        node_compact(call->calls->config.node, (uint64_t)request->revision);
+        etcd_reply_header(call);
+    }
+}
+
+void etcd_compact(struct call *call)
+{
+    if (user_is_confined(call->user)) {
+        etcd_fail(call, ETCD_DENIED);
+    } else {
+        call_read(call, compact_now);
+    }
+}

@@ -1,0 +1,219 @@
+/* Calls on leases. */
+#include "base/err.h"
+#include "base/minmax.h"
+#include "core/call/access.h"
+#include "core/etcd/handlers.h"
+
+enum { MARGIN_MS = 500, MARGIN_PART = 10 }; /* the margin is at most a tenth of the TTL */
+
+/* ---- Grant and revoke ---- */
+
+static uint64_t ttl_of(const struct call *call)
+{
+    const Etcd__LeaseGrantRequest *request = call_request(call);
+
+    return node_lease_ttl_s(call->calls->config.node,
+                            request->ttl > 0 ? (uint64_t)request->ttl * 1000 : 0);
+}
+
+static void granted(struct call *call)
+{
+    Etcd__LeaseResponse answer = ETCD__LEASE_RESPONSE__INIT;
+
+    if (!etcd_failed(call)) {
+        answer.header = etcd_header(call, call->result.revision);
+        answer.id = (int64_t)call->lease;
+        answer.ttl = (int64_t)ttl_of(call);
+        etcd_reply(call, &answer.base);
+    }
+}
+
+void etcd_grant(struct call *call)
+{
+    const Etcd__LeaseGrantRequest *request = call_request(call);
+
+    if (request->id < 0 || request->ttl > (int64_t)STATE_TTL_MAX_S) {
+        etcd_fail(call, request->id < 0 ? ETCD_NEGATIVE_LEASE : ETCD_TTL_TOO_LARGE);
+        return;
+    }
+    call->lease = request->id ? (uint64_t)request->id : call_draw_lease(call);
+    call->grants = true;
+    const struct state_op grant = {
+        .type = STATE_OP_GRANT, .lease = call->lease, .ttl_s = ttl_of(call)};
+    call_write(call, state_txn_of(NULL, &grant), granted);
+}
+
+static void revoke_now(struct call *call)
+{
+    call_revoke(call, false, LOCK_END_RELEASED, etcd_reply_header);
+}
+
+void etcd_revoke(struct call *call)
+{
+    const Etcd__LeaseId *request = call_request(call);
+
+    call->lease = (uint64_t)request->id;
+    if (request->id <= 0) {
+        etcd_fail(call, ETCD_NO_LEASE);
+    } else if (user_is_confined(call->user)) {
+        call_read(call, revoke_now);
+    } else {
+        revoke_now(call);
+    }
+}
+
+/* ---- Questions to the leader ---- */
+
+/* A client waits for a leader until just before its lease could end, so that it can stop before
+ * another one holds its lock. Without a known renewal, the client is assumed to renew after each
+ * third of the TTL. 0: this node does not know the lease. */
+static mono_ms hold_ends(const struct call *call)
+{
+    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+    mono_ms known = node_lease_lasts_until(call->calls->config.node, call->lease);
+
+    if (!lease) {
+        return 0;
+    }
+    mono_ms ttl = lease->ttl_s * 1000;
+    return (known ? known : call->began + ttl / 3 * 2) - min_u64(MARGIN_MS, ttl / MARGIN_PART);
+}
+
+/* Even a late client gets an election timeout for the answer. */
+static void ask(struct call *call, enum call_ask what, call_step *next)
+{
+    mono_ms now = call->calls->now, ends = hold_ends(call);
+
+    if ((int64_t)call->lease <= 0) {
+        call->time = (struct peer_lease){0};
+        call_yield(call, next);
+        return;
+    }
+    ends = ends > now ? ends : now + call->calls->config.election_timeout_ms;
+    call_ask(call, what, mono_earlier(ends, call_deadline(call)), next);
+}
+
+/* False: the leader is asked again, or the call has ended. */
+static bool is_answered(struct call *call, enum call_ask what, call_step *next)
+{
+    const struct calls *calls = call->calls;
+    mono_ms ends = hold_ends(call);
+    bool is_patient = calls->now < call->began + call_patience(call);
+
+    if (call->code != -RD_ENO_LEADER && call->code != -RD_ENO_QUORUM &&
+        call->code != -RD_ETIMEOUT) {
+        return !etcd_failed(call);
+    }
+    if (calls->now < ends || (is_patient && (!ends || !calls->leaderless_since))) {
+        call->sink->hold(call->client);
+        ask(call, what, next);
+    } else {
+        etcd_fail(call, ends && !call->entrance->is_draining ? ETCD_NO_LEADER : ETCD_TIMED_OUT);
+    }
+    return false;
+}
+
+/* The answer cannot say which keys an outdated lease has lost, so it says that the lease is
+ * gone. */
+static void renewed(struct call *call)
+{
+    if (is_answered(call, ASK_RENEW, renewed)) {
+        const uint64_t ttl_s = call->time.is_outdated ? 0 : call->time.ttl_s;
+
+        call_reply(call, &ttl_s);
+    }
+}
+
+void etcd_renew(struct call *call)
+{
+    if (call_may_use_lease(call)) { /* without a read, which cannot wait for a leader */
+        ask(call, ASK_RENEW, renewed);
+    }
+}
+
+struct keys {
+    struct call *call;
+    ProtobufCBinaryData *items;
+    uint32_t count, capacity;
+};
+
+static bool add_key(void *arg, const struct state_kv *kv)
+{
+    struct keys *keys = arg;
+
+    keys->items = mem_grow(keys->items, keys->count, &keys->capacity, sizeof *keys->items);
+    keys->items[keys->count++] = etcd_copy(keys->call, kv->key, kv->key_size);
+    return keys->count <= STATE_EXAMINED_MAX;
+}
+
+/* The time is rounded up, and never 0: LavinMQ needs the field, and waits that long for the end. */
+static void reply_time(struct call *call)
+{
+    const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
+    Etcd__LeaseTimeToLiveResponse answer = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
+    struct keys keys = {.call = call};
+    uint64_t ms = call->time.remaining_ms;
+    bool wants_keys = request->keys && call->time.ttl_s;
+
+    if (!call_may_use_lease(call)) {
+        return;
+    }
+    if (wants_keys) {
+        state_each_leased(call_state(call), call->lease, add_key, &keys);
+        (void)pool_keep(&call->calls->scratch, keys.items);
+    }
+    if (keys.count > STATE_EXAMINED_MAX) {
+        etcd_fail(call, ETCD_TOO_LARGE);
+        return;
+    }
+    answer.header = etcd_header_now(call);
+    answer.id = request->id;
+    answer.ttl = call->time.ttl_s ? (int64_t)((ms ? ms - 1 : 0) / 1000 + 1) : -1;
+    answer.grantedttl = (int64_t)call->time.ttl_s;
+    answer.n_keys = keys.count;
+    answer.keys = keys.items;
+    etcd_reply(call, &answer.base);
+}
+
+static void timed(struct call *call)
+{
+    if (is_answered(call, ASK_TIME, timed)) {
+        call_read(call, reply_time);
+    }
+}
+
+void etcd_time_to_live(struct call *call)
+{
+    const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
+
+    call->lease = (uint64_t)request->id;
+    ask(call, ASK_TIME, timed);
+}
+
+/* ---- The list ---- */
+
+static void reply_list(struct call *call)
+{
+    const struct state *state = call_state(call);
+    Etcd__LeaseLeasesResponse answer = ETCD__LEASE_LEASES_RESPONSE__INIT;
+
+    if (state_leases(state) > STATE_EXAMINED_MAX) {
+        etcd_fail(call, ETCD_TOO_LARGE);
+        return;
+    }
+    answer.header = etcd_header_now(call);
+    answer.leases = pool_list(&call->calls->scratch, state_leases(state));
+    for (const struct state_lease *lease = state_lease_from(state, 0); lease;
+         lease = state_lease_from(state, lease->id + 1)) {
+        if (!lease->ended && call_sees_lease(call, lease->id)) {
+            answer.leases[answer.n_leases] = etcd_message(call, &etcd__lease_id__descriptor);
+            answer.leases[answer.n_leases++]->id = (int64_t)lease->id;
+        }
+    }
+    etcd_reply(call, &answer.base);
+}
+
+void etcd_leases(struct call *call)
+{
+    call_read(call, reply_list);
+}

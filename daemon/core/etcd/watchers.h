@@ -1,0 +1,47 @@
+/* watchers.h - the watches of one stream. Its memory is proportional to those that are open, and no
+ * operation but watchers_each() looks at all of them. For this directory only. */
+#ifndef RAFTD_CORE_ETCD_WATCHERS_H
+#define RAFTD_CORE_ETCD_WATCHERS_H
+
+#include "core/call/call.h"
+#include "core/etcd/handlers.h"
+#include "core/state/tree.h"
+
+TAILQ_HEAD(watcher_queue, watcher);
+
+struct watcher {
+    RB_ENTRY(watcher) by_id, by_place;
+    TAILQ_ENTRY(watcher) link, early_link;
+    struct watcher_queue *queue; /* NULL: it is in none */
+    struct watch *open;
+    int64_t id;
+    uint32_t place;     /* the lower part of its token */
+    uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
+    struct seat seat;
+    bool prev_kv, fragment, progress_notify;
+    bool is_notice_due;
+};
+
+struct watchers {
+    RB_HEAD(watcher_ids, watcher) ids;
+    RB_HEAD(watcher_places, watcher) places;
+    struct watcher_queue early; /* those with `waits_for` */
+    struct seats *seats;
+    int64_t next_id;
+    uint32_t next_place, count;
+};
+
+void watchers_init(struct watchers *all, struct seats *seats);
+void watchers_done(struct watchers *all);
+/* With the id 0, it chooses a free one. Another id must be free. NULL: the node has too many. */
+struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
+                              struct watch_wish wish, bool is_for_lock);
+void watchers_close(struct watchers *all, struct watcher *w);
+struct watcher *watchers_find(struct watchers *all, int64_t id); /* NULL: none */
+struct watcher *watchers_at(struct watchers *all, uint32_t place);
+struct watcher *watchers_each(struct watchers *all, struct watcher *previous); /* NULL: the first */
+/* Does one of them start later than directly after this revision, which is the node's? */
+bool watchers_are_early(struct watchers *all, uint64_t revision);
+void watcher_enqueue(struct watcher *w, struct watcher_queue *queue); /* NULL: takes it out */
+
+#endif

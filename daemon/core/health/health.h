@@ -1,0 +1,66 @@
+/* health.h - the verdict on a cluster: a word for programs, a line for people, and the number of
+ * failures it tolerates.
+ *
+ * Pure: the input is plain facts. raftd judges what the leader reports to every member, so all
+ * members come to the same verdict. An older raftd sends no verdict in its status. In that case
+ * raftctl judges the status itself.
+ *
+ * Threads: any. Ownership: facts are borrowed for the call, text is appended. */
+#ifndef RAFTD_CORE_HEALTH_HEALTH_H
+#define RAFTD_CORE_HEALTH_HEALTH_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+#define HEALTH_UNKNOWN UINT64_MAX /* an unknown number */
+
+enum health_status {
+    HEALTH_HEALTHY, /* all members answer, disks and links work, at least one failure is tolerated */
+    HEALTH_FRAGILE,    /* the same, but with one or two voters, so no failure is tolerated */
+    HEALTH_DEGRADED,   /* the cluster works, but something is wrong */
+    HEALTH_NO_LEADER,  /* a quorum answers, but no leader is known, or this node cannot use it */
+    HEALTH_NO_QUORUM,  /* too few voters answer or can write, so no write is possible */
+    HEALTH_NOT_MEMBER, /* this node is in no cluster: not yet, or no longer */
+    HEALTH_STATUS_COUNT,
+};
+
+const char *health_status_name(enum health_status status); /* "healthy", "no_quorum" */
+
+struct health_member {
+    uint64_t id;
+    const char *name; /* "" or NULL: none */
+    bool answers;     /* answers the leader, or this node if there is no leader */
+    uint64_t silent_ms;
+    const char *disk; /* "ok", "low", "slow", "stalled"; NULL: not known */
+    const char *lag;  /* of a voter that cannot write for it: "is far behind"; NULL: none */
+    uint32_t lacks;   /* a bit for each of the members to which it has long had no link */
+};
+
+struct health_facts {           /* text may be NULL or "" */
+    uint64_t self;              /* id of this node */
+    const char *state, *reason; /* as in `status` */
+    bool leader_known;
+    bool is_behind;  /* this node cannot apply what its leader sends, and `reason` says so */
+    bool is_cut_off; /* it hears its leader but has no link to it, and `reason` says so */
+    bool moves;      /* the leadership is about to move, and `reason` says why */
+    uint64_t voters, need, reachable;
+    uint64_t unable;   /* reachable voters that cannot write */
+    uint64_t low;      /* those that can, but only from the reserve of their disk */
+    uint64_t unlinked; /* missing links lower the number of tolerated failures by this */
+    const char *disk;
+    uint64_t free_bytes, reserve_bytes;
+    const struct health_member *members;
+    uint32_t members_count;
+};
+
+struct health {
+    enum health_status status;
+    uint64_t tolerates; /* of voters */
+};
+
+/* Appends one line without a newline: "healthy: 3 voters, tolerates 1 failure". */
+struct health health_judge(const struct health_facts *f, struct buf *line);
+
+#endif

@@ -1,0 +1,208 @@
+#include "core/health/maintenance.h"
+
+static enum maintenance_act enter(struct maintenance *m, enum maintenance_phase phase,
+                                  enum maintenance_act act)
+{
+    m->phase = phase;
+    return act;
+}
+
+static bool has_to_undrain(const struct maintenance *m, const struct maintenance_facts *f)
+{
+    return f->is_drained && !m->was_drained;
+}
+
+/* A doubt is no reason to undo a drain. */
+enum maintenance_act maintenance_obstacle(const struct maintenance *m,
+                                          const struct maintenance_facts *f)
+{
+    const bool has_begun = m->phase == MAINTENANCE_EMPTYING;
+
+    if (!f->is_current) {
+        return MAINTENANCE_AWAIT_RAFTD;
+    }
+    if (f->permit == MAINTENANCE_TAKEN) {
+        return MAINTENANCE_AWAIT_PERMIT;
+    }
+    if (m->force) {
+        return MAINTENANCE_LOOK;
+    }
+    if (f->quorum < (has_begun ? MAINTENANCE_IN_DOUBT : MAINTENANCE_SPARE)) {
+        return MAINTENANCE_AWAIT_QUORUM;
+    }
+    if (f->other_is_drained) {
+        return MAINTENANCE_AWAIT_UNDRAIN;
+    }
+    return f->locks == MAINTENANCE_BLOCKED ? MAINTENANCE_AWAIT_STANDBY : MAINTENANCE_LOOK;
+}
+
+/* A repeated command undoes nothing, because the first one may have left the host half done. */
+static enum maintenance_act retreat(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const bool ends = f->is_late || f->must_end;
+
+    m->phase = MAINTENANCE_RETREATING;
+    if (m->is_resumed) {
+        return ends ? MAINTENANCE_GIVE_UP : enter(m, MAINTENANCE_WAITING, MAINTENANCE_LOOK);
+    }
+    const bool is_stuck = ends && !f->succeeded;
+    if (has_to_undrain(m, f) && !(is_stuck && m->last == MAINTENANCE_UNDRAIN)) {
+        return MAINTENANCE_UNDRAIN;
+    }
+    if (!f->is_current || (is_stuck && m->last == MAINTENANCE_RETURN)) {
+        return ends ? MAINTENANCE_ABANDON : MAINTENANCE_AWAIT_RAFTD;
+    }
+    if (f->permit == MAINTENANCE_OWN) {
+        return MAINTENANCE_RETURN;
+    }
+    return ends ? MAINTENANCE_GIVE_UP : enter(m, MAINTENANCE_WAITING, MAINTENANCE_BACK_OFF);
+}
+
+static enum maintenance_act await_turn(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const enum maintenance_act obstacle = maintenance_obstacle(m, f);
+    const bool is_own = f->is_current && f->permit == MAINTENANCE_OWN;
+
+    if (f->is_current && !is_own && !f->is_drained) {
+        m->is_resumed = false; /* that maintenance has ended */
+    }
+    m->is_by_hand = m->is_by_hand && m->is_resumed;
+    m->was_drained = m->is_resumed ? m->was_drained : f->is_drained;
+    if (f->lacks_peers && !m->force) {
+        return MAINTENANCE_REFUSE;
+    }
+    if (obstacle == MAINTENANCE_LOOK && !f->must_end) {
+        m->has_handed_over = m->is_confirmed = false;
+        m->stays = m->stays && m->is_resumed;
+        return enter(m, MAINTENANCE_EMPTYING, MAINTENANCE_TAKE);
+    }
+    if (is_own && !m->is_resumed) { /* a write whose outcome was unknown */
+        return retreat(m, f);
+    }
+    return f->is_late || f->must_end ? MAINTENANCE_GIVE_UP : obstacle;
+}
+
+static enum maintenance_act rescue(struct maintenance *m, const struct maintenance_facts *f)
+{
+    m->phase = MAINTENANCE_RESCUING;
+    m->stays = true;
+    return has_to_undrain(m, f) && m->last != MAINTENANCE_UNDRAIN ? MAINTENANCE_UNDRAIN
+                                                                  : MAINTENANCE_FAIL_LOST;
+}
+
+static enum maintenance_act begin_work(struct maintenance *m)
+{
+    m->phase = MAINTENANCE_WORKING;
+    m->is_by_hand |= !m->has_command && !m->reboots;
+    m->stays = m->is_by_hand;
+    return m->has_command && !m->has_run ? MAINTENANCE_RUN
+           : m->reboots                  ? MAINTENANCE_REBOOT
+                                         : MAINTENANCE_LEAVE_OPEN;
+}
+
+static enum maintenance_act empty(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const enum maintenance_act obstacle = maintenance_obstacle(m, f);
+
+    m->is_confirmed |= m->last == MAINTENANCE_CONFIRM && f->succeeded;
+    if (m->has_run && f->is_down) { /* the reboot takes nothing more from the cluster */
+        return begin_work(m);
+    }
+    if (f->is_current && f->locks == MAINTENANCE_LOST) {
+        return rescue(m, f);
+    }
+    if (!f->is_current && !f->is_late && !f->must_end) {
+        m->is_confirmed = false;
+        return MAINTENANCE_AWAIT_RAFTD;
+    }
+    if (f->must_end || obstacle != MAINTENANCE_LOOK || f->permit != MAINTENANCE_OWN) {
+        return retreat(m, f);
+    }
+    if (!f->is_drained) {
+        return MAINTENANCE_DRAIN;
+    }
+    if (f->locks != MAINTENANCE_CLEAR) {
+        m->is_confirmed = false;
+        return f->locks == MAINTENANCE_MOVING ? MAINTENANCE_AWAIT_MOVES
+               : f->is_late                   ? retreat(m, f)
+                                              : MAINTENANCE_AWAIT_STANDBY;
+    }
+    if (!m->is_confirmed) {
+        return MAINTENANCE_CONFIRM;
+    }
+    if (f->quorum != MAINTENANCE_SPARE && !m->force) {
+        return MAINTENANCE_AWAIT_QUORUM;
+    }
+    if (f->leads && !m->has_handed_over) {
+        m->has_handed_over = true;
+        return MAINTENANCE_HAND_OVER;
+    }
+    return begin_work(m);
+}
+
+/* A shutdown may kill the systemctl that has asked for it. */
+static enum maintenance_act after_work(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const bool has_rebooted = m->last == MAINTENANCE_REBOOT;
+
+    if (!f->succeeded && !(has_rebooted && f->shuts_down)) {
+        /* The signal of a shutdown is like a power cut. */
+        m->stays |= !(f->must_end && (f->shuts_down || has_rebooted));
+        return MAINTENANCE_FAIL_COMMAND;
+    }
+    if (m->reboots && !has_rebooted && !f->shuts_down) { /* the command may have taken long */
+        m->has_run = m->is_resumed = true;
+        m->has_handed_over = m->is_confirmed = false;
+        return enter(m, MAINTENANCE_EMPTYING, MAINTENANCE_LOOK);
+    }
+    if (m->reboots && !has_rebooted) {
+        return MAINTENANCE_REBOOT;
+    }
+    if (m->is_by_hand) {
+        return MAINTENANCE_LEAVE_OPEN;
+    }
+    if (has_rebooted || f->shuts_down) {
+        return MAINTENANCE_LEAVE_TO_BOOT;
+    }
+    return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
+}
+
+/* A drained contestant does not say whether it is ready, so the lines come after the undrain. */
+static enum maintenance_act come_back(struct maintenance *m, const struct maintenance_facts *f)
+{
+    m->has_passed_check |= m->last == MAINTENANCE_CHECK && f->succeeded;
+    if (f->must_end) {
+        return MAINTENANCE_ABANDON;
+    }
+    if (!f->is_current || !f->can_write) {
+        return MAINTENANCE_AWAIT_RAFTD;
+    }
+    if (f->permit != MAINTENANCE_OWN && !has_to_undrain(m, f)) {
+        return MAINTENANCE_FINISH;
+    }
+    if (m->has_check && !m->has_passed_check) {
+        return MAINTENANCE_CHECK;
+    }
+    if (has_to_undrain(m, f)) {
+        return MAINTENANCE_UNDRAIN;
+    }
+    return f->is_in_lines ? MAINTENANCE_RETURN : MAINTENANCE_AWAIT_LINES;
+}
+
+enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f)
+{
+    typedef enum maintenance_act phase_fn(struct maintenance *, const struct maintenance_facts *);
+    static phase_fn *const phases[] = {
+        [MAINTENANCE_WAITING] = await_turn, [MAINTENANCE_EMPTYING] = empty,
+        [MAINTENANCE_RETREATING] = retreat, [MAINTENANCE_RESCUING] = rescue,
+        [MAINTENANCE_WORKING] = after_work, [MAINTENANCE_RETURNING] = come_back};
+
+    m->last = phases[m->phase](m, f);
+    return m->last;
+}
+
+bool maintenance_after_boot(struct maintenance *m, bool is_new_boot)
+{
+    m->phase = MAINTENANCE_RETURNING;
+    return is_new_boot && !m->stays;
+}

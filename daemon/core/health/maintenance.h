@@ -1,0 +1,105 @@
+/* maintenance.h - the decisions of `raftctl maintain`: facts in, the next act out.
+ *
+ * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
+ * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
+ * the rules M1 to M8.
+ *
+ * Pure. Threads: any. Ownership: plain data. */
+#ifndef RAFTD_CORE_HEALTH_MAINTENANCE_H
+#define RAFTD_CORE_HEALTH_MAINTENANCE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum maintenance_phase {
+    MAINTENANCE_WAITING,    /* for its turn */
+    MAINTENANCE_EMPTYING,   /* with the permit */
+    MAINTENANCE_RETREATING, /* it undoes that */
+    MAINTENANCE_RESCUING,   /* a lock that it has moved has no holder */
+    MAINTENANCE_WORKING,    /* the command has run. This phase needs no facts about the cluster */
+    MAINTENANCE_RETURNING,
+};
+
+enum maintenance_permit { MAINTENANCE_FREE, MAINTENANCE_OWN, MAINTENANCE_TAKEN };
+/* Would the other voters write without this member? */
+enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_IN_DOUBT, MAINTENANCE_SPARE };
+/* The worst state among the locks of this member. */
+enum maintenance_locks {
+    MAINTENANCE_CLEAR, /* all have moved. Before the drain: all can move */
+    MAINTENANCE_MOVING,
+    MAINTENANCE_BLOCKED,
+    MAINTENANCE_LOST,
+};
+
+struct maintenance_facts {
+    bool is_late;     /* --wait-timeout has passed */
+    bool must_end;    /* after a signal, or an error that will not pass */
+    bool succeeded;   /* the last act */
+    bool shuts_down;  /* a shutdown of the host is scheduled or under way */
+    bool is_down;     /* its raftd does not answer */
+    bool is_drained;  /* false if raftd does not answer */
+    bool lacks_peers; /* it is one of fewer than three voters */
+
+    bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
+    bool can_write, leads;
+    bool other_is_drained; /* another member has a drained contestant */
+    bool is_in_lines;      /* in all that the record names */
+    enum maintenance_permit permit;
+    enum maintenance_quorum quorum;
+    enum maintenance_locks locks;
+};
+
+enum maintenance_act {
+    MAINTENANCE_LOOK, /* again, at once */
+    /* It waits */
+    MAINTENANCE_AWAIT_RAFTD,
+    MAINTENANCE_AWAIT_PERMIT,
+    MAINTENANCE_AWAIT_QUORUM,
+    MAINTENANCE_AWAIT_UNDRAIN, /* of another member */
+    MAINTENANCE_AWAIT_STANDBY,
+    MAINTENANCE_AWAIT_MOVES,
+    MAINTENANCE_AWAIT_LINES,
+    /* It changes something */
+    MAINTENANCE_TAKE, /* stores the record, and then writes the permit */
+    MAINTENANCE_DRAIN,
+    MAINTENANCE_HAND_OVER,
+    MAINTENANCE_CONFIRM, /* writes the permit again. From now on, only voters with that entry count */
+    MAINTENANCE_RUN,
+    MAINTENANCE_REBOOT,
+    MAINTENANCE_CHECK,
+    MAINTENANCE_UNDRAIN,
+    MAINTENANCE_RETURN,   /* the permit */
+    MAINTENANCE_BACK_OFF, /* deletes the record, and pauses */
+    /* It ends */
+    MAINTENANCE_REFUSE,  /* there are too few voters */
+    MAINTENANCE_GIVE_UP, /* before the work, and nothing has changed */
+    MAINTENANCE_ABANDON, /* raftd does not answer, so the permit may stay */
+    MAINTENANCE_FAIL_LOST,
+    MAINTENANCE_FAIL_COMMAND,
+    MAINTENANCE_LEAVE_OPEN,    /* for work by hand */
+    MAINTENANCE_LEAVE_TO_BOOT, /* the next boot ends it */
+    MAINTENANCE_FINISH,
+    MAINTENANCE_ACTS,
+};
+
+/* Set the first eight, and zero the others. */
+struct maintenance {
+    bool force, has_command, reboots, has_check;
+    bool is_resumed;  /* an earlier command has left a record */
+    bool was_drained; /* before the maintenance. In the record */
+    bool stays;       /* a boot does not end it. In the record */
+    bool is_by_hand;  /* only undrain ends it. In the record */
+
+    enum maintenance_phase phase;
+    enum maintenance_act last;
+    bool has_handed_over, is_confirmed, has_run, has_passed_check;
+};
+
+enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f);
+/* What keeps this member from going, as the act that waits for it. MAINTENANCE_LOOK: nothing. */
+enum maintenance_act maintenance_obstacle(const struct maintenance *m,
+                                          const struct maintenance_facts *f);
+/* For a record that is found when raftd starts. False: there is nothing to do. */
+bool maintenance_after_boot(struct maintenance *m, bool is_new_boot);
+
+#endif

@@ -1,0 +1,107 @@
+/* `forget-lock`. A fence is a revision of the whole state, so this cannot lower the next one. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/err.h"
+#include "core/native/handlers.h"
+#include "core/native/lock.h"
+#include "core/state/forgotten.h"
+#include "core/state/notes.h"
+#include "core/state/runs.h"
+
+static bool take_member(void *member, const struct note *n)
+{
+    *(uint32_t *)member = n->member;
+    return false;
+}
+
+static void refuse(struct call *call, const char *what, uint32_t member)
+{
+    const char *name = member ? node_member_name(call->calls->config.node, member) : "";
+    struct buf place = BUF_INIT;
+
+    if (name[0]) {
+        buf_printf(&place, " on %s", name);
+    } else if (member) {
+        buf_printf(&place, " on node %" PRIu32, member);
+    }
+    (void)snprintf(call->why, sizeof call->why,
+                   "the lock still has %s%s. First stop its contestants on all hosts, as by "
+                   "systemctl disable --now raftd-lock@NAME",
+                   what, buf_str(&place));
+    buf_done(&place);
+    call_fail(call, -RD_ECONFLICT, call->why);
+}
+
+/* True: the call has ended. */
+static bool is_wanted(struct call *call)
+{
+    const struct state *state = call_state(call);
+    const struct cursor name = native_lock_name(call);
+    const struct state_kv holder = lock_holder(state, native_request(call)->key);
+    uint32_t outsider = 0;
+
+    notes_each(state, name, take_member, &outsider);
+    if (holder.lease) {
+        refuse(call, "a holder", lock_marks_of(state, name, holder.lease).member);
+    } else if (outsider) {
+        refuse(call, "a contestant outside its queue", outsider);
+    }
+    return holder.lease || outsider;
+}
+
+static void reply(struct call *call, bool had_run)
+{
+    const struct cursor name = native_lock_name(call);
+
+    if (call->code == -RD_ECONFLICT) {
+        call_fail(call, call->code, "a run of the job has begun meanwhile: first stop its timers");
+    } else if (!call_failed(call)) {
+        struct jw json = jw_open(call_text(call));
+
+        jw_bytes(&json, "name", name.data, name.left);
+        jw_flag(&json, "had_run", had_run);
+        jw_object_end(&json);
+        native_reply(call);
+    }
+}
+
+static void reply_for_lock(struct call *call)
+{
+    reply(call, false);
+}
+
+static void reply_for_job(struct call *call)
+{
+    reply(call, true);
+}
+
+static void forget(struct call *call)
+{
+    const struct state *state = call_state(call);
+    const struct cursor name = native_lock_name(call);
+    const struct run_record run = runs_find(state, name.data, name.left);
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+
+    if (native_refuse_paused(call, -RD_ECONFLICT, "so it is not forgotten") || is_wanted(call)) {
+        return;
+    }
+    if (!run.revision &&
+        !lock_history_find(node_lock_history(call->calls->config.node), name.data, name.left)) {
+        call_fail(call, -RD_ENOT_FOUND,
+                  "this member knows no such lock. If another member shows it, forget it there");
+        return;
+    }
+    state_txn_init(&txn);
+    forgotten_put(state, name, &memory, &txn);
+    struct blob *encoded =
+        run.revision ? runs_txn(&run, STATE_OP_DELETE, &txn) : state_txn_blob(&txn);
+    buf_done(&memory);
+    call_write(call, encoded, run.revision ? reply_for_job : reply_for_lock);
+}
+
+void native_forget_lock(struct call *call)
+{
+    call_read(call, forget);
+}

@@ -1,0 +1,236 @@
+/* Key leases. An answer has the keys of a lease, so most requests begin with a linearizable
+ * read. */
+#include <stdio.h>
+
+#include "base/err.h"
+#include "base/minmax.h"
+#include "core/call/access.h"
+#include "core/call/calls.h"
+#include "core/call/contestant.h"
+#include "core/call/passing.h"
+#include "core/native/handlers.h"
+#include "core/native/report.h"
+#include "core/native/request.h"
+#include "core/state/own.h"
+
+enum { RELEASE_AGAIN_MS = 100 };
+
+/* ---- One lease ---- */
+
+static void reply_lease(struct call *call)
+{
+    if (call->time.keep && contestant_is_evicted(call)) {
+        return;
+    }
+    if (call->code == 0 && call->time.ttl_s == 0) {
+        call->code = -RD_ENO_LEASE;
+        refusal_no_lease(call->lease, call->why, sizeof call->why);
+    }
+    if (!call_failed(call) && call_may_use_lease(call)) {
+        struct jw json = jw_begin(call_text(call));
+        native_report_lease(&json, call_state(call), &call->time);
+        native_reply(call);
+    }
+}
+
+/* A compare that always holds shows the leader that the lease is a contestant's (core/state/walk.h). */
+void native_add_lease(struct call *call)
+{
+    static const struct state_compare for_a_lock = {.type = STATE_COMPARE_VERSION,
+                                                    .key = (const uint8_t *)OWN_PREFIX,
+                                                    .key_size = sizeof OWN_PREFIX - 1};
+
+    native_draw_lease(call);
+    const struct state_op grant = native_grant(native_request(call));
+
+    call->time = (struct peer_lease){
+        .id = grant.lease, .ttl_s = grant.ttl_s, .remaining_ms = grant.ttl_s * 1000};
+    call_write(call, state_txn_of(native_request(call)->yields ? &for_a_lock : NULL, &grant),
+               reply_lease);
+}
+
+static void ask_leader(struct call *call)
+{
+    if (call_may_use_lease(call)) {
+        call_ask(call, call->method->run == native_renew ? ASK_RENEW : ASK_TIME,
+                 call_deadline(call), reply_lease);
+    }
+}
+
+void native_renew(struct call *call)
+{
+    if (!user_is_confined(call->user)) {
+        call_note_renewal(call);
+    }
+    call_read(call, ask_leader);
+}
+
+static enum lock_end reason_of(const struct call *call)
+{
+    return lock_end_given(native_request(call)->reason);
+}
+
+static bool is_settled(const struct call *call)
+{
+    return call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED;
+}
+
+/* It ends no later lease with the same id. */
+static struct blob *release_txn(const struct call *call)
+{
+    const struct state_op revoke = {.type = STATE_OP_REVOKE,
+                                    .flags = STATE_IN_PARTS,
+                                    .lease = call->lease,
+                                    .granted_by = native_of(call)->told};
+
+    return lock_end_txn(&revoke, reason_of(call));
+}
+
+static void repeat_release(struct call *call);
+
+static void repeated_release(struct call *call)
+{
+    if (is_settled(call)) {
+        call_reply(call, NULL);
+    } else {
+        call_sleep(call, call->calls->now + RELEASE_AGAIN_MS, repeat_release);
+    }
+}
+
+/* A holder that has stopped for lack of a quorum is gone when the quorum returns. Without this, its
+ * lock would count as held for another TTL. */
+static void repeat_release(struct call *call)
+{
+    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+
+    if (lease && lease->granted <= native_of(call)->told) {
+        call_write(call, release_txn(call), repeated_release);
+    } else {
+        call_reply(call, NULL);
+    }
+}
+
+static void revoked(struct call *call)
+{
+    call->undo = is_settled(call) ? NULL : call->undo;
+    if (!call_failed(call)) {
+        uint32_t marks = native_of(call)->marks;
+
+        call->result.deleted -= min_u32(marks, call->result.deleted);
+        native_report_revoked(call_text(call), call->lease, &call->result);
+        native_reply_released(call);
+    }
+}
+
+struct search {
+    struct call *call;
+    uint32_t keys;
+};
+
+static bool look_for_holder(void *search, const struct state_kv *kv)
+{
+    struct search *s = search;
+
+    return !native_note_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
+}
+
+/* Whatever became of the contestants that were to be passed. */
+static void release(struct call *call)
+{
+    call_write(call, release_txn(call), revoked);
+}
+
+/* After the release, the next contestant may have been told that it holds the lock. So it can only
+ * be passed before. */
+static void pass_and_release(struct call *call)
+{
+    const struct blob *name = native_of(call)->released;
+
+    passing_stranded(call, cursor_over(name->data, name->size), release);
+}
+
+static void revoke_now(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct native *own = native_of(call);
+    bool yields = r->yields && !call->user;
+
+    own->marks = own_count(call_state(call), call->lease);
+    state_each_leased(call_state(call), call->lease, look_for_holder, &(struct search){call, 0});
+    own->told = state_index(call_state(call));
+    call->undo = yields ? repeat_release : NULL;
+    if (yields && own->released) {
+        passing_catch_up(call, pass_and_release);
+    } else {
+        call_revoke(call, r->fence_set, reason_of(call), revoked);
+    }
+}
+
+/* The key of a later lease with the same id has a higher create revision. */
+static bool has_left_line(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct contest contest;
+    struct state_kv own;
+
+    contest_init(&contest, r->key->data, r->key->size, call->lease);
+    if (contest_own_key(&contest, call_state(call), &own) && own.create_revision <= r->fence) {
+        return false;
+    }
+    call->code = -RD_ENO_LEASE;
+    (void)snprintf(call->why, sizeof call->why, "%s", contestant_is_gone);
+    return true;
+}
+
+void native_revoke(struct call *call)
+{
+    if (user_is_confined(call->user)) {
+        call_read(call, revoke_now);
+    } else if (native_request(call)->fence_set) {
+        native_write_unless(call, has_left_line, revoke_now);
+    } else {
+        native_write_unless(call, native_lacks_leases, revoke_now);
+    }
+}
+
+/* ---- The list ---- */
+
+/* native_report_leases() leaves out a lease without a TTL. */
+static void reply_page(struct call *call)
+{
+    if (call_failed(call)) {
+        return;
+    }
+    for (uint32_t i = 0; i < call->leases_count; i++) {
+        if (!call_sees_lease(call, call->leases[i])) {
+            call->times->items[i].ttl_s = 0;
+        }
+    }
+    native_report_leases(call_text(call), call_state(call), call->times ? call->times->items : NULL,
+                         call->leases_count);
+    native_reply(call);
+}
+
+static void ask_times(struct call *call)
+{
+    const struct state *state = call_state(call);
+    const struct state_lease *lease = state_lease_from(state, native_request(call)->after + 1);
+    uint64_t *ids = native_of(call)->memory = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
+
+    call->leases = ids;
+    call->leases_count = 0;
+    while (lease && call->leases_count < PEER_LEASES_MAX) {
+        ids[call->leases_count++] = lease->id;
+        lease = state_lease_from(state, lease->id + 1);
+    }
+    if (call->leases_count == 0) {
+        reply_page(call);
+    } else {
+        call_ask(call, ASK_TIME, call_deadline(call), reply_page);
+    }
+}
+
+void native_leases(struct call *call)
+{
+    call_read(call, call->lease ? ask_leader : ask_times);
+}

@@ -1,0 +1,248 @@
+#include "core/native/lock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crc.h"
+#include "base/err.h"
+#include "core/call/passing.h"
+#include "core/native/report.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
+#include "core/state/pauses.h"
+
+const char lock_is_free[] = "the lock has no holder";
+
+struct state_kv lock_holder(const struct state *state, const struct blob *name)
+{
+    static const struct state_kv none;
+    struct state_kv holder;
+    struct contest c;
+
+    contest_init(&c, name->data, name->size, 0);
+    c.only_contestants = true;
+    return contest_holder(&c, state, 0, &holder) ? none : holder;
+}
+
+uint64_t lock_mark(const struct state_kv *holder)
+{
+    return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
+}
+
+bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
+                 size_t why_size)
+{
+    const struct state_kv holder = lock_holder(state, name);
+    char now[64];
+
+    if (holder.lease && holder.create_revision == fence) {
+        return true;
+    }
+    (void)snprintf(now, sizeof now, "the holder of the lock has fence %" PRIu64,
+                   holder.create_revision);
+    (void)snprintf(why, why_size, "%s, and the request has fence %" PRIu64 ": nothing was written",
+                   holder.lease ? now : lock_is_free, fence);
+    return false;
+}
+
+bool lock_fails_check(const struct state *state, const struct state_kv *holder,
+                      const struct state_kv *contestant)
+{
+    const struct cursor name = cursor_over(holder->key, state_contestant_prefix(holder) - 1U);
+    struct state_kv at = *holder;
+    bool has_more = notes_find(state, name, contestant->lease).flags & NOTE_DOUBTFUL;
+
+    for (uint32_t i = 0; has_more && i <= LOCK_WAITING_MAX; i++) {
+        if (notes_find(state, name, at.lease).flags & NOTE_PROVEN) {
+            return true;
+        }
+        has_more = state_behind(state, at.key, at.key_size, &at);
+    }
+    return false;
+}
+
+struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease)
+{
+    const struct own_contestant c = own_contestant(state, lease);
+    const uint32_t flags = notes_find(state, name, lease).flags;
+
+    return (struct lock_marks){.member = c.member,
+                               .is_evicted = c.is_evicted,
+                               .is_stuck = flags & NOTE_STUCK,
+                               .is_starting = c.is_starting,
+                               .is_asked = c.is_asked,
+                               .paused_at = pauses_find(state, name).revision,
+                               .is_stopping = c.is_asked || flags & NOTE_STOPPING};
+}
+
+/* ---- For clients ---- */
+
+static void put_member(struct jw *j, const struct node *node, raft_id id)
+{
+    const char *name = id ? node_member_name(node, id) : "";
+
+    jw_u64_or_null(j, "member", id != 0, id);
+    if (name[0]) {
+        jw_str(j, "member_name", name);
+    }
+}
+
+void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
+{
+    const struct pause pause = pauses_find(node_state(node), name);
+
+    if (pause.revision) {
+        jw_object(j, "paused");
+        put_member(j, node, pause.member);
+        jw_u64(j, "since_ms", pause.since_ms);
+        if (pause.last) {
+            jw_object(j, "last");
+            put_member(j, node, pause.last);
+            jw_object_end(j);
+        }
+        jw_object_end(j);
+    }
+}
+
+void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks)
+{
+    put_member(j, node, marks->member);
+    jw_flag(j, "evicted", marks->is_evicted);
+    jw_flag(j, "stopping", marks->is_stopping);
+    jw_flag(j, "starting", marks->is_starting);
+    jw_flag(j, "stuck", marks->is_stuck);
+}
+
+void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)
+{
+    const struct lock_record *record = lock_history_of(history, holder);
+
+    if (!record) {
+        jw_null(j, "since_ms");
+        return;
+    }
+    jw_u64(j, "since_ms", record->since_ms);
+    jw_flag(j, "since_bound", record->cause == LOCK_CAUSE_UNSEEN);
+}
+
+static void put_fields(struct jw *j, const struct node *node, const struct blob *name,
+                       const struct state_kv *holder, bool is_order)
+{
+    jw_bytes(j, "name", name->data, name->size);
+    if (holder->lease) {
+        struct lock_marks marks =
+            lock_marks_of(node_state(node), cursor_over(name->data, name->size), holder->lease);
+
+        marks.is_stopping = is_order ? marks.is_asked : marks.is_stopping;
+        jw_bytes(j, "value", holder->value, holder->value_size);
+        native_report_lease_id(j, "lease", holder->lease);
+        jw_u64(j, "fence", holder->create_revision);
+        lock_put_marks(j, node, &marks);
+        lock_put_since(j, node_lock_history(node), holder);
+    } else {
+        jw_null(j, "value");
+        jw_null(j, "lease");
+        jw_null(j, "fence");
+    }
+    lock_put_pause(j, node, cursor_over(name->data, name->size));
+}
+
+void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,
+                     const struct state_kv *holder)
+{
+    put_fields(j, node, name, holder, false);
+}
+
+void lock_put_orders(struct jw *j, const struct node *node, const struct blob *name,
+                     const struct state_kv *holder)
+{
+    put_fields(j, node, name, holder, true);
+}
+
+void lock_report(struct buf *out, const struct node *node, const struct blob *name,
+                 const struct state_kv *holder)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    lock_put_fields(&j, node, name, holder);
+    jw_object_end(&j);
+}
+
+/* ---- Host names ---- */
+
+static char other_form(char c)
+{
+    return (char)(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c == '.' ? '/' : c);
+}
+
+static bool begins_a_name(const struct state *state, const char *name, size_t size,
+                          struct state_line *line)
+{
+    return state_line_from(state, name, size, line) && line->name_size >= size &&
+           memcmp(line->first.key, name, size) == 0;
+}
+
+/* A search in depth, which follows only the beginnings of names that exist. */
+int lock_name_find(const struct state *state, const char *folded, struct state_line *out)
+{
+    char name[STATE_NAME_MAX];
+    size_t size = strlen(folded), at = 0;
+
+    rd_assert(size > 0 && size <= sizeof name);
+    name[0] = folded[0];
+    for (int step = 0; step < LOCK_NAME_STEPS_MAX; step++) {
+        bool exists = begins_a_name(state, name, at + 1, out);
+
+        if (exists && at + 1 < size) {
+            at++;
+            name[at] = folded[at];
+            continue;
+        }
+        if (exists && out->name_size == size) {
+            return 0;
+        }
+        for (; name[at] == other_form(folded[at]); at--) {
+            if (at == 0) {
+                return -RD_ENOT_FOUND;
+            }
+        }
+        name[at] = other_form(folded[at]);
+    }
+    return -RD_ETOO_LARGE;
+}
+
+static bool is_form_of(char c, char folded)
+{
+    return c == folded || c == other_form(folded);
+}
+
+static bool ends_with(const char *name, size_t size, const char *folded)
+{
+    size_t left = strlen(folded);
+
+    for (; left && size && is_form_of(name[size - 1], folded[left - 1]); left--) {
+        size--;
+    }
+    return !left && size && is_form_of(name[size - 1], '.');
+}
+
+bool lock_name_may_end_with(const struct state *state, const char *folded)
+{
+    char name[STATE_SHORT_KEY_MAX] = "";
+    struct state_line line;
+
+    if (state_lines(state) > LOCK_NAME_SCAN_MAX) {
+        return true;
+    }
+    for (size_t size = 0; state_line_from(state, name, size, &line); size = line.name_size + 1U) {
+        memcpy(name, line.first.key, line.name_size);
+        name[line.name_size] = 0; /* the lowest name after this one */
+        if (ends_with(name, line.name_size, folded)) {
+            return true;
+        }
+    }
+    return false;
+}

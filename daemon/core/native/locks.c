@@ -1,0 +1,473 @@
+/* Locks: contestants and observers. */
+#include "base/crc.h"
+#include "base/err.h"
+#include "core/call/access.h"
+#include "core/call/contestant.h"
+#include "core/native/handlers.h"
+#include "core/native/lock.h"
+#include "core/native/report.h"
+#include "core/node/locks/eviction.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
+
+enum { TTL_DEFAULT_MS = 10000 };
+
+/* NULL: the call has ended. */
+static struct contestant *begin(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct contestant *c = contestant_begin(call, r->key->data, r->key->size);
+
+    if (c) {
+        c->contest.only_contestants = true;
+        c->contest.yields = r->yields;
+        c->contest.is_unfit = r->unfit || (r->yields && native_member_is_drained(call));
+        c->contest.is_aware = r->note_flags & NOTE_AWARE;
+        c->contest.is_pausable = r->note_flags & NOTE_PAUSABLE;
+        c->contest.member = r->yields ? call_member_mark(call) : c->contest.member;
+    }
+    return c;
+}
+
+static struct state_kv holder_of(const struct call *call)
+{
+    return lock_holder(call_state(call), native_request(call)->key);
+}
+
+/* Begins the text of the call with the holder. The caller adds fields, and ends the object. */
+static struct jw put_holder(struct call *call, const struct state_kv *holder)
+{
+    struct jw json = jw_begin(call_text(call));
+
+    jw_object(&json, NULL);
+    lock_put_fields(&json, call->calls->config.node, native_request(call)->key, holder);
+    return json;
+}
+
+/* ---- A contestant for which raftd waits ---- */
+
+static void refuse_held(struct call *call)
+{
+    const struct state_kv holder = holder_of(call);
+    struct buf *json = call_text(call);
+
+    if (!call->sink->fits(call->client, holder.value_size) && call_blocks(call, refuse_held)) {
+        call->sink->hold(call->client);
+        return;
+    }
+    buf_put_str(json, "{\"holder\":");
+    lock_report(json, call->calls->config.node, native_request(call)->key, &holder);
+    buf_put_u8(json, '}');
+    call_end(call, &(struct call_error){
+                       .code = -RD_ECONFLICT,
+                       .why = "another client holds the lock: ask again, or give a longer wait",
+                       .json = buf_str(json)});
+}
+
+/* Even if it is large: a client that does not learn of its win would block the lock. */
+static void reply_won(struct call *call)
+{
+    const struct state_kv holder = holder_of(call);
+    struct jw json = put_holder(call, &holder);
+
+    jw_u64(&json, "ttl_ms", call->time.ttl_s * 1000);
+    jw_u64(&json, "remaining_ms", call->time.remaining_ms);
+    jw_object_end(&json);
+    call_reply(call, json.out);
+}
+
+/* For a client that cannot be told to wait outside the line. True: the call has ended. */
+static bool is_kept_out(struct call *call)
+{
+    const struct pause pause = native_pause_of(call);
+
+    return pause_excludes(&pause, call->calls->config.id) &&
+           native_refuse_paused(call, -RD_ECONFLICT, "so it cannot be taken here");
+}
+
+void native_lock(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+
+    r->ttl_ms = r->ttl_ms || r->lease ? r->ttl_ms : TTL_DEFAULT_MS;
+    native_draw_lease(call);
+    struct contestant *c = begin(call);
+    if (!c || is_kept_out(call)) {
+        return;
+    }
+    c->ttl_s = r->ttl_ms / 1000;
+    c->owns_lease = c->ttl_s > 0;
+    c->wait_ends = call->began + native_of(call)->options.wait_ms;
+    c->won = reply_won;
+    c->lost = refuse_held;
+    struct blob *value = blob_take(&r->value);
+    contestant_enter(call, value->data, value->size);
+    blob_unref(value);
+}
+
+static void unlocked(struct call *call)
+{
+    call->code = call->code == -RD_ECONFLICT ? 0 : call->code;
+    if (!call_failed(call)) {
+        native_report_del(call_text(call), &call->result);
+        native_reply(call);
+    }
+}
+
+void native_unlock(struct call *call)
+{
+    if (begin(call)) {
+        call_write(call, contest_resign(&call->contestant->contest), unlocked);
+    }
+}
+
+/* ---- A contestant that asks again by itself. It leaves by the revocation of its lease ---- */
+
+static void entered(struct call *call)
+{
+    if (!call_failed(call)) {
+        native_report_put(call_text(call), call_state(call), 0, 0, &call->result);
+        native_reply(call);
+    }
+}
+
+static void enter_now(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct contest contest = call->contestant->contest;
+    struct buf memory = BUF_INIT;
+    struct state_txn more;
+    struct own_key key;
+
+    state_txn_init(&more);
+    native_put_note(call, 0, NULL, &memory, &more);
+    if (contest.member && r->note_flags & NOTE_STARTS) {
+        more.ops[more.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+    }
+    contest.more = &more;
+    struct blob *txn =
+        contest_enter(&contest, r->value ? r->value->data : NULL, r->value ? r->value->size : 0, 0);
+    buf_done(&memory);
+    call_write(call, txn, entered);
+}
+
+static void reply_drained(struct call *call)
+{
+    struct jw json = jw_open(call_text(call));
+
+    native_put_drained(call, &json);
+    lock_put_pause(&json, call->calls->config.node, native_lock_name(call));
+    jw_object_end(&json);
+    native_reply(call);
+}
+
+static void enter_unless_evicted(struct call *call)
+{
+    contestant_unless_evicted(call, enter_now);
+}
+
+void native_enter(struct call *call)
+{
+    if (native_is_drained(call)) {
+        reply_drained(call);
+    } else if (begin(call) && !is_kept_out(call)) {
+        native_write_unless(call, native_lacks_leases, enter_unless_evicted);
+    }
+}
+
+/* An evicted holder may take its time to stop, but one whose key is gone may not. */
+static bool refuse_evicted(struct call *call)
+{
+    struct state_kv own;
+
+    return contest_own_key(&call->contestant->contest, call_state(call), &own) &&
+           contestant_is_evicted(call);
+}
+
+static void marked(struct call *call)
+{
+    call_reply(call, NULL);
+}
+
+/* After the answer, which must not wait for a disk. If the write fails, the next renewal repeats
+ * it. A contestant lacks its member if it has entered while a member ran 0.2.0. */
+static void mend_marks(struct call *call)
+{
+    call_write(call, blob_take(&call->txn), marked);
+}
+
+/* A holder that is leaving does not start again, although its work does not run either. */
+static bool starts_again(const struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+
+    return !r->runs &&
+           (r->note_flags & (NOTE_STARTS | NOTE_STOPPING | NOTE_STUCK)) == NOTE_STARTS &&
+           call->contestant->contest.member && holder_of(call).lease == call->lease;
+}
+
+/* `flags` are those that raftd adds to the note. */
+static void plan_marks(struct call *call, uint32_t flags)
+{
+    const struct admin_request *r = native_request(call);
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+    struct own_key key;
+
+    state_txn_init(&txn);
+    native_put_note(call, flags, r->value, &memory, &txn);
+    if (own_contestant(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
+        txn.ops[txn.ops_count++] =
+            own_mark_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+    }
+    call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
+    if (!call->txn && !(flags & NOTE_OUTSIDE)) {
+        call->txn = contest_mark(&call->contestant->contest, call_state(call));
+    }
+    call->undo = call->txn ? mend_marks : NULL;
+    buf_done(&memory);
+}
+
+static void reply_standing(struct call *call)
+{
+    const struct uuid cluster = calls_cluster(call->calls);
+    struct raft_view view;
+    struct state_kv own;
+
+    if (call_failed(call) || refuse_evicted(call)) {
+        return;
+    }
+    if (call->time.ttl_s == 0 ||
+        !contest_own_key(&call->contestant->contest, call_state(call), &own)) {
+        call_fail(call, -RD_ENO_LEASE, contestant_is_gone);
+        return;
+    }
+    const struct state_kv holder = holder_of(call);
+    struct jw json = jw_open(call_text(call));
+    lock_put_orders(&json, call->calls->config.node, native_request(call)->key, &holder);
+    raft_view_get(node_raft(call->calls->config.node), &view);
+    jw_bool(&json, "holds", holder.lease == call->lease);
+    jw_u64(&json, "lease_remaining_ms", call->time.ttl_s * 1000);
+    jw_u64(&json, "term", view.term);
+    jw_u64(&json, "node", call->calls->config.id);
+    jw_str(&json, "cluster_id", UUID_TEXT(&cluster));
+    native_put_standing(call, &own, &holder, &json);
+    jw_object_end(&json);
+    if (holder.lease == call->lease) {
+        call_note_delay(call);
+    }
+    plan_marks(call, 0);
+    call_reply(call, json.out);
+}
+
+static void renew(struct call *call)
+{
+    call_ask(call, ASK_RENEW, call_deadline(call), reply_standing);
+}
+
+/* The read comes first, because the answer says which contestant holds the lock now. */
+void native_hold(struct call *call)
+{
+    if (begin(call)) {
+        call_note_renewal(call);
+        call_read(call, renew);
+    }
+}
+
+static void reply_noted(struct call *call)
+{
+    if (call->code == 0 && call->time.ttl_s == 0) {
+        call_fail(call, -RD_ENO_LEASE, contestant_is_gone);
+    } else if (!call_failed(call) && !contestant_is_evicted(call)) {
+        plan_marks(call, NOTE_OUTSIDE);
+        reply_drained(call);
+    }
+}
+
+void native_note(struct call *call)
+{
+    if (begin(call)) {
+        call_note_renewal(call);
+        call_ask(call, ASK_RENEW, call_deadline(call), reply_noted);
+    }
+}
+
+/* ---- An observer ---- */
+
+static void refuse_free(struct call *call)
+{
+    if (!native_refuse_paused(call, -RD_ENOT_FOUND, "and has no holder")) {
+        call_fail(call, -RD_ENOT_FOUND, lock_is_free);
+    }
+}
+
+static void reply_holder(struct call *call)
+{
+    const struct state_kv holder = holder_of(call);
+
+    if (holder.lease) {
+        struct jw json = put_holder(call, &holder);
+
+        jw_object_end(&json);
+        native_reply(call);
+    } else {
+        refuse_free(call);
+    }
+}
+
+void native_holder(struct call *call)
+{
+    if (begin(call)) {
+        call_read(call, reply_holder);
+    }
+}
+
+static void watch_span(struct call *call, struct span span)
+{
+    const struct watch_wish wish = {.span = span, .token = call_watch_token(call)};
+
+    call_watch(call, watch_open(state_watches(call_state(call)), &wish));
+}
+
+/* The first watch is that of the line. A contestant knows its own note. */
+static void watch_marks(struct call *call, uint64_t lease)
+{
+    struct own_key bounds[2];
+    struct buf key = BUF_INIT;
+
+    for (uint32_t i = 1; i < call->watches_count; i++) {
+        call_unwatch(&call->watches[i]);
+    }
+    watch_span(call, own_marks_span(lease, bounds));
+    watch_span(call, pauses_span(native_lock_name(call), &key));
+    key.size = 0;
+    if (!call->lease) {
+        watch_span(call, notes_span(native_lock_name(call), lease, &key));
+    }
+    buf_done(&key);
+}
+
+/* Not 0, and it changes with everything that the client acts on. A drain does not wake a holder, so
+ * that a move can choose its successor first. */
+static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
+{
+    const struct own_contestant c = own_contestant(call_state(call), lease);
+    const uint32_t noted = notes_find(call_state(call), native_lock_name(call), lease).flags;
+    struct state_kv own;
+    const uint64_t facts[] = {
+        c.member,
+        c.is_evicted,
+        c.is_asked || (!call->lease && noted & NOTE_STOPPING),
+        !call->lease && noted & NOTE_STUCK,
+        c.chosen_at,
+        native_pause_of(call).revision,
+        call->calls->is_drained && lease != holder->lease,
+        call->lease && contest_own_key(&call->contestant->contest, call_state(call), &own)};
+
+    return hash64(lock_mark(holder), facts, sizeof facts) | 1U;
+}
+
+/* Several changes of the holder between two steps are sent as one. A contestant names its lease, so
+ * that it learns of its own marks, and of the loss of its key, before the next renewal. */
+static void follow(struct call *call)
+{
+    if (call_blocks(call, follow)) {
+        return;
+    }
+    const struct state_kv holder = holder_of(call);
+    uint64_t lease = call->lease ? call->lease : holder.lease;
+    contestant_watch(call);
+    watch_marks(call, lease);
+    uint64_t mark = news_of(call, &holder, lease);
+    if (native_of(call)->told != mark) {
+        struct buf *json = call_text(call);
+
+        native_of(call)->told = mark;
+        lock_report(json, call->calls->config.node, native_request(call)->key, &holder);
+        call_send(call, &(struct native_news){.topic = NATIVE_NEWS_HOLDER, .holder = json});
+    }
+    native_rest(call, 0, follow);
+}
+
+void native_watch_holder(struct call *call)
+{
+    native_of(call)->beat_at = call->calls->now + native_of(call)->options.beat_ms;
+    if (begin(call)) {
+        call_read(call, follow);
+    }
+}
+
+/* ---- Eviction ---- */
+
+static void reply_evicted(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    const struct state_kv holder = {.value = r->value->data,
+                                    .value_size = r->value->size,
+                                    .create_revision = r->fence,
+                                    .lease = call->lease};
+    struct jw json = put_holder(call, &holder);
+
+    jw_u64(&json, "ttl_ms", call->time.ttl_s * 1000);
+    jw_object_end(&json);
+    native_reply(call);
+}
+
+/* If the holder has left meanwhile, the purpose is met. */
+static void evicted(struct call *call)
+{
+    call->code = call->code == -RD_ECONFLICT || call->code == -RD_ENO_LEASE ? 0 : call->code;
+    if (!call_failed(call)) {
+        reply_evicted(call);
+    }
+}
+
+bool native_find_holder(struct call *call, struct state_kv *holder)
+{
+    const struct admin_request *r = native_request(call);
+
+    *holder = holder_of(call);
+    if (!holder->lease) {
+        refuse_free(call);
+        return false;
+    }
+    if (r->fence_set &&
+        !lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
+        call_fail(call, -RD_ESTALE_FENCE, call->why);
+        return false;
+    }
+    return true;
+}
+
+static void evict_now(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+    struct state_kv holder;
+
+    if (!native_find_holder(call, &holder)) {
+        return;
+    }
+    if (!r->force &&
+        lock_marks_of(call_state(call), native_lock_name(call), holder.lease).is_stuck) {
+        call_fail(call, -RD_EWOULD_LOSE_QUORUM,
+                  "the holder cannot stop its work, which would go on beside the next holder. "
+                  "raftctl locks says what is left: end that. If nothing of it can do harm, use "
+                  "raftctl evict --force");
+        return;
+    }
+    call->lease = holder.lease;
+    call->time.ttl_s = state_lease(call_state(call), holder.lease)->ttl_s;
+    r->fence = holder.create_revision;
+    blob_unref(r->value);
+    r->value = blob_copy(holder.value, holder.value_size);
+    if (call_may_use_lease(call)) {
+        call_write(call, eviction_txn(&holder), evicted);
+    }
+}
+
+void native_evict(struct call *call)
+{
+    if (begin(call)) {
+        call_read(call, evict_now);
+    }
+}

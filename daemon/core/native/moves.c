@@ -1,0 +1,538 @@
+/* A planned move of a lock. The holder is asked to step down, and the contestants between it and
+ * the chosen one lose their place, in one transaction. Nothing is taken from the holder, so a move
+ * cannot make two holders. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/err.h"
+#include "core/call/contestant.h"
+#include "core/call/passing.h"
+#include "core/native/handlers.h"
+#include "core/native/lock.h"
+#include "core/raft/membership.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
+#include "core/state/runs.h"
+
+enum { CONFIRM_MS = 2000 }; /* for the chosen one to show that it is alive */
+
+struct move { /* the `memory` of the call */
+    uint64_t leases[LOCK_WAITING_MAX];
+    uint64_t fence;                    /* of the holder that look() has accepted; 0: none yet */
+    uint64_t chosen;                   /* the lease that was marked last, */
+    mono_ms chosen_at;                 /* at this time */
+    uint64_t silent[LOCK_WAITING_MAX]; /* those that have not confirmed */
+    uint32_t silent_count;
+    bool is_refreshed; /* passing_refresh() has run */
+    raft_id drains;    /* the member that the lock has to leave; 0: none */
+    bool is_removal;   /* that member is about to be removed, or has been */
+};
+
+static const struct node *node_of(const struct call *call)
+{
+    return call->calls->config.node;
+}
+
+static struct move *move_of(const struct call *call)
+{
+    return native_of(call)->memory;
+}
+
+static bool is_member(const struct call *call, raft_id id)
+{
+    return membership_find(raft_membership(node_raft(node_of(call))), id);
+}
+
+/* Until its member is drained. For a removal, the lease of the request does that. */
+static bool only_checks(const struct call *call)
+{
+    const struct move *m = move_of(call);
+
+    return m->is_removal ? !call->lease && is_member(call, m->drains)
+                         : m->drains && !call->calls->is_drained;
+}
+
+/* False: the call has ended. */
+static bool read_line(struct call *call, struct lock_line *line)
+{
+    if (!native_find_holder(call, &line->holder)) {
+        return false;
+    }
+    passing_read_waiting(call, line);
+    return true;
+}
+
+/* ---- Refusals ---- */
+
+static const char *consequence(const struct call *call)
+{
+    return move_of(call)->is_removal ? "so the service stops" : "so the holder keeps the lock";
+}
+
+struct outsider {
+    raft_id wanted; /* 0: any member */
+    struct note note;
+};
+
+static bool look_for_outsider(void *outsider, const struct note *n)
+{
+    struct outsider *o = outsider;
+
+    if (n->flags & NOTE_OUTSIDE && (!o->wanted || n->member == o->wanted)) {
+        o->note = *n;
+    }
+    return !o->note.flags;
+}
+
+static void refuse_empty(struct call *call, const struct lock_line *line)
+{
+    raft_id wanted = native_request(call)->member_id;
+    struct outsider o = {.wanted = wanted};
+    struct buf *why = call_text(call);
+
+    notes_each(call_state(call), native_lock_name(call), look_for_outsider, &o);
+    buf_put_str(why, line->has_more ? "none of the first 100 contestants waits"
+                                    : "no other contestant waits");
+    if (wanted) {
+        buf_put_str(why, " on ");
+        native_put_member(why, call, wanted);
+    }
+    buf_printf(why, ", %s. ", consequence(call));
+    if (o.note.flags) {
+        buf_put_str(why, "The one on ");
+        native_put_member(why, call, o.note.member);
+        buf_printf(why, " is outside the queue: %.*s", (int)o.note.why.left, o.note.why.data);
+    } else {
+        buf_printf(why, "Start raftctl lock %s first", wanted ? "there" : "on another host");
+    }
+    call_fail(call, -RD_ENO_TARGET, buf_str(why));
+}
+
+/* ---- The choice ---- */
+
+/* How long before the leader's answer the lease was renewed. UINT64_MAX: it has expired. */
+static uint64_t age_of(const struct call *call, uint64_t lease)
+{
+    for (uint32_t i = 0; i < call->leases_count; i++) {
+        const struct peer_lease *time = &call->times->items[i];
+
+        if (time->id == lease) {
+            return time->remaining_ms ? mono_left(time->remaining_ms, time->ttl_s * 1000)
+                                      : UINT64_MAX;
+        }
+    }
+    return 0; /* it has entered since */
+}
+
+static bool is_silent(const struct move *m, uint64_t lease)
+{
+    uint32_t i = 0;
+
+    while (i < m->silent_count && m->silent[i] != lease) {
+        i++;
+    }
+    return i < m->silent_count;
+}
+
+/* NULL: it can take the lock now. A contestant that yields renews four times in each TTL, always
+ * through its member. Others have their own habits. */
+static const char *trouble_of(const struct call *call, const struct lock_line *line,
+                              const struct state_kv *contestant)
+{
+    const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
+    uint64_t ttl_ms = state_lease(call_state(call), contestant->lease)->ttl_s * 1000;
+    bool has_habits = !passing_yields(call, contestant);
+
+    if (c.is_evicted) {
+        return "is evicted";
+    }
+    if (age_of(call, contestant->lease) >= (has_habits ? ttl_ms : ttl_ms / 2) ||
+        is_silent(move_of(call), contestant->lease)) {
+        return "has stopped renewing its lease";
+    }
+    if (move_of(call)->drains && c.member == move_of(call)->drains) {
+        return "is on the same member";
+    }
+    if (has_habits) {
+        return NULL;
+    }
+    if (lock_fails_check(call_state(call), &line->holder, contestant)) {
+        return "fails its check";
+    }
+    return c.is_unfit ? "cannot run its program" : passing_member_trouble(call, c.member);
+}
+
+/* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL:
+ * none. */
+static const struct state_kv *first_in(const struct call *call, const struct lock_line *line,
+                                       raft_id avoided, bool even_in_trouble)
+{
+    raft_id wanted = native_request(call)->member_id;
+
+    for (const struct state_kv *kv = line->waiting; kv < line->waiting + line->count; kv++) {
+        raft_id member = own_contestant(call_state(call), kv->lease).member;
+
+        if ((wanted ? member == wanted : !avoided || member != avoided) &&
+            (even_in_trouble || !trouble_of(call, line, kv))) {
+            return kv;
+        }
+    }
+    return NULL;
+}
+
+static bool has_member_in_trouble(const struct call *call, const struct lock_line *line)
+{
+    for (const struct state_kv *kv = line->waiting; kv < line->waiting + line->count; kv++) {
+        if (passing_yields(call, kv) &&
+            passing_member_trouble(call, own_contestant(call_state(call), kv->lease).member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The first one ahead of it that has to keep its place, or NULL. */
+static const struct state_kv *obstacle_to(const struct call *call, const struct lock_line *line,
+                                          const struct state_kv *chosen)
+{
+    for (const struct state_kv *kv = line->waiting; kv < chosen; kv++) {
+        if (!passing_is_allowed(call, kv)) {
+            return kv;
+        }
+    }
+    return NULL;
+}
+
+static void refuse_unsuitable(struct call *call, const struct lock_line *line)
+{
+    const struct state_kv *troubled = first_in(call, line, 0, true);
+    char rest[128];
+
+    if (!troubled) {
+        refuse_empty(call, line);
+        return;
+    }
+    (void)snprintf(rest, sizeof rest, "%s, %s", trouble_of(call, line, troubled),
+                   consequence(call));
+    native_refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
+}
+
+static void refuse_obstacle(struct call *call, uint64_t lease)
+{
+    native_refuse_for(
+        call, -RD_ENO_TARGET, "a contestant further ahead in the queue", lease,
+        own_is_evicted(call_state(call), lease)
+            ? "is evicted, and keeps its place until it has stopped. Repeat the command "
+              "after its TTL"
+            : "cannot be asked to give up its place, because it is no raftctl lock of this "
+              "version. Stop that client first");
+}
+
+/* A step-down leaves the holder's member if it can. NULL: the call has ended. */
+static const struct state_kv *choose(struct call *call, const struct lock_line *line)
+{
+    raft_id member = own_contestant(call_state(call), line->holder.lease).member;
+    const struct state_kv *chosen = first_in(call, line, member, false);
+
+    if (!chosen || obstacle_to(call, line, chosen)) {
+        chosen = first_in(call, line, 0, false);
+    }
+    const struct state_kv *obstacle = chosen ? obstacle_to(call, line, chosen) : NULL;
+    if (!chosen) {
+        refuse_unsuitable(call, line);
+    } else if (obstacle) {
+        refuse_obstacle(call, obstacle->lease);
+    }
+    return obstacle ? NULL : chosen;
+}
+
+/* ---- The move ---- */
+
+/* `chosen` may be NULL: then none is passed. */
+static struct blob *move_txn(const struct lock_line *line, const struct state_kv *chosen)
+{
+    struct own_key mark;
+    struct state_txn txn;
+
+    passing_begin(line, &txn);
+    contest_require(chosen ? chosen : &line->holder, &txn);
+    for (const struct state_kv *passed = line->waiting; chosen && passed < chosen; passed++) {
+        passing_add(passed, &txn);
+    }
+    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &mark);
+    return state_txn_blob(&txn);
+}
+
+/* The answer is made before the write, because the holder may be gone when that is answered. */
+static void prepare_answer(struct call *call, const struct state_kv *from,
+                           const struct state_kv *to)
+{
+    struct admin_request *r = native_request(call);
+    const struct state_kv *both[] = {from, to};
+    struct jw json = jw_open(call_text(call));
+
+    for (size_t i = 0; i < 2; i++) {
+        jw_object(&json, i ? "to" : "from");
+        lock_put_fields(&json, node_of(call), r->key, both[i]);
+        jw_u64(&json, "ttl_ms", state_lease(call_state(call), both[i]->lease)->ttl_s * 1000);
+        jw_object_end(&json);
+    }
+    jw_object_end(&json);
+    blob_unref(r->value);
+    r->value = blob_copy(json.out->data, json.out->size);
+}
+
+static void look(struct call *call);
+
+/* After a conflict the line has changed. */
+static void moved(struct call *call)
+{
+    const struct blob *answer = native_request(call)->value;
+
+    if (call->code == -RD_ECONFLICT) {
+        call_read(call, look);
+    } else if (!call_failed(call)) {
+        buf_put(call_text(call), answer->data, answer->size);
+        native_reply(call);
+    }
+}
+
+static void ask_holder(struct call *call, const struct lock_line *line,
+                       const struct state_kv *chosen)
+{
+    prepare_answer(call, &line->holder, chosen ? chosen : &line->holder);
+    if (only_checks(call)) {
+        moved(call);
+    } else {
+        call_write(call, move_txn(line, chosen), moved);
+    }
+}
+
+static void marked(struct call *call)
+{
+    call->code = call->code == -RD_ENO_LEASE ? 0 : call->code;
+    if (!call_failed(call)) {
+        look(call);
+    }
+}
+
+/* The mark wakes the contestant, and it renews its lease. So the holder is not stopped for one that
+ * has just frozen. One that has sent this request is alive, and cannot renew before the answer.
+ * False: the call goes on in a later step. */
+static bool has_confirmed(struct call *call, uint64_t lease)
+{
+    struct move *m = move_of(call);
+    mono_ms now = call->calls->now, waited = now - m->chosen_at;
+    struct own_key mark;
+
+    if (m->chosen != lease) {
+        const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, lease, &mark);
+
+        m->chosen = lease;
+        m->chosen_at = now;
+        call_write(call, state_txn_of(NULL, &put), marked);
+        return false;
+    }
+    if (lease == call->lease || age_of(call, lease) <= waited) {
+        return true;
+    }
+    if (waited >= CONFIRM_MS) {
+        m->silent[m->silent_count % LOCK_WAITING_MAX] = lease;
+        m->silent_count += m->silent_count < LOCK_WAITING_MAX;
+    }
+    call_sleep(call, now + 1 + waited / 8, look);
+    return false;
+}
+
+static void move(struct call *call)
+{
+    struct lock_line line;
+
+    if (call_failed(call) || !read_line(call, &line)) {
+        return;
+    }
+    if (line.holder.create_revision != move_of(call)->fence) {
+        call_yield(call, look);
+        return;
+    }
+    if (!move_of(call)->is_refreshed && has_member_in_trouble(call, &line)) {
+        move_of(call)->is_refreshed = true;
+        passing_refresh(call, look);
+        return;
+    }
+    const struct state_kv *chosen = choose(call, &line);
+    if (chosen && (!passing_yields(call, chosen) || has_confirmed(call, chosen->lease))) {
+        ask_holder(call, &line, chosen);
+    }
+}
+
+static void ask_times(struct call *call, const struct lock_line *line)
+{
+    struct move *m = move_of(call);
+
+    for (uint32_t i = 0; i < line->count; i++) {
+        m->leases[i] = line->waiting[i].lease;
+    }
+    m->fence = line->holder.create_revision;
+    call->leases = m->leases;
+    call->leases_count = line->count;
+    call_ask(call, ASK_TIME, call_deadline(call), move);
+}
+
+/* A transfer to the holder's member is done already. A step-down asks only the holder that it has
+ * found first. */
+static void look(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct lock_line line;
+
+    if (!read_line(call, &line)) {
+        return;
+    }
+    uint64_t first = move_of(call)->fence;
+    const struct lock_marks holder =
+        lock_marks_of(call_state(call), native_lock_name(call), line.holder.lease);
+    bool is_leaving = holder.is_stopping || holder.is_evicted;
+    if (!r->member_id && first && first != line.holder.create_revision) {
+        native_refuse_for(call, -RD_ETRANSFER, "the lock has moved meanwhile, and its new holder",
+                          line.holder.lease, "was not asked to step down");
+    } else if (move_of(call)->drains &&
+               runs_find(call_state(call), r->key->data, r->key->size).fence ==
+                   line.holder.create_revision) {
+        call_fail(call, -RD_ECONFLICT, "the holder runs a job: try again when it has ended");
+    } else if (r->member_id && r->member_id == holder.member && !is_leaving) {
+        prepare_answer(call, &line.holder, &line.holder);
+        moved(call);
+    } else if (!passing_yields(call, &line.holder) && !is_leaving) {
+        native_refuse_for(
+            call, -RD_ETRANSFER_FAILED, "the holder", line.holder.lease,
+            node_hides_own_keys(node_of(call))
+                ? "cannot be asked to step down, because it is no raftctl lock of this "
+                  "version. Stop that client. raftctl evict takes the lock from it, but "
+                  "does not end its program"
+                : "cannot be asked to step down while a member runs raftd 0.2.0. Finish "
+                  "the upgrade, or stop that client");
+    } else if (move_of(call)->drains && r->force) {
+        ask_holder(call, &line, NULL);
+    } else if (native_refuse_paused(call, -RD_ENO_TARGET, consequence(call))) {
+        return;
+    } else if (line.count == 0) {
+        refuse_empty(call, &line);
+    } else {
+        ask_times(call, &line);
+    }
+}
+
+static void name_member(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+    const struct node *node = node_of(call);
+
+    r->member_id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
+    if (r->text[0] && !r->member_id) {
+        node_name_refusal(node, r->text, call->why);
+    } else if (r->member_id && !is_member(call, r->member_id)) {
+        (void)snprintf(call->why, sizeof call->why, "node %" PRIu32 " is not a member",
+                       r->member_id);
+    } else {
+        look(call);
+        return;
+    }
+    call_fail(call, -RD_ENOT_FOUND, call->why);
+}
+
+/* ---- A member that is removed ---- */
+
+static bool is_on_drained(const struct call *call, const struct state_kv *contestant)
+{
+    return own_contestant(call_state(call), contestant->lease).member == move_of(call)->drains;
+}
+
+static void look_for_leavers(struct call *call)
+{
+    struct lock_line line;
+
+    if (!read_line(call, &line)) {
+        return;
+    }
+    if (is_on_drained(call, &line.holder) && is_member(call, move_of(call)->drains)) {
+        look(call);
+        return;
+    }
+    for (const struct state_kv *kv = line.waiting; kv < line.waiting + line.count; kv++) {
+        if (is_on_drained(call, kv) && !passing_is_allowed(call, kv)) {
+            native_refuse_for(
+                call, -RD_ENO_TARGET, "a waiting contestant", kv->lease,
+                "cannot be asked to give up its place. Unless its client uses another "
+                "member, it may block the queue until its lease expires");
+            return;
+        }
+    }
+    prepare_answer(call, &line.holder, &line.holder);
+    moved(call);
+}
+
+static void pass_leavers(struct call *call);
+
+static void passed_leavers(struct call *call)
+{
+    if (call->code == -RD_ECONFLICT) {
+        call_read(call, pass_leavers);
+    } else if (!call_failed(call)) {
+        call_read(call, look_for_leavers);
+    }
+}
+
+/* The contestants need not answer, so those of a dead member leave, too. The others find their keys
+ * gone, and the mark keeps them from entering again. */
+static void pass_leavers(struct call *call)
+{
+    struct lock_line line;
+    struct state_txn txn;
+    struct own_key mark;
+
+    if (!read_line(call, &line)) {
+        return;
+    }
+    passing_begin(&line, &txn);
+    for (const struct state_kv *kv = line.waiting; kv < line.waiting + line.count; kv++) {
+        if (is_on_drained(call, kv) && passing_is_allowed(call, kv)) {
+            passing_add(kv, &txn);
+        }
+    }
+    if (call->lease && call_member_mark(call) &&
+        own_leaving_lease(call_state(call), move_of(call)->drains) != call->lease) {
+        txn.ops[txn.ops_count++] = own_leaving_put(move_of(call)->drains, call->lease, &mark);
+    }
+    if (txn.ops_count && !only_checks(call)) {
+        call_write(call, state_txn_blob(&txn), passed_leavers);
+    } else {
+        look_for_leavers(call);
+    }
+}
+
+/* ---- The requests ---- */
+
+static void begin(struct call *call, raft_id drains, bool is_removal)
+{
+    const struct blob *name = native_request(call)->key;
+
+    native_of(call)->memory = mem_zalloc(sizeof(struct move));
+    move_of(call)->drains = drains;
+    move_of(call)->is_removal = is_removal;
+    if (contestant_begin(call, name->data, name->size)) {
+        call_read(call, is_removal ? pass_leavers : name_member);
+    }
+}
+
+void native_move(struct call *call)
+{
+    begin(call, 0, false);
+}
+
+void native_drain(struct call *call)
+{
+    const raft_id removed = native_request(call)->replaces;
+
+    begin(call, removed ? removed : call->calls->config.id, removed != 0);
+}

@@ -1,0 +1,68 @@
+/* native.h - raftd's own vocabulary for keys, leases and locks. The admin socket and the paths under
+ * /v1/ make the same requests and get the same JSON. Pure. Threads: that of the node. */
+#ifndef RAFTD_CORE_NATIVE_NATIVE_H
+#define RAFTD_CORE_NATIVE_NATIVE_H
+
+#include "core/call/call.h"
+#include "core/wire/admin.h"
+
+enum native_op {
+    NATIVE_GET,
+    NATIVE_LIST,
+    NATIVE_PUT,
+    NATIVE_DELETE,
+    NATIVE_WATCH,
+    NATIVE_GRANT,
+    NATIVE_LEASES, /* the one with the request's id, or a page of all */
+    NATIVE_RENEW,
+    NATIVE_REVOKE,
+    NATIVE_LOCK, /* waits until the client holds it */
+    NATIVE_UNLOCK,
+    NATIVE_ENTER, /* these two never wait, so that a client can outlast a restart of raftd */
+    NATIVE_HOLD,
+    NATIVE_NOTE, /* instead, for a contestant that is outside the line */
+    NATIVE_HOLDER,
+    NATIVE_WATCH_HOLDER,
+    NATIVE_EVICT,
+    NATIVE_MOVE,
+    NATIVE_DRAIN,
+    NATIVE_FORGET_LOCK,
+    NATIVE_PAUSE,
+    NATIVE_RESUME,
+    NATIVE_LAST_RUN, /* these four are for `raftctl once` */
+    NATIVE_BEGIN_RUN,
+    NATIVE_END_RUN,
+    NATIVE_FORGET_RUN,
+    NATIVE_OPS,
+};
+extern const struct method native_methods[NATIVE_OPS];
+
+struct native_options { /* what the admin protocol has no field for */
+    uint64_t wait_ms;   /* for a lock */
+    uint32_t beat_ms;   /* between two heartbeats of a stream; 0: it has none */
+    bool is_raw;        /* the answer is the value of the key instead of JSON */
+};
+
+/* As call_new(). The request has passed the check of its operation (request.h), and its blobs are
+ * taken. The sink gets each answer as a struct buf, and each message as a struct native_news.
+ * After a get or a put, the call's `result.revision` is the mod_revision of the key. */
+struct call *native_call(struct entrance *entrance, const struct method *method,
+                         struct admin_request *request, const struct native_options *options,
+                         const struct sink *sink, void *client);
+
+enum native_topic {
+    NATIVE_NEWS_BEGUN,   /* the watch of keys is open */
+    NATIVE_NEWS_CHANGES, /* at least one event */
+    NATIVE_NEWS_HOLDER,
+    NATIVE_NEWS_NOTHING, /* a heartbeat, or only a later revision */
+};
+
+struct native_news {
+    enum native_topic topic;
+    uint64_t revision; /* the client has all changes up to this one. 0 in the stream of a lock */
+    const struct watch_event *events;
+    uint32_t events_count;
+    const struct buf *holder; /* JSON */
+};
+
+#endif

@@ -1,0 +1,309 @@
+/* The pause of a lock (core/state/pauses.h), and its end. Neither waits: a client asks again with
+ * `if_revision`, which changes nothing, until the answer says `settled`. */
+#include "base/err.h"
+#include "core/call/passing.h"
+#include "core/native/handlers.h"
+#include "core/native/lock.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
+
+struct noted {
+    uint64_t all;
+    uint64_t outside; /* on members that are not drained */
+    raft_id member;   /* the one that is asked for */
+    bool has_member;  /* it has a contestant, and is not drained */
+};
+
+static bool count_note(void *noted, const struct note *n)
+{
+    struct noted *counts = noted;
+
+    counts->outside += (n->flags & (NOTE_OUTSIDE | NOTE_DRAINED)) == NOTE_OUTSIDE;
+    counts->has_member |= n->member == counts->member && !(n->flags & NOTE_DRAINED);
+    return ++counts->all < LOCK_WAITING_MAX;
+}
+
+static struct noted noted_of(const struct call *call)
+{
+    struct noted counts = {0};
+
+    notes_each(call_state(call), native_lock_name(call), count_note, &counts);
+    return counts;
+}
+
+static struct state_line line_of(const struct call *call)
+{
+    const struct cursor name = native_lock_name(call);
+
+    return state_line(call_state(call), name.data, name.left);
+}
+
+static bool is_wanted(const struct call *call)
+{
+    return line_of(call).length || noted_of(call).all;
+}
+
+/* The lease of the first contestant that the test is true for, from the holder on. 0: none. */
+static uint64_t find_in_line(const struct call *call,
+                             bool (*test)(const struct call *call, const struct state_kv *kv))
+{
+    struct state_kv at = line_of(call).first;
+
+    while (at.lease && !test(call, &at)) {
+        if (!state_behind(call_state(call), at.key, at.key_size, &at)) {
+            return 0;
+        }
+    }
+    return at.lease;
+}
+
+/* A contestant that a pause keeps out does not say whether it is ready. */
+static bool may_take_lock(const struct call *call, raft_id member)
+{
+    const uint64_t holder = line_of(call).first.lease;
+    struct noted counts = {.member = member};
+
+    notes_each(call_state(call), native_lock_name(call), count_note, &counts);
+    return member && !passing_member_trouble(call, member) &&
+           (counts.has_member ||
+            (holder && own_contestant(call_state(call), holder).member == member));
+}
+
+/* ---- The answer ---- */
+
+static bool is_excluded(const struct call *call, const struct state_kv *contestant)
+{
+    const struct pause pause = native_pause_of(call);
+
+    return pause_excludes(&pause, own_contestant(call_state(call), contestant->lease).member);
+}
+
+static bool is_settled(const struct call *call)
+{
+    const struct cursor name = native_lock_name(call);
+    const uint64_t holder = line_of(call).first.lease;
+    const struct lock_marks m = lock_marks_of(call_state(call), name, holder);
+    const bool has_paused = notes_find(call_state(call), name, holder).flags & NOTE_PAUSED;
+    const bool stays = !m.is_stopping && !m.is_evicted && !m.is_stuck;
+
+    if (native_pause_of(call).revision) {
+        return !find_in_line(call, is_excluded) && (!holder || (has_paused && stays));
+    }
+    return holder ? !has_paused && stays && !m.is_starting : !is_wanted(call);
+}
+
+static void reply(struct call *call)
+{
+    const struct state_line line = line_of(call);
+    const struct state_lease *lease = state_lease(call_state(call), line.first.lease);
+    struct jw json = jw_open(call_text(call));
+
+    lock_put_fields(&json, call->calls->config.node, native_request(call)->key, &line.first);
+    jw_u64(&json, "ttl_ms", lease ? lease->ttl_s * 1000 : 0);
+    jw_u64(&json, "waiting", line.length ? line.length - 1 : 0);
+    jw_u64(&json, "outside", noted_of(call).outside);
+    jw_u64(&json, "revision", native_pause_of(call).revision);
+    jw_flag(&json, "expected", may_take_lock(call, native_pause_of(call).member));
+    jw_bool(&json, "settled", is_settled(call));
+    jw_object_end(&json);
+    native_reply(call);
+}
+
+static void look(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+
+    if (native_pause_of(call).revision == r->if_revision) {
+        reply(call);
+    } else {
+        call_fail(call, -RD_ECONFLICT,
+                  "another command has paused or resumed the lock meanwhile: see raftctl locks");
+    }
+}
+
+/* After a conflict, the line or the record has changed. */
+static void written(struct call *call)
+{
+    struct native *own = native_of(call);
+
+    if (call->code == -RD_ECONFLICT) {
+        call_read(call, own->write);
+    } else if (!call_failed(call)) {
+        const bool has_put = call->method->run == native_pause || own->request.force;
+
+        own->request.if_revision = has_put ? call->result.revision : 0;
+        call_read(call, look);
+    }
+}
+
+static void change(struct call *call, const struct pause *pause, enum state_op_type type,
+                   struct state_txn *txn)
+{
+    struct buf memory = BUF_INIT;
+
+    pauses_change(pause, type, &memory, txn);
+    struct blob *encoded = state_txn_blob(txn);
+    buf_done(&memory);
+    call_write(call, encoded, written);
+}
+
+static void begin(struct call *call, call_step *write)
+{
+    native_of(call)->write = write;
+    call_read(call, native_request(call)->if_revision_set ? look : write);
+}
+
+static void refuse_unknown(struct call *call)
+{
+    call_fail(call, -RD_ENOT_FOUND, "there is no such lock: check its name with raftctl locks");
+}
+
+/* ---- pause-lock ---- */
+
+static bool is_unaware(const struct call *call, const struct state_kv *contestant)
+{
+    return !passing_yields(call, contestant) ||
+           !own_contestant(call_state(call), contestant->lease).is_aware;
+}
+
+static void refuse_member(struct call *call, raft_id id)
+{
+    struct buf *why = call_text(call);
+
+    native_put_member(why, call, id);
+    buf_put_str(why, " runs raftd 0.4.0 or earlier, which would ignore the pause. Upgrade and "
+                     "restart raftd there first");
+    call_fail(call, -RD_ENO_TARGET, buf_str(why));
+}
+
+/* False: the call has ended. */
+static bool may_pause(struct call *call)
+{
+    const raft_id earlier = node_member_without_pauses(call->calls->config.node);
+    const uint64_t holder = line_of(call).first.lease, unaware = find_in_line(call, is_unaware);
+    const bool stops = native_request(call)->force;
+
+    if (!is_wanted(call) && !native_pause_of(call).revision) {
+        refuse_unknown(call);
+    } else if (earlier) {
+        refuse_member(call, earlier);
+    } else if (unaware) {
+        native_refuse_for(call, -RD_ENO_TARGET,
+                          unaware == holder ? "the holder" : "a waiting contestant", unaware,
+                          "is no raftctl lock of 0.4.0 or later, so raftd cannot hold it back. "
+                          "Stop that client first");
+    } else if (!stops && !holder) {
+        call_fail(call, -RD_ENO_TARGET,
+                  "the lock has no holder. To keep it free on all hosts, use raftctl pause --stop");
+    } else if (!stops && !own_contestant(call_state(call), holder).is_pausable) {
+        native_refuse_for(call, -RD_ENO_TARGET, "the holder", holder,
+                          "runs raftctl 0.4.0, which cannot pause. Upgrade and restart it, or stop "
+                          "the service with raftctl pause --stop");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static raft_id last_holder(const struct call *call, const struct pause *pause)
+{
+    const uint64_t holder = line_of(call).first.lease;
+    const struct lock_record *r = lock_history_find(node_lock_history(call->calls->config.node),
+                                                    pause->name.data, pause->name.left);
+
+    if (pause->member) {
+        return pause->member;
+    }
+    if (holder) {
+        return own_contestant(call_state(call), holder).member;
+    }
+    return r && r->log ? r->log->changes[r->log->count - 1].previous : 0;
+}
+
+/* The others lose their places at once, so one on a dead host neither delays the command, nor
+ * blocks the line when the holder returns. */
+static void write_pause(struct call *call)
+{
+    struct lock_line line = {.holder = line_of(call).first};
+    struct pause pause = native_pause_of(call);
+    const bool stops = native_request(call)->force;
+    struct state_txn txn;
+
+    if (pause.revision && (!stops || !pause.member)) {
+        reply(call);
+        return;
+    }
+    if (!may_pause(call)) {
+        return;
+    }
+    pause.last = stops ? last_holder(call, &pause) : 0;
+    pause.member = stops ? 0 : own_contestant(call_state(call), line.holder.lease).member;
+    pause.since_ms = pause.revision ? pause.since_ms : node_wall_ms(call->calls->config.node);
+    state_txn_init(&txn);
+    if (line.holder.lease) {
+        passing_begin(&line, &txn);
+        passing_read_waiting(call, &line);
+    }
+    for (const struct state_kv *kv = line.waiting; kv < line.waiting + line.count; kv++) {
+        if (own_contestant(call_state(call), kv->lease).member != pause.member &&
+            passing_is_allowed(call, kv)) {
+            passing_add(kv, &txn);
+        }
+    }
+    change(call, &pause, STATE_OP_PUT, &txn);
+}
+
+void native_pause(struct call *call)
+{
+    begin(call, write_pause);
+}
+
+/* ---- resume-lock ---- */
+
+/* The operator may have repaired the data of the last holder, so its member goes first. */
+static void tie_to_last(struct call *call, struct pause pause)
+{
+    struct state_txn txn;
+
+    if (!may_take_lock(call, pause.last)) {
+        reply(call);
+        return;
+    }
+    pause.member = pause.last;
+    pause.last = 0;
+    state_txn_init(&txn);
+    change(call, &pause, STATE_OP_PUT, &txn);
+}
+
+/* The history tells a repeated command from a misspelt name. */
+static void write_resume(struct call *call)
+{
+    const struct pause pause = native_pause_of(call);
+    const struct lock_history *history = node_lock_history(call->calls->config.node);
+    struct state_txn txn;
+
+    if (pause.revision && native_request(call)->force) {
+        tie_to_last(call, pause);
+    } else if (pause.revision) {
+        state_txn_init(&txn);
+        change(call, &pause, STATE_OP_DELETE, &txn);
+    } else if (is_wanted(call) || lock_history_find(history, pause.name.data, pause.name.left)) {
+        reply(call);
+    } else {
+        refuse_unknown(call);
+    }
+}
+
+static void begin_resume(struct call *call)
+{
+    begin(call, write_resume);
+}
+
+void native_resume(struct call *call)
+{
+    if (native_request(call)->force && !native_request(call)->if_revision_set) {
+        passing_refresh(call, begin_resume);
+    } else {
+        begin_resume(call);
+    }
+}

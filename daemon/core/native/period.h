@@ -1,0 +1,34 @@
+/* period.h - whether a job of `raftctl once` is due. docs/design/once.md has the reasons.
+ *
+ * Periods count from 00:00 UTC on 1 January 1970, and whole weeks from a Monday. A job is due if its last
+ * run counts for an earlier period. Timers that fire on both sides of a boundary need two more rules.
+ * Their times may vary by the *slack*: a quarter of the period, and at most 30 s.
+ *
+ *  - A timer that fires within twice the slack after that of the last run belongs to that run.
+ *  - A timer within the slack before a period counts for it, if the present period has had its run.
+ *
+ * A clock that is far from that of the last run cannot compare periods. It measures the age of that run
+ * instead, and its client runs the job when no other has for a whole period.
+ *
+ * Pure: all times are arguments, in milliseconds since 1970. Threads: any. */
+#ifndef RAFTD_CORE_NATIVE_PERIOD_H
+#define RAFTD_CORE_NATIVE_PERIOD_H
+
+#include "core/state/runs.h"
+
+enum period_verdict {
+    PERIOD_DONE,
+    PERIOD_DUE,
+    PERIOD_DUE_AGAIN,   /* due only if the last run does not count */
+    PERIOD_OTHER_CLOCK, /* not due, and the clocks are far apart */
+};
+
+/* `every_ms` is 0 for the months of the calendar in UTC.
+ * `last` is NULL if the job has never run. `next` gets the times to store: with the new run if one is due.
+ * After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has changed. */
+enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms, uint64_t fired,
+                                 struct run_times *next);
+/* True: a run at this time cannot be from another clock than the last one, and no such clock waits. */
+bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired);
+
+#endif

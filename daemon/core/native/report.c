@@ -1,0 +1,227 @@
+#include "core/native/report.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/err.h"
+#include "base/utf8.h"
+
+enum {
+    LEASE_KEYS_MAX = 1000,  /* that are listed with a lease */
+    LEASES_BYTES = 1 << 20, /* a longer list of leases continues in the next reply */
+};
+
+void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
+{
+    char text[17];
+
+    (void)snprintf(text, sizeof text, "%" PRIx64, lease);
+    jw_str(j, field, lease ? text : NULL);
+}
+
+/* ---- Writes ---- */
+
+void native_report_put(struct buf *out, const struct state *state, uint64_t lease,
+                       uint64_t previous_lease, const struct state_result *r)
+{
+    struct jw j = jw_open(out);
+
+    jw_u64(&j, "revision", r->revision);
+    jw_u64(&j, "index", r->index);
+    jw_u64(&j, "term", r->term);
+    if (previous_lease) {
+        native_report_lease_id(&j, "previous_lease", previous_lease);
+    }
+    if (lease) {
+        const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
+
+        native_report_lease_id(&j, "lease", lease);
+        jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
+    }
+    jw_object_end(&j);
+}
+
+void native_report_del(struct buf *out, const struct state_result *r)
+{
+    buf_printf(out, "{\"deleted\":%" PRIu32 ",\"revision\":%" PRIu64 ",\"index\":%" PRIu64 "}",
+               r->deleted, r->revision, r->index);
+}
+
+void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r)
+{
+    struct jw j = jw_open(out);
+
+    native_report_lease_id(&j, "lease", lease);
+    jw_u64(&j, "deleted", r->deleted);
+    jw_u64(&j, "revision", r->revision);
+    jw_object_end(&j);
+}
+
+/* ---- Leases ---- */
+
+struct lease_keys {
+    struct jw *j;
+    uint32_t seen;
+};
+
+static bool put_lease_key(void *arg, const struct state_kv *kv)
+{
+    struct lease_keys *keys = arg;
+
+    if (++keys->seen > LEASE_KEYS_MAX) {
+        return false;
+    }
+    if (utf8_is_valid(kv->key, kv->key_size)) {
+        jw_strn(keys->j, NULL, kv->key, kv->key_size);
+    } else {
+        jw_object(keys->j, NULL);
+        jw_bytes(keys->j, "key", kv->key, kv->key_size);
+        jw_object_end(keys->j);
+    }
+    return true;
+}
+
+void native_report_lease(struct jw *j, const struct state *state, const struct peer_lease *lease)
+{
+    struct lease_keys keys = {.j = j};
+
+    jw_object(j, NULL);
+    native_report_lease_id(j, "lease", lease->id);
+    jw_u64(j, "ttl_ms", lease->ttl_s * 1000);
+    jw_u64(j, "remaining_ms", lease->remaining_ms);
+    jw_array(j, "keys");
+    state_each_leased(state, lease->id, put_lease_key, &keys);
+    jw_array_end(j);
+    jw_bool(j, "more_keys", keys.seen > LEASE_KEYS_MAX);
+    jw_object_end(j);
+}
+
+void native_report_leases(struct buf *out, const struct state *state,
+                          const struct peer_lease *leases, uint32_t count)
+{
+    struct jw j = jw_open(out);
+    uint64_t last = 0;
+
+    jw_array(&j, "leases");
+    for (uint32_t i = 0; i < count && out->size < LEASES_BYTES; i++) {
+        last = leases[i].id;
+        if (leases[i].ttl_s > 0) {
+            native_report_lease(&j, state, &leases[i]);
+        }
+    }
+    jw_array_end(&j);
+    native_report_lease_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
+    jw_object_end(&j);
+}
+
+/* ---- Watches ---- */
+
+void native_report_watching(struct buf *out, const char *cluster, uint64_t revision)
+{
+    buf_printf(out, "{\"events\":[],\"revision\":%" PRIu64 ",\"cluster_id\":\"%s\"}", revision,
+               cluster);
+}
+
+void native_report_event(struct jw *j, const struct watch_event *event)
+{
+    jw_object(j, NULL);
+    jw_str(j, "event", event->deleted ? "delete" : "put");
+    jw_u64(j, "revision", event->kv.mod_revision);
+    jw_bytes(j, "key", event->kv.key, event->kv.key_size);
+    if (!event->deleted) {
+        jw_bytes(j, "value", event->kv.value, event->kv.value_size);
+        native_report_lease_id(j, "lease", event->kv.lease);
+    }
+    jw_object_end(j);
+}
+
+void native_report_events(struct buf *out, const struct watch_event *events, uint32_t count,
+                          uint64_t revision)
+{
+    struct jw j = jw_open(out);
+
+    jw_array(&j, "events");
+    for (uint32_t i = 0; i < count; i++) {
+        native_report_event(&j, &events[i]);
+    }
+    jw_array_end(&j);
+    jw_u64(&j, "revision", revision);
+    jw_object_end(&j);
+}
+
+/* ---- Keys and values ---- */
+
+static void put_kv(struct jw *j, const struct state_kv *kv, bool key_only)
+{
+    jw_object(j, NULL);
+    jw_bytes(j, "key", kv->key, kv->key_size);
+    if (key_only) {
+        jw_u64(j, "size", kv->value_size);
+    } else {
+        jw_bytes(j, "value", kv->value, kv->value_size);
+    }
+    jw_u64(j, "create_revision", kv->create_revision);
+    jw_u64(j, "mod_revision", kv->mod_revision);
+    jw_u64(j, "version", kv->version);
+    if (kv->lease) {
+        native_report_lease_id(j, "lease", kv->lease);
+    }
+    jw_object_end(j);
+}
+
+void native_report_get(struct buf *out, const struct state_kv *kv)
+{
+    struct jw j = jw_begin(out);
+
+    put_kv(&j, kv, false);
+}
+
+struct list_run {
+    struct jw j;
+    size_t begin; /* where the result begins in the buffer */
+    uint64_t left;
+    bool keys_only;
+    bool more;
+    struct state_kv next; /* if `more`: the first key that was left out */
+    bool too_large;
+};
+
+static bool list_kv(void *arg, const struct state_kv *kv)
+{
+    struct list_run *run = arg;
+
+    if (run->left == 0) {
+        run->more = true;
+        run->next = *kv;
+        return false;
+    }
+    run->left--;
+    put_kv(&run->j, kv, run->keys_only);
+    run->too_large = run->j.out->size - run->begin > NATIVE_JSON_MAX;
+    return !run->too_large;
+}
+
+int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r)
+{
+    struct list_run run = {.j = jw_begin(out),
+                           .begin = out->size,
+                           .left = r->limit ? r->limit : UINT64_MAX,
+                           .keys_only = r->keys_only};
+
+    jw_object(&run.j, NULL);
+    jw_u64(&run.j, "revision", state_revision(state));
+    jw_array(&run.j, "kvs");
+    state_each(state, r->key ? r->key->data : NULL, r->key ? r->key->size : 0,
+               r->from ? r->from->data : NULL, r->from ? r->from->size : 0, list_kv, &run);
+    jw_array_end(&run.j);
+    jw_bool(&run.j, "more", run.more);
+    if (run.more) {
+        jw_bytes(&run.j, "next", run.next.key, run.next.key_size);
+    }
+    jw_object_end(&run.j);
+    if (run.too_large) {
+        out->size = run.begin;
+        return -RD_ETOO_LARGE;
+    }
+    return 0;
+}

@@ -1,0 +1,39 @@
+/* report.h - the JSON of keys, leases, watches and locks, for the admin socket and the [api] port.
+ *
+ * Field names and meanings never change; objects may get new fields. Threads: that of the state.
+ * Ownership: every pointer is borrowed for the call. The JSON is appended to `out`. */
+#ifndef RAFTD_CORE_NATIVE_REPORT_H
+#define RAFTD_CORE_NATIVE_REPORT_H
+
+#include "base/jw.h"
+#include "core/node/node.h"
+#include "core/state/watch.h"
+#include "core/wire/admin.h"
+
+enum { NATIVE_JSON_MAX = ADMIN_JSON_MAX }; /* of one result; a longer one is refused */
+
+void native_report_lease_id(struct jw *j, const char *field, uint64_t lease); /* 0 is null */
+
+/* The put has given `lease` to the key, and has taken `previous_lease` from it. 0: none. */
+void native_report_put(struct buf *out, const struct state *state, uint64_t lease,
+                       uint64_t previous_lease, const struct state_result *r);
+void native_report_del(struct buf *out, const struct state_result *r);
+void native_report_get(struct buf *out, const struct state_kv *kv);
+
+/* 0, or -RD_ETOO_LARGE if the result is longer than NATIVE_JSON_MAX; then nothing is appended. */
+int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r);
+
+void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
+/* The leader's times, and the keys that this node's state has. */
+void native_report_lease(struct jw *j, const struct state *state, const struct peer_lease *lease);
+void native_report_leases(struct buf *out, const struct state *state,
+                          const struct peer_lease *leases, uint32_t count);
+
+void native_report_watching(struct buf *out, const char *cluster,
+                            uint64_t revision); /* its first reply */
+void native_report_event(struct jw *j, const struct watch_event *event);
+/* One reply of a watch. It has all remaining events up to `revision`. */
+void native_report_events(struct buf *out, const struct watch_event *events, uint32_t count,
+                          uint64_t revision);
+
+#endif

@@ -1,0 +1,211 @@
+#include "core/native/request.h"
+
+#include "core/native/lock.h"
+
+/* ---- Checks ---- */
+
+static const char *check_name(const struct blob *name)
+{
+    return name && name->size > 0 && name->size <= STATE_NAME_MAX
+               ? NULL
+               : "the name of a lock has 1 to 463 bytes";
+}
+
+const char *native_check_key(const struct admin_request *r)
+{
+    if (!r->key || r->key->size == 0 || r->key->size > STATE_KEY_MAX) {
+        return "a key is required: 1 to 4096 bytes";
+    }
+    if (r->lock && !r->fence_set) {
+        return "lock: the fence of its holder is required, too";
+    }
+    return r->lock ? check_name(r->lock) : NULL;
+}
+
+const char *native_check_prefix(const struct admin_request *r)
+{
+    return r->key && r->key->size > STATE_KEY_MAX ? "a prefix has at most 4096 bytes" : NULL;
+}
+
+static const char *check_value(const struct admin_request *r)
+{
+    const char *wrong = native_check_key(r);
+
+    if (!wrong && !r->value) {
+        wrong = "put needs a value; it may be empty";
+    }
+    return wrong;
+}
+
+const char *native_check_put(const struct admin_request *r)
+{
+    return r->lease || r->ttl_ms ? "lease and ttl_ms need the command put-leased" : check_value(r);
+}
+
+const char *native_check_lease(const struct admin_request *r)
+{
+    return r->lease > 0 && r->lease <= STATE_LEASE_ID_MAX
+               ? NULL
+               : "lease: the id of a lease is required, 1 to 2^63-1";
+}
+
+const char *native_check_ttl(const struct admin_request *r)
+{
+    if (r->lease) {
+        return "lease: raftd chooses the id of a new lease; give only ttl_ms";
+    }
+    return r->ttl_ms > 0 && r->ttl_ms <= STATE_TTL_MAX_S * 1000
+               ? NULL
+               : "ttl_ms: a TTL is required, at most 9000000000 seconds";
+}
+
+const char *native_check_put_leased(const struct admin_request *r)
+{
+    const char *wrong = r->ttl_ms ? native_check_ttl(r) : native_check_lease(r);
+
+    return wrong ? wrong : check_value(r);
+}
+
+const char *native_check_after(const struct admin_request *r)
+{
+    return r->after > INT64_MAX ? "after: the limit is 2^63-1" : NULL;
+}
+
+const char *native_check_watch(const struct admin_request *r)
+{
+    const char *wrong = r->prefix ? native_check_prefix(r) : native_check_key(r);
+
+    return wrong ? wrong : native_check_after(r);
+}
+
+const char *native_check_write(const struct admin_request *r)
+{
+    return r->lease || r->ttl_ms ? native_check_put_leased(r) : check_value(r);
+}
+
+const char *native_check_name(const struct admin_request *r)
+{
+    return check_name(r->key);
+}
+
+const char *native_check_contestant(const struct admin_request *r)
+{
+    const char *wrong = check_name(r->key);
+
+    return wrong ? wrong : native_check_lease(r);
+}
+
+const char *native_check_any_name(const struct admin_request *r)
+{
+    return r->key ? check_name(r->key) : NULL;
+}
+
+const char *native_check_run(const struct admin_request *r)
+{
+    const uint64_t time_max = UINT64_C(1) << 52U;
+    const uint64_t every = r->run.every_ms;
+
+    if (r->run.monthly ? every != 0 : every < ADMIN_EVERY_MS_MIN || every > ADMIN_EVERY_MS_MAX) {
+        return "run: every_ms has to be 1 second to 366 days, or 0 with monthly";
+    }
+    if (!r->run.id || r->run.fired_ms > time_max || r->run.elapsed_ms > time_max) {
+        return "run: an id is required, and times are at most 2^52";
+    }
+    return check_name(r->key);
+}
+
+/* ---- Transactions ---- */
+
+struct span native_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX])
+{
+    const struct span one = {.key = key ? key->data : NULL,
+                             .key_size = key ? (uint16_t)key->size : 0};
+
+    return is_prefix ? span_of_prefix(one.key, one.key_size, end) : one;
+}
+
+struct state_op native_grant(const struct admin_request *r)
+{
+    return (struct state_op){.type = STATE_OP_GRANT, .lease = r->lease, .ttl_s = r->ttl_ms / 1000};
+}
+
+static void require(const struct blob *key, enum state_relation relation, uint64_t revision,
+                    struct state_txn *txn)
+{
+    txn->compares[txn->compares_count++] =
+        (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                               .key = key->data,
+                               .key_size = (uint16_t)key->size,
+                               .relation = relation,
+                               .number = revision};
+}
+
+/* All compares have to hold, so only one revision of If-Match can become one: the key's own, if it
+ * is listed. The others are older, and a key never gets such a revision again. */
+static uint64_t revision_to_match(const struct admin_request *r, const struct state *state)
+{
+    const struct admin_tags *tags = &r->conditions->match;
+    struct state_kv kv;
+
+    if (tags->count > 1 && state_get(state, r->key->data, r->key->size, &kv)) {
+        for (size_t i = 0; i < tags->count; i++) {
+            if (tags->revisions[i] == kv.mod_revision) {
+                return kv.mod_revision;
+            }
+        }
+    }
+    return tags->count ? tags->revisions[0] : INT64_MAX; /* no key has that one */
+}
+
+static void require_revisions(const struct admin_request *r, const struct state *state,
+                              struct state_txn *txn)
+{
+    const struct admin_conditions *c = r->conditions;
+
+    if (r->if_revision_set) {
+        require(r->key, STATE_EQUAL, r->if_revision, txn);
+    }
+    if (!c) {
+        return;
+    }
+    if (c->match.is_any) {
+        require(r->key, STATE_NOT_EQUAL, 0, txn);
+    } else if (c->match.is_given) {
+        require(r->key, STATE_EQUAL, revision_to_match(r, state), txn);
+    }
+    if (c->none_match.is_any) {
+        require(r->key, STATE_EQUAL, 0, txn);
+    }
+    for (size_t i = 0; i < c->none_match.count; i++) {
+        require(r->key, STATE_NOT_EQUAL, c->none_match.revisions[i], txn);
+    }
+}
+
+int native_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
+               struct buf *out)
+{
+    struct state_txn txn; /* large: only what the counts cover is set */
+    struct state_op op = {.type = type, .key = r->key->data, .key_size = (uint16_t)r->key->size};
+
+    if (type == STATE_OP_PUT) {
+        op.value = r->value->data;
+        op.value_size = r->value->size;
+        op.lease = r->lease;
+    }
+    state_txn_init(&txn);
+    if (op.lease && r->ttl_ms) {
+        txn.ops[txn.ops_count++] = native_grant(r);
+    }
+    txn.ops[txn.ops_count++] = op;
+    require_revisions(r, state, &txn);
+    if (r->lock) { /* a key that holds a lock does so until it is deleted or loses its lease */
+        const struct state_kv holder = lock_holder(state, r->lock);
+
+        contest_require(&holder, &txn);
+    } else if (r->fence_set) {
+        txn.compares[txn.compares_count++] =
+            (struct state_compare){.type = STATE_COMPARE_TERM, .number = r->fence};
+    }
+    out->size = 0;
+    return state_txn_encode(&txn, out);
+}

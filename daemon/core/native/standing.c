@@ -1,0 +1,224 @@
+/* The note of a contestant (core/state/notes.h), and what it is told about the others. */
+#include <inttypes.h>
+
+#include "base/minmax.h"
+#include "base/utf8.h"
+#include "core/call/passing.h"
+#include "core/native/handlers.h"
+#include "core/native/lock.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/raft/membership.h"
+#include "core/state/notes.h"
+#include "core/state/own.h"
+
+enum { FAILURES_MS = 24 * 3600 * 1000 }; /* older failures on a preferred member are forgiven */
+
+struct cursor native_lock_name(const struct call *call)
+{
+    const struct blob *name = native_request(call)->key;
+
+    return cursor_over(name->data, name->size);
+}
+
+/* 0: the request names none, or no member has that name. */
+static raft_id preferred_member(const struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    const struct node *node = call->calls->config.node;
+    const raft_id id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
+
+    return id && membership_find(raft_membership(node_raft(node)), id) ? id : 0;
+}
+
+bool native_member_is_drained(const struct call *call)
+{
+    return call->calls->is_drained || own_leaving_lease(call_state(call), call->calls->config.id);
+}
+
+struct pause native_pause_of(const struct call *call)
+{
+    return pauses_find(call_state(call), native_lock_name(call));
+}
+
+/* The flags that say why the client has to stay outside the line. 0: it need not. */
+static uint32_t exclusion_of(const struct call *call)
+{
+    const struct pause pause = native_pause_of(call);
+    const uint32_t flags = (native_member_is_drained(call) ? NOTE_DRAINED : 0U) |
+                           (pause_excludes(&pause, call->calls->config.id) ? NOTE_PAUSED : 0U);
+
+    return native_request(call)->note_flags & NOTE_AWARE ? flags : 0;
+}
+
+bool native_is_drained(const struct call *call)
+{
+    return exclusion_of(call) != 0;
+}
+
+void native_put_drained(const struct call *call, struct jw *j)
+{
+    jw_flag(j, "drained", native_is_drained(call));
+    jw_flag(j, "paused_here", native_pause_of(call).member == call->calls->config.id);
+}
+
+static struct cursor printable(struct blob *text, size_t size)
+{
+    if (size) {
+        utf8_make_printable(text->data, size);
+    }
+    return cursor_over(size ? text->data : NULL, size);
+}
+
+static struct cursor kept_why(struct blob *why)
+{
+    size_t size = why ? min_u64(why->size, NOTE_WHY_MAX) : 0;
+
+    while (size > NOTE_WHY_MAX - 4 && !utf8_is_valid(why->data, size)) {
+        size--; /* a character was cut */
+    }
+    return printable(why, size);
+}
+
+static struct cursor kept_units(struct blob *units)
+{
+    size_t size = units ? min_u64(units->size, NOTE_UNITS_MAX) : 0;
+
+    while (size && size < units->size && units->data[size] != ' ') {
+        size--; /* a name was cut */
+    }
+    return printable(units, size);
+}
+
+/* A contestant that has nothing to say gets no note. */
+void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
+                     struct state_txn *txn)
+{
+    const struct admin_request *r = native_request(call);
+    const struct note note = {
+        .lease = call->lease,
+        .flags = flags | (r->note_flags & NOTE_OF_CLIENT) |
+                 (preferred_member(call) == call->calls->config.id ? NOTE_PREFERRED : 0) |
+                 (flags ? exclusion_of(call) : 0),
+        .member = call_member_mark(call),
+        .setup = r->setup,
+        .name = native_lock_name(call),
+        .why = kept_why(why),
+        .units = kept_units(r->units)};
+
+    if (note.member && (note.setup || note.units.left || note.flags & ~(uint32_t)NOTE_ABILITIES ||
+                        notes_find(call_state(call), note.name, note.lease).flags)) {
+        notes_put(call_state(call), &note, memory, txn);
+    }
+}
+
+/* Does a contestant wait behind this one whose check passes? */
+static bool is_outdone(const struct call *call, struct state_kv at)
+{
+    const struct state *state = call_state(call);
+
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+         i++) {
+        const struct own_contestant c = own_contestant(state, at.lease);
+        const uint32_t flags = notes_find(state, native_lock_name(call), at.lease).flags;
+
+        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL)) == NOTE_PROVEN && !c.is_evicted &&
+            !passing_member_trouble(call, c.member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of the holders on this member, since the last one that has left in good order. */
+static uint64_t failures_here(const struct call *call)
+{
+    const struct cursor name = native_lock_name(call);
+    const struct lock_record *r =
+        lock_history_find(node_lock_history(call->calls->config.node), name.data, name.left);
+    uint64_t failures = 0;
+
+    for (uint32_t i = 0; r && r->log && i < r->log->count; i++) {
+        const struct lock_change *change = &r->log->changes[i];
+
+        if (change->previous == call->calls->config.id && lock_cause_is_end(change->cause)) {
+            const bool is_recent = change->at_ms + FAILURES_MS > r->since_ms;
+
+            failures = lock_verdict_is_failure(change) && is_recent ? failures + 1 : 0;
+        }
+    }
+    return failures;
+}
+
+/* Two contestants that each prefer their own member must not take the lock from each other. */
+static void put_preference(const struct call *call, const struct note *of_holder, struct jw *j)
+{
+    const raft_id preferred = preferred_member(call);
+
+    if (!preferred) {
+        jw_null(j, "preferred");
+        return;
+    }
+    jw_bool(j, "preferred",
+            preferred == call->calls->config.id && !(of_holder->flags & NOTE_PREFERRED));
+    jw_u64(j, "failures", failures_here(call));
+}
+
+void native_put_standing(const struct call *call, const struct state_kv *own,
+                         const struct state_kv *holder, struct jw *j)
+{
+    const struct admin_request *r = native_request(call);
+    const struct note of_holder =
+        notes_find(call_state(call), native_lock_name(call), holder->lease);
+
+    native_put_drained(call, j);
+    jw_flag(j, "differs", of_holder.flags && of_holder.setup != r->setup);
+    jw_flag(j, "outdone", r->note_flags & NOTE_STARTS && !r->runs && is_outdone(call, *own));
+    if (r->text[0] || r->member_id) {
+        put_preference(call, &of_holder, j);
+    }
+}
+
+/* ---- Refusals ---- */
+
+void native_put_member(struct buf *out, const struct call *call, raft_id id)
+{
+    const char *name = node_member_name(call->calls->config.node, id);
+
+    if (name[0]) {
+        buf_put_str(out, name);
+    } else {
+        buf_printf(out, "node %" PRIu32, id);
+    }
+}
+
+void native_refuse_for(struct call *call, int code, const char *subject, uint64_t lease,
+                       const char *rest)
+{
+    raft_id member = own_contestant(call_state(call), lease).member;
+    struct buf *why = call_text(call);
+
+    buf_printf(why, "%s (lease %" PRIx64, subject, lease);
+    if (member) {
+        buf_put_str(why, ", on ");
+        native_put_member(why, call, member);
+    }
+    buf_printf(why, ") %s", rest);
+    call_fail(call, code, buf_str(why));
+}
+
+bool native_refuse_paused(struct call *call, int code, const char *consequence)
+{
+    const struct pause pause = native_pause_of(call);
+
+    if (!pause.revision) {
+        return false;
+    }
+    struct buf *why = call_text(call);
+    buf_put_str(why, pause.member ? "the lock is paused on " : "the lock is paused and stopped");
+    if (pause.member) {
+        native_put_member(why, call, pause.member);
+    }
+    buf_printf(why, ", %s. raftctl resume ends the pause", consequence);
+    call_fail(call, code, buf_str(why));
+    return true;
+}

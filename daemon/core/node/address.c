@@ -1,0 +1,421 @@
+/* Each member is dialled at its address in the membership. If it does not answer there, the node
+ * tries the address in the member's own hello, then the one where another member has found it,
+ * then the one where it answered last.
+ *
+ * Each member reports which members it reaches at another address. The leader writes the new
+ * address into the membership when all other members report it, so an address that works for one
+ * of them is not replaced. If the new address belonged to another member, the two exchange their
+ * addresses. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crc.h"
+#include "base/units.h"
+#include "core/node/internal.h"
+
+/* After PATIENCE_MIN_MS without a link, another address is tried. For the most likely address
+ * this time grows fourfold each time, up to the maximum. It stays short while another member
+ * reports an address, because the member may well be there. */
+enum {
+    PATIENCE_MIN_MS = 1000,
+    PATIENCE_TOLD_MS = 4000,
+    PATIENCE_MAX_MS = 30000,
+};
+
+static const struct node_address *where_find(const struct node *n, raft_id id)
+{
+    for (uint32_t i = 0; i < n->addresses.count; i++) {
+        if (n->addresses.items[i].id == id) {
+            return &n->addresses.items[i];
+        }
+    }
+    return NULL;
+}
+
+/* A new row replaces that of a server that is no longer listed, so there is always space. */
+static struct node_address *where_get(struct node *n, raft_id id)
+{
+    const struct node_address *known = where_find(n, id);
+    uint32_t at = known ? (uint32_t)(known - n->addresses.items) : 0;
+
+    if (known) {
+        return &n->addresses.items[at];
+    }
+    while (at < n->addresses.count && known_address(n, n->addresses.items[at].id)) {
+        at++;
+    }
+    rd_assert(at < NODE_ADDRESSES_MAX);
+    n->addresses.count += at == n->addresses.count;
+    n->addresses.items[at] =
+        (struct node_address){.id = id, .since = n->now, .patience_ms = PATIENCE_MIN_MS};
+    return &n->addresses.items[at];
+}
+
+/* ---- Where to dial ---- */
+
+static const char *said_address(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    if (id == n->config.raft.id) {
+        return n->config.address;
+    }
+    return peer ? peer->hello.address : "";
+}
+
+/* Where the sender of this hello reaches the member; "": it does not say. */
+static const char *found_address(const struct peer_hello *hello, raft_id id)
+{
+    for (uint32_t i = 0; i < hello->found_count; i++) {
+        if (hello->found[i].id == id) {
+            return hello->found[i].address;
+        }
+    }
+    return "";
+}
+
+static const char *told_address(const struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const char *told = "";
+
+    for (uint32_t i = 0; i < m->members_count && !told[0]; i++) {
+        const struct node_peer *peer = known_find(n, m->members[i].id);
+        told = peer ? found_address(&peer->hello, id) : "";
+    }
+    return told;
+}
+
+static const char *answered_address(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return peer ? peer->linked : "";
+}
+
+typedef const char *place_address(const struct node *n, raft_id id);
+
+static place_address *const place_table[] = {
+    [NODE_PLACE_LISTED] = known_address,
+    [NODE_PLACE_SAID] = said_address,
+    [NODE_PLACE_TOLD] = told_address,
+    [NODE_PLACE_ANSWERED] = answered_address,
+};
+
+const char *address_to_dial(const struct node *n, raft_id id, const char *listed)
+{
+    const struct node_address *w = where_find(n, id);
+    const struct node_peer *peer = known_find(n, id);
+
+    if (!w || w->place == NODE_PLACE_LISTED) {
+        return listed;
+    }
+    const char *address = peer && peer->up ? peer->linked : place_table[w->place](n, id);
+    return address[0] ? address : listed;
+}
+
+static void try_place(struct node *n, struct node_address *w, enum node_place place)
+{
+    w->place = place;
+    w->since = n->now;
+    n->addresses.mark++;
+}
+
+/* The next place with another address. */
+static enum node_place next_place(const struct node *n, const struct node_address *w)
+{
+    const char *listed = known_address(n, w->id);
+    enum node_place place = w->place;
+    const char *address;
+
+    do {
+        place = (place + 1) % NODE_PLACES;
+        address = place_table[place](n, w->id);
+    } while (place != NODE_PLACE_LISTED && (!address[0] || strcmp(address, listed) == 0));
+    return place;
+}
+
+/* If the member has no link to us either, it is down or cut off. Then it has not moved. */
+static bool may_have_moved(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return told_address(n, id)[0] ||
+           (peer && (peer->met >= peer->lost || peer->heard > peer->lost));
+}
+
+/* Is it dialled where it answered last, or else at its address in the membership? It will most
+ * likely answer there again. */
+static bool is_likely(const struct node *n, const struct node_address *w)
+{
+    const struct node_peer *peer = known_find(n, w->id);
+
+    return peer && peer->linked[0]
+               ? strcmp(peer->linked, address_to_dial(n, w->id, known_address(n, w->id))) == 0
+               : w->place == NODE_PLACE_LISTED;
+}
+
+static uint32_t patience_of(const struct node *n, const struct node_address *w)
+{
+    return told_address(n, w->id)[0] && w->patience_ms > PATIENCE_TOLD_MS ? PATIENCE_TOLD_MS
+                                                                          : w->patience_ms;
+}
+
+void address_failed(struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    if (!known_address(n, id) || (peer && peer->up)) {
+        return;
+    }
+    struct node_address *w = where_get(n, id);
+    bool likely = is_likely(n, w);
+    if (n->now < w->since + (likely ? patience_of(n, w) : PATIENCE_MIN_MS) ||
+        !may_have_moved(n, id)) {
+        return;
+    }
+    enum node_place next = next_place(n, w);
+    if (likely && next != w->place) {
+        w->patience_ms =
+            w->patience_ms < PATIENCE_MAX_MS / 4 ? w->patience_ms * 4 : PATIENCE_MAX_MS;
+    }
+    if (next != w->place) {
+        try_place(n, w, next);
+    }
+}
+
+void address_met(struct node *n, raft_id id)
+{
+    if (known_address(n, id)) {
+        struct node_address *w = where_get(n, id);
+        w->patience_ms = PATIENCE_MIN_MS;
+        try_place(n, w, NODE_PLACE_LISTED);
+    }
+}
+
+void address_lost(struct node *n, raft_id id)
+{
+    if (known_address(n, id)) {
+        struct node_address *w = where_get(n, id);
+        w->since = n->now;
+        w->patience_ms = PATIENCE_MIN_MS;
+    }
+}
+
+/* ---- Members found elsewhere ---- */
+
+/* The address at which this node reaches the member, if the membership has another one; else "". */
+static const char *own_found(const struct node *n, const struct raft_member *member)
+{
+    const struct node_peer *peer = known_find(n, member->id);
+
+    return peer && peer->up && strcmp(peer->linked, member->address) != 0 ? peer->linked : "";
+}
+
+bool address_works(const struct node *n, const struct raft_member *member)
+{
+    const struct node_peer *peer = known_find(n, member->id);
+
+    return member->id == n->config.raft.id
+               ? !told_address(n, member->id)[0]
+               : peer && peer->up && strcmp(peer->linked, member->address) == 0;
+}
+
+static bool is_name(const char *address)
+{
+    return address[0] != '[' && address[strspn(address, "0123456789.:")] != 0;
+}
+
+/* The member's address in its hello, if the membership may get it; else "". A host name is not
+ * replaced by a number: it is resolved again for each connection, and is correct again when the
+ * name server is. */
+static const char *next_address(const struct node *n, const struct raft_member *member)
+{
+    const char *said = said_address(n, member->id);
+    bool drops_name = is_name(member->address) && !is_name(said);
+
+    return drops_name || strcmp(said, member->address) == 0 ? "" : said;
+}
+
+static void tell_found(const struct node *n, struct peer_hello *hello, bool for_membership)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count && hello->found_count < PEER_FOUND_MAX; i++) {
+        const struct raft_member *member = &m->members[i];
+        const char *address = own_found(n, member);
+        if (address[0] && (strcmp(address, next_address(n, member)) == 0) == for_membership) {
+            struct peer_found *found = &hello->found[hello->found_count++];
+            found->id = member->id;
+            (void)snprintf(found->address, sizeof found->address, "%s", address);
+        }
+    }
+}
+
+void address_tell(const struct node *n, struct peer_hello *hello)
+{
+    /* the ones the leader waits for come first, because only PEER_FOUND_MAX fit */
+    tell_found(n, hello, true);
+    tell_found(n, hello, false);
+}
+
+uint64_t address_mark(const struct node *n, uint64_t mark)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const char *address = own_found(n, &m->members[i]);
+        if (address[0]) {
+            mark = hash64(hash64_mix(mark, m->members[i].id), address, strlen(address));
+        }
+    }
+    return mark;
+}
+
+/* ---- The address in the membership ---- */
+
+static uint32_t listed_mark(const struct raft_member *member)
+{
+    return crc32c(0, member->address, strlen(member->address));
+}
+
+static bool is_listed(const struct raft_membership *m, uint32_t mark)
+{
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (listed_mark(&m->members[i]) == mark) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Did another member get this member's old address, while our link to it is up? Then it may be
+ * at either address. */
+static bool stays_linked(const struct node *n, const struct node_address *w)
+{
+    const struct node_peer *peer = known_find(n, w->id);
+
+    return peer && peer->up && is_listed(raft_membership(n->raft), w->listed);
+}
+
+/* When the address of a member changes, it is dialled at the new one. */
+static void review(struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count && m->index != n->addresses.index; i++) {
+        struct node_address *w = where_get(n, m->members[i].id);
+        uint32_t mark = listed_mark(&m->members[i]);
+        if (w->listed && w->listed != mark) {
+            try_place(n, w, stays_linked(n, w) ? NODE_PLACE_ANSWERED : NODE_PLACE_LISTED);
+            w->patience_ms = PATIENCE_MIN_MS;
+            /* if that fails, try another one at once: the old address may still work */
+            w->since -= PATIENCE_MIN_MS;
+        }
+        w->listed = mark;
+    }
+    n->addresses.index = m->index;
+}
+
+/* Does this member reach the other one at this address, and not at the one in the membership?
+ * What it reported before its link went down may be outdated. A member of an earlier version
+ * reports nothing and dials only the address in the membership, so that address has to stay. */
+static bool finds(const struct node *n, raft_id by, const struct raft_member *member,
+                  const char *address)
+{
+    const struct node_peer *peer = known_find(n, by);
+    const char *found = by == n->config.raft.id ? own_found(n, member)
+                        : peer && peer->up      ? found_address(&peer->hello, member->id)
+                                                : "";
+
+    return strcmp(found, address) == 0;
+}
+
+static bool all_others_find(const struct node *n, const struct raft_membership *m,
+                            const struct raft_member *member, const char *address)
+{
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (&m->members[i] != member && !membership_is_invitation(&m->members[i].store) &&
+            !finds(n, m->members[i].id, member, address)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_single(const struct raft_membership *m)
+{
+    uint32_t nodes = 0;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        nodes += !membership_is_invitation(&m->members[i].store);
+    }
+    return nodes == 1;
+}
+
+/* A single node is at the address that it has at its start: no other node can check it. An
+ * invitation is for its address only. */
+static bool has_moved(const struct node *n, const struct raft_membership *m,
+                      const struct raft_member *member, const char *address)
+{
+    return address[0] && !membership_is_invitation(&member->store) &&
+           (is_single(m) ? m->index <= n->found.last : all_others_find(n, m, member, address));
+}
+
+void address_turn(struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    review(n);
+    if (!core_may_change(n)) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const char *address = next_address(n, &m->members[i]);
+        if (has_moved(n, m, &m->members[i], address)) {
+            struct raft_change c = {.kind = RAFT_CHANGE_ADDRESS, .id = m->members[i].id};
+            memcpy(c.address, address, sizeof c.address);
+            core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &c});
+            return; /* one change at a time */
+        }
+    }
+}
+
+/* ---- Addresses in changes ---- */
+
+const struct raft_member *address_owner(const struct node *n, const struct peer_change *change)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].id != change->id &&
+            units_same_address(m->members[i].address, change->address)) {
+            return &m->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* The host was probably rebuilt, and the new node has another id. */
+void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
+                        char why[PEER_WHY_SIZE])
+{
+    if (membership_is_invitation(&owner->store)) {
+        (void)snprintf(why, PEER_WHY_SIZE,
+                       "node %" PRIu32
+                       " is invited at %.138s; to withdraw that, first run: raftctl "
+                       "remove-server %" PRIu32,
+                       owner->id, owner->address, owner->id);
+    } else if (contact_silent_ms(n, owner->id, n->now) == 0) {
+        (void)snprintf(why, PEER_WHY_SIZE,
+                       "%.138s is the address of node %" PRIu32 ", not of node %" PRIu32,
+                       owner->address, owner->id, id);
+    } else {
+        (void)snprintf(why, PEER_WHY_SIZE,
+                       "%.138s is the address of node %" PRIu32
+                       ", which does not answer; if it is gone, "
+                       "first run: raftctl remove-server %" PRIu32,
+                       owner->address, owner->id, owner->id);
+    }
+}

@@ -1,0 +1,129 @@
+/* Applies committed entries to the state. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "core/node/internal.h"
+
+/* The requests of a removed member are forgotten, because a new data directory with this id
+ * counts its processes from 1 again. */
+static void apply_membership(struct node *n, const struct raft_entry *e)
+{
+    struct raft_membership *m = mem_zalloc(sizeof *m);
+
+    rd_assert(e->data && membership_decode(e->data->data, e->data->size, e->index, m) == 0);
+    for (uint32_t i = 0; i < m->tombstones_count; i++) {
+        const struct raft_tombstone *gone = &m->tombstones[i];
+        if (gone->index != e->index) {
+            continue;
+        }
+        state_forget(n->state, gone->id, checkpoint_rows(n));
+        if (gone->id == n->config.raft.id && uuid_equal(&gone->store, &n->config.raft.store)) {
+            writes_removed(n, true);
+            reads_removed(n);
+        }
+    }
+    mem_free(m);
+}
+
+/* A later version wrote it. Skipping it would give this node another state than the others have. */
+static void refuse_command(struct node *n, raft_index index)
+{
+    char why[NODE_FATAL_SIZE];
+
+    (void)snprintf(why, sizeof why,
+                   "entry %" PRIu64 " is a command that this raftd does not know: use the version "
+                   "that wrote it, or a later one",
+                   index);
+    output_fail(n, -RD_EFORMAT, why);
+}
+
+/* Returns the number of keys that it examined. */
+static uint32_t apply_command(struct node *n, const struct raft_entry *e)
+{
+    struct state_command command;
+    struct state_result result;
+
+    rd_assert(e->data);
+    if (state_command_decode(e->data->data, e->data->size, &command) ||
+        state_txn_version(command.txn, command.txn_size) == 0) {
+        refuse_command(n, e->index);
+        return 0;
+    }
+    struct node_write_slot *own = writes_find(n, e->index, &command.request);
+    state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
+                checkpoint_rows(n), own ? own->found : NULL);
+    lock_history_applied(n->locks, n->state, &command, e->index > n->found.last);
+    stopwatches_applied(n);
+    leases_applied(n);
+    keepalives_applied(n);
+    proposals_applied(n, e, &command, &result);
+    uint64_t quota = quota_applied(n, e->term, &command);
+    if (own) {
+        writes_complete(n, own, &result, result.repeated ? 0 : quota);
+    }
+    return state_examined(n->state);
+}
+
+static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
+{
+    if (e->type == RAFT_ENTRY_COMMAND) {
+        return apply_command(n, e);
+    }
+    state_skip(n->state, e->index, e->term);
+    if (e->type == RAFT_ENTRY_MEMBERSHIP) {
+        apply_membership(n, e);
+    } else {
+        stopwatches_on_noop(n, e);
+    }
+    return 0;
+}
+
+/* Nothing is applied while a snapshot replaces the state. */
+bool apply_is_behind(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    return state_index(n->state) < view.commit && !snapshot_receive_is_written(n);
+}
+
+void apply_turn(struct node *n)
+{
+    enum { APPLY_ENTRIES = 64, APPLY_BYTES = 8 * 1024 * 1024 }; /* limits of one read */
+    struct raft_entry entries[APPLY_ENTRIES];
+    uint32_t left = n->config.apply_max;
+    uint32_t keys = 0; /* few entries with many keys are enough for a turn, too */
+
+    lock_history_catch_up(n->locks, n->state, n->wall_ms);
+    const struct raft_view view = view_of(n);
+    while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
+        raft_index behind = view.commit - state_index(n->state);
+        uint32_t count = (uint32_t)min_u64(behind, APPLY_ENTRIES);
+        count = min_u32(count, left);
+        count = raft_entries(n->raft, state_index(n->state) + 1, count, APPLY_BYTES, entries);
+        for (uint32_t i = 0; i < count; i++) {
+            if (keys < STATE_DELETES_MAX && n->out.fatal == 0) {
+                keys += apply_entry(n, &entries[i]);
+                trim_count(n, &entries[i]);
+            }
+            blob_unref(entries[i].data);
+        }
+        left -= count;
+    }
+}
+
+void apply_free(struct node *n)
+{
+    lock_history_done(n->locks);
+    mem_free(n->locks);
+}
+
+struct lock_history *node_lock_history(const struct node *n)
+{
+    return n->locks;
+}
+
+void node_compact(struct node *n, uint64_t revision)
+{
+    state_compact(n->state, revision);
+}

@@ -1,0 +1,448 @@
+/* Clients' changes of the membership and of the leader, on the node that the client talks to.
+ *
+ * A change names the wanted result, so it is sent to each new leader until one reports that it
+ * is done, or why it cannot be. A hand-over is different: it ends one leadership, so only that
+ * leader is asked, and it is over when another node leads. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+enum { CHANGES_MAX = 64 }; /* open on this node */
+
+/* Tells this process from all others with this id. The incarnation cannot, because each new data
+ * directory counts from 1. */
+static uint64_t asker(const struct node *n)
+{
+    return n->config.process >> 1; /* numbers on the wire are below 2^63 */
+}
+
+static struct node_change_slot *slot_add(struct node *n)
+{
+    n->changes.slots = mem_grow(n->changes.slots, n->changes.count, &n->changes.capacity,
+                                sizeof *n->changes.slots);
+    return &n->changes.slots[n->changes.count++];
+}
+
+static void slot_close(struct node *n, struct node_change_slot *s)
+{
+    *s = n->changes.slots[--n->changes.count];
+}
+
+void change_client_free(struct node *n)
+{
+    mem_free(n->changes.slots);
+}
+
+void node_change(struct node *n, uint64_t token, const struct peer_change *change, mono_ms deadline)
+{
+    if (!change_is_sound(change)) {
+        output_refuse(n, token, -RD_EINVALID,
+                      "a change needs the id of a node, an added node also needs an address, and a "
+                      "node cannot replace itself");
+        return;
+    }
+    if (!requests_are_taken(n, token)) {
+        return;
+    }
+    if (n->changes.count == CHANGES_MAX) {
+        struct node_answer *a = output_answer(n, token, -RD_ENOT_READY);
+        (void)snprintf(a->message, sizeof a->message,
+                       "%d changes are open on this node, the limit: try again", CHANGES_MAX);
+        return;
+    }
+    struct node_change_slot *s = slot_add(n);
+    *s = (struct node_change_slot){.token = token, .deadline = deadline, .change = *change};
+    s->change.incarnation = asker(n);
+    s->change.seq = ++n->changes.seq;
+    s->change.term = 0; /* the first leader that is asked fills it in for a hand-over */
+    s->change.no_wait =
+        (change->no_wait && change->replaces == 0) || change->kind == PEER_CHANGE_INVITE;
+}
+
+/* ---- Answers ---- */
+
+static struct node_answer *answer(struct node *n, const struct node_change_slot *s,
+                                  const struct peer_change_reply *reply)
+{
+    struct node_answer *a = output_answer(n, s->token, 0);
+
+    a->change = mem_dup(reply, sizeof *reply);
+    return a;
+}
+
+__attribute__((format(printf, 4, 5))) static void
+refuse(struct node *n, const struct node_change_slot *s, int code, const char *format, ...)
+{
+    struct node_answer *a = output_answer(n, s->token, code);
+    va_list args;
+
+    if (s->replaced_by) {
+        (void)snprintf(a->message, sizeof a->message,
+                       "node %" PRIu32 " was added; the removal of node %" PRIu32 ": ",
+                       s->replaced_by, s->change.id);
+    }
+    size_t used = strlen(a->message);
+    va_start(args, format);
+    (void)vsnprintf(a->message + used, sizeof a->message - used, format, args);
+    va_end(args);
+}
+
+/* The new server was added. Now remove the one that it replaces. */
+static void begin_second_half(struct node *n, struct node_change_slot *s)
+{
+    s->replaced_by = s->change.id;
+    s->change = (struct peer_change){.incarnation = asker(n),
+                                     .seq = ++n->changes.seq,
+                                     .kind = PEER_CHANGE_REMOVE,
+                                     .id = s->change.replaces,
+                                     .force = s->change.force};
+    s->begun = s->was_asked = s->asked_others = false;
+    s->told = (struct peer_change_reply){0};
+    s->retry_at = n->now;
+}
+
+/* The leader's answer can overtake the entry, and the client's next command should see the change
+ * here. A node that stays behind answers all the same, and a removed one gets no more entries.
+ * True: the second half of a replacement has begun. */
+static bool finish_when_known(struct node *n, struct node_change_slot *s)
+{
+    bool removes_self = s->change.kind == PEER_CHANGE_REMOVE && s->change.id == n->config.raft.id;
+
+    if (raft_membership_committed(n->raft)->index < s->told.index && !removes_self &&
+        n->now < s->retry_at && n->now < s->deadline) {
+        return false;
+    }
+    names_note_change(n, &s->change);
+    if (s->change.replaces) {
+        begin_second_half(n, s);
+        return true;
+    }
+    (void)answer(n, s, &s->told);
+    slot_close(n, s);
+    return false;
+}
+
+static void on_done(struct node *n, struct node_change_slot *s,
+                    const struct peer_change_reply *reply)
+{
+    s->told = *reply;
+    s->asked = 0;
+    s->retry_at = n->now + n->config.raft.election_timeout_ms;
+    (void)finish_when_known(n, s);
+}
+
+static void on_refused(struct node *n, struct node_change_slot *s,
+                       const struct peer_change_reply *reply)
+{
+    if (reply->code == -RD_ENOT_LEADER || reply->code == -RD_ENOT_READY) {
+        s->asked = 0; /* ask the next leader */
+        s->retry_at = n->now + n->config.raft.heartbeat_ms;
+        return;
+    }
+    bool may_be_done = reply->code == -RD_EREMOVED || reply->code == -RD_EALREADY_MEMBER;
+    int code = may_be_done && s->asked_others ? -RD_EUNKNOWN_OUTCOME : reply->code;
+    /* A refusal undoes nothing. The change was begun, but the server was changed again, or no
+     * majority stored it. The leader knows that it was begun even if its progress messages were
+     * lost. */
+
+    bool begun = (s->begun || code == -RD_ECONFLICT) && change_leader_is_undone(&s->change, code);
+    static const char changed[] = "it was begun, but undone or changed since: ";
+    refuse(n, s, begun ? -RD_ECONFLICT : code, "%s%s", begun ? changed : "", reply->why);
+    slot_close(n, s);
+}
+
+static void on_progress(struct node *n, struct node_change_slot *s,
+                        const struct peer_change_reply *reply)
+{
+    bool same =
+        reply->step == s->told.step && reply->match == s->told.match && reply->last == s->told.last;
+
+    s->told = *reply;
+    s->begun =
+        s->begun || reply->step == PEER_CHANGE_COMMITTING || reply->step == PEER_CHANGE_CATCHING_UP;
+    if (!same) {
+        answer(n, s, reply)->more = true;
+    }
+}
+
+void change_client_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply)
+{
+    struct node_change_slot *s = NULL;
+
+    for (uint32_t i = 0; i < n->changes.count && !s; i++) {
+        s = n->changes.slots[i].change.seq == reply->seq ? &n->changes.slots[i] : NULL;
+    }
+    if (!s || reply->incarnation != asker(n) || s->asked != from ||
+        (s->change.kind != PEER_CHANGE_TRANSFER && reply->term != s->asked_term)) {
+        return; /* an answer to an earlier question */
+    }
+    switch (reply->step) {
+    case PEER_CHANGE_DONE:
+        on_done(n, s, reply);
+        break;
+    case PEER_CHANGE_REFUSED:
+        on_refused(n, s, reply);
+        break;
+    case PEER_CHANGE_DIALLING:
+    case PEER_CHANGE_COMMITTING:
+    case PEER_CHANGE_CATCHING_UP:
+    case PEER_CHANGE_HANDING_OVER:
+        on_progress(n, s, reply);
+        break;
+    }
+}
+
+/* ---- Asking ---- */
+
+static void ask(struct node *n, struct node_change_slot *s, const struct raft_view *view)
+{
+    if (s->change.kind == PEER_CHANGE_TRANSFER && s->change.term == 0) {
+        s->change.term = view->term;
+        s->ends = view->leader;
+    }
+    s->asked_others = s->asked_others || (s->was_asked && s->asked_term != view->term);
+    s->asked = view->leader;
+    s->asked_term = view->term;
+    s->was_asked = true;
+    s->retry_at = n->now + n->config.raft.election_timeout_ms;
+    struct peer_change change = s->change;
+    change.term = view->term;       /* a later leader ignores it, and is asked again */
+    *output_send(n, view->leader) = /* the leader may be this node */
+        (struct peer_msg){.type = PEER_CHANGE, .change = mem_dup(&change, sizeof change)};
+}
+
+/* A hand-over ends one leadership: a later leader is not asked to step down as well. */
+static bool may_ask(const struct node_change_slot *s, const struct raft_view *view)
+{
+    return s->change.term == 0 || s->change.term == view->term;
+}
+
+static bool is_due(const struct node *n, const struct node_change_slot *s,
+                   const struct raft_view *view)
+{
+    bool again = s->asked == view->leader && s->asked_term == view->term;
+
+    return (s->asked != 0 && !again) || n->now >= s->retry_at;
+}
+
+/* ---- Answers without the leader ---- */
+
+static void answer_handed_over(struct node *n, const struct node_change_slot *s, raft_id leader,
+                               raft_term term)
+{
+    const struct peer_change_reply reply = {.step = PEER_CHANGE_DONE,
+                                            .from = s->ends,
+                                            .to = leader,
+                                            .term = term,
+                                            .gap_ms = PEER_GAP_UNKNOWN};
+
+    bool again = leader == s->ends;
+    if (s->change.id == leader || (s->change.id == 0 && !again)) {
+        (void)answer(n, s, &reply);
+        return;
+    }
+    refuse(n, s, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads %s, in term %" PRIu64, leader,
+           again ? "again" : "now", term);
+}
+
+/* Another node leads, so the old leadership has ended. The old leader's answer has better
+ * numbers, so wait for it a little. */
+static bool handed_over(struct node *n, struct node_change_slot *s, const struct raft_view *view)
+{
+    raft_id leader = self_known_leader(n, n->now);
+
+    if (s->change.term == 0 || view->term <= s->change.term || leader == 0) {
+        return false;
+    }
+    if (s->over_at == 0) {
+        s->over_at = s->asked ? n->now + n->config.raft.heartbeat_ms : n->now;
+    }
+    if (n->now < s->over_at && n->now < s->deadline) {
+        return true;
+    }
+    answer_handed_over(n, s, leader, view->term);
+    slot_close(n, s);
+    return true;
+}
+
+/* A removed node learns of its removal from its log or from another member's proof. The leader
+ * no longer talks to it. */
+static bool removed_itself(struct node *n, struct node_change_slot *s)
+{
+    const struct raft_tombstone *gone = membership_tombstone(
+        raft_membership_committed(n->raft), n->config.raft.id, &n->config.raft.store);
+
+    if (!s->was_asked || s->change.kind != PEER_CHANGE_REMOVE ||
+        s->change.id != n->config.raft.id || !node_is_removed(n)) {
+        return false;
+    }
+    struct peer_change_reply reply = {.step = PEER_CHANGE_DONE,
+                                      .index = gone ? gone->index : n->refusals.removed_at};
+    (void)answer(n, s, &reply);
+    slot_close(n, s);
+    return true;
+}
+
+/* ---- Time ---- */
+
+static void expire_catching_up(struct node *n, const struct node_change_slot *s)
+{
+    struct node_answer *a = output_answer(n, s->token, -RD_ETIMEOUT);
+
+    if (s->told.match >= s->told.last) { /* so something else prevents the promotion */
+        (void)snprintf(a->message, sizeof a->message,
+                       "node %" PRIu32 " is a learner, has all %" PRIu64
+                       " entries, and was not promoted: raftctl promote %" PRIu32
+                       " shows the reason",
+                       s->change.id, s->told.last, s->change.id);
+        return;
+    }
+    (void)snprintf(
+        a->message, sizeof a->message,
+        "node %" PRIu32 " is a learner and has %" PRIu64 " of %" PRIu64
+        " entries: it becomes a voter once it has caught up; the same command waits for it",
+        s->change.id, s->told.match, s->told.last);
+}
+
+/* No leader was asked. An earlier request for the same change may have left an uncommitted
+ * entry. */
+static void expire_unasked(struct node *n, const struct node_change_slot *s)
+{
+    const struct raft_membership *committed = raft_membership_committed(n->raft);
+    raft_index index = raft_membership(n->raft)->index;
+    char text[NODE_MESSAGE_SIZE] = "nothing was changed";
+
+    /* after a restart it is not known what is committed */
+    if (committed->members_count && committed->index < index) {
+        (void)snprintf(text, sizeof text,
+                       "nothing was changed, but an earlier change, at index %" PRIu64
+                       ", waits to be committed",
+                       index);
+    }
+    requests_refuse(n, s->token, text);
+}
+
+/* What to do if it is not known whether the change happens. */
+static const char *advice(const struct node_change_slot *s)
+{
+    return s->change.kind == PEER_CHANGE_TRANSFER && s->change.id == 0
+               ? "no answer by the deadline: it may still happen; see which node leads before you "
+                 "repeat it"
+               : "no answer by the deadline: it may still happen; repeat the command to see";
+}
+
+static void expire(struct node *n, struct node_change_slot *s)
+{
+    if (s->told.step == PEER_CHANGE_CATCHING_UP) {
+        expire_catching_up(n, s);
+    } else if (s->was_asked || s->replaced_by) {
+        refuse(n, s, -RD_EUNKNOWN_OUTCOME, "%s", advice(s));
+    } else {
+        expire_unasked(n, s);
+    }
+    slot_close(n, s);
+}
+
+/* A leader of an earlier version would take this question for a broken frame. */
+static bool leader_knows(const struct node *n, const struct node_change_slot *s, raft_id leader)
+{
+    const struct node_peer *peer = known_find(n, leader);
+
+    return s->change.kind != PEER_CHANGE_ADDRESS || leader == n->config.raft.id ||
+           (peer && peer_protocol(&peer->hello) >= PEER_PROTOCOL_ADDRESSES);
+}
+
+static void refuse_older(struct node *n, struct node_change_slot *s, raft_id leader)
+{
+    refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EINVALID,
+           "node %" PRIu32 " leads with an earlier version of raftd, which cannot change an "
+           "address: %s",
+           leader,
+           s->was_asked ? "the leader before it may have done it; raftctl members shows it"
+                        : "upgrade it first");
+    slot_close(n, s);
+}
+
+/* As a leader, such a member would neither understand the question nor let the node in. */
+static void refuse_invitation(struct node *n, struct node_change_slot *s)
+{
+    refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EINVALID,
+           "node %" PRIu32 " runs an earlier version of raftd, which knows no invitations: upgrade "
+           "it first, or use add-server",
+           known_earlier_member(n));
+    slot_close(n, s);
+}
+
+static void turn_slot(struct node *n, struct node_change_slot *s, const struct raft_view *view)
+{
+    if (s->told.step == PEER_CHANGE_DONE && !finish_when_known(n, s)) {
+        return;
+    }
+    if (removed_itself(n, s) || handed_over(n, s, view)) {
+        return;
+    }
+    if (n->now >= s->deadline) {
+        expire(n, s);
+    } else if (node_is_removed(n)) {
+        refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EREMOVED, "%s", node_removed_text);
+        slot_close(n, s);
+    } else if (!self_reaches_leader(n, view) || !may_ask(s, view) || !is_due(n, s, view)) {
+        return;
+    } else if (!leader_knows(n, s, view->leader)) {
+        refuse_older(n, s, view->leader);
+    } else if (s->change.kind == PEER_CHANGE_INVITE && known_earlier_member(n)) {
+        refuse_invitation(n, s);
+    } else {
+        ask(n, s, view);
+    }
+}
+
+void change_client_turn(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    /* from the end, because closing a slot moves the last one */
+    for (uint32_t i = n->changes.count; i > 0; i--) {
+        if (i <= n->changes.count) {
+            turn_slot(n, &n->changes.slots[i - 1], &view);
+        }
+    }
+}
+
+void change_client_lost(struct node *n, raft_id peer)
+{
+    for (uint32_t i = 0; i < n->changes.count; i++) {
+        if (n->changes.slots[i].asked == peer) {
+            n->changes.slots[i].retry_at = n->now;
+        }
+    }
+}
+
+bool change_client_cancel(struct node *n, uint64_t token)
+{
+    for (uint32_t i = 0; i < n->changes.count; i++) {
+        if (n->changes.slots[i].token == token) {
+            slot_close(n, &n->changes.slots[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+mono_ms change_client_deadline(const struct node *n)
+{
+    mono_ms deadline = UINT64_MAX;
+    const struct raft_view view = view_of(n);
+
+    for (uint32_t i = 0; i < n->changes.count; i++) {
+        const struct node_change_slot *s = &n->changes.slots[i];
+        bool waits = s->retry_at > n->now || (self_reaches_leader(n, &view) && may_ask(s, &view));
+        mono_ms at = waits && s->retry_at < s->deadline ? s->retry_at : s->deadline;
+        /* If this time has passed, that leader is gone again, and the next one causes a turn. */
+        at = s->over_at > n->now && s->over_at < at ? s->over_at : at;
+        deadline = mono_earlier(at, deadline);
+    }
+    return deadline;
+}

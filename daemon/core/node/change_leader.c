@@ -1,0 +1,793 @@
+/* Changes of the membership and of the leader, on the leader that was asked for them.
+ *
+ * In each turn the leader compares what a task wants with the membership. If that is committed,
+ * the task is done. Else the leader takes the next step, or refuses with the reason. A task need
+ * not survive this leader: the asking node asks the next leader, which looks at the same
+ * membership. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/units.h"
+#include "core/node/internal.h"
+
+enum {
+    TASKS_MAX = 128, /* changes that this leader works on */
+    /* for this long, a new server that refuses connections is dialled again */
+    DIAL_RETRY_MS = 1000,
+    DIAL_MAX_MS = 3500, /* for this long, a new server that does not answer is dialled */
+    TELL_PROGRESS_MS = 200,
+    ALIVE_TIMEOUTS = 3, /* election timeouts for which a task goes on after a question */
+    KEEP_TIMEOUTS = 10, /* and for which a final answer, or a task that has not begun, is kept */
+    PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
+};
+
+void change_leader_free(struct node *n)
+{
+    mem_free(n->tasks.items);
+}
+
+static void task_close(struct node *n, struct node_task *t)
+{
+    *t = n->tasks.items[--n->tasks.count];
+}
+
+/* The asking node repeats its question after its own election timeout, which may be longer. */
+static mono_ms question_interval(const struct node *n, raft_id origin)
+{
+    const struct peer_hello *hello = node_peer_hello(n, origin);
+    uint32_t own = n->config.raft.election_timeout_ms;
+
+    return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
+}
+
+/* ---- Answers to the asking node ---- */
+
+static void tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply)
+{
+    reply->incarnation = t->change.incarnation;
+    reply->seq = t->change.seq;
+    if (t->change.kind != PEER_CHANGE_TRANSFER) {
+        reply->term = t->change.term; /* which question this answers */
+    }
+    *output_send(n, t->origin) =
+        (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = mem_dup(reply, sizeof *reply)};
+}
+
+/* Sends the final answer and ends the task; always false. The answer is kept for a while,
+ * because the question may arrive again and must not start a new task. */
+static bool finish(struct node *n, struct node_task *t, struct peer_change_reply *reply)
+{
+    t->state = NODE_TASK_OVER;
+    t->hands_over = false;
+    t->told = *reply;
+    t->alive_until = n->now + KEEP_TIMEOUTS * question_interval(n, t->origin);
+    t->retry_at = t->alive_until;
+    tell(n, t, reply);
+    return false;
+}
+
+static bool done(struct node *n, struct node_task *t, raft_index index, enum raft_role role)
+{
+    struct peer_change_reply reply = {.step = PEER_CHANGE_DONE, .index = index, .role = role};
+
+    return finish(n, t, &reply);
+}
+
+__attribute__((format(printf, 4, 5))) static bool refuse(struct node *n, struct node_task *t,
+                                                         int code, const char *format, ...)
+{
+    /* Only these two codes leave open whether something was done. The asking node may not know
+     * that the change was begun. */
+    bool is_last = code != -RD_ENOT_LEADER && code != -RD_ENOT_READY;
+    bool undone =
+        is_last && t->state == NODE_TASK_BEGUN && change_leader_is_undone(&t->change, code);
+    struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED,
+                                      .code = undone ? -RD_ECONFLICT : code};
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(reply.why, sizeof reply.why, format, args);
+    va_end(args);
+    return finish(n, t, &reply);
+}
+
+/* Reports a new step at once, and growing numbers now and then. */
+static bool progress(struct node *n, struct node_task *t, enum peer_change_step step,
+                     raft_index match, raft_index last)
+{
+    struct peer_change_reply reply = {.step = step, .match = match, .last = last};
+    bool due = n->now >= t->told_at + TELL_PROGRESS_MS;
+
+    if (t->told.step != step || (due && t->told.match != match)) {
+        t->told = reply;
+        t->told_at = n->now;
+        tell(n, t, &reply);
+    }
+    return true;
+}
+
+/* ---- Steps ---- */
+
+static void task_retry(struct node_task *t, mono_ms at)
+{
+    t->retry_at = mono_earlier(t->retry_at, at);
+}
+
+static void task_retry_soon(const struct node *n, struct node_task *t)
+{
+    task_retry(t, n->now + n->config.raft.heartbeat_ms / 4 + 1);
+}
+
+/* A member that was just added or has just come back is unheard or behind for a moment. */
+static bool may_be_early(const struct node *n, const struct node_task *t, int code)
+{
+    bool is_unable =
+        code == -RD_ENOT_CAUGHT_UP || code == -RD_EWOULD_LOSE_QUORUM || code == -RD_EUNREACHABLE;
+
+    return code == -RD_ENOT_READY ||
+           (is_unable && n->now < t->asked_at + n->config.raft.election_timeout_ms);
+}
+
+/* Another change is usually committed within milliseconds. */
+static bool may_pass(const struct node *n, const struct node_task *t, int code)
+{
+    return may_be_early(n, t, code) || code == -RD_ETRANSFER ||
+           (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS);
+}
+
+static bool refused_by_core(struct node *n, struct node_task *t)
+{
+    char why[PEER_WHY_SIZE];
+    int code = n->fx.request_code;
+
+    if (may_pass(n, t, code)) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    if (code == -RD_ETOO_LARGE && t->change.replaces) {
+        core_no_place_text(n, t->change.replaces, why);
+    } else {
+        core_reason_text(n, &n->fx.refusal, why, sizeof why);
+    }
+    return refuse(n, t, code, "%s", why);
+}
+
+/* A leader does not remove itself. It hands over, and its successor removes it when it is asked. */
+static bool hand_over_first(struct node *n, struct node_task *t)
+{
+    char why[PEER_WHY_SIZE];
+    raft_id target = 0;
+    int code = handover_begin(n, &target, why, sizeof why);
+
+    if (may_be_early(n, t, code)) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    if (code) {
+        return refuse(n, t, code, "node %" PRIu32 " leads and cannot hand over: %s", t->change.id,
+                      why);
+    }
+    t->hands_over = true;
+    return progress(n, t, PEER_CHANGE_HANDING_OVER, 0, 0);
+}
+
+/* The entry renews no lease, so no release changes anything for it. */
+static void begin_trial(struct node *n, struct node_task *t)
+{
+    static const uint8_t note = STOPWATCH_RENEWED;
+    struct blob *data = blob_copy(&note, 1);
+
+    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
+                                      .propose = {.data = data, .is_noop = true}});
+    blob_unref(data);
+    rd_assert(n->fx.propose_code == 0); /* the core would have taken a change */
+    t->trial = n->fx.propose_index;
+    task_retry_soon(n, t);
+}
+
+static bool propose(struct node *n, struct node_task *t, const struct raft_change *c)
+{
+    if (t->hands_over) {
+        return true;
+    }
+    core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = c});
+    if (n->fx.request_code == -RD_EHAND_OVER) {
+        return hand_over_first(n, t);
+    }
+    if (n->fx.lacks_trial && t->trial == RAFT_TRIAL_WANTED) {
+        begin_trial(n, t);
+        return true;
+    }
+    if (n->fx.request_code) {
+        return refused_by_core(n, t);
+    }
+    t->state = NODE_TASK_BEGUN;
+    return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
+}
+
+static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_kind kind)
+{
+    const struct raft_change c = {
+        .kind = kind, .id = t->change.id, .force = t->change.force, .trial = t->trial};
+
+    return propose(n, t, &c);
+}
+
+/* The wanted result is in force. The task is done when it is committed. */
+static bool done_when_committed(struct node *n, struct node_task *t, raft_index index,
+                                enum raft_role role)
+{
+    if (view_of(n).change_pending) {
+        return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
+    }
+    return done(n, t, index, role);
+}
+
+/* ---- Adding a server that is no member yet ---- */
+
+static bool refuse_removed(struct node *n, struct node_task *t, const char *why)
+{
+    return refuse(n, t, -RD_ENOT_EMPTY,
+                  "node %" PRIu32
+                  " at %s has the data of a removed member (%s): stop it, empty its "
+                  "data directory (raftctl reset), start it",
+                  t->change.id, t->change.address, why);
+}
+
+static bool add_dialled(struct node *n, struct node_task *t, const struct peer_hello *hello)
+{
+    const struct raft_tombstone *gone =
+        membership_tombstone(raft_membership(n->raft), hello->id, &hello->store);
+    char why[PEER_WHY_SIZE];
+    struct raft_change c = {.kind = RAFT_CHANGE_ADD,
+                            .id = t->change.id,
+                            .auto_promote = !t->change.learner,
+                            .store = hello->store};
+    const struct raft_view view = view_of(n);
+
+    if (gone) { /* its link may still be up, because it is being informed */
+        (void)snprintf(why, sizeof why, "it was removed at index %" PRIu64, gone->index);
+        return refuse_removed(n, t, why);
+    }
+    if (uuid_is_set(&hello->cluster) && !uuid_equal(&hello->cluster, &view.cluster)) {
+        return refuse(n, t, -RD_EWRONG_CLUSTER, "node %" PRIu32 " at %s is in another cluster",
+                      t->change.id, t->change.address);
+    }
+    if (!hello->empty && !uuid_is_set(&hello->cluster)) {
+        return refuse(
+            n, t, -RD_ENOT_EMPTY,
+            "node %" PRIu32
+            " at %s has data: stop it, empty its data directory (raftctl reset), start it",
+            t->change.id, t->change.address);
+    }
+    memcpy(c.address, t->change.address, sizeof c.address);
+    return propose(n, t, &c);
+}
+
+static bool refuse_taken_address(struct node *n, struct node_task *t,
+                                 const struct raft_member *other)
+{
+    char why[PEER_WHY_SIZE];
+
+    address_taken_text(n, other, t->change.id, why);
+    return refuse(n, t, -RD_EINVALID, "%s", why);
+}
+
+static bool add_dial(struct node *n, struct node_task *t)
+{
+    const struct node_peer *peer = known_find(n, t->change.id);
+    const struct raft_view view = view_of(n);
+
+    if (view.change_pending && may_pass(n, t, -RD_ECHANGE_PENDING)) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    if (view.change_pending) {
+        return refuse(n, t, -RD_ECHANGE_PENDING,
+                      "the change at index %" PRIu64
+                      " is not committed yet, the commit index is %" PRIu64 ": try again",
+                      raft_membership(n->raft)->index, view.commit);
+    }
+    const struct raft_member *other = address_owner(n, &t->change);
+    if (other) {
+        return refuse_taken_address(n, t, other);
+    }
+    if (t->state == NODE_TASK_NEW) {
+        t->state = NODE_TASK_DIALLING;
+        t->dial_since = n->now;
+    }
+    /* The link to a removed member may still be up, while another node uses its address. */
+    bool dead =
+        peer && membership_tombstone(raft_membership(n->raft), peer->hello.id, &peer->hello.store);
+    if (peer && !dead && peer->up && strcmp(peer->linked, t->change.address) == 0) {
+        return add_dialled(n, t, &peer->hello);
+    }
+    if (n->now >= t->dial_since + DIAL_MAX_MS) {
+        return refuse(n, t, -RD_EUNREACHABLE, "node %" PRIu32 " does not answer at %s within %d ms",
+                      t->change.id, t->change.address, DIAL_MAX_MS);
+    }
+    task_retry(t, t->dial_since + DIAL_MAX_MS);
+    return progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
+}
+
+/* A peer's refusal becomes an answer to a client, so only codes that can be true are kept. */
+static int code_of_refusal(int code)
+{
+    bool fits = code == -RD_EUNREACHABLE || code == -RD_EWRONG_CLUSTER || code == -RD_ENOT_EMPTY ||
+                code == -RD_EREMOVED;
+
+    return fits ? code : -RD_EINVALID;
+}
+
+void change_leader_unreachable(struct node *n, raft_id peer, int code, const char *why)
+{
+    code = code_of_refusal(code);
+    for (uint32_t i = n->tasks.count; i > 0; i--) {
+        struct node_task *t = &n->tasks.items[i - 1];
+        /* it may be starting */
+        bool patient = code == -RD_EUNREACHABLE && n->now < t->dial_since + DIAL_RETRY_MS;
+        if (t->state != NODE_TASK_DIALLING || t->change.id != peer || patient) {
+            continue;
+        }
+        if (code == -RD_EREMOVED) {
+            (void)refuse_removed(n, t, why);
+        } else {
+            (void)refuse(n, t, code, "node %" PRIu32 " cannot be added: %s", peer, why);
+        }
+    }
+}
+
+bool change_leader_candidate(const struct node *n, uint32_t number, raft_id *id,
+                             const char **address)
+{
+    for (uint32_t i = 0; i < n->tasks.count; i++) {
+        const struct node_task *t = &n->tasks.items[i];
+        if (t->state == NODE_TASK_DIALLING && number-- == 0) {
+            *id = t->change.id;
+            *address = t->change.address;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Adding a server that is a member already ---- */
+
+/* A learner that is to become a voter: report its progress. */
+static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
+{
+    struct raft_reason why;
+    char text[PEER_WHY_SIZE];
+    struct raft_peer_view peer = {0};
+    const struct raft_view view = view_of(n);
+
+    if (view.change_pending) {
+        return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
+    }
+    if (raft_check_links_of_learner(n->raft, id, &why) == -RD_EWOULD_LOSE_QUORUM) {
+        core_reason_text(n, &why, text, sizeof text);
+        return refuse(n, t, -RD_ENOT_CAUGHT_UP, "%s", text);
+    }
+    (void)raft_peer_view(n->raft, id, &peer);
+    task_retry(t, n->now + TELL_PROGRESS_MS);
+    return progress(n, t, PEER_CHANGE_CATCHING_UP, peer.match, view.last);
+}
+
+/* NULL: the member has the wanted role. Else which role it has, and what to do. */
+static const char *other_role(const struct peer_change *want, const struct raft_member *member)
+{
+    if (want->learner) {
+        return member->role != RAFT_LEARNER ? "is a member already, as a voter: demote it"
+               : member->auto_promote
+                   ? "becomes a voter once it has caught up: demote it to keep it a learner"
+                   : NULL;
+    }
+    return member->role == RAFT_LEARNER && !member->auto_promote
+               ? "is a member already, as a learner: promote it"
+               : NULL;
+}
+
+static bool add_member(struct node *n, struct node_task *t, const struct raft_member *member)
+{
+    const char *other = other_role(&t->change, member);
+    const struct raft_view view = view_of(n);
+
+    if (!units_same_address(member->address, t->change.address)) {
+        return refuse(n, t, -RD_EALREADY_MEMBER,
+                      "node %" PRIu32 " is a member already, at %s: use another id, or set-address "
+                      "if it has moved",
+                      member->id, member->address);
+    }
+    if (other && view.change_pending) {
+        return true; /* an uncommitted change may be undone: no final answer yet */
+    }
+    if (other) {
+        return refuse(n, t, -RD_EALREADY_MEMBER, "node %" PRIu32 " %s", member->id, other);
+    }
+    if (refusals_why(n, member->id)) { /* its data directory may have been emptied */
+        return refuse(n, t, -RD_EALREADY_MEMBER,
+                      "node %" PRIu32 " is a member already, but refused: %s%s", member->id,
+                      refusals_why(n, member->id), refusals_advice(n, member->id));
+    }
+    bool catches_up = member->role == RAFT_LEARNER && !t->change.learner && !t->change.no_wait;
+    /* it is down, or about to refuse us */
+    if (!catches_up && !t->change.no_wait && t->state == NODE_TASK_NEW &&
+        n->now < t->asked_at + DIAL_RETRY_MS && contact_silent_ms(n, member->id, n->now)) {
+        task_retry_soon(n, t);
+        return progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
+    }
+    t->state = NODE_TASK_BEGUN;
+    if (catches_up) {
+        return add_catches_up(n, t, member->id);
+    }
+    return done_when_committed(n, t, raft_membership(n->raft)->index, member->role);
+}
+
+/* Nothing is dialled, because the node does not run yet. */
+static bool add_invitation(struct node *n, struct node_task *t)
+{
+    const struct raft_member *other = address_owner(n, &t->change);
+    struct raft_change c = {.kind = RAFT_CHANGE_ADD,
+                            .id = t->change.id,
+                            .auto_promote = !t->change.learner,
+                            .store = membership_invited};
+
+    /* a pending change may free the address, and the core says when to ask again */
+    if (other && core_may_change(n)) {
+        return refuse_taken_address(n, t, other);
+    }
+    memcpy(c.address, t->change.address, sizeof c.address);
+    bool goes_on = propose(n, t, &c);
+    names_note_change(n, &t->change); /* before the entry leaves: a successor needs the name */
+    return goes_on;
+}
+
+static bool turn_add(struct node *n, struct node_task *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_member *member = membership_find(m, t->change.id);
+    raft_id replaces = t->change.replaces;
+    char why[PEER_WHY_SIZE];
+
+    if (replaces && !membership_find(m, replaces) && !membership_tombstone(m, replaces, NULL)) {
+        return refuse(n, t, -RD_ENOT_FOUND,
+                      "node %" PRIu32 ", which is to be replaced, is no member", replaces);
+    }
+    /* another operator removed it: do not add it again */
+    if (!member && t->state == NODE_TASK_BEGUN) {
+        return refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
+                      t->change.id);
+    }
+    int code = names_check_change(n, &t->change, why);
+    if (code == -RD_ENOT_READY) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    if (code) {
+        return refuse(n, t, code, "%s", why);
+    }
+    if (member) {
+        names_note_change(n, &t->change);
+        return add_member(n, t, member);
+    }
+    return t->change.kind == PEER_CHANGE_INVITE ? add_invitation(n, t) : add_dial(n, t);
+}
+
+/* ---- The other kinds ---- */
+
+static bool turn_promote(struct node *n, struct node_task *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    if (membership_is_voter(m, t->change.id)) {
+        return done_when_committed(n, t, m->index, RAFT_VOTER);
+    }
+    return propose_kind(n, t, RAFT_CHANGE_PROMOTE);
+}
+
+static bool turn_demote(struct node *n, struct node_task *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_member *member = membership_find(m, t->change.id);
+
+    if (member && member->role == RAFT_LEARNER && !member->auto_promote) {
+        return done_when_committed(n, t, m->index, RAFT_LEARNER);
+    }
+    return propose_kind(n, t, RAFT_CHANGE_DEMOTE);
+}
+
+static bool turn_remove(struct node *n, struct node_task *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_tombstone *gone = membership_tombstone(m, t->change.id, NULL);
+
+    if (!membership_find(m, t->change.id) && gone) {
+        return done_when_committed(n, t, gone->index, (enum raft_role)0);
+    }
+    return propose_kind(n, t, RAFT_CHANGE_REMOVE);
+}
+
+static bool turn_address(struct node *n, struct node_task *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_member *member = membership_find(m, t->change.id);
+    struct raft_change c = {.kind = RAFT_CHANGE_ADDRESS, .id = t->change.id};
+
+    if (member && strcmp(member->address, t->change.address) == 0) {
+        return done_when_committed(n, t, m->index, member->role);
+    }
+    const struct raft_member *other = address_owner(n, &t->change);
+    /* if it does not work, the two exchange their addresses */
+    if (other && address_works(n, other)) {
+        return refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s", other->id,
+                      other->address);
+    }
+    memcpy(c.address, t->change.address, sizeof c.address);
+    return propose(n, t, &c);
+}
+
+/* The leadership that ends, and the successor, for all answers. */
+static struct peer_change_reply handed_to(const struct node *n, enum peer_change_step step,
+                                          raft_id to, raft_term term)
+{
+    return (struct peer_change_reply){
+        .step = step, .from = n->config.raft.id, .to = to, .term = term};
+}
+
+static bool turn_transfer(struct node *n, struct node_task *t)
+{
+    struct peer_change_reply reply;
+    char why[PEER_WHY_SIZE];
+    const struct raft_view view = view_of(n);
+
+    if (t->state == NODE_TASK_BEGUN) {
+        return true; /* change_leader_handed_over() ends it */
+    }
+    if (t->change.id == n->config.raft.id) { /* it already leads */
+        reply = handed_to(n, PEER_CHANGE_DONE, n->config.raft.id, view.term);
+        return finish(n, t, &reply);
+    }
+    if (t->change.term != view.term) { /* the question arrived late */
+        return refuse(n, t, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads again, in term %" PRIu64,
+                      n->config.raft.id, view.term);
+    }
+    raft_id target = t->change.id;
+    int code = handover_begin(n, &target, why, sizeof why);
+    if (may_be_early(n, t, code)) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    if (code) {
+        return refuse(n, t, code, "%s", why);
+    }
+    t->state = NODE_TASK_BEGUN;
+    reply =
+        handed_to(n, t->change.no_wait ? PEER_CHANGE_DONE : PEER_CHANGE_HANDING_OVER, target, 0);
+    if (t->change.no_wait) {
+        return finish(n, t, &reply);
+    }
+    t->told = reply;
+    tell(n, t, &reply);
+    return true;
+}
+
+typedef bool task_turn(struct node *n, struct node_task *t); /* false: the task is over */
+
+static task_turn *const task_table[] = {
+    [PEER_CHANGE_ADD] = turn_add,           [PEER_CHANGE_PROMOTE] = turn_promote,
+    [PEER_CHANGE_DEMOTE] = turn_demote,     [PEER_CHANGE_REMOVE] = turn_remove,
+    [PEER_CHANGE_TRANSFER] = turn_transfer, [PEER_CHANGE_ADDRESS] = turn_address,
+    [PEER_CHANGE_INVITE] = turn_add,
+};
+
+/* ---- The end of a hand-over ---- */
+
+static bool transfer_is_over(struct node *n, struct node_task *t, const struct handover_end *end)
+{
+    struct peer_change_reply reply = handed_to(n, PEER_CHANGE_DONE, end->to, end->term);
+
+    if (end->code) {
+        return refuse(n, t, end->code, "%s", end->why);
+    }
+    if (t->change.id != 0 && t->change.id != end->to) {
+        return refuse(n, t, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads now, in term %" PRIu64,
+                      end->to, end->term);
+    }
+    reply.gap_ms = end->gap_ms;
+    return finish(n, t, &reply);
+}
+
+void change_leader_handed_over(struct node *n, const struct handover_end *end)
+{
+    for (uint32_t i = n->tasks.count; i > 0; i--) {
+        struct node_task *t = &n->tasks.items[i - 1];
+        if (t->change.kind == PEER_CHANGE_TRANSFER && t->state == NODE_TASK_BEGUN) {
+            (void)transfer_is_over(n, t, end);
+        } else if (t->hands_over && end->code && end->leads_still) {
+            (void)refuse(n, t, end->code, "node %" PRIu32 " leads and did not hand over: %s",
+                         t->change.id, end->why);
+        } else if (t->hands_over) { /* the new leader is asked for the change itself */
+            (void)refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead any more",
+                         n->config.raft.id);
+        }
+    }
+}
+
+/* ---- Being asked, and time ---- */
+
+static struct node_task *task_find(const struct node *n, raft_id origin,
+                                   const struct peer_change *change)
+{
+    for (uint32_t i = 0; i < n->tasks.count; i++) {
+        struct node_task *t = &n->tasks.items[i];
+        if (t->origin == origin && t->change.seq == change->seq &&
+            t->change.incarnation == change->incarnation && t->change.term == change->term) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+static struct node_task *task_add(struct node *n)
+{
+    n->tasks.items =
+        mem_grow(n->tasks.items, n->tasks.count, &n->tasks.capacity, sizeof *n->tasks.items);
+    return &n->tasks.items[n->tasks.count++];
+}
+
+static bool is_waiting_for_handover(const struct node_task *t)
+{
+    return t->hands_over || (t->change.kind == PEER_CHANGE_TRANSFER && t->state == NODE_TASK_BEGUN);
+}
+
+/* Could another leader make the result wrong? A step-down says nothing about the membership. While
+ * a change is pending, most others only wait or are refused for that. And of two voters, the other
+ * cannot be elected without this one, so a dead one can still be removed by force. */
+static bool fears_a_rival(const struct node *n, const struct node_task *t,
+                          const struct raft_view *view)
+{
+    if (t->change.kind == PEER_CHANGE_TRANSFER) {
+        return t->change.id != 0;
+    }
+    if (view->change_pending) {
+        return t->change.address[0] != 0; /* an addition, an invitation or a new address */
+    }
+    return membership_voters(raft_membership(n->raft)) > 2;
+}
+
+/* Another leader may have changed the membership since. So this node neither answers nor begins
+ * a change until it has a lease, or until a majority has answered a message that it sent after
+ * it was asked. */
+static bool leads_still(const struct node *n, const struct node_task *t,
+                        const struct raft_view *view)
+{
+    uint32_t lease = fears_a_rival(n, t, view) ? raft_read_lease_remaining(n->raft, n->now)
+                                               : raft_lease_remaining(n->raft, n->now);
+
+    return lease > 0 || raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
+}
+
+/* The task is not asked for any more, so it takes no step. If it has not begun, it is kept for a
+ * while: a new task would need a new proof for leads_still(), which may be as late as this one. */
+static void rest_or_close(struct node *n, struct node_task *t)
+{
+    t->retry_at = t->alive_until + KEEP_TIMEOUTS * question_interval(n, t->origin);
+    if (t->state != NODE_TASK_NEW || n->now >= t->retry_at) {
+        task_close(n, t);
+    }
+}
+
+static void turn_task(struct node *n, struct node_task *t, const struct raft_view *view)
+{
+    if (is_waiting_for_handover(t)) {
+        /* the end of the hand-over ends it, even if no client waits any more */
+        t->retry_at = UINT64_MAX;
+        return;
+    }
+    t->retry_at = t->alive_until;
+    if (n->now >= t->alive_until) {
+        rest_or_close(n, t);
+    } else if (t->state == NODE_TASK_OVER) {
+        return;
+    } else if (view->state != RAFT_LEADER || view->term != t->leads_in) {
+        (void)refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead", n->config.raft.id);
+    } else if (view->leader_committed && leads_still(n, t, view)) {
+        /* Until this leader has committed an entry, changes of earlier leaders may or may not be
+         * committed, so no answer would be certain. */
+        (void)task_table[t->change.kind](n, t);
+    }
+}
+
+/* Makes space for one more task, by dropping finished ones. */
+static bool make_space(struct node *n)
+{
+    for (uint32_t i = 0; i < n->tasks.count && n->tasks.count == TASKS_MAX; i++) {
+        if (n->tasks.items[i].state == NODE_TASK_OVER) {
+            task_close(n, &n->tasks.items[i]);
+        }
+    }
+    return n->tasks.count < TASKS_MAX;
+}
+
+static void ask_again(struct node *n, struct node_task *t, mono_ms alive_until)
+{
+    if (t->state == NODE_TASK_OVER) {
+        tell(n, t, &t->told);
+        return;
+    }
+    t->alive_until = alive_until;
+    t->told_at = 0; /* the last answer may be lost: send it again */
+    t->told.step = (enum peer_change_step)0;
+}
+
+/* 0, or the code of the refusal. */
+static int check_ask(struct node *n, raft_id from, const struct peer_change *change,
+                     const struct raft_view *view, struct peer_change_reply *reply)
+{
+    bool elsewhere = change->kind != PEER_CHANGE_TRANSFER && change->term != view->term;
+
+    if (!change_is_sound(change)) {
+        (void)snprintf(reply->why, sizeof reply->why, "node %" PRIu32 " does not know this change",
+                       n->config.raft.id);
+        return -RD_EINVALID;
+    }
+    if (view->state != RAFT_LEADER || elsewhere) {
+        return -RD_ENOT_LEADER;
+    }
+    /* No final answer: an earlier question may have led to a change whose task is closed, or the
+     * removal may be undone. A removed node ends its changes when it learns of its removal. */
+    if (!membership_find(raft_membership(n->raft), from)) {
+        return -RD_ENOT_READY;
+    }
+    return make_space(n) ? 0 : -RD_ENOT_READY;
+}
+
+void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change *change)
+{
+    struct node_task *t = task_find(n, from, change);
+    mono_ms alive_until = n->now + ALIVE_TIMEOUTS * question_interval(n, from);
+    struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED};
+
+    if (t) {
+        ask_again(n, t, alive_until);
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    struct node_task task = {.origin = from,
+                             .change = *change,
+                             .asked_at = n->now,
+                             .alive_until = alive_until,
+                             .trial = RAFT_TRIAL_WANTED,
+                             .leads_in = view.term};
+    reply.code = check_ask(n, from, change, &view, &reply);
+    if (reply.code) {
+        tell(n, &task, &reply);
+    } else {
+        *task_add(n) = task;
+        /* A read that no client waits for, so that the proof need not wait for a heartbeat. */
+        core_step(n, &(struct raft_event){.type = RAFT_EV_READ});
+    }
+}
+
+void change_leader_turn(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    /* from the end, because closing a task moves the last one */
+    for (uint32_t i = n->tasks.count; i > 0; i--) {
+        if (i <= n->tasks.count) {
+            turn_task(n, &n->tasks.items[i - 1], &view);
+        }
+    }
+}
+
+mono_ms change_leader_deadline(const struct node *n)
+{
+    mono_ms deadline = UINT64_MAX;
+
+    for (uint32_t i = 0; i < n->tasks.count; i++) {
+        deadline = mono_earlier(n->tasks.items[i].retry_at, deadline);
+    }
+    return deadline;
+}

@@ -1,0 +1,175 @@
+/* The changed rows of the state, until the caller has stored them. */
+#include "core/node/internal.h"
+
+#include "base/minmax.h"
+#include "core/state/saved.h"
+
+/* ---- Restart ---- */
+
+int node_restore_row(struct node *n, const void *key, size_t key_size, const void *value,
+                     size_t value_size)
+{
+    return state_load_row(n->state, key, key_size, value, value_size);
+}
+
+int node_restore_applied(struct node *n, const struct node_mark *mark)
+{
+    int code =
+        state_load_done(n->state, mark->at.index, mark->at.term, mark->revision, mark->digest);
+
+    code = code ? code : raft_restore_applied(n->raft, &mark->at, mark->installed);
+    n->checkpoint.index = code ? 0 : mark->at.index;
+    return code;
+}
+
+void node_restore_anew(struct node *n)
+{
+    state_free(n->state);
+    n->state = state_new();
+    n->checkpoint.index = 0;
+}
+
+static struct saved_owner owner_of(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    return (struct saved_owner){.cluster = view.cluster, .store = n->config.raft.store};
+}
+
+void node_restore_summary(struct node *n, const void *data, size_t size)
+{
+    struct cursor in = cursor_over(data, size);
+
+    saved_take_summary(n->state, &in, false);
+}
+
+const char *node_restore_history(struct node *n, const void *data, size_t size)
+{
+    const struct saved_owner owner = owner_of(n);
+
+    return saved_load(n->state, &owner, data, size);
+}
+
+void node_save_history(const struct node *n, size_t size_max, struct buf *out)
+{
+    const struct saved_owner owner = owner_of(n);
+
+    saved_encode(n->state, &owner, size_max, out);
+}
+
+/* ---- Checkpointing ---- */
+
+enum { ROWS_BYTES = 64 * 1024 * 1024 }; /* above this size, older versions of a row are dropped */
+
+struct state_rows *checkpoint_rows(struct node *n)
+{
+    /* Many changes of the same keys on a slow disk must not fill the memory. */
+    if (n->checkpoint.rows.bytes.size > n->checkpoint.rows_limit) {
+        state_rows_compact(&n->checkpoint.rows);
+        n->checkpoint.rows_limit = max_u64(2 * n->checkpoint.rows.bytes.size, ROWS_BYTES);
+    }
+    return n->config.keeps_rows ? &n->checkpoint.rows : NULL;
+}
+
+bool node_checkpoint_is_urgent(const struct node *n)
+{
+    return snapshot_receive_is_whole(n);
+}
+
+uint64_t node_checkpoint_bytes(const struct node *n)
+{
+    return n->checkpoint.rows.bytes.size;
+}
+
+raft_index node_checkpointed_to(const struct node *n)
+{
+    return n->checkpoint.index;
+}
+
+static void swap_rows(struct state_rows *a, struct state_rows *b)
+{
+    struct state_rows kept = *a;
+
+    *a = *b;
+    *b = kept;
+}
+
+bool node_checkpoint_wanted(const struct node *n)
+{
+    raft_index applied = state_index(n->state);
+    const struct raft_view view = view_of(n);
+
+    if (!n->config.keeps_rows || n->checkpoint.under_way) {
+        return false;
+    }
+    if (snapshot_receive_is_whole(n)) { /* its term has to be durable first */
+        return view.hard_saved;
+    }
+    /* A state that is ahead of the log on disk could not be restored. */
+    return applied != n->checkpoint.index && view.saved >= applied;
+}
+
+const struct node_checkpoint *node_checkpoint_take(struct node *n)
+{
+    raft_index applied = state_index(n->state);
+
+    rd_assert(node_checkpoint_wanted(n));
+    n->checkpoint.under_way = true;
+    n->checkpoint.hand.summary.size = 0;
+    saved_put_summary(snapshot_receive_is_whole(n) ? n->incoming.state : n->state,
+                      &n->checkpoint.hand.summary);
+    if (snapshot_receive_is_whole(n)) {
+        snapshot_receive_checkpoint(n, &n->checkpoint.hand);
+        return &n->checkpoint.hand;
+    }
+    n->checkpoint.rows_limit = ROWS_BYTES;
+    n->checkpoint.hand.level = state_level(n->state);
+    n->checkpoint.hand.anew = n->checkpoint.index == 0;
+    swap_rows(&n->checkpoint.hand.rows, &n->checkpoint.rows);
+    n->checkpoint.hand.mark =
+        (struct node_mark){.revision = state_revision(n->state), .digest = state_digest(n->state)};
+    raft_point_get(n->raft, applied, &n->checkpoint.hand.mark.at);
+    return &n->checkpoint.hand;
+}
+
+static void checkpoint_done(struct node *n)
+{
+    raft_point_done(&n->checkpoint.hand.mark.at);
+    state_rows_clear(&n->checkpoint.hand.rows);
+}
+
+void node_checkpointed(struct node *n)
+{
+    rd_assert(n->checkpoint.under_way);
+    n->checkpoint.under_way = false;
+    n->checkpoint.index = n->checkpoint.hand.mark.at.index;
+    if (snapshot_receive_is_written(n)) {
+        state_rows_clear(&n->checkpoint.rows); /* of the state before the snapshot */
+        snapshot_receive_written(n);
+    }
+    checkpoint_done(n);
+}
+
+void node_checkpoint_failed(struct node *n)
+{
+    struct state_rows *rows = &n->checkpoint.hand.rows;
+
+    rd_assert(n->checkpoint.under_way);
+    n->checkpoint.under_way = false;
+    if (snapshot_receive_is_written(n)) {
+        snapshot_receive_failed(n);
+    } else {
+        state_rows_append(rows, &n->checkpoint.rows);
+        state_rows_compact(rows);
+        swap_rows(rows, &n->checkpoint.rows);
+    }
+    checkpoint_done(n);
+}
+
+void checkpoint_free(struct node *n)
+{
+    state_rows_done(&n->checkpoint.rows);
+    state_rows_done(&n->checkpoint.hand.rows);
+    buf_done(&n->checkpoint.hand.summary);
+    raft_point_done(&n->checkpoint.hand.mark.at);
+}

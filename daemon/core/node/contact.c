@@ -1,0 +1,108 @@
+#include "core/node/internal.h"
+
+void contact_heard(struct node *n, raft_id from)
+{
+    struct node_peer *peer = known_find(n, from);
+
+    if (peer) {
+        peer->heard = n->now;
+    }
+}
+
+static mono_ms before(mono_ms now, uint64_t ms)
+{
+    return ms < now ? now - ms : 1; /* 0 would mean never */
+}
+
+void contact_told(struct node *n, const struct peer_progress *p, uint32_t row)
+{
+    struct node_peer *peer = known_find(n, p->members[row].id);
+    uint64_t ago =
+        p->members[row].silent_ms ? p->members[row].silent_ms : p->members[row].contact_ms;
+
+    if (peer && ago != UINT64_MAX) {
+        peer->answered = mono_later(peer->answered, before(n->now, ago));
+    }
+}
+
+/* A member that was added after this process began could not answer before. */
+static mono_ms awaited_since(const struct node *n, raft_id id, const struct node_peer *peer)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+
+    return peer && member && member->session > n->found.last ? peer->met_first : n->started;
+}
+
+uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now)
+{
+    const struct node_peer *peer = known_find(n, id);
+    struct raft_peer_view view = {0};
+
+    (void)raft_peer_view(n->raft, id, &view);
+    mono_ms last = view.contact;
+    if (peer) {
+        /* Without a link to the member, its messages are no answers: it gets no question. */
+        const mono_ms heard = peer->up ? peer->heard : mono_earlier(peer->heard, peer->lost);
+
+        last = mono_later(last, mono_later(heard, peer->answered));
+    }
+    last = last ? last : awaited_since(n, id, peer);
+    return now > last ? now - last : 1; /* 0 would mean that it answers */
+}
+
+/* ---- The leader's view ---- */
+
+/* A new leader has had no answer yet. For its first election timeout it uses what it knew as a
+ * follower. That may be one election timeout old, because the leader reports that often. */
+static bool answers_leader(const struct node *n, const struct raft_peer_view *view,
+                           uint64_t silent_ms, mono_ms now)
+{
+    mono_ms timeout = n->config.raft.election_timeout_ms;
+
+    return view->contact ? now < view->contact + timeout
+                         : now < n->led_since + timeout && silent_ms < 2 * timeout;
+}
+
+uint64_t contact_silent_ms(const struct node *n, raft_id id, mono_ms now)
+{
+    const struct node_peer *peer = known_find(n, id);
+    struct raft_peer_view view = {0};
+
+    if (id == n->config.raft.id) {
+        return 0;
+    }
+    (void)raft_peer_view(n->raft, id, &view);
+    uint64_t silent_ms = contact_since_answer(n, id, now);
+    return peer && peer->up && answers_leader(n, &view, silent_ms, now) ? 0 : silent_ms;
+}
+
+enum peer_disk contact_disk(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    if (id == n->config.raft.id) {
+        return n->disk.state;
+    }
+    if (!peer) {
+        return PEER_DISK_UNKNOWN;
+    }
+    /* an earlier version reports only disk_low */
+    bool low = peer->hello.disk == PEER_DISK_UNKNOWN && peer->hello.disk_low;
+    return low ? PEER_DISK_LOW : peer->hello.disk;
+}
+
+enum raft_ability contact_disk_ability(enum peer_disk disk)
+{
+    return disk == PEER_DISK_STALLED ? RAFT_STALLED : disk == PEER_DISK_LOW ? RAFT_LOW : RAFT_SOUND;
+}
+
+void contact_tell_disks(struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        raft_id id = m->members[i].id;
+
+        raft_set_disk(n->raft, id, contact_disk_ability(contact_disk(n, id)));
+    }
+}

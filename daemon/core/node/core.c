@@ -1,0 +1,56 @@
+#include "core/node/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+void core_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size)
+{
+    n->scratch.size = 0;
+    raft_reason_put(reason, &n->scratch);
+    (void)snprintf(text, size, "%s", buf_str(&n->scratch));
+}
+
+void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZE])
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    bool is_full = m->members_count == RAFT_MEMBERS_MAX;
+    char which[16] = "ID"; /* another one, if the old node has none of these places */
+
+    if (is_full ? membership_find(m, old) != NULL : membership_is_voter(m, old)) {
+        (void)snprintf(which, sizeof which, "%" PRIu32, old);
+    }
+    (void)snprintf(why, PEER_WHY_SIZE,
+                   "%d %s are the most a cluster can have, and the new node is added first: run "
+                   "raftctl %s %s, then repeat this command",
+                   is_full ? RAFT_MEMBERS_MAX : RAFT_VOTERS_MAX, is_full ? "members" : "voters",
+                   is_full ? "remove-server" : "demote", which);
+}
+
+void core_step(struct node *n, const struct raft_event *event)
+{
+    struct raft_effects *fx = &n->fx;
+
+    rd_assert(raft_step(n->raft, n->now, event, fx) == 0);
+    for (uint32_t i = 0; i < fx->msgs_count; i++) {
+        output_message(n, &fx->msgs[i]);
+    }
+    fx->msgs_count = 0; /* output_message() has taken them */
+    if (fx->diverged) {
+        output_fail(n, -RD_ECORRUPT,
+                    "there is another leader in this term, or the logs of this node and the sender "
+                    "differ before an entry that both have: the data of one of them is wrong");
+    }
+    if (fx->reason.text) {
+        core_reason_text(n, &fx->reason, n->out.reason, sizeof n->out.reason);
+    }
+    fx->reason.text = NULL;
+    fx->diverged = false;
+}
+
+bool core_may_change(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    return view.state == RAFT_LEADER && view.leader_committed && !view.change_pending &&
+           !view.transfer;
+}

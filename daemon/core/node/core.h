@@ -1,0 +1,20 @@
+/* core.h - the only way to step the consensus core.
+ *
+ * A step sends the core's messages. Its other effects stay in n->fx until node.c passes them on,
+ * so the calling file need not know them all. */
+#ifndef RAFTD_CORE_NODE_CORE_H
+#define RAFTD_CORE_NODE_CORE_H
+
+#include "core/raft/raft.h"
+
+struct node;
+
+void core_step(struct node *n, const struct raft_event *event);
+/* Writes the reason as a sentence. */
+void core_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size);
+/* Does this node lead, with no change of the membership or of the leader under way? */
+bool core_may_change(const struct node *n);
+/* How to make room for the node that is to replace `old`, after -RD_ETOO_LARGE. */
+void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZE]);
+
+#endif

@@ -1,0 +1,35 @@
+#include "core/node/internal.h"
+
+/* A low disk keeps its reserve for real batches, and is reported anyway. */
+mono_ms disk_probe_deadline(const struct node *n)
+{
+    if (n->config.probe_ms == 0 || n->saving.under_way || n->disk.space.low || !self_member(n)) {
+        return UINT64_MAX;
+    }
+    return mono_later(n->saving.ended_at, n->started) + n->config.probe_ms;
+}
+
+void disk_probe_turn(struct node *n)
+{
+    n->saving.is_probe = n->saving.is_probe && n->saving.under_way;
+    if (n->now >= disk_probe_deadline(n) && !raft_save_wanted(n->raft)) {
+        n->saving.is_probe = true;
+        raft_save_probe(n->raft);
+    }
+}
+
+/* A leader does not give way for a probe alone. If the disks of all members hang, as on shared
+ * storage, no successor could be elected, and this leader can still renew leases. */
+void disk_probe_tell_stall(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    bool is_harmless =
+        view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_promises(n->raft);
+    bool stalled = n->disk.is_stalled && !is_harmless;
+    if (stalled != view.disk_stalled) {
+        contact_tell_disks(n);
+        core_step(n, &(struct raft_event){.type = RAFT_EV_DISK, .disk = {.stalled = stalled}});
+        handover_notice(n);
+    }
+}

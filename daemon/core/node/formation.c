@@ -1,0 +1,288 @@
+/* How a new cluster forms from the `member` lines, and how an empty node finds its cluster.
+ *
+ * When all listed nodes have said hello with empty data and the same list, the one with the
+ * lowest id chooses the cluster id and writes the first entries. Nodes with data never take part,
+ * so an old member cannot be split off its cluster. Nothing is committed until a majority has
+ * stored these entries.
+ *
+ * If all listed nodes have lost their data, only a member that was added later knows of the cluster.
+ * A node that has heard from such a witness takes no part either. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+void formation_init(struct node *n, const struct uuid *fresh_cluster)
+{
+    size_t at = 0;
+
+    n->formation.cluster = *fresh_cluster;
+    for (uint32_t i = 0; i < n->config.founders_count; i++) {
+        int size = snprintf(n->formation.member_list + at, sizeof n->formation.member_list - at,
+                            "%s%" PRIu32 "@%s", i ? " " : "", n->config.founders[i].id,
+                            n->config.founders[i].address);
+        rd_assert(size > 0 && at + (size_t)size < sizeof n->formation.member_list);
+        at += (size_t)size;
+    }
+}
+
+enum founder_trouble {
+    FOUNDER_READY,
+    FOUNDER_SILENT,
+    FOUNDER_REFUSES,
+    FOUNDER_HAS_DATA,
+    FOUNDER_HAS_NO_LIST,
+    FOUNDER_HAS_OTHER_LIST,
+};
+
+static enum founder_trouble founder_trouble(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    if (id == n->config.raft.id) {
+        return FOUNDER_READY;
+    }
+    if (!peer || !peer->up) {
+        return FOUNDER_SILENT;
+    }
+    /* The hello and the link may still be those of a process that crashed. */
+    if (refusals_why(n, id)) {
+        return FOUNDER_REFUSES;
+    }
+    if (!peer->hello.empty) {
+        return FOUNDER_HAS_DATA;
+    }
+    if (!peer->hello.member_list[0]) {
+        return FOUNDER_HAS_NO_LIST;
+    }
+    return strcmp(peer->hello.member_list, n->formation.member_list) ? FOUNDER_HAS_OTHER_LIST
+                                                                     : FOUNDER_READY;
+}
+
+static void waits_for(const struct node *n, char *text, size_t size)
+{
+    static const char *const words[] = {
+        [FOUNDER_SILENT] = "does not answer yet",
+        [FOUNDER_REFUSES] = "and this node refuse each other",
+        [FOUNDER_HAS_DATA] = "has data already and does not know this node",
+        [FOUNDER_HAS_NO_LIST] =
+            "has no member list, or is in a cluster already that does not know this node",
+        [FOUNDER_HAS_OTHER_LIST] = "has another member list",
+    };
+
+    for (uint32_t i = 0; i < n->config.founders_count; i++) {
+        enum founder_trouble trouble = founder_trouble(n, n->config.founders[i].id);
+        if (trouble == FOUNDER_READY) {
+            continue;
+        }
+        (void)snprintf(text, size, "forming: node %" PRIu32 " at %s %s", n->config.founders[i].id,
+                       n->config.founders[i].address, words[trouble]);
+        if (trouble == FOUNDER_HAS_DATA) { /* waiting does not help */
+            size_t used = strlen(text);
+            (void)snprintf(text + used, size - used,
+                           ": to be in its cluster, add this node there: raftctl add-server "
+                           "%" PRIu32 " %s",
+                           n->config.raft.id, n->config.address);
+        }
+        return;
+    }
+    (void)snprintf(text, size, "forming: all %" PRIu32 " nodes are ready, node %" PRIu32 " founds",
+                   n->config.founders_count, n->config.founders[0].id);
+}
+
+#define INIT_OR_JOIN                                                                               \
+    "stop raftd, and run raftctl init for a new cluster, or raftctl join with an invitation"
+
+void formation_reason(const struct node *n, char *text, size_t size)
+{
+    bool forms = n->config.founders_count > 0;
+
+    if (refusals_reason(n, forms ? "forming: " : "in no cluster: ", text, size)) {
+        if (forms && refusals_witness(n)) {
+            const size_t used = strlen(text);
+            (void)snprintf(text + used, size - used,
+                           ". To form a new cluster instead, stop node %" PRIu32
+                           ", and restart this one",
+                           refusals_witness(n));
+        }
+        return;
+    }
+    if (forms) {
+        waits_for(n, text, size);
+    } else if (n->config.is_prepared) {
+        (void)snprintf(text, size,
+                       "waits for the leader to connect to %s: open that port in the firewall, and "
+                       "see raftctl status on a member. If the invitation was withdrawn, invite "
+                       "this host again; if it has lost its data, with --replace",
+                       n->config.address);
+    } else if (n->config.address[0] == 0) {
+        (void)snprintf(text, size, "in no cluster: " INIT_OR_JOIN);
+    } else {
+        (void)snprintf(text, size, "in no cluster: bootstrap it, or add it from a member");
+    }
+}
+
+/* An empty transaction of version 2 raises the level. It is stored and sent together with the
+ * membership, so each leader has it, and no member has to be up later. It has neither a date nor a
+ * quota, so a founder that crashed writes the same entry again. NULL: level 1 stays. */
+static struct blob *first_command(struct node *n, const struct raft_membership *founders)
+{
+    if (n->config.founds_at_level_1 || !level_is_read_by_all(n, 2, founders)) {
+        return NULL;
+    }
+    struct blob *txn = state_txn_of(NULL, NULL);
+    n->scratch.size = 0;
+    state_command_encode(&(struct state_command){.txn = txn->data, .txn_size = txn->size},
+                         &n->scratch);
+    blob_unref(txn);
+    return blob_copy(n->scratch.data, n->scratch.size);
+}
+
+static void found_with(struct node *n, const struct raft_member *members, uint32_t count)
+{
+    struct raft_membership *m = mem_zalloc(sizeof *m);
+
+    for (uint32_t i = 0; i < count; i++) {
+        membership_insert(m, &members[i]);
+    }
+    struct blob *command = first_command(n, m);
+    core_step(
+        n, &(struct raft_event){
+               .type = RAFT_EV_FOUND,
+               .found = {.cluster = &n->formation.cluster, .membership = m, .command = command}});
+    level_note(n, &(struct raft_entry){.index = 2,
+                                       .term = raft_term_at(n->raft, 1),
+                                       .type = RAFT_ENTRY_COMMAND,
+                                       .data = command});
+    blob_unref(command);
+    mem_free(m);
+}
+
+static void found(struct node *n)
+{
+    struct raft_member members[RAFT_VOTERS_MAX];
+
+    for (uint32_t i = 0; i < n->config.founders_count; i++) {
+        raft_id id = n->config.founders[i].id;
+        members[i] = (struct raft_member){.id = id, .role = RAFT_VOTER, .session = 1};
+        members[i].store =
+            id == n->config.raft.id ? n->config.raft.store : known_find(n, id)->hello.store;
+        memcpy(members[i].address, n->config.founders[i].address, sizeof members[i].address);
+    }
+    found_with(n, members, n->config.founders_count);
+}
+
+static bool adopt(struct node *n, const struct raft_view *view)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *hello = &n->known.items[i].hello;
+        /* A node that has voted in a cluster stays in it. */
+        bool free_to_join = !uuid_is_set(&view->cluster) || view->term == 0;
+        if (n->known.items[i].up && free_to_join && uuid_is_set(&hello->cluster) &&
+            known_names_us(n, hello)) {
+            if (!uuid_equal(&hello->cluster, &view->cluster)) {
+                core_step(n, &(struct raft_event){.type = RAFT_EV_ADOPT,
+                                                  .found = {.cluster = &hello->cluster}});
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+void formation_turn(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    if (view.last > 0 || adopt(n, &view) || uuid_is_set(&view.cluster) ||
+        n->config.founders_count == 0 || n->config.founders[0].id != n->config.raft.id ||
+        refusals_witness(n)) {
+        return;
+    }
+    for (uint32_t i = 0; i < n->config.founders_count; i++) {
+        if (founder_trouble(n, n->config.founders[i].id) != FOUNDER_READY) {
+            return;
+        }
+    }
+    found(n);
+}
+
+/* ---- Bootstrap: a cluster of this node alone ---- */
+
+/* True: it can be done. False: the request was refused. */
+static bool may_bootstrap(struct node *n, uint64_t token, const struct raft_view *view)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    char why[80];
+
+    if (node_is_removed(n)) {
+        output_refuse(n, token, -RD_EREMOVED, node_removed_text);
+    } else if (n->formation.token) {
+        output_refuse(n, token, -RD_ENOT_READY, "another bootstrap is under way");
+    } else if (m->members_count > 0 || view->last > 0 || uuid_is_set(&view->cluster)) {
+        bool alone = m->members_count == 1 && membership_is_voter(m, n->config.raft.id);
+        /* the first entry has added it, and no list: it has run bootstrap before */
+        bool founded = self_member(n) && self_member(n)->session == 1 && !n->config.founders_count;
+        (void)snprintf(why, sizeof why, "this node is in a cluster of %" PRIu32 " members already",
+                       m->members_count);
+        output_refuse(n, token, alone || founded ? 0 : -RD_EALREADY_MEMBER, why);
+    } else if (n->config.founders_count > 0) {
+        output_refuse(n, token, -RD_ENOT_READY,
+                      "a cluster forms here from the member list of the configuration");
+    } else if (n->config.is_prepared) {
+        output_refuse(n, token, -RD_EINVALID,
+                      "this host has the certificate of an existing cluster, so it founds no "
+                      "second one: raftctl health says what it waits for. For a new cluster, stop "
+                      "raftd, move its tls directory away, and run raftctl init");
+    } else if (n->config.address[0] == 0) {
+        output_refuse(n, token, -RD_EINVALID,
+                      "node.advertise is needed: other nodes cannot dial the wildcard address in "
+                      "node.listen. Set it and restart raftd; or " INIT_OR_JOIN);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline)
+{
+    struct raft_member self = {
+        .id = n->config.raft.id, .role = RAFT_VOTER, .store = n->config.raft.store, .session = 1};
+    const struct raft_view view = view_of(n);
+
+    if (may_bootstrap(n, token, &view)) {
+        memcpy(self.address, n->config.address, sizeof self.address);
+        found_with(n, &self, 1);
+        n->formation.token = token;
+        n->formation.deadline = deadline;
+    }
+}
+
+void bootstrap_turn(struct node *n)
+{
+    if (!n->formation.token) {
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    if (view.state == RAFT_LEADER && view.leader_committed) {
+        output_answer(n, n->formation.token, 0);
+        n->formation.token = 0;
+    } else if (n->now >= n->formation.deadline) {
+        output_answer(n, n->formation.token, -RD_EUNKNOWN_OUTCOME);
+        n->formation.token = 0;
+    }
+}
+
+bool bootstrap_cancel(struct node *n, uint64_t token)
+{
+    bool is_it = n->formation.token == token;
+
+    n->formation.token = is_it ? 0 : n->formation.token;
+    return is_it;
+}
+
+mono_ms bootstrap_deadline(const struct node *n)
+{
+    return n->formation.token ? n->formation.deadline : UINT64_MAX;
+}

@@ -1,0 +1,230 @@
+/* Which members answer and can write, and the state of their disks: by the leader's report, which
+ * all members get, or without a leader by this node's own links. */
+#include "base/minmax.h"
+#include "core/node/internal.h"
+
+/* ---- By the leader's report ---- */
+
+/* The leader's value, so that all members show the same. This node may have started later. */
+static uint64_t told_silent_ms(const struct node *n, uint64_t silent_ms, raft_id id, mono_ms now)
+{
+    if (silent_ms || id == n->config.raft.id) { /* a node has no record of its own answers */
+        return max_u64(1, silent_ms + (now - n->report.told_at));
+    }
+    return contact_since_answer(n, id, now);
+}
+
+static void view_told(const struct node *n, const struct peer_progress *told, mono_ms now,
+                      struct node_member_health *out)
+{
+    for (uint32_t i = 0; i < told->members_count; i++) {
+        if (told->members[i].id != out->id) {
+            continue;
+        }
+        /* An earlier version reports only the time of the last answer, and no disk. */
+        bool answers = told->members[i].silent_ms == 0 &&
+                       (told->members[i].disk != PEER_DISK_UNKNOWN ||
+                        told->members[i].contact_ms < n->config.raft.election_timeout_ms);
+        if (out->id == n->report.told_by) { /* the leader may have stopped since its report */
+            answers = answers && known_find(n, out->id) && known_find(n, out->id)->up;
+        }
+        out->silent_ms = answers ? 0 : told_silent_ms(n, told->members[i].silent_ms, out->id, now);
+        out->ability = told->members[i].ability;
+        if (told->members[i].disk != PEER_DISK_UNKNOWN) {
+            out->disk = told->members[i].disk;
+        }
+    }
+}
+
+/* ---- Without a leader ---- */
+
+/* Silence means something only if there has been no leader for so long that this node has asked
+ * for votes. A learner never asks. */
+static bool silence_counts(const struct node *n, const struct raft_view *view, mono_ms now)
+{
+    mono_ms patience = 3 * (mono_ms)n->config.raft.election_timeout_ms;
+
+    return !self_is_learner(n) &&
+           (view->leader_contact == 0 || now >= view->leader_contact + patience);
+}
+
+static uint64_t own_silent_ms(const struct node *n, const struct raft_view *view, raft_id id,
+                              mono_ms now)
+{
+    const struct node_peer *peer = known_find(n, id);
+    mono_ms silence_max = 2 * (mono_ms)n->config.raft.election_timeout_ms;
+
+    if (id == n->config.raft.id) {
+        return 0;
+    }
+    bool answers =
+        peer && peer->up &&
+        (!silence_counts(n, view, now) || (peer->heard && now < peer->heard + silence_max));
+    return answers ? 0 : contact_since_answer(n, id, now);
+}
+
+/* ---- The view that counts ---- */
+
+static enum raft_ability worse(enum raft_ability a, enum raft_ability b)
+{
+    return a > b ? a : b;
+}
+
+void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct peer_progress *told = report_told(n, now);
+    const struct raft_view view = view_of(n);
+
+    bool leads = view.state == RAFT_LEADER;
+    *out = (struct node_health){.by = leads  ? n->config.raft.id
+                                      : told ? n->report.told_by
+                                             : 0,
+                                .age_ms = told ? now - n->report.told_at : 0,
+                                .voters = membership_voters(m),
+                                .need = membership_quorum(m)};
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (membership_is_invitation(&m->members[i].store)) {
+            continue; /* it is no fault that it does not answer */
+        }
+        struct node_member_health *row = &out->members[out->count++];
+        row->id = m->members[i].id;
+        row->role = m->members[i].role;
+        row->disk = contact_disk(n, row->id);
+        if (told) {
+            view_told(n, told, now, row);
+        } else {
+            row->silent_ms =
+                leads ? contact_silent_ms(n, row->id, now) : own_silent_ms(n, &view, row->id, now);
+            row->ability = leads ? raft_ability_to_store(n->raft, row->id, now) : RAFT_SOUND;
+        }
+        row->answers = row->silent_ms == 0;
+        row->ability =
+            row->answers ? worse(row->ability, contact_disk_ability(row->disk)) : RAFT_SILENT;
+        if (row->role == RAFT_VOTER) {
+            raft_tally_add(&out->tally, row->ability);
+        }
+    }
+}
+
+/* ---- Missing links ---- */
+
+static bool answers_leader(const struct node_health *health, raft_id id)
+{
+    for (uint32_t i = 0; i < health->count; i++) {
+        if (health->members[i].id == id) {
+            return health->by && health->members[i].answers;
+        }
+    }
+    return false;
+}
+
+static bool has_told_link(const struct node *n, raft_id from, raft_id to, bool is_up)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_member *member = membership_find(m, to);
+    const struct peer_links links = link_reports_of(n, from);
+    bool lacks = false;
+
+    for (uint32_t i = 0; i < links.count; i++) {
+        lacks = lacks || links.ids[i] == to;
+    }
+    return links.is_told && member->session <= links.membership && lacks != is_up &&
+           (member->role == RAFT_VOTER || membership_is_voter(m, from));
+}
+
+/* A member that is down has no link from any member, and one that hangs keeps the leader's. */
+static bool is_hidden_from_leader(const struct node *n, const struct node_health *health,
+                                  const struct node_member_health *row)
+{
+    bool is_reached = false;
+
+    if (row->silent_ms < raft_lag_limit(n->config.raft.election_timeout_ms) ||
+        !has_told_link(n, health->by, row->id, false)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < health->count; i++) {
+        is_reached = is_reached || (health->members[i].answers &&
+                                    has_told_link(n, health->members[i].id, row->id, true));
+    }
+    return is_reached;
+}
+
+static void add_missing(struct mesh *mesh, raft_id from, raft_id to)
+{
+    for (uint32_t i = 0; i < mesh->count * mesh->count; i++) {
+        const uint32_t row = i / mesh->count, bit = i % mesh->count;
+
+        if (mesh->ids[row] == from && mesh->ids[bit] == to) {
+            mesh->lacks[MESH_NOW][row] |= 1U << bit;
+            mesh->lacks[MESH_LASTING][row] |= 1U << bit;
+        }
+    }
+}
+
+static void add_links_of_leader(const struct node *n, const struct node_health *health,
+                                struct mesh *mesh)
+{
+    if (node_is_cut_off(n, n->now)) {
+        add_missing(mesh, n->config.raft.id, view_of(n).leader);
+    }
+    for (uint32_t i = 0; health->by && i < health->count; i++) {
+        if (is_hidden_from_leader(n, health, &health->members[i])) {
+            add_missing(mesh, health->by, health->members[i].id);
+        }
+    }
+}
+
+void node_links_get(const struct node *n, const struct node_health *health, struct node_links *out)
+{
+    struct mesh_voters sound = {.need = health->need};
+    struct mesh *mesh = &out->mesh;
+    uint32_t answering = 0;
+
+    link_reports_mesh(n, mesh);
+    for (uint32_t i = 0; i < mesh->count; i++) {
+        answering |= (uint32_t)answers_leader(health, mesh->ids[i]) << i;
+    }
+    for (uint32_t i = 0; i < mesh->count; i++) {
+        mesh->lacks[MESH_NOW][i] &= answering >> i & 1 ? answering : 0;
+        mesh->lacks[MESH_LASTING][i] &= mesh->lacks[MESH_NOW][i];
+    }
+    add_links_of_leader(n, health, mesh);
+    for (uint32_t i = 0; i < health->count; i++) {
+        if (health->members[i].role == RAFT_VOTER && health->members[i].ability == RAFT_SOUND) {
+            sound.ids[sound.count++] = health->members[i].id;
+        }
+    }
+    out->tolerates = mesh_tolerates(mesh, MESH_LASTING, &sound, health->by);
+    out->is_unsettled = mesh_tolerates(mesh, MESH_NOW, &sound, health->by) < out->tolerates;
+}
+
+/* ---- Other questions ---- */
+
+/* A follower asks for the report once in each election timeout. */
+bool node_has_just_lost(const struct node *n, raft_id id, mono_ms now)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return peer && !peer->up && peer->lost &&
+           now < peer->lost + 2 * (mono_ms)n->config.raft.election_timeout_ms;
+}
+
+uint32_t node_voters_reachable(const struct node *n, mono_ms now)
+{
+    struct node_health health;
+
+    node_health_get(n, now, &health);
+    return health.tally.reachable;
+}
+
+const char node_unwritable_text[] =
+    "too few voters can store a write: raftctl health names the voters that cannot";
+
+bool node_is_unwritable(const struct node *n, mono_ms now)
+{
+    struct node_health health;
+
+    node_health_get(n, now, &health);
+    return health.tally.reachable >= health.need && health.tally.able < health.need;
+}

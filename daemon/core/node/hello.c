@@ -1,0 +1,142 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crc.h"
+#include "core/node/internal.h"
+
+void node_hello_get(const struct node *n, struct peer_hello *out)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_view view = view_of(n);
+
+    *out = (struct peer_hello){
+        .cluster = view.cluster,
+        .id = n->config.raft.id,
+        .store = n->config.raft.store,
+        .incarnation = n->config.incarnation,
+        .process = n->config.process,
+        .session = self_member(n) ? self_member(n)->session : 0,
+        .membership_index = m->index,
+        .protocol_min = level_protocol_min(n),
+        .protocol_max = PEER_PROTOCOL_MAX,
+        .empty = view.last == 0,
+        .election_timeout_ms = n->config.raft.election_timeout_ms,
+        .disk_low = n->disk.space.low,
+        .disk = n->disk.state,
+        .survivor = refusals_survivor(n, n->now),
+        .bindings_count = m->members_count,
+    };
+    memcpy(out->name, n->config.name, sizeof out->name);
+    memcpy(out->uri, n->config.uri, sizeof out->uri);
+    memcpy(out->api_url, n->config.api_url, sizeof out->api_url);
+    memcpy(out->address, n->config.address, sizeof out->address);
+    memcpy(out->version, n->config.version, sizeof out->version);
+    memcpy(out->cluster_name, n->config.cluster_name, sizeof out->cluster_name);
+    /* a node that is or was in a cluster forms no other one */
+    if (!uuid_is_set(&view.cluster) && !refusals_witness(n)) {
+        memcpy(out->member_list, n->formation.member_list, sizeof out->member_list);
+    }
+    bool ours = uuid_equal(&view.cluster, &n->formation.cluster);
+    /* do not report a cluster that is not yet on its founder's disk */
+    if (ours && view.saved == 0) {
+        out->cluster = (struct uuid){{0}};
+        out->bindings_count = 0;
+        out->membership_index = 0;
+    }
+    address_tell(n, out);
+    for (uint32_t i = 0; i < out->bindings_count; i++) {
+        out->bindings[i].id = m->members[i].id;
+        out->bindings[i].store = m->members[i].store;
+        promises_tell(n, &out->bindings[i]);
+        names_tell(n, &m->members[i], &out->bindings[i]);
+    }
+}
+
+uint64_t hello_mark(const struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const char *address;
+    raft_id id;
+    const struct raft_view view = view_of(n);
+
+    uint64_t mark = hash64(0, view.cluster.bytes, sizeof view.cluster.bytes);
+    mark = hash64_mix(mark, view.last == 0);
+    mark = hash64_mix(mark, view.last == 0 && refusals_witness(n));
+    mark = hash64_mix(mark, m->index);
+    /* the entry at this index may have been replaced */
+    mark = hash64_mix(mark, raft_term_at(n->raft, m->index));
+    mark = hash64_mix(mark, view.saved > 0);
+    mark = hash64_mix(mark, level_protocol_min(n));
+    mark = hash64_mix(mark, n->disk.space.low);
+    mark = hash64_mix(mark, n->disk.state);
+    mark = hash64_mix(mark, n->names.edits);
+    mark = hash64_mix(mark, refusals_survivor(n, n->now));
+    /* Our hello stays the same, but node_hello_check() may give another result. */
+    mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
+    for (uint32_t i = 0; raft_leaving(n->raft, i, &id, &address); i++) {
+        mark = hash64_mix(mark, id);
+    }
+    for (uint32_t i = 0; change_leader_candidate(n, i, &id, &address); i++) {
+        mark = hash64(hash64_mix(mark, id), address, strlen(address));
+    }
+    mark = address_mark(n, hash64_mix(mark, n->promises.met));
+    return hash64(mark, n->config.uri, strlen(n->config.uri));
+}
+
+void node_set_uri(struct node *n, const char *uri)
+{
+    (void)snprintf(n->config.uri, sizeof n->config.uri, "%s", uri);
+}
+
+/* ---- Hellos of others ---- */
+
+/* A member answers us without its cluster id until we show that we know it. What it said of its
+ * cluster when it connected to us is still true. */
+static bool tells_less(const struct peer_hello *hello, const struct peer_hello *known)
+{
+    return !uuid_is_set(&hello->cluster) && uuid_is_set(&known->cluster);
+}
+
+/* An emptied store counts its incarnations from 1 again. */
+static bool is_same_process(const struct peer_hello *a, const struct peer_hello *b)
+{
+    return a->id == b->id && a->process == b->process && a->incarnation == b->incarnation &&
+           uuid_equal(&a->store, &b->store);
+}
+
+/* By all hellos, because the last one may vouch for the sender of an earlier one. */
+static void judge_promises(struct node *n)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *hello = &n->known.items[i].hello;
+        if (trust_memory(n, hello->id)) {
+            promises_judge(n, hello);
+        }
+    }
+}
+
+void node_hello(struct node *n, const struct peer_hello *hello)
+{
+    struct node_peer *peer = known_find(n, hello->id);
+
+    refusals_forget(n, hello->id);
+    if (!peer) {
+        peer = known_add(n);
+    }
+    if (peer) {
+        bool same = is_same_process(&peer->hello, hello);
+        if (!same) { /* what the earlier process did does not count for this one */
+            peer->up = false;
+            peer->heard = 0;
+            promises_meet(n, peer, hello);
+            address_met(n, hello->id);
+        }
+        peer->met = n->now;
+        if (!same || !tells_less(hello, &peer->hello)) {
+            peer->hello = *hello;
+            n->known.mark++;
+        }
+        known_update_lease_base(n);
+    }
+    judge_promises(n);
+}

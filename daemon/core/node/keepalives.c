@@ -1,0 +1,265 @@
+#include <string.h>
+
+#include "core/node/internal.h"
+
+enum { OPEN_MAX = 65536 };
+
+static void open_request(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
+                         struct peer_lease ask, mono_ms deadline)
+{
+    struct keepalives *k = &n->keepalives;
+
+    rd_assert(count > 0 && count <= PEER_LEASES_MAX);
+    if (!requests_are_taken(n, token)) {
+        return;
+    }
+    if (k->count == OPEN_MAX) {
+        output_refuse(n, token, -RD_ENOT_READY,
+                      "65536 requests about leases are open on this node: try again");
+        return;
+    }
+    struct peer_leases *items = mem_zalloc(peer_leases_size(count));
+    ask.seq = ++k->seq;
+    for (; items->count < count; items->count++) {
+        ask.id = ids[items->count];
+        items->items[items->count] = ask;
+    }
+    k->open = mem_grow(k->open, k->count, &k->capacity, sizeof *k->open);
+    k->open[k->count++] =
+        (struct keepalive){.token = token, .seq = k->seq, .deadline = deadline, .items = items};
+    k->alarm = n->now;
+}
+
+void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline)
+{
+    open_request(n, token, &id, 1, (struct peer_lease){.keep = true}, deadline);
+}
+
+void node_confirm_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline)
+{
+    open_request(n, token, &id, 1, (struct peer_lease){.binds = true}, deadline);
+}
+
+void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
+                      mono_ms deadline)
+{
+    open_request(n, token, ids, count, (struct peer_lease){0}, deadline);
+}
+
+static void end_request(struct keepalive *r)
+{
+    mem_free(r->items);
+    r->items = NULL;
+}
+
+static void drop_ended(struct keepalives *k)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < k->count; i++) {
+        if (k->open[i].items) {
+            k->open[kept++] = k->open[i];
+        }
+    }
+    k->count = kept;
+}
+
+/* ---- Asking ---- */
+
+static void send_gathered(struct node *n, struct peer_leases *gathered)
+{
+    if (gathered->count > 0) {
+        *output_send(n, n->keepalives.leader) = (struct peer_msg){
+            .type = PEER_LEASES, .leases = mem_dup(gathered, peer_leases_size(gathered->count))};
+        gathered->count = 0;
+    }
+}
+
+/* The items of one request stay together in one message. */
+static void gather(struct node *n, struct keepalive *r, struct peer_leases *gathered)
+{
+    if (gathered->count + r->items->count > PEER_LEASES_MAX) {
+        send_gathered(n, gathered);
+    }
+    memcpy(&gathered->items[gathered->count], r->items->items,
+           r->items->count * sizeof *gathered->items);
+    gathered->count += r->items->count;
+    r->ask_at = n->now + n->config.raft.election_timeout_ms;
+}
+
+/* True: the request cannot succeed any more, and was refused. */
+static bool refuse_if_over(struct node *n, const struct keepalive *r)
+{
+    raft_id leader = n->keepalives.leader;
+
+    if (!requests_are_taken(n, r->token)) {
+        return true;
+    }
+    if (leader && !level_is_read_by(n, 2, leader)) {
+        level_refuse(n, r->token, 2, &(struct peer_lacking){1, {leader}});
+        return true;
+    }
+    if (n->now >= r->deadline) {
+        requests_time_out(n, r->token, "only the leader knows the time of a lease");
+    }
+    return n->now >= r->deadline;
+}
+
+static void ask_all(struct node *n, bool again)
+{
+    struct keepalives *k = &n->keepalives;
+    struct peer_leases *gathered = mem_alloc(peer_leases_size(PEER_LEASES_MAX));
+
+    *gathered = (struct peer_leases){.process = n->config.process};
+    k->alarm = UINT64_MAX;
+    for (struct keepalive *r = k->open; r < k->open + k->count; r++) {
+        bool is_due = again || n->now >= r->ask_at;
+
+        if ((is_due || n->now >= r->deadline) && refuse_if_over(n, r)) {
+            end_request(r);
+            continue;
+        }
+        if (k->leader && is_due) {
+            gather(n, r, gathered);
+        }
+        k->alarm = mono_earlier(k->alarm, r->deadline);
+        k->alarm = mono_earlier(k->alarm, k->leader ? r->ask_at : UINT64_MAX);
+    }
+    send_gathered(n, gathered);
+    mem_free(gathered);
+    drop_ended(k);
+}
+
+void keepalives_turn(struct node *n)
+{
+    struct keepalives *k = &n->keepalives;
+
+    if (k->count == 0) {
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    raft_id leader = self_reaches_leader(n, &view) && !n->lag.is_long ? view.leader : 0;
+    bool moved = leader != k->leader || view.term != k->term;
+    k->leader = leader;
+    k->term = view.term;
+    if (moved || n->now >= k->alarm) {
+        ask_all(n, moved);
+    }
+}
+
+void keepalives_lost(struct node *n, raft_id peer)
+{
+    if (peer == n->keepalives.leader) {
+        n->keepalives.leader = 0;
+    }
+}
+
+/* ---- Renewals that this node has heard of ---- */
+
+/* A reply shows that there is a leader, so times that have passed are no longer needed. */
+static void note_renewals(struct node *n, const struct peer_leases *reply, struct timers *renewed)
+{
+    const struct timer *first;
+
+    while ((first = timers_first(renewed)) != NULL && first->at < n->now) {
+        timers_remove(renewed, first->id);
+    }
+    for (const struct peer_lease *item = reply->items; item < reply->items + reply->count; item++) {
+        if (n->config.api_url[0] && item->keep && item->remaining_ms &&
+            state_lease(n->state, item->id)) {
+            timers_set(renewed, item->id, n->now + item->remaining_ms);
+        }
+    }
+}
+
+/* The id may be granted again. */
+void keepalives_applied(struct node *n)
+{
+    uint64_t id;
+
+    for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
+        timers_remove(&n->keepalives.renewed, id);
+        timers_remove(&n->keepalives.foreign, id);
+    }
+}
+
+mono_ms node_lease_lasts_until(const struct node *n, uint64_t id)
+{
+    const struct timer *timer = timers_find(&n->keepalives.renewed, id);
+
+    return timer ? timer->at : 0;
+}
+
+bool node_lease_is_renewed_elsewhere(const struct node *n, uint64_t id)
+{
+    const struct timer *timer = timers_find(&n->keepalives.foreign, id);
+
+    return timer && timer->at >= n->now;
+}
+
+/* ---- Answers ---- */
+
+static void take_answer(struct node *n, struct keepalive *r, const struct peer_lease *items)
+{
+    /* The revocation may be lost with its leader, so the keepalive waits for the outcome. */
+    if (items->keep && items->is_ending) {
+        r->ask_at = n->now + n->config.raft.heartbeat_ms;
+        n->keepalives.alarm = mono_earlier(n->keepalives.alarm, r->ask_at);
+        return;
+    }
+    memcpy(r->items->items, items, r->items->count * sizeof *items);
+    output_answer(n, r->token, 0)->leases = r->items;
+    r->items = NULL;
+}
+
+/* The answer to any attempt counts, because each was sent after the client's request. */
+void keepalives_on_reply(struct node *n, const struct peer_leases *reply)
+{
+    struct keepalives *k = &n->keepalives;
+    uint32_t at = 0;
+
+    note_renewals(n, reply, &k->renewed);
+    if (reply->process != n->config.process) {
+        note_renewals(n, reply, &k->foreign);
+    }
+    for (uint32_t i = 0; i < k->count && reply->process == n->config.process; i++) {
+        struct keepalive *r = &k->open[i];
+
+        while (at < reply->count && reply->items[at].seq < r->seq) {
+            at++;
+        }
+        if (at + r->items->count <= reply->count && reply->items[at].seq == r->seq) {
+            take_answer(n, r, &reply->items[at]);
+        }
+    }
+    drop_ended(k);
+}
+
+bool keepalives_cancel(struct node *n, uint64_t token)
+{
+    struct keepalives *k = &n->keepalives;
+
+    for (uint32_t i = 0; i < k->count; i++) {
+        if (k->open[i].token == token) {
+            end_request(&k->open[i]);
+            drop_ended(k);
+            return true;
+        }
+    }
+    return false;
+}
+
+mono_ms keepalives_deadline(const struct node *n)
+{
+    return n->keepalives.count ? n->keepalives.alarm : UINT64_MAX;
+}
+
+void keepalives_free(struct node *n)
+{
+    for (uint32_t i = 0; i < n->keepalives.count; i++) {
+        end_request(&n->keepalives.open[i]);
+    }
+    mem_free(n->keepalives.open);
+    timers_clear(&n->keepalives.renewed);
+    timers_clear(&n->keepalives.foreign);
+}

@@ -1,0 +1,75 @@
+#include "base/minmax.h"
+#include "core/node/internal.h"
+
+const char node_behind_text[] =
+    "this node hears the leader, but cannot apply its changes in time: check the disk of this "
+    "node and that it can connect to the leader, and ask another member";
+
+const char node_cut_off_text[] = "this node hears the leader, but cannot connect to it: check the "
+                                 "firewall there, and ask another member";
+
+void lag_note(struct node *n, const struct raft_msg *m)
+{
+    struct lag *l = &n->lag;
+
+    if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) {
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    if (m->from != view.leader || m->term != view.term) {
+        return;
+    }
+    if (m->term != l->term) { /* the last entries of the earlier leader may be lost */
+        l->term = m->term;
+        l->heard = (struct lag_mark){m->commit, m->hint};
+        l->awaited = l->is_long ? l->heard : (struct lag_mark){0};
+    }
+    l->heard.commit = max_u64(l->heard.commit, m->commit);
+    l->heard.saved = max_u64(l->heard.saved, m->hint);
+}
+
+static bool has_reached(const struct node *n, const struct raft_view *view, struct lag_mark mark)
+{
+    return state_index(n->state) >= mark.commit && view->last >= mark.saved;
+}
+
+/* A node that reaches each mark late stays behind. A time without a leader does not make a node
+ * behind, and the leader's messages cause the turns, so there is no deadline. */
+void lag_turn(struct node *n)
+{
+    struct lag *l = &n->lag;
+    mono_ms due = l->since + raft_lag_limit(n->config.raft.election_timeout_ms);
+    const struct raft_view view = view_of(n);
+
+    if (!self_known_leader(n, n->now) || !self_member(n) || self_reaches_leader(n, &view)) {
+        l->unlinked_since = 0;
+    } else if (!l->unlinked_since) {
+        l->unlinked_since = n->now;
+    }
+    if (view.state == RAFT_LEADER) {
+        *l = (struct lag){0};
+    } else if (has_reached(n, &view, l->awaited)) {
+        l->is_long = l->is_long && n->now >= due && !has_reached(n, &view, l->heard);
+        l->awaited = l->heard;
+        l->since = n->now;
+    } else if (view.leader_contact >= due) {
+        l->is_long = true;
+    }
+}
+
+bool node_is_cut_off(const struct node *n, mono_ms now)
+{
+    const mono_ms since = n->lag.unlinked_since;
+
+    return since && self_known_leader(n, now) &&
+           view_of(n).leader_contact >= since + raft_lag_limit(n->config.raft.election_timeout_ms);
+}
+
+bool node_is_behind(const struct node *n, mono_ms now)
+{
+    if (!n->lag.is_long) {
+        return false;
+    }
+    const struct raft_view view = view_of(n);
+    return view.leader && now < view.leader_contact + n->config.raft.election_timeout_ms;
+}

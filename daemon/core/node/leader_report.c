@@ -1,0 +1,304 @@
+/* The leader's report on all members, which every node shows.
+ *
+ * A follower asks the leader once per election timeout, and once per turn if clients wait for a
+ * fresh report. A question or its answer can be lost with a link, so a client's question is
+ * repeated until its deadline. Any answer to a question since then is fresh.
+ *
+ * A report is dropped when the leader or its term changes, when a client's question stays
+ * unanswered, or after TOLD_TIMEOUTS election timeouts: no numbers are better than outdated
+ * ones. */
+#include <stdio.h>
+
+#include "core/node/internal.h"
+
+enum { TOLD_TIMEOUTS = 3 };
+
+void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
+{
+    n->report.asks =
+        mem_grow(n->report.asks, n->report.count, &n->report.capacity, sizeof *n->report.asks);
+    n->report.asks[n->report.count++] =
+        (struct node_ask_slot){.token = token, .deadline = deadline};
+}
+
+bool report_cancel(struct node *n, uint64_t token)
+{
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        if (n->report.asks[i].token == token) {
+            n->report.asks[i] = n->report.asks[--n->report.count];
+            return true;
+        }
+    }
+    return false;
+}
+
+void report_free(struct node *n)
+{
+    mem_free(n->report.asks);
+}
+
+/* ---- The leader's side ---- */
+
+static void fill_row(const struct node *n, const struct raft_view *view, raft_id id,
+                     struct peer_progress *out)
+{
+    uint32_t at = out->members_count;
+    struct raft_peer_view peer;
+
+    if (id == n->config.raft.id) {
+        out->members[at].match = view->saved;
+        out->members[at].contact_ms = 0;
+    } else if (raft_peer_view(n->raft, id, &peer)) {
+        out->members[at].match = peer.match;
+        out->members[at].contact_ms =
+            peer.contact ? n->now - mono_earlier(peer.contact, n->now) : UINT64_MAX;
+    } else {
+        return;
+    }
+    out->members[at].silent_ms = contact_silent_ms(n, id, n->now);
+    out->members[at].disk = contact_disk(n, id);
+    out->members[at].ability = raft_ability_to_store(n->raft, id, n->now);
+    out->members[at].links = link_reports_of(n, id);
+    out->members[at].id = id;
+    out->members_count++;
+}
+
+void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask *ask)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    if (!membership_find(m, from)) {
+        return;
+    }
+    link_reports_take(n, from, &ask->links);
+    const struct raft_view view = view_of(n);
+    if (view.state == RAFT_LEADER) {
+        (void)link_reports_own(n, NULL); /* for its own row */
+    }
+    struct peer_progress *p = mem_zalloc(sizeof *p);
+    p->seq = ask->seq;
+    p->term = view.term;
+    p->last = view.last;
+    for (uint32_t i = 0; i < m->members_count && view.state == RAFT_LEADER; i++) {
+        fill_row(n, &view, m->members[i].id, p);
+    }
+    *output_send(n, from) = (struct peer_msg){.type = PEER_PROGRESS, .progress = p};
+}
+
+/* ---- The asker's side ---- */
+
+static void answer(struct node *n, uint64_t token, int code)
+{
+    struct node_answer *a = output_answer(n, token, code);
+
+    if (code) {
+        (void)snprintf(a->message, sizeof a->message, "%s",
+                       code == -RD_ENO_LEADER ? "no leader to ask for the members' progress"
+                                              : "the leader did not answer by the deadline");
+    }
+}
+
+/* The leader to ask; 0: none is known. */
+static raft_id leader_now(const struct node *n, const struct raft_view *view)
+{
+    return view->state == RAFT_LEADER ? n->config.raft.id : self_known_leader(n, n->now);
+}
+
+void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p)
+{
+    uint32_t kept = 0;
+    const struct raft_view view = view_of(n);
+
+    if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
+        return; /* from an earlier leader */
+    }
+    bool leads = p->term == view.term && p->members_count > 0;
+    n->report.told_by = leads ? from : 0;
+    if (leads) {
+        n->report.told = *p;
+        n->report.told_at = n->now;
+        for (uint32_t i = 0; i < p->members_count; i++) {
+            contact_told(n, p, i);
+            if (p->members[i].id != n->config.raft.id) {
+                link_reports_take(n, p->members[i].id, &p->members[i].links);
+            }
+        }
+    }
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        const struct node_ask_slot *s = &n->report.asks[i];
+        bool answered = s->round && s->round <= p->seq && s->asked == from;
+        if (answered) {
+            answer(n, s->token, leads ? 0 : -RD_ENO_LEADER);
+        } else {
+            n->report.asks[kept++] = *s;
+        }
+    }
+    n->report.count = kept;
+}
+
+static void answer_all(struct node *n, int code)
+{
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        answer(n, n->report.asks[i].token, code);
+    }
+    n->report.count = 0;
+}
+
+static void expire(struct node *n)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        if (n->now >= n->report.asks[i].deadline) {
+            answer(n, n->report.asks[i].token, -RD_ETIMEOUT);
+            n->report.told_by = 0;
+        } else {
+            n->report.asks[kept++] = n->report.asks[i];
+        }
+    }
+    n->report.count = kept;
+}
+
+static bool refresh_is_due(const struct node *n, raft_id leader, raft_term term)
+{
+    return n->report.refreshed_by != leader || n->report.refreshed_term != term ||
+           n->report.refreshed_membership != raft_membership(n->raft)->index ||
+           n->now >= n->report.refresh_at;
+}
+
+/* One question for all clients that have not asked this leader, or whose question is old. */
+static void ask(struct node *n, raft_id leader, raft_term term)
+{
+    bool wanted = refresh_is_due(n, leader, term);
+
+    n->report.round += wanted;
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        struct node_ask_slot *s = &n->report.asks[i];
+        if (s->asked == leader && n->now < s->retry_at) {
+            continue;
+        }
+        if (!wanted) {
+            wanted = true;
+            n->report.round++;
+        }
+        s->round = s->asked == leader ? s->round : n->report.round;
+        s->asked = leader;
+        s->retry_at = n->now + n->config.raft.heartbeat_ms;
+    }
+    if (wanted) {
+        n->report.refreshed_by = leader;
+        n->report.refreshed_term = term;
+        n->report.refreshed_membership = raft_membership(n->raft)->index;
+        n->report.refresh_at = n->now + n->config.raft.election_timeout_ms;
+        *output_send(n, leader) = (struct peer_msg){
+            .type = PEER_PROGRESS_ASK,
+            .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now))}};
+    }
+}
+
+void report_turn(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    raft_id leader = leader_now(n, &view);
+    if (leader == 0 || leader == n->config.raft.id) {
+        answer_all(n, leader ? 0 : -RD_ENO_LEADER);
+        return;
+    }
+    expire(n);
+    const struct node_peer *peer = known_find(n, leader);
+    if (peer && peer->up) {
+        ask(n, leader, view.term);
+    }
+}
+
+void report_links_changed(struct node *n)
+{
+    n->report.refresh_at = n->now;
+}
+
+void report_lost(struct node *n, raft_id peer)
+{
+    if (n->report.refreshed_by == peer) {
+        n->report.refresh_at = n->now;
+    }
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        if (n->report.asks[i].asked == peer) {
+            n->report.asks[i].retry_at = n->now;
+        }
+    }
+}
+
+static mono_ms refresh_deadline(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    raft_id leader = leader_now(n, &view);
+    const struct node_peer *peer = leader == n->config.raft.id ? NULL : known_find(n, leader);
+    return peer && peer->up ? n->report.refresh_at : UINT64_MAX;
+}
+
+mono_ms report_deadline(const struct node *n)
+{
+    const struct node_peer *peer = NULL;
+    mono_ms deadline = refresh_deadline(n);
+
+    for (uint32_t i = 0; i < n->report.count; i++) {
+        const struct node_ask_slot *s = &n->report.asks[i];
+        deadline = mono_earlier(s->deadline, deadline);
+        peer = s->asked ? known_find(n, s->asked) : NULL;
+        if (peer && peer->up && s->retry_at < deadline) {
+            deadline = s->retry_at;
+        }
+    }
+    return deadline;
+}
+
+/* ---- View ---- */
+
+const struct peer_progress *report_told(const struct node *n, mono_ms now)
+{
+    mono_ms age_max = TOLD_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    const struct raft_view view = view_of(n);
+
+    bool good = n->report.told_by && n->report.told.term == view.term &&
+                now < n->report.told_at + age_max && view.state != RAFT_LEADER &&
+                n->report.told_by == self_known_leader(n, now);
+    return good ? &n->report.told : NULL;
+}
+
+bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_view *out)
+{
+    const struct raft_view view = view_of(n);
+
+    if (view.state == RAFT_LEADER) {
+        if (id == n->config.raft.id) {
+            *out = (struct raft_peer_view){.match = view.saved, .contact = n->now};
+            return true;
+        }
+        return raft_peer_view(n->raft, id, out);
+    }
+    const struct peer_progress *told = report_told(n, n->now);
+    for (uint32_t i = 0; told && i < told->members_count; i++) {
+        if (told->members[i].id == id) {
+            uint64_t ago = told->members[i].contact_ms;
+            *out = (struct raft_peer_view){.match = told->members[i].match};
+            if (ago != UINT64_MAX) { /* 0 would mean never */
+                out->contact = ago < n->report.told_at ? n->report.told_at - ago : 1;
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+raft_index node_progress_last(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    if (view.state == RAFT_LEADER) {
+        return view.last;
+    }
+    const struct peer_progress *told = report_told(n, n->now);
+    return told ? told->last : 0;
+}

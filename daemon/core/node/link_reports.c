@@ -1,0 +1,224 @@
+#include <string.h>
+
+#include "core/node/internal.h"
+
+static uint32_t place_of(const struct link_reports *all, raft_id id)
+{
+    uint32_t i = 0;
+
+    while (i < all->count && all->rows[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+/* NULL: it is no member. A new row may replace that of a former member. */
+static struct link_report *row_of(struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    struct link_reports *all = &n->link_reports;
+    const struct raft_member *member = membership_find(m, id);
+    uint32_t at = place_of(all, id);
+
+    if (!member) {
+        return NULL;
+    }
+    if (at == all->count) {
+        for (at = 0; at < all->count && membership_find(m, all->rows[at].id); at++) {
+        }
+        all->count += at == all->count;
+    }
+    if (all->rows[at].id != id || all->rows[at].session != member->session) {
+        all->rows[at] = (struct link_report){.id = id, .session = member->session};
+    }
+    return &all->rows[at];
+}
+
+struct peer_links link_reports_of(const struct node *n, raft_id id)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+    const struct link_reports *all = &n->link_reports;
+    const uint32_t at = place_of(all, id);
+    const bool is_told = member && at < all->count && all->rows[at].session == member->session;
+
+    return is_told ? all->rows[at].links : (struct peer_links){0};
+}
+
+void link_reports_take(struct node *n, raft_id id, const struct peer_links *links)
+{
+    struct link_report *row = row_of(n, id);
+
+    if (row && memcmp(&row->links, links, sizeof *links) != 0) {
+        row->links = *links;
+        n->link_reports.told_core = 0;
+    }
+}
+
+/* ---- The links of this node ---- */
+
+void link_reports_up(struct node *n, raft_id id)
+{
+    struct link_report *row = row_of(n, id);
+
+    if (row) {
+        row->lacked_since = 0;
+    }
+}
+
+static bool is_silent(const struct peer_progress *told, raft_id id)
+{
+    for (uint32_t i = 0; i < told->members_count; i++) {
+        if (told->members[i].id == id) {
+            return told->members[i].silent_ms != 0;
+        }
+    }
+    return true;
+}
+
+/* A learner never leads, so two learners need no link. */
+static bool is_needed(const struct node *n, const struct raft_member *other)
+{
+    return other->id != n->config.raft.id && !membership_is_invitation(&other->store) &&
+           (other->role == RAFT_VOTER ||
+            membership_is_voter(raft_membership(n->raft), n->config.raft.id));
+}
+
+/* The time for which a member was down does not count against the link to it. */
+static bool has_lasted(struct node *n, const struct peer_progress *told, raft_id id)
+{
+    struct link_report *row = row_of(n, id);
+
+    if (told) {
+        const mono_ms since = row->lacked_since ? row->lacked_since : n->now;
+
+        row->lacked_since = is_silent(told, id) ? 0 : since;
+    }
+    return row->lacked_since &&
+           n->now >= row->lacked_since + raft_lag_limit(n->config.raft.election_timeout_ms);
+}
+
+struct peer_links link_reports_own(struct node *n, const struct peer_progress *told)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    struct peer_links links = {.is_told = true, .membership = m->index};
+
+    for (uint32_t i = 0; i < m->members_count && links.count < PEER_LINKS_MAX; i++) {
+        const raft_id id = m->members[i].id;
+        const struct node_peer *peer = known_find(n, id);
+
+        if (is_needed(n, &m->members[i]) && !(peer && peer->up)) {
+            links.lasting |= (uint32_t)has_lasted(n, told, id) << links.count;
+            links.ids[links.count++] = id;
+        }
+    }
+    link_reports_take(n, n->config.raft.id, &links);
+    return links;
+}
+
+/* ---- The mesh ---- */
+
+/* A member says nothing about one that was added after its membership. */
+static void add_row(const struct raft_membership *m, const struct peer_links *links, uint32_t from,
+                    struct mesh *out)
+{
+    for (uint32_t to = 0; links->is_told && to < m->members_count; to++) {
+        bool lacks = to != from && m->members[to].session > links->membership, lasts = false;
+
+        for (uint32_t i = 0; !lacks && to != from && i < links->count; i++) {
+            lacks = links->ids[i] == m->members[to].id;
+            lasts = lacks && links->lasting >> i & 1;
+        }
+        out->lacks[MESH_NOW][from] |= (uint32_t)lacks << to;
+        out->lacks[MESH_LASTING][from] |= (uint32_t)lasts << to;
+    }
+}
+
+static void mesh_as_told(const struct node *n, struct mesh *out)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    *out = (struct mesh){.count = m->members_count};
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const struct peer_links links = link_reports_of(n, m->members[i].id);
+
+        out->ids[i] = m->members[i].id;
+        add_row(m, &links, i, out);
+    }
+}
+
+/* The links of a leader show in which members answer it, so they are left out. */
+void link_reports_mesh(const struct node *n, struct mesh *out)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const raft_id leader = view_of(n).leader;
+
+    mesh_as_told(n, out);
+    for (uint32_t at = 0; at < m->members_count; at++) {
+        for (uint32_t age = 0; out->ids[at] == leader && age < MESH_AGES; age++) {
+            for (uint32_t other = 0; other < m->members_count; other++) {
+                out->lacks[age][other] &= other == at ? 0 : ~(1U << at);
+            }
+        }
+    }
+}
+
+void link_reports_turn(struct node *n)
+{
+    const raft_index index = view_of(n).state == RAFT_LEADER ? raft_membership(n->raft)->index : 0;
+    struct mesh mesh;
+
+    if (index && index != n->link_reports.told_core) {
+        link_reports_mesh(n, &mesh);
+        raft_set_mesh(n->raft, &mesh);
+    }
+    n->link_reports.told_core = index;
+}
+
+/* ---- A leader that strands a member ---- */
+
+/* Silence is not enough: a process that stands still is silent, and all its links stay up. */
+static bool is_stranded(const struct node *n, const struct mesh *told, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return contact_silent_ms(n, id, n->now) &&
+           (!(peer && peer->up) || mesh_lacks(told, MESH_LASTING, id, n->config.raft.id));
+}
+
+/* It has answered a leader, and told no links: a release before 0.5.0. */
+static bool tells_nothing(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+    struct raft_peer_view view = {0};
+
+    (void)raft_peer_view(n->raft, id, &view);
+    return !link_reports_of(n, id).is_told && (view.contact || (peer && peer->answered));
+}
+
+/* The last report of a stranded member is old, so only its lasting losses count. */
+struct link_gain link_reports_gain(const struct node *n, raft_id voter)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    struct link_gain gain = {.voter = voter};
+    struct mesh told;
+
+    mesh_as_told(n, &told);
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const raft_id id = m->members[i].id;
+
+        if (id == n->config.raft.id || membership_is_invitation(&m->members[i].store)) {
+            continue;
+        }
+        const bool is_lost = is_stranded(n, &told, id);
+        const bool is_linked = !tells_nothing(n, id) && !mesh_lacks(&told, MESH_NOW, voter, id) &&
+                               !mesh_lacks(&told, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
+        if (!is_lost && !is_linked) {
+            return (struct link_gain){0};
+        }
+        if (is_lost && is_linked) {
+            gain.count++;
+            gain.member = id;
+        }
+    }
+    return gain;
+}

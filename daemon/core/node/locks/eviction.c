@@ -1,0 +1,49 @@
+#include "core/node/locks/eviction.h"
+
+#include "core/node/locks/contest.h"
+#include "core/state/own.h"
+#include "core/state/permit.h"
+
+struct blob *eviction_txn(const struct state_kv *holder)
+{
+    struct own_key key;
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    contest_require(holder, &txn);
+    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_EVICTED, holder->lease, &key);
+    return state_txn_blob(&txn);
+}
+
+/* ---- After a loss of entries ---- */
+
+static bool note_contestant(void *contests, const struct state_kv *kv)
+{
+    *(bool *)contests = state_contestant_prefix(kv) > 0;
+    return !*(bool *)contests;
+}
+
+static void evict_if_it_contests(struct state *state, uint64_t lease, struct state_rows *rows)
+{
+    struct own_key key;
+    const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
+    bool contests = false;
+
+    state_each_leased(state, lease, note_contestant, &contests);
+    if (contests) {
+        state_amend(state, &put, rows);
+    }
+}
+
+void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *rows)
+{
+    for (const struct state_lease *lease = state_lease_from(s, 0); lease;
+         lease = state_lease_from(s, lease->id + 1)) {
+        evict_if_it_contests(s, lease->id, rows);
+    }
+    permit_drop(s, rows);
+    if (state_level(s) > 1) {
+        own_note_loss(s, revision, rows);
+    }
+    state_skip_revisions(s, revision - state_revision(s), rows);
+}

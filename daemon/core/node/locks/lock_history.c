@@ -1,0 +1,502 @@
+#include "core/node/locks/lock_history.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/state/forgotten.h"
+#include "core/state/own.h"
+#include "core/state/runs.h"
+
+enum { FLOOR_MS = 60 * 1000 };
+
+/* ---- Records ---- */
+
+static int by_name(const struct lock_record *a, const struct lock_record *b)
+{
+    return span_order(a->name, a->name_size, b->name, b->name_size);
+}
+
+static void log_free(struct lock_log *log)
+{
+    if (log) {
+        mem_free(log->changes);
+        mem_free(log);
+    }
+}
+
+static void record_free(struct lock_record *r)
+{
+    log_free(r->log);
+    mem_free(r);
+}
+
+/* cppcheck-suppress unknownMacro */
+TREE_FUNCTIONS(lock_records, lock_record, link, by_name)
+TREE_CLEAR(lock_records, lock_record, link, record_free)
+
+void lock_history_done(struct lock_history *h)
+{
+    lock_records_clear(&h->records);
+    *h = (struct lock_history){0};
+}
+
+static struct lock_record *find(const struct lock_history *h, const void *name, size_t name_size)
+{
+    struct lock_record *r = RB_ROOT(&h->records);
+
+    while (r) {
+        int order = span_order(name, name_size, r->name, r->name_size);
+
+        if (order == 0) {
+            break;
+        }
+        r = order < 0 ? RB_LEFT(r, link) : RB_RIGHT(r, link);
+    }
+    return r;
+}
+
+const struct lock_record *lock_history_find(const struct lock_history *h, const void *name,
+                                            size_t name_size)
+{
+    return find(h, name, name_size);
+}
+
+static bool has_holder(const struct lock_record *r, const struct state_kv *holder)
+{
+    return r->fence == holder->create_revision && r->lease == holder->lease;
+}
+
+const struct lock_record *lock_history_of(const struct lock_history *h,
+                                          const struct state_kv *holder)
+{
+    uint16_t prefix_size = state_contestant_prefix(holder);
+    const struct lock_record *r = prefix_size ? find(h, holder->key, prefix_size - 1U) : NULL;
+
+    return r && has_holder(r, holder) ? r : NULL;
+}
+
+static struct lock_record *add(struct lock_history *h, const struct lock_record *like,
+                               const void *name)
+{
+    struct lock_record *r = mem_alloc(sizeof *r + like->name_size);
+
+    *r = *like;
+    memcpy(r->name, name, r->name_size);
+    RB_INSERT(lock_records, &h->records, r);
+    return r;
+}
+
+static void drop_if_unused(struct lock_history *h, struct lock_record *r)
+{
+    if (!r->fence && !r->log) {
+        mem_free(RB_REMOVE(lock_records, &h->records, r));
+    }
+}
+
+/* ---- Which records have a log ---- */
+
+static void list(struct lock_history *h, struct lock_record *r)
+{
+    uint32_t at = h->count++;
+
+    rd_assert(at < LOCK_HISTORY_NAMES);
+    for (; at > 0 && by_name(h->logged[at - 1], r) > 0; at--) {
+        h->logged[at] = h->logged[at - 1];
+    }
+    h->logged[at] = r;
+}
+
+static void drop_log(struct lock_history *h, struct lock_record *r)
+{
+    h->untold += r->log->untold;
+    log_free(r->log);
+    r->log = NULL;
+    drop_if_unused(h, r);
+}
+
+/* Logs with a greater claim than this one stay, whatever they are worth. */
+static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_claim)
+{
+    uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
+
+    for (uint32_t i = 0; i < h->count; i++) {
+        uint64_t claim = lock_verdict_claim(h->logged[i]);
+
+        for (uint32_t at = LOCK_HISTORY_LATEST + 1; at-- > 0 && best[at] < claim;) {
+            best[at] = at > 0 && best[at - 1] < claim ? best[at - 1] : claim;
+        }
+    }
+    return best[LOCK_HISTORY_LATEST];
+}
+
+/* False: all logs are worth as much or more, and this one has no claim to a place. */
+static bool make_room(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
+{
+    uint64_t worth = lock_verdict_worth(r, now_ms), claim = lock_verdict_claim(r);
+    uint32_t lowest = 0;
+
+    if (h->count < LOCK_HISTORY_NAMES) {
+        return true;
+    }
+    if (!claim && now_ms < h->floor_until_ms && worth <= h->floor) {
+        return false;
+    }
+    uint64_t void_claim = highest_void_claim(h, claim);
+
+    h->floor = UINT64_MAX;
+    h->floor_until_ms = now_ms + FLOOR_MS;
+    for (uint32_t i = 0; i < h->count; i++) {
+        bool stays = lock_verdict_claim(h->logged[i]) > void_claim;
+        uint64_t other = stays ? UINT64_MAX : lock_verdict_worth(h->logged[i], now_ms);
+        bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
+
+        lowest = other < h->floor || (other == h->floor && is_younger) ? i : lowest;
+        h->floor = min_u64(other, h->floor);
+    }
+    if (worth <= h->floor && claim <= void_claim) {
+        return false;
+    }
+    drop_log(h, h->logged[lowest]);
+    for (h->count--; lowest < h->count; lowest++) {
+        h->logged[lowest] = h->logged[lowest + 1];
+    }
+    return true;
+}
+
+bool lock_history_restore(struct lock_history *h, const struct lock_record *record,
+                          const void *name)
+{
+    if (find(h, name, record->name_size)) {
+        log_free(record->log);
+        return false;
+    }
+    list(h, add(h, record, name));
+    return true;
+}
+
+/* ---- Changes ---- */
+
+struct event {
+    const struct state *state;
+    const struct state_command *command; /* NULL: the entries were not seen */
+    uint64_t at_ms;
+    bool is_new;
+};
+
+/* The cut does not split a character of UTF-8. */
+size_t lock_history_cut(const struct state_kv *kv)
+{
+    size_t size = LOCK_HISTORY_VALUE_MAX;
+
+    if (kv->value_size <= size) {
+        return kv->value_size;
+    }
+    while (size > LOCK_HISTORY_VALUE_MAX - 3 && (kv->value[size] & 0xc0) == 0x80) {
+        size--;
+    }
+    return size;
+}
+
+static void set_value(struct lock_change *change, const struct state_kv *holder)
+{
+    change->value_size = (uint8_t)lock_history_cut(holder);
+    change->is_value_cut = change->value_size < holder->value_size;
+    if (change->value_size) {
+        memcpy(change->value, holder->value, change->value_size);
+    }
+}
+
+/* The marks of a lease end with it, in the same entry. */
+static bool was_marked(const struct state *state, enum own_mark mark, uint64_t lease)
+{
+    struct own_key memory;
+    const struct state_op op = own_mark_op(STATE_OP_PUT, mark, lease, &memory);
+    struct state_kv found;
+
+    return state_get(state, op.key, op.key_size, &found) ||
+           state_has_deleted(state, op.key, op.key_size);
+}
+
+static void explain_end(const struct lock_record *r, const struct event *e, struct lock_change *out)
+{
+    enum lock_end end = lock_end_of(e->command);
+
+    out->ttl_ms = end == LOCK_END_EXPIRED ? r->ttl_ms : 0;
+    out->gap_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
+    out->cause = (uint8_t)end;
+    if (was_marked(e->state, OWN_EVICTED, r->lease)) {
+        out->cause = LOCK_END_EVICTED;
+    } else if (!lock_verdict_is_failure(out) && was_marked(e->state, OWN_ASKED, r->lease)) {
+        out->cause = LOCK_END_MOVED;
+    }
+}
+
+static void explain_start(const struct lock_record *r, struct lock_change *out)
+{
+    out->cause = LOCK_CAUSE_ACQUIRED;
+    if (r->log && !r->log->has_hole && r->cause != LOCK_CAUSE_UNSEEN) {
+        out->gap_ms = out->at_ms > r->since_ms ? out->at_ms - r->since_ms : 0;
+    }
+}
+
+static void append(struct lock_log *log, const struct lock_change *change)
+{
+    struct lock_change *last = log->count ? &log->changes[log->count - 1] : NULL;
+
+    if (last && last->cause == LOCK_CAUSE_UNSEEN && last->at_ms > change->at_ms) {
+        last->at_ms = change->at_ms; /* a better bound */
+    }
+    if (last && log->count == LOCK_HISTORY_CHANGES) {
+        memmove(log->changes, log->changes + 1, --log->count * sizeof *change);
+        log->is_cut = true;
+    }
+    log->changes = mem_grow(log->changes, log->count, &log->capacity, sizeof *change);
+    log->changes[log->count++] = *change;
+    log->has_hole = false;
+}
+
+struct lock_change lock_history_last(const struct lock_record *r, const struct state_kv *holder)
+{
+    struct lock_change last = {.at_ms = r->since_ms,
+                               .fence = r->fence,
+                               .gap_ms = LOCK_HISTORY_NO_GAP,
+                               .member = r->member,
+                               .is_value_cut = true,
+                               .cause = r->cause};
+
+    if (holder) {
+        set_value(&last, holder);
+    }
+    return last;
+}
+
+static void begin_log(struct lock_record *r, const struct state_kv *holder, uint64_t now_ms)
+{
+    r->log = mem_zalloc(sizeof *r->log);
+    r->log->first_ms = r->fence ? r->busy_ms : now_ms;
+    r->log->is_cut = r->fence && lock_cause_is_end(r->cause);
+    if (r->fence) {
+        const struct lock_change first = lock_history_last(r, holder);
+
+        append(r->log, &first);
+    }
+}
+
+static void take_holder(struct lock_record *r, const struct event *e, const struct state_kv *holder)
+{
+    const struct state_lease *lease = state_lease(e->state, holder->lease);
+    const struct own_contestant marks =
+        lease ? own_contestant(e->state, holder->lease) : (struct own_contestant){0};
+
+    if (!r->fence) {
+        r->busy_ms = e->at_ms;
+        r->had_waiter = false;
+    }
+    r->fence = holder->create_revision;
+    r->lease = holder->lease;
+    r->since_ms = e->at_ms;
+    r->ttl_ms = lease ? lease->ttl_s * 1000 : 0;
+    r->member = marks.member;
+    r->says_why = marks.yields;
+}
+
+static bool is_run_once(const struct state *state, const struct lock_record *r)
+{
+    return r->name_size > 0 && r->name_size <= STATE_NAME_MAX &&
+           runs_find(state, r->name, r->name_size).revision != 0;
+}
+
+static void note_change(struct lock_record *r, const struct event *e, const struct state_kv *holder)
+{
+    struct lock_change change = {.at_ms = e->at_ms,
+                                 .fence = holder->create_revision,
+                                 .gap_ms = LOCK_HISTORY_NO_GAP,
+                                 .term = e->command ? state_term(e->state) : 0,
+                                 .previous = r->member,
+                                 .cause = LOCK_CAUSE_UNSEEN};
+
+    if (e->command && r->fence) {
+        explain_end(r, e, &change);
+    } else if (e->command) {
+        explain_start(r, &change);
+    }
+    if (!r->log) {
+        begin_log(r, NULL, e->at_ms);
+    }
+    if (!change.fence) {
+        r->log->is_abandoned = lock_verdict_abandons(r, &change) && !is_run_once(e->state, r);
+    }
+    take_holder(r, e, holder);
+    r->cause = change.cause;
+    change.member = r->member;
+    change.is_evicted = e->command && change.fence && own_is_evicted(e->state, r->lease);
+    set_value(&change, holder);
+    append(r->log, &change);
+    r->log->untold += e->is_new;
+    r->log->holders += e->is_new && change.fence;
+    r->log->failures += e->is_new && lock_verdict_is_failure(&change);
+}
+
+/* A new log is on trial: it stays only if it finds room. */
+static void settle(struct lock_history *h, struct lock_record *r, bool had_log, uint64_t now_ms)
+{
+    uint64_t worth = lock_verdict_worth(r, now_ms);
+
+    if (!had_log && !make_room(h, r, now_ms)) {
+        drop_log(h, r);
+        return;
+    }
+    if (!had_log) {
+        list(h, r);
+    }
+    h->floor = min_u64(worth, h->floor);
+    h->edits++;
+}
+
+static void review(struct lock_history *h, const struct event *e, const uint8_t *name,
+                   uint16_t name_size)
+{
+    const struct state_line line = state_line(e->state, name, name_size);
+    struct lock_record *r = find(h, name, name_size);
+
+    if (!r && line.length == 0) {
+        return;
+    }
+    r = r ? r : add(h, &(struct lock_record){.name_size = name_size}, name);
+    bool had_log = r->log != NULL;
+
+    if (!has_holder(r, &line.first)) {
+        note_change(r, e, &line.first);
+    } else if (r->had_waiter || line.length < 2) {
+        return;
+    } else if (!had_log) {
+        begin_log(r, &line.first, e->at_ms);
+    }
+    r->had_waiter |= line.length > 1;
+    settle(h, r, had_log, e->at_ms);
+}
+
+/* ---- Locks that are forgotten ---- */
+
+/* A lock that was taken again has a later fence. A client may also have entered just before the
+ * record was written. */
+static bool is_forgotten(const struct lock_record *r, const struct state *state)
+{
+    const uint64_t revision = forgotten_at(state, cursor_over(r->name, r->name_size));
+    const struct state_line line = state_line(state, r->name, r->name_size);
+
+    for (uint32_t i = 0; i < r->log->count; i++) {
+        if (r->log->changes[i].fence > revision) {
+            return false;
+        }
+    }
+    return revision && !(line.length && has_holder(r, &line.first));
+}
+
+static void drop_forgotten(struct lock_history *h, const struct state *state)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < h->count; i++) {
+        struct lock_record *r = h->logged[i];
+
+        if (is_forgotten(r, state)) {
+            record_free(RB_REMOVE(lock_records, &h->records, r));
+            h->edits++;
+        } else {
+            h->logged[kept++] = r;
+        }
+    }
+    h->count = kept;
+}
+
+/* ---- Following the state ---- */
+
+static void continue_search(struct lock_history *h, const struct event *e)
+{
+    struct lock_search *search = &h->search;
+    struct state_line line;
+
+    for (uint32_t i = 0; i < LOCK_HISTORY_SEARCH_STEP && search->is_on; i++) {
+        search->is_on = state_line_from(e->state, search->from, search->from_size, &line);
+        if (search->is_on) {
+            review(h, e, line.first.key, line.name_size);
+            memcpy(search->from, line.first.key, line.name_size);
+            search->from[line.name_size] = 0; /* the lowest name after it */
+            search->from_size = line.name_size + 1U;
+        }
+    }
+}
+
+/* May the lock have a holder that the search has not found yet? */
+static bool awaits_search(const struct lock_history *h, struct cursor name)
+{
+    if (!h->search.is_on ||
+        span_order(name.data, name.left, h->search.from, h->search.from_size) < 0) {
+        return false;
+    }
+    const struct lock_record *r = find(h, name.data, name.left);
+    return !r || !r->fence;
+}
+
+/* A review may free any record that is free. So only a held one can be the next. */
+static struct lock_record *first_held(struct lock_record *r)
+{
+    while (r && !r->fence) {
+        r = RB_NEXT(lock_records, , r);
+    }
+    return r;
+}
+
+static void compare(struct lock_history *h, const struct event *e)
+{
+    uint64_t revision = state_revision(e->state);
+
+    for (uint32_t i = 0; i < h->count && revision > h->revision; i++) {
+        h->logged[i]->log->has_hole = !h->logged[i]->fence;
+    }
+    for (struct lock_record *r = first_held(RB_MIN(lock_records, &h->records)), *next; r;
+         r = next) {
+        next = first_held(RB_NEXT(lock_records, , r));
+        review(h, e, r->name, r->name_size);
+    }
+    drop_forgotten(h, e->state);
+    h->search = (struct lock_search){.is_on = true};
+    h->revision = revision;
+    h->is_current = true;
+}
+
+void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms)
+{
+    const struct event e = {.state = state, .at_ms = now_ms};
+    uint64_t revision = state_revision(state);
+
+    if (revision > h->revision || (revision == h->revision && !h->is_current)) {
+        compare(h, &e);
+    }
+    continue_search(h, &e);
+}
+
+void lock_history_applied(struct lock_history *h, const struct state *state,
+                          const struct state_command *command, bool is_new)
+{
+    struct cursor name;
+
+    if (!h->is_current) {
+        lock_history_catch_up(h, state, command->time_ms);
+        return;
+    }
+    h->revision = state_revision(state);
+    if (forgotten_is_new(state)) {
+        drop_forgotten(h, state);
+    }
+    for (uint32_t at = 0; state_changed_line(state, &at, &name);) {
+        const struct event seen = {state, command, command->time_ms, is_new};
+        const struct event unseen = {.state = state, .at_ms = command->time_ms};
+
+        review(h, awaits_search(h, name) ? &unseen : &seen, name.data, (uint16_t)name.left);
+    }
+}

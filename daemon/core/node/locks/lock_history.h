@@ -1,0 +1,124 @@
+/* lock_history.h - the holders of locks, as one node saw them change.
+ *
+ * It is for people, and for the delay of a preferred member. Each held lock has a record, which says since
+ * when it is held. At most LOCK_HISTORY_NAMES records also have a log of their changes, and stay
+ * when their lock is free. docs/design/holders.md has the reasons for the rules.
+ *
+ * Times are on the wall clock. Threads: that of the state. Ownership: all zeros is an empty
+ * history. Records are borrowed until the next call that changes it. */
+#ifndef RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
+#define RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
+
+#include "core/node/locks/lock_end.h"
+#include "core/node/types.h"
+#include "core/state/state.h"
+#include "core/state/tree.h"
+
+enum {
+    LOCK_HISTORY_NAMES = 256,
+    LOCK_HISTORY_LATEST = 16,        /* of those, for the locks that lost a holder last */
+    LOCK_HISTORY_CHANGES = 128,      /* of one lock; a further change replaces the oldest one */
+    LOCK_HISTORY_VALUE_MAX = 100,    /* bytes; a longer value is cut */
+    LOCK_HISTORY_SEARCH_STEP = 1024, /* locks in one call of lock_history_catch_up() */
+};
+#define LOCK_HISTORY_NO_GAP UINT64_MAX
+
+/* The cause of a change is why the previous holder left (enum lock_end), or one of these. */
+enum {
+    LOCK_CAUSE_ACQUIRED = LOCK_END_EVICTED + 1, /* the lock was free */
+    LOCK_CAUSE_UNSEEN,                          /* the change was at its time or earlier */
+    LOCK_CAUSES = LOCK_END_ADDRESS_TAKEN + 1,
+};
+
+static inline bool lock_cause_is_end(unsigned cause)
+{
+    return cause != LOCK_CAUSE_ACQUIRED && cause != LOCK_CAUSE_UNSEEN;
+}
+
+struct lock_change {
+    uint64_t at_ms;
+    uint64_t fence;   /* of the holder from then on; 0: there is none */
+    uint64_t gap_ms;  /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
+    uint64_t ttl_ms;  /* of the previous holder if its lease expired, else 0 */
+    raft_term term;   /* of the entry */
+    raft_id member;   /* of the holder; 0: not known */
+    raft_id previous; /* the member of the previous holder */
+    uint8_t cause;
+    bool is_evicted; /* the holder was evicted while it waited, so it does not run */
+    bool is_value_cut;
+    uint8_t value_size;
+    uint8_t value[LOCK_HISTORY_VALUE_MAX];
+};
+
+struct lock_log {
+    struct lock_change *changes; /* the oldest first; at least one */
+    uint32_t count, capacity;
+    uint64_t first_ms;          /* since when the name is known */
+    bool is_cut;                /* older changes were dropped */
+    bool has_hole;              /* the lock is free, and may have had holders that were not seen */
+    bool is_abandoned;          /* the lock is free, and seems to be that of a service */
+    uint64_t holders, failures; /* new holders and failed ones, since this process began */
+    uint32_t untold;            /* lock_news.h: the newest changes that it has not handled */
+    mono_ms told_until;         /* and its limit for this lock */
+};
+
+struct lock_record {
+    RB_ENTRY(lock_record) link;
+    struct lock_log *log;  /* may be NULL */
+    uint64_t fence, lease; /* of the holder; 0: the lock is free */
+    uint64_t since_ms;     /* the last change */
+    uint64_t busy_ms;      /* when the lock last ceased to be free */
+    uint64_t ttl_ms;
+    raft_id member;
+    uint8_t cause;   /* of the last change */
+    bool says_why;   /* the holder tells a stop from the end of its work */
+    bool had_waiter; /* since `busy_ms` */
+    uint16_t name_size;
+    uint8_t name[];
+};
+
+RB_HEAD(lock_records, lock_record);
+
+struct lock_search { /* for locks that got their holder while the history did not follow */
+    bool is_on;
+    size_t from_size;
+    uint8_t from[STATE_SHORT_KEY_MAX]; /* the lowest name that it has not reached */
+};
+
+struct lock_history {
+    struct lock_records records;
+    struct lock_record *logged[LOCK_HISTORY_NAMES]; /* those with a log, by name */
+    uint32_t count;
+    uint64_t revision; /* it has the changes up to this one */
+    bool is_current;   /* it was compared with the state, and has seen each entry since */
+    struct lock_search search;
+    uint64_t edits;  /* grows whenever the logs differ */
+    uint64_t untold; /* changes that lock_news.h cannot tell, because no log has them */
+    uint64_t floor, floor_until_ms; /* until then, no log that may be dropped is worth less */
+};
+
+void lock_history_done(struct lock_history *h);
+
+/* Compares the history with a state that it has not followed, as after a start or a snapshot. It
+ * waits while the state is older than the history. Call it in each turn: many locks take several
+ * calls, and after that it costs nothing. */
+void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms);
+/* Right after state_apply(). `is_new`: no earlier process can have applied the entry. */
+void lock_history_applied(struct lock_history *h, const struct state *state,
+                          const struct state_command *command, bool is_new);
+
+const struct lock_record *lock_history_find(const struct lock_history *h, const void *name,
+                                            size_t name_size); /* NULL: none */
+/* The record of the lock that this contestant holds. NULL: the history has another holder. */
+const struct lock_record *lock_history_of(const struct lock_history *h,
+                                          const struct state_kv *holder);
+/* The last change of a held lock, as far as its record has it. Without its key the value is cut. */
+struct lock_change lock_history_last(const struct lock_record *r, const struct state_kv *holder);
+/* For lock_history_file.h: adds a copy of the record, and takes its log. There is space for the
+ * log (asserted). False: the name exists. */
+bool lock_history_restore(struct lock_history *h, const struct lock_record *record,
+                          const void *name);
+
+size_t lock_history_cut(const struct state_kv *kv); /* the size of its value, as it is shown */
+
+#endif

@@ -1,0 +1,179 @@
+/* The size of the body, the body, and a sum that includes format and cluster. The body has the
+ * revision, and then each record with its changes. */
+#include "core/node/locks/lock_history_file.h"
+
+#include <string.h>
+
+#include "base/crc.h"
+#include "base/mem.h"
+
+enum {
+    FORMAT = 0x903,
+    FRAME_BYTES = 4 + 8 + 4,
+    RECORD_BYTES = 2 + 4 * 8 + 2,
+    CHANGE_BYTES = 5 * 8 + 2 * 4 + 4,
+};
+enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
+
+_Static_assert(FRAME_BYTES + LOCK_HISTORY_NAMES * (RECORD_BYTES + STATE_SHORT_KEY_MAX +
+                                                   CHANGE_BYTES + LOCK_HISTORY_VALUE_MAX) <=
+                   LOCK_HISTORY_FILE_MAX,
+               "one change of each lock fits");
+
+static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
+{
+    return crc32c(crc32c(FORMAT, cluster, sizeof *cluster), data, size);
+}
+
+/* ---- Writing ---- */
+
+static uint32_t first_kept(const struct lock_log *log, uint32_t most)
+{
+    return log->count > most ? log->count - most : 0;
+}
+
+static size_t size_with(const struct lock_history *h, uint32_t most)
+{
+    size_t size = FRAME_BYTES;
+
+    for (uint32_t i = 0; i < h->count; i++) {
+        const struct lock_log *log = h->logged[i]->log;
+
+        size += (size_t)RECORD_BYTES + h->logged[i]->name_size;
+        for (uint32_t k = first_kept(log, most); k < log->count; k++) {
+            size += (size_t)CHANGE_BYTES + log->changes[k].value_size;
+        }
+    }
+    return size;
+}
+
+static void put_change(const struct lock_change *c, struct buf *out)
+{
+    buf_put_u64(out, c->at_ms);
+    buf_put_u64(out, c->fence);
+    buf_put_u64(out, c->gap_ms);
+    buf_put_u64(out, c->ttl_ms);
+    buf_put_u64(out, c->term);
+    buf_put_u32(out, c->member);
+    buf_put_u32(out, c->previous);
+    buf_put_u8(out, c->cause);
+    buf_put_u8(out, c->is_evicted);
+    buf_put_u8(out, c->is_value_cut);
+    buf_put_u8(out, c->value_size);
+    buf_put(out, c->value, c->value_size);
+}
+
+static void put_record(const struct lock_record *r, uint32_t most, struct buf *out)
+{
+    const struct lock_log *log = r->log;
+    uint32_t first = first_kept(log, most);
+
+    buf_put_u16(out, r->name_size);
+    buf_put(out, r->name, r->name_size);
+    buf_put_u64(out, r->lease);
+    buf_put_u64(out, r->busy_ms);
+    buf_put_u64(out, r->ttl_ms);
+    buf_put_u64(out, log->first_ms);
+    buf_put_u8(out, (uint8_t)((log->is_cut || first ? IS_CUT : 0) | (log->has_hole ? HAS_HOLE : 0) |
+                              (log->is_abandoned ? IS_ABANDONED : 0) |
+                              (r->says_why ? SAYS_WHY : 0) | (r->had_waiter ? HAD_WAITER : 0)));
+    buf_put_u8(out, (uint8_t)(log->count - first));
+    for (uint32_t i = first; i < log->count; i++) {
+        put_change(&log->changes[i], out);
+    }
+}
+
+void lock_history_encode(const struct lock_history *h, const struct uuid *cluster, struct buf *out)
+{
+    uint32_t most = LOCK_HISTORY_CHANGES;
+    size_t start = out->size;
+
+    while (size_with(h, most) > LOCK_HISTORY_FILE_MAX) {
+        most /= 2;
+    }
+    buf_put_u32(out, (uint32_t)(size_with(h, most) - 2 * sizeof(uint32_t)));
+    buf_put_u64(out, h->revision);
+    for (uint32_t i = 0; i < h->count; i++) {
+        put_record(h->logged[i], most, out);
+    }
+    buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
+}
+
+/* ---- Reading ---- */
+
+static void take_change(struct cursor *in, struct lock_change *c)
+{
+    c->at_ms = cursor_u64(in);
+    c->fence = cursor_u64(in);
+    c->gap_ms = cursor_u64(in);
+    c->ttl_ms = cursor_u64(in);
+    c->term = cursor_u64(in);
+    c->member = cursor_u32(in);
+    c->previous = cursor_u32(in);
+    c->cause = cursor_u8(in);
+    c->is_evicted = cursor_u8(in);
+    c->is_value_cut = cursor_u8(in);
+    c->value_size = cursor_u8(in);
+    const uint8_t *value = cursor_bytes(in, c->value_size);
+
+    in->bad |= c->cause >= LOCK_CAUSES || c->value_size > sizeof c->value;
+    if (!in->bad) {
+        memcpy(c->value, value, c->value_size);
+    }
+}
+
+static bool take_record(struct lock_history *h, struct cursor *in)
+{
+    struct lock_record r = {.name_size = cursor_u16(in)};
+    const uint8_t *name = cursor_bytes(in, r.name_size);
+    struct lock_log log = {0};
+
+    r.lease = cursor_u64(in);
+    r.busy_ms = cursor_u64(in);
+    r.ttl_ms = cursor_u64(in);
+    log.first_ms = cursor_u64(in);
+    unsigned flags = cursor_u8(in);
+    log.count = log.capacity = cursor_u8(in);
+    if (in->bad || r.name_size >= STATE_SHORT_KEY_MAX || log.count == 0 ||
+        log.count > LOCK_HISTORY_CHANGES || h->count == LOCK_HISTORY_NAMES) {
+        return false;
+    }
+    log.changes = mem_zalloc(log.count * sizeof *log.changes);
+    for (uint32_t i = 0; i < log.count; i++) {
+        take_change(in, &log.changes[i]);
+    }
+    const struct lock_change *last = &log.changes[log.count - 1];
+
+    log.is_cut = flags & IS_CUT;
+    log.has_hole = flags & HAS_HOLE;
+    log.is_abandoned = flags & IS_ABANDONED;
+    r.says_why = flags & SAYS_WHY;
+    r.had_waiter = flags & HAD_WAITER;
+    r.fence = last->fence;
+    r.since_ms = last->at_ms;
+    r.member = last->member;
+    r.cause = last->cause;
+    r.log = mem_dup(&log, sizeof log);
+    return lock_history_restore(h, &r, name) && !in->bad;
+}
+
+bool lock_history_decode(struct lock_history *h, const struct uuid *cluster, const void *data,
+                         size_t size)
+{
+    struct cursor all = cursor_over(data, size);
+    size_t bytes = cursor_u32(&all);
+    struct cursor body = cursor_over(cursor_bytes(&all, bytes), bytes);
+    uint32_t stored = cursor_u32(&all);
+
+    if (all.bad || stored != sum(cluster, data, sizeof(uint32_t) + bytes)) {
+        return false;
+    }
+    h->revision = cursor_u64(&body);
+    while (!body.bad && body.left > 0) {
+        body.bad = !take_record(h, &body);
+    }
+    if (body.bad) {
+        lock_history_done(h);
+    }
+    return !body.bad;
+}

@@ -1,0 +1,87 @@
+#include "core/node/locks/lock_news.h"
+
+#include "base/minmax.h"
+#include "core/node/locks/lock_verdict.h"
+
+/* A limit is the time until which the lines so far are paid for. */
+static mono_ms allows_at(mono_ms until, uint32_t burst, uint32_t every_ms)
+{
+    mono_ms credit = (mono_ms)(burst - 1) * every_ms;
+
+    return until > credit ? until - credit : 0;
+}
+
+static void pay(mono_ms *until, mono_ms now, uint32_t every_ms)
+{
+    *until = mono_later(*until, now) + every_ms;
+}
+
+static bool matters(const struct lock_record *r)
+{
+    return r->had_waiter || r->log->is_abandoned || r->log->failures > 0;
+}
+
+/* Returns when the changes that still wait can be told. */
+static mono_ms tell_lock(struct lock_news *news, const struct lock_record *r, mono_ms now,
+                         lock_news_cb *cb, void *arg)
+{
+    struct lock_log *log = r->log;
+    mono_ms *all = &news->told_until[matters(r)];
+
+    while (log->untold > 0) {
+        mono_ms own_at = allows_at(log->told_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS);
+        mono_ms all_at = allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS);
+
+        if (own_at > now || all_at > now) {
+            return mono_later(own_at, all_at);
+        }
+        pay(&log->told_until, now, LOCK_NEWS_EVERY_MS);
+        pay(all, now, LOCK_NEWS_ALL_EVERY_MS);
+        bool is_last = allows_at(log->told_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS) > now ||
+                       allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS) > now;
+        uint32_t back = is_last ? 1 : min_u32(log->untold, log->count);
+
+        cb(arg, r, &log->changes[log->count - back], log->untold - back);
+        log->untold = back - 1;
+    }
+    return UINT64_MAX;
+}
+
+void lock_news_tell(struct lock_news *news, struct lock_history *h, mono_ms now, lock_news_cb *cb,
+                    void *arg)
+{
+    uint32_t first = news->next;
+    mono_ms due = UINT64_MAX;
+
+    if (news->edits == h->edits && (news->due == 0 || now < news->due)) {
+        return;
+    }
+    for (uint32_t i = 0; i < h->count; i++) {
+        const struct lock_record *r = h->logged[(first + i) % h->count];
+        uint32_t untold = r->log->untold;
+
+        if (untold > 0) {
+            due = mono_earlier(due, tell_lock(news, r, now, cb, arg));
+            news->next = r->log->untold < untold ? (first + i + 1) % h->count : news->next;
+        }
+    }
+    news->edits = h->edits;
+    news->due = due == UINT64_MAX ? 0 : due;
+}
+
+uint64_t lock_news_left_out(struct lock_news *news, struct lock_history *h, mono_ms now)
+{
+    uint64_t count = now >= news->counted_until ? h->untold : 0;
+
+    if (count > 0) {
+        h->untold = 0;
+        news->counted_until = now + LOCK_NEWS_EVERY_MS;
+    }
+    return count;
+}
+
+mono_ms lock_news_due(const struct lock_news *news, const struct lock_history *h)
+{
+    return mono_earlier(news->due ? news->due : UINT64_MAX,
+                        h->untold ? news->counted_until : UINT64_MAX);
+}

@@ -1,0 +1,232 @@
+#include "core/node/locks/lock_verdict.h"
+
+#include <inttypes.h>
+
+#include "base/minmax.h"
+#include "core/node/locks/lock_words.h"
+
+enum {
+    MINUTE_MS = 60 * 1000,
+    HOUR_MS = 60 * MINUTE_MS,
+    DAY_MS = 24 * HOUR_MS,
+    WEEK_MS = 7 * DAY_MS,
+    TROUBLE_WORTH = WEEK_MS + DAY_MS, /* more than any lock without trouble */
+    JOB_RELEASES = 2,
+    REPEAT_MS = 3000, /* a release that waited for a leader arrives within this time */
+};
+
+/* The clocks of two leaders may differ. Unlike mono_left(), it takes off no margin. */
+static uint64_t since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms - mono_earlier(then_ms, now_ms);
+}
+
+/* ---- Words ---- */
+
+#define CAUSE(cause, word, reason, place) [cause] = {word, reason, place},
+static const struct {
+    const char *word, *reason, *place;
+} causes[LOCK_CAUSES] = {LOCK_CAUSE_WORDS(CAUSE)};
+#undef CAUSE
+
+const char *lock_verdict_word(const struct lock_change *change)
+{
+    return causes[change->cause].word;
+}
+
+void lock_verdict_put_reason(const struct lock_change *change, const char *name, struct buf *out)
+{
+    const char *place = change->previous ? causes[change->cause].place : NULL;
+
+    buf_put_str(out, causes[change->cause].reason);
+    if (place && name[0]) {
+        buf_printf(out, " %s %s", place, name);
+    } else if (place) {
+        buf_printf(out, " %s node %" PRIu32, place, change->previous);
+    }
+    if (change->is_evicted) {
+        buf_put_str(out, "; this client was evicted while it waited, and does not run");
+    }
+}
+
+/* ---- The gap ---- */
+
+/* The number of changes of leadership up to this end of a holder. 0: this node did not see them. A
+ * node may note a new leader a little after that leader's first entries. */
+static uint32_t leaders_until(const struct leader_history *leaders, const struct lock_change *end)
+{
+    uint32_t count = 0;
+
+    while (count < leaders->count && leader_history_get(leaders, count)->at_ms <= end->at_ms) {
+        count++;
+    }
+    const struct leader_history_change *last =
+        count ? leader_history_get(leaders, count - 1) : NULL;
+    if (!last || !last->leader || last->term >= end->term) {
+        return count;
+    }
+    const struct leader_history_change *next = leader_history_get(leaders, count);
+    return count < leaders->count && next->leader && next->term == end->term ? count + 1 : 0;
+}
+
+/* For how long a lack of leaders may have delayed the end of a holder that began at `begin_ms`. A
+ * release waits for a leader. A lease gets more time from each new one, at most its TTL and a
+ * grace. */
+static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
+                         const struct leader_history *leaders)
+{
+    uint64_t reach_ms = end->ttl_ms ? end->ttl_ms + end->ttl_ms / 2 : REPEAT_MS;
+    uint64_t from_ms = end->at_ms;
+
+    for (uint32_t i = leaders_until(leaders, end); i-- > 0;) {
+        const struct leader_history_change *c = leader_history_get(leaders, i);
+
+        if (c->leader && (c->at_ms <= begin_ms || since(c->at_ms, from_ms) >= reach_ms)) {
+            return end->at_ms - from_ms;
+        }
+        if (c->cause == LEADER_HISTORY_STARTED_UNCLEAN) {
+            break;
+        }
+        if (!c->leader || end->ttl_ms) {
+            from_ms = mono_earlier(from_ms, c->at_ms);
+        }
+    }
+    return LOCK_HISTORY_NO_GAP;
+}
+
+uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
+                              const struct leader_history *leaders)
+{
+    bool was_free = change->cause == LOCK_CAUSE_ACQUIRED;
+
+    if (change->gap_ms == LOCK_HISTORY_NO_GAP || (was_free && change == log->changes)) {
+        return LOCK_HISTORY_NO_GAP;
+    }
+    const struct lock_change *end = was_free ? change - 1 : change;
+    const struct lock_change *begin = end > log->changes && end[-1].term ? end - 1 : NULL;
+
+    if (change->is_evicted || (begin && begin->is_evicted)) {
+        return LOCK_HISTORY_NO_GAP;
+    }
+    uint64_t begin_ms = begin ? begin->at_ms : 0;
+    uint64_t delay_ms = delay_of(end, begin_ms, leaders);
+
+    if (delay_ms == LOCK_HISTORY_NO_GAP) {
+        return begin && begin->term == end->term ? change->gap_ms + end->ttl_ms : delay_ms;
+    }
+    uint64_t lost_ms = min_u64(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms));
+    return change->gap_ms + max_u64(lost_ms, end->ttl_ms);
+}
+
+/* ---- Service or job ---- */
+
+bool lock_verdict_is_failure(const struct lock_change *change)
+{
+    return change->cause == LOCK_END_DIED || change->cause == LOCK_END_EXPIRED ||
+           change->cause == LOCK_END_CHECK_FAILED || change->cause == LOCK_END_ADDRESS_TAKEN;
+}
+
+/* Its holders usually end by themselves, and it was free for longer than it has now been held. */
+static bool is_job(const struct lock_log *log, uint64_t busy_ms)
+{
+    uint32_t releases = 0, others = 0; /* that left it free */
+    uint64_t gap_ms = 0;
+
+    for (uint32_t i = 0; i < log->count; i++) {
+        const struct lock_change *c = &log->changes[i];
+
+        releases += !c->fence && c->cause == LOCK_END_RELEASED;
+        others += !c->fence && c->cause != LOCK_END_RELEASED;
+        gap_ms = c->cause == LOCK_CAUSE_ACQUIRED ? c->gap_ms : gap_ms;
+    }
+    return releases >= JOB_RELEASES && releases > others && gap_ms > busy_ms;
+}
+
+/* The log ends with the present holder. Did the one before it fail, too? */
+static bool failed_before(const struct lock_log *log)
+{
+    return log->count > 1 && lock_verdict_is_failure(&log->changes[log->count - 2]);
+}
+
+bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change)
+{
+    uint64_t busy_ms = since(r->busy_ms + change->ttl_ms, change->at_ms);
+    bool lost_its_lease = r->says_why && change->cause != LOCK_END_DIED;
+
+    switch (change->cause) {
+    case LOCK_END_RELEASED:
+        return !r->says_why && r->had_waiter && busy_ms >= HOUR_MS;
+    case LOCK_END_DIED:
+    case LOCK_END_EXPIRED:
+    case LOCK_END_EVICTED:
+        return r->log->is_abandoned || failed_before(r->log) ||
+               ((r->had_waiter || busy_ms >= MINUTE_MS || lost_its_lease) &&
+                !is_job(r->log, busy_ms));
+    default:
+        return change->cause != LOCK_CAUSE_UNSEEN;
+    }
+}
+
+bool lock_verdict_is_abandoned(const struct lock_record *r, uint64_t now_ms)
+{
+    return !r->fence && r->log->is_abandoned && since(r->since_ms, now_ms) < DAY_MS;
+}
+
+bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
+{
+    return r->fence || since(r->since_ms, now_ms) < HOUR_MS || lock_verdict_is_abandoned(r, now_ms);
+}
+
+/* The time for which the name has been in use. The log of a single holder says little more than its
+ * record, so that time counts only in part. A lock in use is worth more than a short one that is
+ * over. */
+uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
+{
+    const struct lock_log *log = r->log;
+    bool is_abandoned = lock_verdict_is_abandoned(r, now_ms);
+    bool had_several = log->count > (r->fence ? 1U : 2U) || log->is_cut;
+    bool may_flap = log->count >= LOCK_FLAP_FAILURES && since(r->since_ms, now_ms) < LOCK_FLAP_MS;
+
+    if (is_abandoned || (may_flap && lock_verdict_flaps(r, now_ms).is_flapping)) {
+        return TROUBLE_WORTH + min_u64(since(log->first_ms, now_ms), WEEK_MS);
+    }
+    if (r->fence || may_flap) {
+        bool is_wanted = may_flap || r->had_waiter;
+
+        return min_u64(since(log->first_ms, now_ms),
+                       had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
+               (is_wanted ? HOUR_MS : MINUTE_MS);
+    }
+    if (since(r->since_ms, now_ms) > WEEK_MS) {
+        return 0;
+    }
+    return min_u64(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
+}
+
+/* When it last lost a holder. A failure counts as an hour later. */
+uint64_t lock_verdict_claim(const struct lock_record *r)
+{
+    const struct lock_change *c = &r->log->changes[r->log->count - 1];
+
+    if (c->cause == LOCK_CAUSE_ACQUIRED && r->log->count > 1) {
+        c--;
+    }
+    return lock_cause_is_end(c->cause) ? c->at_ms + (lock_verdict_is_failure(c) ? HOUR_MS : 0) : 0;
+}
+
+struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms)
+{
+    struct lock_flaps flaps = {0};
+
+    for (uint32_t i = r->log->count; i-- > 0;) {
+        const struct lock_change *c = &r->log->changes[i];
+
+        if (since(c->at_ms, now_ms) >= LOCK_FLAP_MS) {
+            break;
+        }
+        flaps.holders += c->fence != 0;
+        flaps.failures += lock_verdict_is_failure(c);
+    }
+    flaps.is_flapping = flaps.holders >= LOCK_FLAP_HOLDERS || flaps.failures >= LOCK_FLAP_FAILURES;
+    return flaps;
+}

@@ -1,0 +1,324 @@
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crc.h"
+#include "base/units.h"
+#include "core/node/internal.h"
+
+/* ---- The table ---- */
+
+/* An entry that was not committed may be replaced by one that adds the same id at the same index,
+ * so the store has to match too. */
+static bool belongs_to(const struct member_name *row, const struct raft_member *member)
+{
+    return member && row->id == member->id && row->name.session == member->session &&
+           uuid_equal(&row->store, &member->store);
+}
+
+/* The number of its row; `count`: it has none. */
+static uint32_t place_of(const struct names *t, const struct raft_member *member)
+{
+    uint32_t i = 0;
+
+    while (i < t->count && !belongs_to(&t->rows[i], member)) {
+        i++;
+    }
+    return i;
+}
+
+static const struct peer_name *name_of(const struct names *t, const struct raft_member *member)
+{
+    uint32_t at = place_of(t, member);
+
+    return at < t->count ? &t->rows[at].name : NULL;
+}
+
+static void enter(struct names *t, const struct raft_member *member, uint64_t incarnation,
+                  const char *text)
+{
+    uint32_t at = place_of(t, member);
+    struct member_name *row = &t->rows[at];
+
+    if (!text[0] || at == NAMES_MAX ||
+        (at < t->count && row->name.incarnation == incarnation &&
+         strcmp(row->name.text, text) == 0)) {
+        return;
+    }
+    *row = (struct member_name){.id = member->id,
+                                .store = member->store,
+                                .name = {.session = member->session, .incarnation = incarnation}};
+    (void)snprintf(row->name.text, sizeof row->name.text, "%s", text);
+    t->count += at == t->count;
+    t->edits++;
+}
+
+static void forget_former_members(struct node *n)
+{
+    struct names *t = &n->names;
+
+    for (uint32_t i = t->count; i > 0; i--) {
+        struct member_name *row = &t->rows[i - 1];
+
+        if (!belongs_to(row, membership_find(raft_membership(n->raft), row->id)) &&
+            !belongs_to(row, membership_find(raft_membership_committed(n->raft), row->id))) {
+            *row = t->rows[--t->count];
+            t->edits++;
+        }
+    }
+}
+
+/* ---- Learning ---- */
+
+/* NULL also if the last hello with its id came from another data directory. */
+static const struct node_peer *peer_of(const struct node *n, const struct raft_member *member)
+{
+    const struct node_peer *peer = known_find(n, member->id);
+
+    return peer && uuid_equal(&peer->hello.store, &member->store) ? peer : NULL;
+}
+
+static bool is_newer(const struct names *t, const struct raft_member *member, uint64_t incarnation)
+{
+    const struct peer_name *known = name_of(t, member);
+
+    return !known || incarnation > known->incarnation;
+}
+
+static void learn_from_others(struct node *n, const struct raft_member *member,
+                              const struct uuid *cluster)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *hello = &n->known.items[i].hello;
+        const struct peer_binding *b = known_binding(hello, member->id);
+
+        if (b && uuid_equal(&hello->cluster, cluster) && trust_peer(n, hello->id) &&
+            belongs_to(&(struct member_name){b->id, b->store, b->name}, member) &&
+            is_newer(&n->names, member, b->name.incarnation)) {
+            enter(&n->names, member, b->name.incarnation, b->name.text);
+        }
+    }
+}
+
+static void learn(struct node *n, const struct raft_member *member, const struct uuid *cluster)
+{
+    const struct node_peer *peer = peer_of(n, member);
+
+    if (peer && (peer->up || is_newer(&n->names, member, peer->hello.incarnation))) {
+        enter(&n->names, member, peer->hello.incarnation, peer->hello.name);
+    }
+    if (!peer || !peer->up) {
+        learn_from_others(n, member, cluster);
+    }
+}
+
+void names_turn(struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    uint64_t mark = hash64_mix(hash64_mix(1, n->known.mark), m->index);
+
+    mark = hash64_mix(mark, raft_term_at(n->raft, m->index));
+    mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
+    if (mark == n->names.reviewed) {
+        return;
+    }
+    n->names.reviewed = mark;
+    forget_former_members(n);
+    const struct raft_view view = view_of(n);
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].id != n->config.raft.id) {
+            learn(n, &m->members[i], &view.cluster);
+        }
+    }
+}
+
+void names_note_change(struct node *n, const struct peer_change *change)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), change->id);
+
+    if (change->kind == PEER_CHANGE_INVITE && member && membership_is_invitation(&member->store) &&
+        units_same_address(member->address, change->address) && !name_of(&n->names, member)) {
+        enter(&n->names, member, 0, change->name);
+        n->out.hello_first = true;
+    }
+}
+
+void names_tell(const struct node *n, const struct raft_member *member, struct peer_binding *out)
+{
+    const struct peer_name *name = name_of(&n->names, member);
+    const struct node_peer *peer = peer_of(n, member);
+
+    out->name = name ? *name : (struct peer_name){0};
+    out->is_linked = peer && peer->up;
+}
+
+/* ---- Looking up ---- */
+
+const char *node_member_name(const struct node *n, raft_id id)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+
+    if (id == n->config.raft.id) {
+        return n->config.name;
+    }
+    member = member ? member : membership_find(raft_membership_committed(n->raft), id);
+    const struct peer_name *name = name_of(&n->names, member);
+    if (name) {
+        return name->text;
+    }
+    /* a founder before the formation, a removed node, or a hello of this turn */
+    const struct node_peer *peer = member ? peer_of(n, member) : known_find(n, id);
+    return peer ? peer->hello.name : "";
+}
+
+static uint32_t members_named(const struct node *n, const char *name, raft_id *ids)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (strcmp(node_member_name(n, m->members[i].id), name) == 0) {
+            ids[count++] = m->members[i].id;
+        }
+    }
+    return count;
+}
+
+raft_id node_member_named(const struct node *n, const char *name)
+{
+    raft_id ids[RAFT_MEMBERS_MAX];
+
+    return members_named(n, name, ids) == 1 ? ids[0] : 0;
+}
+
+void node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE])
+{
+    raft_id ids[RAFT_MEMBERS_MAX];
+    uint32_t count = members_named(n, name, ids);
+
+    if (count > 1) {
+        (void)snprintf(why, NODE_MESSAGE_SIZE,
+                       "%" PRIu32 " members have the name '%s', %snodes %" PRIu32 " and %" PRIu32
+                       ": give an id instead",
+                       count, name, count > 2 ? "among them " : "", ids[0], ids[1]);
+    } else if (members_named(n, "", ids)) {
+        (void)snprintf(why, NODE_MESSAGE_SIZE,
+                       "no member is known by the name '%s', and the name of node %" PRIu32
+                       " is not known here: give an id instead (raftctl members)",
+                       name, ids[0]);
+    } else {
+        (void)snprintf(why, NODE_MESSAGE_SIZE,
+                       "no member has the name '%s': raftctl members shows the names and ids",
+                       name);
+    }
+}
+
+/* ---- The name of an invitation ---- */
+
+enum { LEARN_TIMEOUTS = 2 }; /* election timeouts for which a new leader waits for unknown names */
+
+/* The member with that name; or the same invitation, if it has another name. 0: none. */
+static raft_id rival_of(const struct node *n, const struct peer_change *change)
+{
+    const struct raft_member *own = membership_find(raft_membership(n->raft), change->id);
+    const struct peer_name *name = name_of(&n->names, own);
+    raft_id ids[RAFT_MEMBERS_MAX];
+
+    if (own && !membership_is_invitation(&own->store)) {
+        return 0;
+    }
+    if (name) {
+        return strcmp(name->text, change->name) != 0 ? change->id : 0;
+    }
+    return members_named(n, change->name, ids) ? ids[0] : 0;
+}
+
+int names_check_change(const struct node *n, const struct peer_change *change,
+                       char why[PEER_WHY_SIZE])
+{
+    raft_id ids[RAFT_MEMBERS_MAX];
+
+    if (change->kind != PEER_CHANGE_INVITE || !change->name[0]) {
+        return 0;
+    }
+    raft_id rival = rival_of(n, change);
+    if (!rival) {
+        mono_ms until = n->led_since + LEARN_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+        return n->now < until && members_named(n, "", ids) ? -RD_ENOT_READY : 0;
+    }
+    (void)snprintf(why, PEER_WHY_SIZE,
+                   "node %" PRIu32 " has the name '%s' already: choose another name and address, "
+                   "or first run: raftctl remove-server %" PRIu32,
+                   rival, node_member_name(n, rival), rival);
+    /* a pending change may be undone, or may free the name */
+    return core_may_change(n) ? -RD_EALREADY_MEMBER : -RD_ENOT_READY;
+}
+
+/* ---- Bytes: the number of rows, the rows, and a sum that includes format and cluster ---- */
+
+enum { FORMAT = 1, ROW_BYTES_MAX = 4 + sizeof(struct uuid) + 8 + 8 + 1 + PEER_NAME_SIZE - 1 };
+_Static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 <= NODE_NAMES_BYTES_MAX, "all rows are read");
+
+static uint32_t sum(const struct node *n, const void *data, size_t size)
+{
+    const struct raft_view view = view_of(n);
+
+    return crc32c(crc32c(FORMAT, &view.cluster, sizeof view.cluster), data, size);
+}
+
+uint64_t node_names_edits(const struct node *n)
+{
+    return n->names.edits;
+}
+
+void node_save_names(const struct node *n, struct buf *out)
+{
+    size_t start = out->size;
+
+    buf_put_u8(out, (uint8_t)n->names.count);
+    for (uint32_t i = 0; i < n->names.count; i++) {
+        const struct member_name *row = &n->names.rows[i];
+
+        buf_put_u32(out, row->id);
+        buf_put(out, row->store.bytes, sizeof row->store.bytes);
+        buf_put_u64(out, row->name.session);
+        buf_put_u64(out, row->name.incarnation);
+        buf_put_u8(out, (uint8_t)strlen(row->name.text));
+        buf_put_str(out, row->name.text);
+    }
+    buf_put_u32(out, sum(n, out->data + start, out->size - start));
+}
+
+/* False also for what a hello cannot carry. */
+static bool read_row(struct cursor *c, struct member_name *row)
+{
+    *row = (struct member_name){.id = cursor_u32(c)};
+    cursor_copy(c, &row->store, sizeof row->store);
+    row->name.session = cursor_u64(c);
+    row->name.incarnation = cursor_u64(c);
+    size_t size = cursor_u8(c);
+    const uint8_t *text = cursor_bytes(c, size);
+
+    if (c->bad || size >= sizeof row->name.text || row->name.incarnation > INT64_MAX) {
+        return false;
+    }
+    memcpy(row->name.text, text, size);
+    return true;
+}
+
+bool node_restore_names(struct node *n, const void *data, size_t size)
+{
+    struct cursor c = cursor_over(data, size);
+    uint32_t count = cursor_u8(&c);
+    bool is_whole = count <= NAMES_MAX;
+
+    for (uint32_t i = 0; is_whole && i < count; i++) {
+        is_whole = read_row(&c, &n->names.rows[i]);
+    }
+    uint32_t expected = sum(n, data, size - c.left);
+    is_whole = is_whole && cursor_u32(&c) == expected && !c.bad;
+    n->names.count = is_whole ? count : 0;
+    n->names.edits += !is_whole; /* so that such bytes are replaced */
+    n->names.reviewed = 0;
+    return is_whole;
+}

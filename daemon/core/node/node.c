@@ -1,0 +1,474 @@
+/* The life of a node, and its turn: takes events, steps the other files in order, returns the
+ * output. */
+#include "core/node/node.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+struct node *node_new(const struct node_config *config, raft_load_cb *load, void *load_arg)
+{
+    struct node *n = mem_zalloc(sizeof *n);
+
+    rd_assert(config->apply_max > 0);
+    n->config = *config;
+    n->config.raft.announcement = config->logs_no_renewals ? 0 : STOPWATCH_START;
+    n->raft = raft_new(&n->config.raft, load, load_arg);
+    n->state = state_new();
+    n->wake_by = UINT64_MAX;
+    reads_init(n);
+    writes_init(n);
+    n->locks = mem_zalloc(sizeof *n->locks);
+    return n;
+}
+
+void node_free(struct node *n)
+{
+    if (!n) {
+        return;
+    }
+    output_free(n);
+    if (n->saving.under_way) {
+        raft_save_done(&n->saving.batch.save);
+    }
+    effects_done(&n->fx);
+    writes_free(n);
+    stopwatches_clear(n);
+    leases_free(n);
+    keepalives_free(n);
+    reads_free(n);
+    change_client_free(n);
+    change_leader_free(n);
+    report_free(n);
+    refusals_free(n);
+    known_free(n);
+    buf_done(&n->scratch);
+    apply_free(n);
+    state_free(n->state);
+    checkpoint_free(n);
+    trim_free(n);
+    snapshot_send_free(n);
+    snapshot_receive_free(n);
+    raft_free(n->raft);
+    mem_free(n);
+}
+
+void node_restore_hard(struct node *n, const struct uuid *cluster, raft_term term, raft_id vote,
+                       uint32_t loyal_ms)
+{
+    raft_restore_hard(n->raft, cluster, term, vote, loyal_ms);
+}
+
+int node_restore_base(struct node *n, const struct raft_point *base)
+{
+    return raft_restore_base(n->raft, base);
+}
+
+int node_restore_entry(struct node *n, const struct raft_entry *entry)
+{
+    trim_count(n, entry);
+    int code = raft_restore_entry(n->raft, entry);
+    if (code == 0) {
+        level_note(n, entry);
+        stopwatches_restore(n, entry);
+    }
+    return code;
+}
+
+void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
+{
+    n->now = n->started = now;
+    state_set_history_bytes(n->state, n->config.history_bytes);
+    formation_init(n, fresh_cluster);
+    trim_forget_after(n, n->checkpoint.index);
+    n->found = view_of(n);
+    stopwatches_resume(n);
+    raft_start(n->raft, now);
+    n->hello_mark = hello_mark(n);
+    node_public_get(n, now, &n->seen);
+}
+
+/* ---- Between the files ---- */
+
+static void note_offer(struct node *n, const struct raft_msg *m)
+{
+    if (m->type == RAFT_MSG_TIMEOUT_NOW && m->term >= n->offer.term) {
+        n->offer = (struct leader_history_offer){.term = m->term, .to = n->config.raft.id};
+    } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term > n->offer.term + 1) {
+        n->offer = (struct leader_history_offer){.term = m->term - 1, .to = m->from};
+    }
+}
+
+/* A Raft message of the process whose hello this node has. */
+static bool is_from_process(const struct node *n, raft_id from, const struct peer_msg *msg)
+{
+    return msg->type == PEER_RAFT && msg->raft.from == from && !promises_is_late(n, from, msg);
+}
+
+static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
+{
+    switch (msg->type) {
+    case PEER_RAFT:
+        if (is_from_process(n, from, msg)) {
+            contact_heard(n, from);
+            slowness_note(n, &msg->raft);
+            note_offer(n, &msg->raft);
+            core_step(n, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &msg->raft});
+            lag_note(n, &msg->raft);
+            for (uint32_t i = 0; i < msg->raft.entries_count; i++) {
+                level_note(n, &msg->raft.entries[i]);
+            }
+        }
+        break;
+    case PEER_FORWARD:
+        proposals_on_forward(n, from, &msg->forward);
+        break;
+    case PEER_FORWARD_REPLY:
+        writes_on_reply(n, from, &msg->forward_reply);
+        break;
+    case PEER_PROGRESS_ASK:
+        report_on_ask(n, from, &msg->progress_ask);
+        break;
+    case PEER_PROGRESS:
+        report_on_answer(n, from, msg->progress);
+        break;
+    case PEER_CHANGE:
+        change_leader_on_ask(n, from, msg->change);
+        break;
+    case PEER_CHANGE_REPLY:
+        change_client_on_reply(n, from, msg->change_reply);
+        break;
+    case PEER_LEASES:
+        if (msg->leases->is_reply) {
+            keepalives_on_reply(n, msg->leases);
+        } else {
+            leases_on_ask(n, from, msg->leases);
+        }
+        break;
+    case PEER_HELLO:
+    case PEER_REFUSAL:
+        break; /* net/ takes these */
+    }
+}
+
+/* The effects of a step, besides messages. */
+static void hand_on_effects(struct node *n)
+{
+    struct raft_effects *fx = &n->fx;
+    const struct raft_msg *snapshot = fx->snapshot;
+
+    fx->snapshot = NULL;
+    if (snapshot) {
+        if (snapshot->type == RAFT_MSG_SNAPSHOT) {
+            snapshot_receive_take(n, snapshot);
+        } else {
+            snapshot_send_answered(n, snapshot);
+        }
+    }
+    for (uint32_t i = 0; i < fx->reads_count; i++) {
+        reads_on_index(n, &fx->reads[i]);
+        leases_on_index(n, &fx->reads[i]);
+    }
+    fx->reads_count = 0;
+    if (fx->transfer_ended) {
+        fx->transfer_ended = false;
+        handover_ended(n, fx->transfer_code, &fx->transfer_why);
+    }
+}
+
+/* Messages from this node to itself: it may be the leader and also the node that a client talks
+ * to. */
+static void hand_on_own_messages(struct node *n)
+{
+    for (uint32_t i = 0; i < n->output.to_self.count; i++) { /* more may be added meanwhile */
+        struct peer_msg msg = n->output.to_self.items[i].msg;
+        deliver(n, n->config.raft.id, &msg);
+        peer_msg_done(&msg);
+    }
+    n->output.to_self.count = 0;
+}
+
+/* Passes on what one file has for another, so that calls between the files go one way. */
+static void hand_on(struct node *n)
+{
+    struct handover_end end;
+
+    hand_on_effects(n);
+    if (handover_take_end(n, &end)) {
+        change_leader_handed_over(n, &end);
+    }
+    hand_on_own_messages(n);
+}
+
+/* ---- Input of a turn ---- */
+
+bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
+{
+    mono_ms gap = now > n->now ? now - n->now : 0;
+
+    stopwatches_begin(n, gap);
+    leases_begin(n, gap);
+    n->now += gap;
+    n->wall_ms = wall_ms;
+    /* It may win in this turn, and get a request before the end of it. */
+    if (view_of(n).state != RAFT_LEADER) {
+        n->led_since = n->now;
+    }
+    n->late_ms = n->now > n->wake_by ? n->now - n->wake_by : 0;
+    /* Much later than the deadline: the process was stopped meanwhile (trap 33). */
+    bool paused = n->late_ms > n->config.raft.election_timeout_ms;
+    if (paused) {
+        core_step(n, &(struct raft_event){.type = RAFT_EV_PAUSED});
+        hand_on(n);
+    }
+    return paused;
+}
+
+bool node_message(struct node *n, raft_id from, struct peer_msg *msg)
+{
+    bool believed = msg->type != PEER_RAFT || raft_believes(n->raft, &msg->raft);
+
+    if (believed && is_from_process(n, from, msg)) {
+        promises_note(n, &msg->raft); /* it binds the sender, whether or not that is a member */
+    }
+    if (believed && trust_peer(n, from)) {
+        deliver(n, from, msg);
+        hand_on(n); /* now, because a snapshot's piece is borrowed from the message */
+    }
+    peer_msg_done(msg);
+    return believed;
+}
+
+void node_persisted(struct node *n, uint64_t batch_seq)
+{
+    const struct raft_save *save = &n->saving.batch.save;
+
+    rd_assert(n->saving.under_way && batch_seq == n->saving.batch.seq);
+    struct raft_event event = {.type = RAFT_EV_PERSISTED,
+                               .persisted = {.index = save->last, .entry_term = save->last_term}};
+    n->saving.under_way = false;
+    n->saving.ended_at = n->now;
+    output_release(n);
+    raft_save_done(&n->saving.batch.save);
+    core_step(n, &event);
+    hand_on(n);
+}
+
+void node_set_stall_timeout(struct node *n, uint32_t ms)
+{
+    raft_set_stall_timeout(n->raft, ms);
+}
+
+void node_disk(struct node *n, bool stalled)
+{
+    n->disk.is_stalled = stalled;
+    disk_probe_tell_stall(n);
+    hand_on(n);
+}
+
+void node_set_space(struct node *n, const struct node_space *space)
+{
+    n->disk.space = *space;
+}
+
+void node_set_log_use(struct node *n, uint64_t used, uint64_t limit)
+{
+    rd_assert(limit == 0 || limit >= 100); /* messages have percentages of it */
+    n->disk.log_used = used;
+    n->disk.log_limit = limit;
+}
+
+void node_set_disk(struct node *n, enum peer_disk disk)
+{
+    n->disk.state = disk;
+}
+
+void node_cancel(struct node *n, uint64_t token)
+{
+    (void)(bootstrap_cancel(n, token) || writes_cancel(n, token) || reads_cancel(n, token) ||
+           change_client_cancel(n, token) || report_cancel(n, token) ||
+           keepalives_cancel(n, token));
+    n->wake_by = node_deadline(n); /* the next turn may be later now, which is no pause */
+}
+
+/* ---- End of a turn ---- */
+
+static void take_batch(struct node *n)
+{
+    if (n->saving.under_way ||
+        !raft_save_take(n->raft, n->config.batch_bytes_max, &n->saving.batch.save)) {
+        return;
+    }
+    n->saving.batch.seq = ++n->saving.seq;
+    n->saving.under_way = true;
+    n->out.batch = &n->saving.batch;
+    /* else it is only a part, and the waiting messages need the rest */
+    if (!raft_save_promises(n->raft)) {
+        output_batch_left(n);
+    }
+}
+
+bool node_is_retired(const struct node *n)
+{
+    bool has_requests = n->writes.open || n->reads.count || n->changes.count || n->report.count ||
+                        n->keepalives.count;
+
+    return n->handover.retiring &&
+           ((handover_is_idle(n) && !has_requests) || n->now >= n->handover.retire_deadline);
+}
+
+static bool public_differs(const struct node_public *a, const struct node_public *b)
+{
+    return a->state != b->state || a->role != b->role || a->is_leader != b->is_leader ||
+           a->leader != b->leader || a->term != b->term || a->fence != b->fence;
+}
+
+static bool leads(const struct node_public *p)
+{
+    return p->state == NODE_LEADER || p->state == NODE_HANDING_OVER;
+}
+
+static void note_own_offer(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    if (view.transfer_sent) {
+        n->offer = (struct leader_history_offer){.term = view.term, .to = view.transfer};
+    }
+}
+
+static void note_slow_election(struct node *n)
+{
+    size_t used = strlen(n->out.reason);
+    char slow[SLOWNESS_TEXT_SIZE];
+
+    if (used && slowness_of_votes(n, n->now, slow, sizeof slow)) {
+        (void)snprintf(n->out.reason + used, sizeof n->out.reason - used, ", slowly: %s", slow);
+    }
+}
+
+static void note_changes(struct node *n)
+{
+    struct node_public now_public;
+    uint64_t mark = hello_mark(n);
+
+    if (leads(&n->seen)) {
+        n->led_at = n->now;
+    }
+    node_public_get(n, n->now, &now_public);
+    if (leads(&now_public) && !leads(&n->seen)) {
+        note_slow_election(n);
+    }
+    if (now_public.state == NODE_HANDING_OVER) {
+        note_own_offer(n);
+    }
+    n->out.changed = public_differs(&n->seen, &now_public);
+    n->seen = now_public;
+    n->out.hello_changed = mark != n->hello_mark;
+    n->hello_mark = mark;
+    n->out.targets_changed = targets_review(n);
+}
+
+static void tick(struct node *n)
+{
+    if (n->now >= raft_deadline(n->raft)) {
+        core_step(n, &(struct raft_event){.type = RAFT_EV_TICK});
+        hand_on(n);
+        handover_notice(n);
+    }
+}
+
+static void flush_core(struct node *n)
+{
+    core_step(n, &(struct raft_event){.type = RAFT_EV_FLUSH});
+}
+
+/* The end of a turn, in this order. After each step, its results are passed on. */
+typedef void turn_step(struct node *n);
+
+static turn_step *const steps[] = {
+    known_update_lease_base, /* first: leases depend on it, and the membership may have changed */
+    contact_tell_disks,
+    formation_turn,
+    tick,               /* before requests are sent to a leader whose time is over */
+    change_client_turn, /* sends changes to the leader, which may be this node */
+    change_leader_turn, /* the leader's next step for each change */
+    address_turn,       /* only while no change is under way */
+    invitations_turn,
+    handover_retire_turn,
+    handover_space_turn,
+    handover_links_turn,
+    keepalives_turn,       /* before leases expire: this node may be the leader */
+    leases_turn,           /* revocations go before the writes that wait */
+    writes_turn,           /* after hand-overs have begun, because these hold writes back */
+    reads_ask,             /* one question for all reads of this turn */
+    disk_probe_tell_stall, /* after all proposals */
+    flush_core,            /* after all proposals, so they leave in one message */
+    snapshot_send_turn,    /* after entries, which matter more than snapshots */
+    snapshot_receive_turn,
+    trim_turn, /* before the batch, which deletes the trimmed entries */
+    disk_probe_turn,
+    take_batch,    /* the caller writes it after node_end() */
+    apply_turn,    /* after snapshot_receive_turn(): a snapshot may replace the state */
+    lag_turn,      /* after all that this turn has applied */
+    handover_turn, /* after the successor's first commit was applied */
+    reads_serve,   /* from the state of this turn */
+    leases_serve,
+    link_reports_turn,
+    report_turn,
+    bootstrap_turn,
+    names_turn,   /* after all changes of the membership */
+    note_changes, /* last: compares this turn with the one before */
+};
+
+struct node_out *node_end(struct node *n)
+{
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        steps[i](n);
+        hand_on(n);
+    }
+    for (uint32_t i = 0; i < n->out.answers_count; i++) {
+        n->out.answers[i].leader = n->seen.leader;
+    }
+    n->wake_by = node_deadline(n);
+    return &n->out;
+}
+
+/* When the result of node_public_get() changes without an event: a lease expires, or the leader
+ * counts as silent. */
+static mono_ms public_deadline(const struct node *n)
+{
+    if (n->seen.is_leader) {
+        return n->now + n->seen.lease_remaining_ms;
+    }
+    if (raft_claim_remaining(n->raft, n->now)) { /* the last millisecond, which no client gets */
+        return n->now + 1;
+    }
+    const struct raft_view view = view_of(n);
+    if (view.state == RAFT_LEADER && view.claims_after > n->now) {
+        return view.claims_after;
+    }
+    return n->seen.leader ? view.leader_contact + n->config.raft.election_timeout_ms : UINT64_MAX;
+}
+
+mono_ms node_deadline(const struct node *n)
+{
+    if (apply_is_behind(n) || (!n->saving.under_way && raft_save_wanted(n->raft))) {
+        return n->now;
+    }
+    mono_ms deadline = raft_deadline(n->raft);
+    deadline = mono_earlier(deadline, writes_deadline(n));
+    deadline = mono_earlier(deadline, reads_deadline(n));
+    deadline = mono_earlier(deadline, leases_deadline(n));
+    deadline = mono_earlier(deadline, keepalives_deadline(n));
+    deadline = mono_earlier(deadline, report_deadline(n));
+    deadline = mono_earlier(deadline, change_client_deadline(n));
+    deadline = mono_earlier(deadline, change_leader_deadline(n));
+    deadline = mono_earlier(deadline, handover_deadline(n));
+    deadline = mono_earlier(deadline, snapshot_send_deadline(n));
+    deadline = mono_earlier(deadline, bootstrap_deadline(n));
+    deadline = mono_earlier(deadline, disk_probe_deadline(n));
+    deadline = mono_earlier(deadline, public_deadline(n));
+    return mono_later(deadline, n->now);
+}

@@ -1,0 +1,488 @@
+/* node.h - one node without its I/O: the consensus core, the replicated state, and the requests
+ * of clients.
+ *
+ * Pure: the daemon (raftd/) and the simulator (tests/sim) run the same code. It does steps 3 and
+ * 4 of the turn: it steps the core, holds messages back until what they say is durable, applies
+ * committed entries, and answers clients.
+ *
+ * One turn:  node_begin(now); then any number of node_message(), node_write(), node_persisted()
+ *            and the like; then node_end(). The caller takes messages, batch and answers from
+ *            the output, then calls node_out_clear().
+ * Threads:   one node, one thread.
+ * Ownership: stated at each function; output is borrowed until node_out_clear(). */
+#ifndef RAFTD_CORE_NODE_NODE_H
+#define RAFTD_CORE_NODE_NODE_H
+
+#include "core/node/leader_history.h"
+#include "core/node/types.h"
+#include "core/raft/raft.h"
+#include "core/state/answer.h"
+#include "core/state/state.h"
+#include "core/state/stream.h"
+
+struct node;
+
+enum {
+    NODE_LOG_FULL_PERCENT = 90, /* of the log's limit: above it, writes are refused */
+    /* of the reserve of a low disk: for terms, votes, no-ops and memberships */
+    NODE_SPACE_KEPT_BYTES = 256 << 10,
+};
+
+struct node_config {
+    struct raft_config raft;
+    uint64_t incarnation;     /* of this process, counted by the store */
+    uint64_t process;         /* random number of this process; not 0 */
+    uint64_t state_bytes_max; /* quota written into entries while this node leads */
+    uint64_t history_bytes;   /* state_set_history_bytes() */
+    uint32_t apply_max;       /* entries applied per turn */
+    uint64_t batch_bytes_max; /* payload of one batch */
+    bool keeps_rows; /* the caller stores the rows of the state: see node_checkpoint_take() */
+    uint64_t log_keep_entries; /* applied entries that stay in the log for slow followers */
+    uint64_t log_away_entries; /* a leader keeps up to this many more for a member that is away */
+    uint64_t log_keep_bytes;   /* about as many bytes of them at most; only with keeps_rows */
+    uint64_t log_hold_bytes;   /* the same limit for members that answer and still need them */
+    uint32_t probe_ms; /* an empty batch tests a disk that was idle for this long; 0: never */
+    uint32_t piece_bytes_max; /* of a snapshot, in one message; at least one row */
+    char name[PEER_NAME_SIZE];
+    char uri[PEER_URI_SIZE];
+    char api_url[PEER_URL_SIZE];
+    char address[RAFT_ADDRESS_SIZE]; /* the advertised address */
+    char version[PEER_VERSION_SIZE];
+    char cluster_name[PEER_NAME_SIZE];
+    bool is_prepared;       /* by raftctl init or join, for a cluster that exists: it founds none */
+    bool has_no_tls;        /* no certificate proves the id of a sender (trust.c) */
+    bool founds_at_level_1; /* as raftd 0.1.0 and 0.2.0 do: for tests of their clusters */
+    bool logs_no_renewals;  /* the same, when it leads (stopwatches.h) */
+    uint32_t founders_count; /* the `member` lines by ascending id, this node included; 0: none */
+    struct {
+        raft_id id;
+        char address[RAFT_ADDRESS_SIZE];
+    } founders[RAFT_VOTERS_MAX];
+};
+
+/* ---- Output of a turn ---- */
+
+struct node_send {
+    raft_id to;
+    struct peer_msg msg; /* owned by the output */
+};
+
+enum { NODE_MESSAGE_SIZE = PEER_WHY_SIZE, NODE_FATAL_SIZE = 640 };
+
+struct node_answer { /* each request gets exactly one final answer, unless it was cancelled */
+    uint64_t token;
+    int code;                   /* 0, or negative RD_E... */
+    bool more;                  /* a change: this is only its progress, the final answer follows */
+    raft_id leader;             /* known leader, 0: none */
+    struct state_result result; /* writes */
+    /* -RD_ENO_SPACE of the state: the quota of the leader that took this write; 0: only that
+     * leader knows it, or the write could use the reserve */
+    uint64_t quota;
+    struct peer_change_reply *change; /* a change: its result or its progress; else NULL */
+    struct state_answer *found;       /* node_transact(), if it was applied; else NULL */
+    struct peer_leases *leases;       /* node_renew_lease() and node_time_leases(), with code 0 */
+    char message[NODE_MESSAGE_SIZE];  /* refusals: the reason, with numbers */
+};
+
+/* How a snapshot ended that this leader sent */
+enum node_snapshot_end {
+    NODE_SNAPSHOT_INSTALLED = 1,
+    NODE_SNAPSHOT_REFUSED, /* the receiver cannot use it */
+    NODE_SNAPSHOT_GIVEN_UP,
+};
+
+struct node_batch { /* what becomes durable together */
+    uint64_t seq;   /* counts up from 1; node_persisted() repeats it */
+    struct raft_save save;
+};
+
+struct node_out {
+    struct node_send *sends;
+    uint32_t sends_count, sends_capacity;
+    struct node_answer *answers;
+    uint32_t answers_count, answers_capacity;
+    /* to be written now, or NULL; valid until its node_persisted() */
+    const struct node_batch *batch;
+    bool changed; /* node_public_get() may give another result */
+    /* node_hello_get() may give another result: send the new hello where it differs.
+     * node_hello_check() may also refuse a connected peer now */
+    bool hello_changed;
+    /* send the hello before the messages of this turn: a member was restarted, and has to learn
+     * what this node remembers of its promises */
+    bool hello_first;
+    bool targets_changed;       /* node_targets() gives another result */
+    char reason[PEER_WHY_SIZE]; /* why the role changed last, with numbers; "": it did not change */
+    struct {
+        bool over; /* a hand-over of this leader has ended, or the leader stops without one */
+        int code;  /* 0: another node leads */
+        raft_id to;
+        raft_term term;
+        char why[PEER_WHY_SIZE]; /* why the hand-over failed */
+    } handover;
+    struct { /* a hand-over has begun, because only the successor reaches this member; 0: none */
+        raft_id member, successor;
+    } stranded;
+    struct {
+        enum node_snapshot_end how; /* 0: none ended. If several ended in one turn: the last one */
+        raft_id to;
+        raft_index index;
+        uint64_t bytes; /* bytes of it that were sent */
+        uint64_t took_ms;
+    } snapshot;
+    int fatal; /* negative code: stop the process; see fatal_why */
+    char fatal_why[NODE_FATAL_SIZE];
+};
+
+/* ---- The state, written behind ---- */
+
+struct node_mark {        /* the point and the sums of a state */
+    struct raft_point at; /* index 0: nothing was applied yet */
+    uint64_t revision, digest;
+    bool installed; /* it was received as a snapshot: the log may end before it */
+};
+
+struct node_checkpoint {
+    unsigned level;         /* of the state */
+    bool anew;              /* `rows` is the whole state: delete all older rows */
+    struct state_rows rows; /* of several rows with one key, the last one counts */
+    struct node_mark mark;
+    struct buf summary; /* for node_restore_summary() */
+};
+
+/* Are there changes to checkpoint? Only with config.keeps_rows, while no checkpoint is under way,
+ * and if our log holds durably what was applied. */
+bool node_checkpoint_wanted(const struct node *n);
+/* The changes. Only if node_checkpoint_wanted(). Valid until node_checkpointed() or
+ * node_checkpoint_failed(). */
+const struct node_checkpoint *node_checkpoint_take(struct node *n);
+void node_checkpointed(struct node *n); /* the checkpoint is durable */
+void node_checkpoint_failed(
+    struct node *n); /* none of it was stored: the next checkpoint includes it */
+uint64_t
+node_checkpoint_bytes(const struct node *n); /* size of the changes for the next checkpoint */
+/* the checkpoint is a snapshot that this node waits for */
+bool node_checkpoint_is_urgent(const struct node *n);
+/* the stored rows are as of this entry; 0: there are none */
+raft_index node_checkpointed_to(const struct node *n);
+/* The log holds much more than it should, because what was applied is not checkpointed yet or
+ * because a member lags. */
+bool node_log_is_long(const struct node *n);
+
+/* ---- Snapshots: rows on disk, for members that need entries which the log no longer has ---- */
+
+/* How the node reads the checkpointed rows. Called on the node's thread, within its turn. */
+struct node_source {
+    void *arg;
+    /* Open a snapshot for node `to`. Later checkpoints do not change it. `mark` gets its point,
+     * with a reference. NULL: not possible now. */
+    void *(*open)(void *arg, raft_id to, struct node_mark *mark);
+    /* Append the next rows (stream_put_row()), about `bytes_max` and at least one row. 1: there
+     * are more; 0: these were the last; negative: the snapshot was closed, start again. */
+    int (*read)(void *arg, void *snapshot, size_t bytes_max, struct buf *out);
+    void (*close)(void *arg, void *snapshot);
+};
+
+/* The head of its stream; borrows the membership. */
+void node_mark_head(const struct node_mark *mark, struct stream_head *out);
+
+/* ---- Life ---- */
+
+struct node *node_new(const struct node_config *config, raft_load_cb *load, void *load_arg);
+void node_set_source(struct node *n, const struct node_source *source); /* before node_start() */
+void node_close_source(struct node *n); /* the source is about to be freed: stop reading from it */
+void node_free(struct node *n);
+
+/* What the store holds: once, before node_start(), in this order. All arguments are borrowed. */
+void node_restore_hard(struct node *n, const struct uuid *cluster, raft_term term, raft_id vote,
+                       uint32_t loyal_ms);
+int node_restore_base(struct node *n, const struct raft_point *base);   /* 0 or -RD_ECORRUPT */
+int node_restore_entry(struct node *n, const struct raft_entry *entry); /* 0 or -RD_ECORRUPT */
+/* Then the state: first every row, then, after the entries, its mark. This is optional while the
+ * log still has its first entry: then the state is built again from the log. -RD_ECORRUPT: the
+ * rows are damaged, do not fit the mark, or are as of an entry that the log does not hold. Then
+ * call node_restore_anew(), which empties the state. */
+int node_restore_row(struct node *n, const void *key, size_t key_size, const void *value,
+                     size_t value_size);
+int node_restore_applied(struct node *n, const struct node_mark *mark);
+void node_restore_anew(struct node *n);
+/* Then, and optional: the summary of the checkpoint. One that does not fit is ignored. */
+void node_restore_summary(struct node *n, const void *data, size_t size);
+/* Last, and optional: what node_save_history() gave at an earlier stop. NULL, or why it is not
+ * used. */
+const char *node_restore_history(struct node *n, const void *data, size_t size);
+void node_save_history(const struct node *n, size_t size_max, struct buf *out); /* saved_encode() */
+/* fresh_cluster: random; the cluster id if this node founds a cluster. */
+void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster);
+
+/* ---- The turn ---- */
+
+/* wall_ms: the date for new entries; no decision depends on it. True: the process did not run
+ * for an election timeout or longer, so a slow operation in that time says nothing of the disk. */
+bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms);
+struct node_out *node_end(struct node *n);
+void node_out_clear(struct node *n);
+/* When the next turn has to start; `now` if there is work left. UINT64_MAX: never. */
+mono_ms node_deadline(const struct node *n);
+
+/* A decoded peer message (not a hello). The node takes what the message owns. `from`: the node
+ * at the other end of the link. False: the message was ignored, because its numbers are
+ * impossible (raft_believes()). */
+bool node_message(struct node *n, raft_id from, struct peer_msg *msg);
+/* May this node talk to the sender of the hello? 0, or a negative code and the `refusal` to
+ * send, whose sentence fits both nodes' logs. Changes nothing. */
+int node_hello_check(const struct node *n, const struct peer_hello *hello,
+                     struct peer_refusal *refusal);
+/* Is it not from a node, but from raftctl join? Then the refusal answers about its invitation. */
+bool node_hello_is_question(const struct peer_hello *hello);
+/* What the sender of a hello that passed node_hello_check() is to this node. The cluster id
+ * proves a member: it is random and only members get it. Ids and store ids are no secrets. */
+enum node_relation {
+    NODE_STRANGER, /* gets no information on the cluster */
+    /* one of our founders, or, while we have no membership, a node that lists us as a member:
+     * gets our `member` list, not our cluster id */
+    NODE_FAMILIAR,
+    NODE_MEMBER, /* knows our cluster id and was not removed; our log may not have it yet */
+};
+enum node_relation node_hello_relation(const struct node *n, const struct peer_hello *hello);
+/* A hello that passed node_hello_check(), from a new link, or a changed one on an old link.
+ * Borrowed. */
+void node_hello(struct node *n, const struct peer_hello *hello);
+/* Our own link to this peer, on which we send, is up (after its hello) or down. A link to
+ * another address than node_targets() gives is about to be closed and does not count. */
+void node_link_up(struct node *n, raft_id peer, const char *address);
+void node_link_down(struct node *n, raft_id peer);
+void node_messages_lost(struct node *n, raft_id peer); /* the link is up, but its queue was full */
+/* A hint that this peer's process has ended, given after its last messages. If it is the leader,
+ * it is replaced at once. A false hint costs at most an election. */
+void node_peer_gone(struct node *n, raft_id peer);
+/* A peer refused our hello. The refusal is shown as the reason of a node without a cluster or a
+ * leader, until this peer accepts a hello. If it proves that this node was removed, the node
+ * becomes silent. Copied. */
+void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refusal);
+/* A connection to this peer at its address failed: a server that does not answer cannot be
+ * added. `why` is one sentence. */
+void node_unreachable(struct node *n, raft_id peer, int code, const char *why);
+void node_persisted(struct node *n, uint64_t batch_seq);
+void node_disk(struct node *n, bool stalled);
+/* The size of the log on disk and its limit (storage.map_size; 0: none). A leader refuses writes
+ * that would fill more than NODE_LOG_FULL_PERCENT of it. The rest is for terms, votes, no-ops
+ * and memberships, without which the cluster stops. */
+void node_set_log_use(struct node *n, uint64_t used, uint64_t limit);
+
+struct node_space {             /* on the file system of the data directory */
+    bool low;                   /* no more space can be reserved */
+    const char *path;           /* borrowed until the next call */
+    uint64_t free_bytes;        /* of the file system */
+    uint64_t reserve_bytes;     /* reserved in all */
+    uint64_t log_reserve_bytes; /* the part of it that is for the log */
+};
+/* While its disk is low, a leader hands over to a voter with disk space. If there is none, it
+ * refuses transactions with a put; the others use the reserve. Hellos report the state. */
+void node_set_space(struct node *n, const struct node_space *space);
+/* How long this leader may commit nothing: raft_set_stall_timeout(). */
+void node_set_stall_timeout(struct node *n, uint32_t ms);
+
+/* The state of the disk as users of all members see it. No decision depends on it. */
+void node_set_disk(struct node *n, enum peer_disk disk);
+
+/* Requests. `token` is the caller's and not 0. */
+
+/* A client's write. Takes `txn` (state_txn_encode()). Answered by the deadline at the latest. An
+ * operation with STATE_IN_PARTS is repeated until it has deleted all of its keys. */
+void node_write(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline);
+/* The same, and the answer has what the operations found, with one step for each part. Of these
+ * requests in one turn, revocations are proposed first: a client that gives up its lease often
+ * sends a last write at the same time, which should fail. */
+void node_transact(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline);
+/* The TTL for a new key lease: whole seconds, and long enough to outlast an election. */
+uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms);
+/* A keepalive. If the answer has a TTL, the lease does not expire within one TTL from this call. */
+void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline);
+/* Asks for its remaining time, and renews nothing. No leader ends the lease before that time. */
+void node_confirm_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline);
+/* Asks for the remaining time of 1 to PEER_LEASES_MAX leases, as the present leader counts it. */
+void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
+                      mono_ms deadline);
+/* One TTL after the last renewal through any member, as far as this node has heard; 0: it knows
+ * none. Only for a node with an `api_url`. */
+mono_ms node_lease_lasts_until(const struct node *n, uint64_t id);
+/* Has it heard of one through another member within the last TTL? */
+bool node_lease_is_renewed_elsewhere(const struct node *n, uint64_t id);
+void node_compact(struct node *n, uint64_t revision); /* state_compact(). Also between two turns */
+/* A client's linearizable read. Answer code 0: read the state now, in this turn. */
+void node_read(struct node *n, uint64_t token, mono_ms deadline);
+/* Answers at once with the refusal that a write or a read would get at its deadline if no leader
+ * took it. */
+void node_refuse(struct node *n, uint64_t token, bool is_write);
+/* Ask the leader for the progress of the members. Answer code 0: node_member_progress() is up to
+ * date. -RD_ENO_LEADER: no leader is known; answered at once. -RD_ETIMEOUT: no answer came. */
+void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline);
+/* A change of the membership or of the leader. This function fills in incarnation, seq and term.
+ * The change is sent to the current leader until it is done, refused, or past its deadline. Its
+ * answers have `change`. */
+void node_change(struct node *n, uint64_t token, const struct peer_change *change,
+                 mono_ms deadline);
+/* Found a cluster of this node alone. Answered when its first entry is committed. */
+void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline);
+/* The client is gone: its request gets no answer. A write may still be applied. Also between two
+ * turns. */
+void node_cancel(struct node *n, uint64_t token);
+void node_set_uri(struct node *n, const char *uri);
+/* A client received the claim that node_public_get() shows now, and may act on it until the
+ * claim expires. A successor waits for that. Call this whenever is_leader or its lease leaves
+ * the process. */
+void node_claim_told(struct node *n);
+/* The same for a holder: a client that reports when it stops acting on the claim. */
+void node_claim_held(struct node *n);
+/* All holders have stopped: a successor need not wait for their claims. Within a turn. */
+void node_claims_released(struct node *n);
+
+/* The process is about to stop: a leader hands over, and the node no longer stands for election.
+ * Run turns until node_is_retired(): another node leads and every request is answered, or the
+ * deadline has passed. */
+void node_retire(struct node *n, mono_ms deadline);
+bool node_is_retired(const struct node *n);
+
+/* ---- View ---- */
+
+const struct state *node_state(const struct node *n); /* borrowed */
+const struct raft *node_raft(const struct node *n);   /* borrowed */
+uint64_t node_quota(const struct node *n);            /* config.state_bytes_max */
+/* Is the leader's quota used up? If so, appends what that means and what to do. Until the leader
+ * has taken a put, this node goes by its own quota. */
+bool node_quota_is_full(const struct node *n, struct buf *why);
+/* A committed entry says so, or a member has proved it. An uncommitted entry may still be
+ * undone. */
+bool node_is_removed(const struct node *n);
+extern const char node_removed_text[]; /* the sentence for -RD_EREMOVED */
+/* This node hears a leader, but has not caught up with what that leader had 2 s, and at least four
+ * election timeouts, ago. It then counts as cut off: it cannot tell a client that it holds a lock,
+ * so it passes on no keepalives. */
+bool node_is_behind(const struct node *n, mono_ms now);
+extern const char node_behind_text[];
+/* For as long, this member has heard a leader and had no link to it. It can send no request. */
+bool node_is_cut_off(const struct node *n, mono_ms now);
+extern const char node_cut_off_text[];
+/* A learner asks for no votes, so it cannot tell whether the voters have a quorum. */
+#define NODE_LEARNER_ADVICE "this learner may only be cut off: run raftctl health on a voter"
+/* This node's hello as of now. */
+void node_hello_get(const struct node *n, struct peer_hello *out);
+/* The last hello of a node, or NULL. Borrowed. */
+const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
+const char *node_member_name(const struct node *n, raft_id id); /* "": not known. Borrowed */
+/* The member with this name; 0: there is none, or more than one. */
+raft_id node_member_named(const struct node *n, const char *name);
+/* The sentence for a name for which node_member_named() has returned 0. */
+void node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE]);
+/* The names of the members, for the next process. Save them when their edits have changed. Restore
+ * them before the first turn; false: the bytes are corrupt, or of another cluster. Other bytes may
+ * follow them. */
+enum { NODE_NAMES_BYTES_MAX = 8 << 10 };
+uint64_t node_names_edits(const struct node *n);
+void node_save_names(const struct node *n, struct buf *out);
+bool node_restore_names(struct node *n, const void *data, size_t size);
+/* False: a member is known to run a raftd that shows the keys of core/state/own.h to its clients. */
+bool node_hides_own_keys(const struct node *n);
+/* A member that is known to run a raftd that ignores the records of core/state/pauses.h; 0: none. */
+raft_id node_member_without_pauses(const struct node *n);
+uint64_t node_wall_ms(const struct node *n);   /* as given to node_begin() */
+bool node_misses_member(const struct node *n); /* its link to one is down */
+/* Since the oldest one that is open. The node refuses writes at STATE_WINDOW_MAX. */
+uint64_t node_writes_begun(const struct node *n);
+
+/* A member's progress as the leader sees it, this node included: from this node if it leads,
+ * else from the last report of the current leader. `contact` is on this node's clock; 0: never.
+ * False: not known. */
+bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_view *out);
+/* The last index of the leader's log, as of the same report; 0: not known. */
+raft_index node_progress_last(const struct node *n);
+
+struct node_target { /* a node to keep a link to */
+    raft_id id;
+    char address[RAFT_ADDRESS_SIZE];
+    bool now; /* a client waits for this link: connect without a back-off */
+};
+enum { NODE_TARGETS_MAX = 2 * RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
+/* At most NODE_TARGETS_MAX, each id once. Returns their number. */
+uint32_t node_targets(const struct node *n, struct node_target *out);
+
+/* `state` in raftctl status. */
+enum node_state_name {
+    NODE_UNCONFIGURED,
+    NODE_FORMING,
+    NODE_JOINING,
+    NODE_FOLLOWER,
+    NODE_LEARNER,
+    NODE_CANDIDATE,
+    NODE_LEADER,
+    NODE_HANDING_OVER,
+    NODE_REMOVED,
+};
+const char *node_state_text(enum node_state_name s);
+
+enum { NODE_REASON_SIZE = 640 }; /* with an address and the text of a refusal */
+
+struct node_public { /* what an application beside raftd needs */
+    enum node_state_name state;
+    enum raft_role role; /* 0: not a member */
+    bool is_leader;      /* this node may claim to lead, at the time of the call */
+    bool is_behind;      /* node_is_behind() */
+    bool is_cut_off;     /* node_is_cut_off() */
+    /* 0: none known. Known is a leader that has committed an entry of its term, while its lease
+     * is valid (on the leader) or its last message is recent (on a follower) */
+    raft_id leader;
+    raft_term term;
+    raft_term fence;               /* the leader's term; 0: no leader is known */
+    uint32_t lease_remaining_ms;   /* of the claim; 0 unless is_leader */
+    mono_ms contact_ms;            /* since the last message of a leader; UINT64_MAX: never */
+    char reason[NODE_REASON_SIZE]; /* why the node is not healthy; "": it is */
+};
+void node_public_get(const struct node *n, mono_ms now, struct node_public *out);
+
+/* Tells the history what the last turn has shown of the leadership. After each node_end(). */
+void node_witness(const struct node *n, struct leader_history *c);
+
+/* The node notes the changes of locks in it (lock_history.h). The caller may load it before the
+ * first turn, and takes the news from it. */
+struct lock_history *node_lock_history(const struct node *n);
+
+struct node_member_health {
+    raft_id id;
+    enum raft_role role;
+    bool answers;
+    uint64_t silent_ms;  /* since its last answer to any member, as far as known; 0: it answers */
+    enum peer_disk disk; /* as it reported last */
+    enum raft_ability ability;
+};
+
+/* How the members of the membership in force are. The leader sees it and reports it to all
+ * members. Without a leader, each node judges by its own links. */
+struct node_health {
+    raft_id by;      /* the leader that reported this; 0: this node's own view, without a leader */
+    uint64_t age_ms; /* since that leader's report */
+    uint32_t voters, need;
+    struct raft_tally tally;
+    uint32_t count;
+    struct node_member_health members[RAFT_MEMBERS_MAX];
+};
+void node_health_get(const struct node *n, mono_ms now, struct node_health *out);
+
+/* The links that are missing between members that are known to run, by the same view. */
+struct node_links {
+    struct mesh mesh;   /* in the order of the membership */
+    uint32_t tolerates; /* failures of any voters, with the links that have been missing for long */
+    bool is_unsettled;  /* it is fewer if the other missing links do not return */
+};
+void node_links_get(const struct node *n, const struct node_health *health, struct node_links *out);
+
+/* The link to this member went down so recently that the leader's report may not show it yet. */
+bool node_has_just_lost(const struct node *n, raft_id id, mono_ms now);
+/* The number of voters that answer, by the same view. */
+uint32_t node_voters_reachable(const struct node *n, mono_ms now);
+/* A majority answers, but too few of it can store a write. Reads may still work. */
+bool node_is_unwritable(const struct node *n, mono_ms now);
+extern const char node_unwritable_text[];
+
+/* For the simulator, which checks that no request is left behind. */
+
+#endif

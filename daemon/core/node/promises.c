@@ -1,0 +1,153 @@
+/* Members remember each other's promises, to find a data directory that was put back to an
+ * earlier state, or a disk that lost confirmed data.
+ *
+ * When a process starts, its store must hold at least what earlier processes of this store have
+ * told others. Terms never go back. Within one term an acknowledged entry is never removed; a
+ * later term may remove it, so only the entries of the highest term are remembered. What others
+ * remember is therefore compared with what the store held at the start of the process, and
+ * promises of the process itself do not count.
+ *
+ * This is kept in memory only: a node that restarts has forgotten it. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "core/node/internal.h"
+
+/* ---- Remembering promises of others ---- */
+
+bool promises_is_late(const struct node *n, raft_id from, const struct peer_msg *msg)
+{
+    const struct node_peer *peer = known_find(n, from);
+
+    return peer && msg->process && msg->process != peer->hello.process;
+}
+
+/* Is the sender's term durable? Pre-votes and granted pre-votes name a term in which no node is
+ * yet. */
+static bool tells_its_term(const struct raft_msg *m)
+{
+    return m->type != RAFT_MSG_PRE_VOTE && (m->type != RAFT_MSG_PRE_VOTE_REPLY || m->reject);
+}
+
+/* Up to this entry, the sender has the log of this term's leader durably; 0: it does not say. */
+static raft_index durable_index(const struct raft_msg *m)
+{
+    bool is_acknowledged =
+        m->type == RAFT_MSG_APPEND_REPLY || (m->type == RAFT_MSG_SNAPSHOT_REPLY && m->done);
+
+    if (m->type == RAFT_MSG_APPEND) {
+        return m->hint;
+    }
+    return is_acknowledged && !m->reject ? m->index : 0;
+}
+
+/* The term of the uncommitted entry that the message acknowledges to this leader; else 0. For
+ * committed entries it is not needed. */
+static raft_term acknowledged_term(const struct node *n, const struct raft_view *view,
+                                   const struct raft_msg *m)
+{
+    bool ours = m->type == RAFT_MSG_APPEND_REPLY && !m->reject && view->state == RAFT_LEADER &&
+                m->term == view->term;
+
+    return ours && m->index > view->commit && m->index <= view->last
+               ? raft_term_at(n->raft, m->index)
+               : 0;
+}
+
+void promises_note(struct node *n, const struct raft_msg *m)
+{
+    struct node_peer *peer = known_find(n, m->from);
+    raft_index index = durable_index(m);
+    const struct raft_view view = view_of(n);
+
+    if (!peer || !tells_its_term(m) || m->term < peer->seen.term || !uuid_is_set(&view.cluster) ||
+        !uuid_equal(&m->cluster, &view.cluster) || m->to != n->config.raft.id) {
+        return;
+    }
+    if (m->type != RAFT_MSG_APPEND && index > view.last) {
+        index = 0; /* ignore it: we have not sent that entry */
+    }
+    struct peer_memory *seen = &peer->seen;
+    if (m->term > seen->term) {
+        *seen = (struct peer_memory){.term = m->term};
+    }
+    raft_term log_term = acknowledged_term(n, &view, m);
+    seen->process = peer->hello.process;
+    seen->index = max_u64(index, seen->index);
+    seen->log_term = max_u64(log_term, seen->log_term);
+    seen->voted = seen->voted || (m->type == RAFT_MSG_VOTE_REPLY && !m->reject);
+}
+
+void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hello *hello)
+{
+    if (peer->hello.id != hello->id || !uuid_equal(&peer->hello.store, &hello->store)) {
+        peer->seen = (struct peer_memory){0};
+    } else if (peer->seen.term > 0) {
+        n->promises.met++;
+        n->out.hello_first = true;
+    }
+}
+
+void promises_tell(const struct node *n, struct peer_binding *binding)
+{
+    const struct node_peer *peer = known_find(n, binding->id);
+
+    if (peer && uuid_equal(&peer->hello.store, &binding->store)) {
+        binding->seen = peer->seen;
+    }
+}
+
+/* ---- Checking this node's own promises ---- */
+
+static bool is_lost(const struct raft_view *found, const struct peer_memory *seen, raft_id by)
+{
+    if (found->term != seen->term) {
+        return found->term < seen->term;
+    }
+    return found->last < seen->index || found->last_term < seen->log_term ||
+           (seen->voted && found->vote != by);
+}
+
+/* No store can be that far ahead: the other node's memory is wrong, not our data
+ * (raft_believes()). */
+static bool is_absurd(const struct raft_view *found, const struct peer_memory *seen)
+{
+    return seen->term > found->term + RAFT_AHEAD_MAX ||
+           seen->log_term > found->term + RAFT_AHEAD_MAX ||
+           seen->index > found->last + RAFT_AHEAD_MAX;
+}
+
+/* Is the sender in our cluster, or in one that this node would join now? */
+static bool is_of_ours(const struct node *n, const struct peer_hello *hello)
+{
+    const struct raft_view view = view_of(n);
+
+    bool is_free = !uuid_is_set(&view.cluster) || view.term == 0;
+    return uuid_is_set(&hello->cluster) && (is_free || uuid_equal(&view.cluster, &hello->cluster));
+}
+
+void promises_judge(struct node *n, const struct peer_hello *hello)
+{
+    const struct peer_binding *ours = known_binding(hello, n->config.raft.id);
+    const struct raft_view *found = &n->found;
+    char why[NODE_FATAL_SIZE];
+
+    if (!ours || !uuid_equal(&ours->store, &n->config.raft.store) || !is_of_ours(n, hello) ||
+        ours->seen.process == n->config.process || is_absurd(found, &ours->seen) ||
+        !is_lost(found, &ours->seen, hello->id)) {
+        return;
+    }
+    (void)snprintf(why, sizeof why,
+                   "node %" PRIu32 " remembers this store in term %" PRIu64
+                   "%s, with the log up to "
+                   "index %" PRIu64 "; it began this time in term %" PRIu64 " (vote %" PRIu32
+                   "), with the log up to index %" PRIu64 " of term %" PRIu64
+                   ": data_dir is an older copy, or its disk lost confirmed data. It must not take "
+                   "part: put the newest data back, or empty data_dir and replace this member with "
+                   "a new one (raftctl replace-server, or remove-server and "
+                   "add-server)",
+                   hello->id, ours->seen.term, ours->seen.voted ? ", voting for it" : "",
+                   ours->seen.index, found->term, found->vote, found->last, found->last_term);
+    output_fail(n, -RD_ECORRUPT, why);
+}

@@ -1,0 +1,266 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "base/units.h"
+#include "core/node/internal.h"
+#include "core/state/walk.h"
+
+enum {
+    DELETE_BYTES = 1024,               /* more than any delete of one key */
+    OPEN_BYTES_MAX = 32 * 1024 * 1024, /* proposed by this leader and not applied yet */
+    STEADY_GAP_MS = 1,                 /* from a commit to the next proposal */
+    STEADY_COMMITS = 128,              /* in a row, each with at most that gap */
+};
+
+/* The size of the log with one more entry: what is on disk, entries on their way there, and the
+ * new one. Entries count as on their way until they are applied, which is a little too long. */
+static uint64_t log_use_with(const struct node *n, size_t size)
+{
+    return n->disk.log_used + n->proposals.open_bytes + size;
+}
+
+static bool log_is_full(const struct node *n, size_t size)
+{
+    return n->disk.log_limit > 0 &&
+           log_use_with(n, size) > n->disk.log_limit / 100 * NODE_LOG_FULL_PERCENT;
+}
+
+/* Can it make the state larger? */
+static bool grows(const struct blob *txn)
+{
+    struct state_survey survey;
+
+    return state_txn_survey(txn->data, txn->size, &survey) != 0 || survey.grows;
+}
+
+/* The last part of the reserve is kept for terms, votes, no-ops and memberships. */
+static bool is_reserve_used_up(const struct node *n, size_t size)
+{
+    return n->disk.space.log_reserve_bytes < n->proposals.open_bytes + size + NODE_SPACE_KEPT_BYTES;
+}
+
+/* Deletes are accepted until the rest of the reserve is needed. */
+static bool disk_refuses(const struct node *n, const struct blob *txn)
+{
+    return n->disk.space.low && (is_reserve_used_up(n, txn->size) || grows(txn));
+}
+
+/* Is there space for it? 0; -RD_ENO_SPACE; -RD_ETRANSFER: not here, but another node will lead
+ * soon. */
+static int check_space(const struct node *n, const struct blob *txn)
+{
+    if (log_is_full(n, txn->size)) {
+        return -RD_ENO_SPACE;
+    }
+    if (disk_refuses(n, txn)) {
+        return handover_finds_space(n) ? -RD_ETRANSFER : -RD_ENO_SPACE;
+    }
+    return 0;
+}
+
+bool proposals_have_room(const struct node *n, size_t size)
+{
+    return !log_is_full(n, size) && !(n->disk.space.low && is_reserve_used_up(n, size));
+}
+
+/* Under steady writes the next append soon carries the commit index, which saves each follower a
+ * message and its reply. If the writer itself waits for a follower, the delay ends the run. */
+static bool note_steady(struct proposals *p, mono_ms now)
+{
+    if (p->has_new_commit) {
+        p->steady_commits = now <= p->committed_at + STEADY_GAP_MS ? p->steady_commits + 1 : 0;
+        p->has_new_commit = false;
+    }
+    return p->steady_commits >= STEADY_COMMITS;
+}
+
+int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
+                  raft_term term)
+{
+    if (n->proposals.open_term != term) {
+        n->proposals = (struct proposals){.open_term = term};
+    }
+    if (n->proposals.open_bytes > OPEN_BYTES_MAX) {
+        return -RD_ENOT_READY;
+    }
+    int code = check_space(n, txn);
+    if (code) {
+        return code;
+    }
+    struct state_command command = {.request = *id,
+                                    .time_ms = n->wall_ms,
+                                    .quota = quota_for(n, txn),
+                                    .txn = txn->data,
+                                    .txn_size = txn->size};
+    n->scratch.size = 0;
+    state_command_encode(&command, &n->scratch);
+    struct blob *data = blob_copy(n->scratch.data, n->scratch.size);
+    /* The origin answers version 2, and node_transact() in any version, only after it has applied
+     * the entry. A forward does not say which call it comes from. */
+    bool is_awaited = state_level(n->state) > 1 || state_txn_version(txn->data, txn->size) > 1;
+    raft_id awaited_by = is_awaited ? id->node : 0;
+    /* With an [api] port, watches and contestants wait on all members. */
+    bool by_all = n->config.api_url[0] != 0 && !note_steady(&n->proposals, n->now);
+    core_step(n,
+              &(struct raft_event){
+                  .type = RAFT_EV_PROPOSE,
+                  .propose = {.data = data, .awaited_by = awaited_by, .awaited_by_all = by_all}});
+    if (n->fx.propose_code == 0) {
+        n->proposals.open_bytes += data->size;
+        level_note(n, &(struct raft_entry){.index = n->fx.propose_index,
+                                           .term = term,
+                                           .type = RAFT_ENTRY_COMMAND,
+                                           .data = data});
+    }
+    blob_unref(data);
+    return n->fx.propose_code;
+}
+
+static struct peer_forward_reply *reply_to(struct node *n, raft_id origin,
+                                           const struct request_id *id,
+                                           const struct state_result *result)
+{
+    struct peer_msg *msg = output_send(n, origin);
+
+    *msg = (struct peer_msg){
+        .type = PEER_FORWARD_REPLY,
+        .forward_reply = {.incarnation = id->incarnation, .seq = id->seq, .result = *result}};
+    return &msg->forward_reply;
+}
+
+/* Says what is full, with the numbers. */
+static void reply_no_space(struct node *n, raft_id origin, const struct peer_forward *f)
+{
+    struct state_result result = {.code = -RD_ENO_SPACE};
+    bool by_log = log_is_full(n, f->txn->size);
+
+    result.actual = by_log ? log_use_with(n, f->txn->size) : 0;
+    struct peer_forward_reply *reply = reply_to(n, origin, &f->request, &result);
+    reply->disk_low = !by_log;
+    reply->free_bytes = by_log ? 0 : n->disk.space.free_bytes;
+    reply->reserve_bytes = by_log ? 0 : n->disk.space.reserve_bytes;
+}
+
+/* Is the result of this request known? Until this node has applied the entry that added the
+ * origin, its state may hold results of an earlier member with the same id (trap 12). */
+static bool recall(const struct node *n, const struct peer_forward *f, struct state_result *result)
+{
+    return state_index(n->state) >= f->session && state_recall(n->state, &f->request, result);
+}
+
+void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f)
+{
+    struct state_result result = {0};
+    struct peer_lacking lacking = {0};
+
+    const struct raft_member *origin = membership_find(raft_membership(n->raft), from);
+    if (f->request.node != from || (origin && origin->session != f->session)) {
+        return; /* from an earlier member with this id (trap 12) */
+    }
+    const struct raft_view view = view_of(n);
+    if (view.state != RAFT_LEADER) {
+        result.code = -RD_ENOT_LEADER;
+    } else if (!origin) {
+        /* The origin is removed, but that may be undone. If not, its write would come after its
+         * removal. */
+        result.code = view.change_pending ? -RD_ENOT_READY : -RD_EREMOVED;
+    } else if (state_txn_version(f->txn->data, f->txn->size) == 0) {
+        result.code = -RD_EINVALID; /* all members have to know every command in the log */
+    } else if (!level_allows(n, f->txn, &lacking)) {
+        result.code = -RD_ENOT_READY;
+    } else if (!recall(n, f, &result)) {
+        result.code = proposals_add(n, &f->request, f->txn, view.term);
+        if (result.code == 0) {
+            return; /* answered when applied */
+        }
+        if (result.code == -RD_ENO_SPACE) {
+            reply_no_space(n, from, f);
+            return;
+        }
+    }
+    reply_to(n, from, &f->request, &result)->lacking = lacking;
+}
+
+void proposals_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,
+                       const struct state_result *result)
+{
+    struct proposals *p = &n->proposals;
+
+    /* For entries of earlier terms, the origins ask again when they see the new leader. */
+    if (e->term != p->open_term) {
+        return;
+    }
+    p->open_bytes -= min_u64(e->data->size, p->open_bytes);
+    p->committed_at = n->now;
+    p->has_new_commit = true;
+    if (c->request.node == 0 || c->request.node == n->config.raft.id) {
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    if (view.state == RAFT_LEADER && e->term == view.term) {
+        (void)reply_to(n, c->request.node, &c->request, result);
+    }
+}
+
+/* ---- What a client is told if there is no space ---- */
+
+static void log_refusal(const struct node *n, const struct blob *txn, char *text, size_t size)
+{
+    uint64_t percent = n->disk.log_limit / 100;
+    char limit[32];
+
+    units_size_text(n->disk.log_limit, limit, sizeof limit);
+    (void)snprintf(text, size,
+                   "the log fills %" PRIu64 "%% of storage.map_size (%s), with this write %" PRIu64
+                   "%%, and at most %d%% are for writes: raise it",
+                   n->disk.log_used / percent, limit, log_use_with(n, txn->size) / percent,
+                   NODE_LOG_FULL_PERCENT);
+}
+
+static const char *what_still_works(bool deletes)
+{
+    return deletes ? "deletes still work" : "the rest is kept for elections";
+}
+
+static void disk_refusal(const struct node *n, const struct blob *txn, char *text, size_t size)
+{
+    bool deletes = grows(txn) && !is_reserve_used_up(n, DELETE_BYTES);
+
+    (void)snprintf(text, size,
+                   "the disk is low, and no reachable voter has space: %" PRIu64
+                   " bytes are free at %.80s, %" PRIu64 " in reserve: free space there; %s",
+                   n->disk.space.free_bytes, n->disk.space.path, n->disk.space.reserve_bytes,
+                   what_still_works(deletes));
+}
+
+void proposals_refuse(struct node *n, uint64_t token, const struct blob *txn)
+{
+    struct node_answer *a = output_answer(n, token, -RD_ENO_SPACE);
+
+    if (log_is_full(n, txn->size)) {
+        log_refusal(n, txn, a->message, sizeof a->message);
+    } else {
+        disk_refusal(n, txn, a->message, sizeof a->message);
+    }
+}
+
+void proposals_refused(struct node *n, uint64_t token, const struct blob *txn, raft_id leader,
+                       const struct peer_forward_reply *reply)
+{
+    struct node_answer *a = output_answer(n, token, -RD_ENO_SPACE);
+
+    if (reply->disk_low) {
+        (void)snprintf(a->message, sizeof a->message,
+                       "node %" PRIu32
+                       " leads, its disk is low, and no voter that it reaches has space: %" PRIu64
+                       " bytes are free there, %" PRIu64 " in reserve: free space there; %s",
+                       leader, reply->free_bytes, reply->reserve_bytes,
+                       what_still_works(grows(txn)));
+    } else {
+        (void)snprintf(a->message, sizeof a->message,
+                       "node %" PRIu32 " leads and its log with this write, %" PRIu64
+                       " bytes, fills more than %d%% of storage.map_size: raise it there",
+                       leader, reply->result.actual, NODE_LOG_FULL_PERCENT);
+    }
+}

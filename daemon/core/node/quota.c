@@ -1,0 +1,75 @@
+#include "base/human.h"
+#include "base/minmax.h"
+#include "core/node/internal.h"
+#include "core/state/walk.h"
+
+enum {
+    RESERVE_SHARE = 8, /* of the quota */
+    RESERVE_MIN = 64 * 1024,
+    FULL_SHARE = 100,                /* it is full if less than this share is free, */
+    FULL_BYTES = 3 * STATE_KEY_COST, /* or less than a small key with its lease needs */
+};
+
+static enum state_growth growth_of(const void *txn, size_t size)
+{
+    struct state_survey survey;
+
+    return state_txn_survey(txn, size, &survey) ? STATE_GROWS_BY_KEY : survey.growth;
+}
+
+/* The less surely a write belongs to a fail-over, the less of the reserve it may use. Marks have no
+ * limit, because a lease has only a few. */
+static uint64_t limit_of(uint64_t quota, enum state_growth growth)
+{
+    static const uint8_t quarters[] = {[STATE_GROWS_BY_CONTESTANT] = 4,
+                                       [STATE_GROWS_BY_SESSION] = 2,
+                                       [STATE_GROWS_FOR_LONG] = 1,
+                                       [STATE_GROWS_BY_KEY] = 0};
+    uint64_t reserve = max_u64(quota / RESERVE_SHARE, RESERVE_MIN);
+
+    return growth == STATE_GROWS_BY_MARKS ? UINT64_MAX : quota + reserve / 4 * quarters[growth];
+}
+
+uint64_t quota_for(const struct node *n, const struct blob *txn)
+{
+    return limit_of(n->config.state_bytes_max, growth_of(txn->data, txn->size));
+}
+
+uint64_t quota_applied(struct node *n, raft_term term, const struct state_command *c)
+{
+    bool is_known = n->quota.term == term && n->quota.bytes == c->quota;
+
+    if (!is_known &&
+        (c->quota == UINT64_MAX || growth_of(c->txn, c->txn_size) != STATE_GROWS_BY_KEY)) {
+        return 0;
+    }
+    n->quota = (struct quota){term, c->quota};
+    return c->quota;
+}
+
+static bool is_full(uint64_t used, uint64_t limit)
+{
+    return used + max_u64(limit / FULL_SHARE, FULL_BYTES) > limit;
+}
+
+bool node_quota_is_full(const struct node *n, struct buf *why)
+{
+    bool is_told = n->quota.term && n->quota.term == state_term(n->state);
+    uint64_t quota = is_told ? n->quota.bytes : n->config.state_bytes_max;
+    uint64_t used = state_bytes(n->state);
+
+    if (!is_full(used, quota)) {
+        return false;
+    }
+    buf_put_str(why, "the quota is full (");
+    human_size(why, used);
+    buf_put_str(why, " of ");
+    human_size(why, quota);
+    buf_printf(why,
+               "), so new keys%s are refused: delete keys or leases, or raise "
+               "storage.state_max_bytes on all nodes",
+               is_full(used, limit_of(quota, STATE_GROWS_BY_CONTESTANT)) ? ", leases and locks"
+               : is_full(used, limit_of(quota, STATE_GROWS_BY_SESSION))  ? " and leases"
+                                                                         : "");
+    return true;
+}

@@ -1,0 +1,195 @@
+/* The nodes that refused this one, and their reasons: for the operator, and for the formation. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+static struct node_refusal *find(const struct node *n, raft_id peer)
+{
+    for (uint32_t i = 0; i < n->refusals.count; i++) {
+        if (n->refusals.items[i].peer == peer) {
+            return &n->refusals.items[i];
+        }
+    }
+    return NULL;
+}
+
+/* Only a member knows our cluster id, and members are trusted. */
+static bool proves_removal(const struct node *n, const struct peer_refusal *refusal)
+{
+    const struct raft_view view = view_of(n);
+
+    return refusal->code == -RD_EREMOVED && uuid_is_set(&view.cluster) &&
+           uuid_equal(&refusal->cluster, &view.cluster);
+}
+
+/* Other members may know of the removal before this node has the log up to it. Their refusals
+ * are ignored while the leader sends that log, because it shows which of the clients' writes
+ * were applied. If the leader is silent, the next refusal counts. */
+static bool is_told_by_leader(const struct node *n, raft_id refuser)
+{
+    const struct raft_view view = view_of(n);
+
+    return view.leader != 0 && view.leader != refuser &&
+           n->now < view.leader_contact + n->config.raft.election_timeout_ms;
+}
+
+bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal)
+{
+    if (!proves_removal(n, refusal) || is_told_by_leader(n, peer)) {
+        return false;
+    }
+    n->refusals.removed_at = refusal->index;
+    return true;
+}
+
+void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal)
+{
+    struct node_refusal *r = find(n, peer);
+    int code = refusal->code;
+
+    if (r && r->code == code) {
+        r->lacks_data = r->lacks_data || refusal->lacks_data;
+        return; /* both sides report the same refusal in turn, in different words: keep one text */
+    }
+    if (!n->refusals.items) {
+        n->refusals.items = mem_zalloc(NODE_REFUSALS_MAX * sizeof *n->refusals.items);
+    }
+    if (!r && n->refusals.count == NODE_REFUSALS_MAX) { /* drop the oldest */
+        memmove(n->refusals.items, n->refusals.items + 1,
+                (NODE_REFUSALS_MAX - 1) * sizeof *n->refusals.items);
+        n->refusals.count--;
+    }
+    if (!r) {
+        r = &n->refusals.items[n->refusals.count++];
+    }
+    *r = (struct node_refusal){.peer = peer, .code = code, .lacks_data = refusal->lacks_data};
+    (void)snprintf(r->why, sizeof r->why, "%s", refusal->why[0] ? refusal->why : err_text(code));
+}
+
+const char *refusals_why(const struct node *n, raft_id peer)
+{
+    const struct node_refusal *r = find(n, peer);
+
+    return r ? r->why : NULL;
+}
+
+raft_id refusals_witness(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->refusals.count; i++) {
+        const struct node_refusal *r = &n->refusals.items[i];
+        if (r->lacks_data && !known_is_founder(n, r->peer)) {
+            return r->peer;
+        }
+    }
+    return 0;
+}
+
+const char *refusals_advice(const struct node *n, raft_id peer)
+{
+    const struct node_refusal *r = find(n, peer);
+
+    return r && r->code == -RD_EWRONG_CLUSTER ? ". If its own cluster is not needed, stop raftd "
+                                                "there, run raftctl reset --force, and start it"
+                                              : "";
+}
+
+void refusals_forget(struct node *n, raft_id peer)
+{
+    struct node_refusal *r = find(n, peer);
+
+    if (r) {
+        n->refusals.count--;
+        memmove(r, r + 1, (size_t)(n->refusals.items + n->refusals.count - r) * sizeof *r);
+    }
+}
+
+void refusals_free(struct node *n)
+{
+    mem_free(n->refusals.items);
+}
+
+static const char *address_of(const struct node *n, raft_id id)
+{
+    const char *listed = known_address(n, id);
+    const struct node_peer *peer = known_find(n, id);
+
+    return listed ? listed : peer ? peer->hello.address : "";
+}
+
+/* A member ignores the refusals of nodes that are no members. */
+static const struct node_refusal *oldest(const struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < n->refusals.count; i++) {
+        if (!self_member(n) || membership_find(m, n->refusals.items[i].peer)) {
+            return &n->refusals.items[i];
+        }
+    }
+    return NULL;
+}
+
+bool refusals_reason(const struct node *n, const char *before, char *text, size_t size)
+{
+    const struct node_refusal *r = oldest(n);
+
+    if (!r) {
+        return false;
+    }
+    const char *address = address_of(n, r->peer);
+    (void)snprintf(text, size, "%snode %" PRIu32 "%s%s refused this node: %s", before, r->peer,
+                   address[0] ? " at " : "", address, r->why);
+    return true;
+}
+
+/* ---- Two clusters: nodes that lost their data have formed a new one ---- */
+
+void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer)
+{
+    enum { GRACE_MS = 3000 }; /* dials come once in an election timeout, which may differ there */
+
+    c->peer = peer;
+    c->until = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
+}
+
+raft_id refusals_survivor(const struct node *n, mono_ms now)
+{
+    return now < n->refusals.survivor.until ? n->refusals.survivor.peer : 0;
+}
+
+/* A survivor does not dial the members that were added to the new cluster. */
+static raft_id any_survivor(const struct node *n, mono_ms now)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    raft_id survivor = refusals_survivor(n, now);
+
+    for (uint32_t i = 0; i < m->members_count && !survivor; i++) {
+        const struct node_peer *peer = known_find(n, m->members[i].id);
+        survivor = peer && peer->up ? peer->hello.survivor : 0;
+    }
+    return survivor;
+}
+
+void refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
+{
+    const struct conflict *estranged = &n->refusals.estranged;
+    raft_id survivor = any_survivor(n, now);
+    size_t used = strlen(text);
+    const char *before = used ? "; " : "";
+
+    if (survivor) {
+        (void)snprintf(text + used, size - used,
+                       "%stwo clusters: node %" PRIu32 " is in an earlier cluster of these nodes, "
+                       "whose data and fences this one lacks. Stop the clients, and keep one of "
+                       "the two: see " NODE_RECOVERY_PAGE,
+                       before, survivor);
+    } else if (now < estranged->until &&
+               membership_find(raft_membership(n->raft), estranged->peer)) {
+        (void)snprintf(text + used, size - used,
+                       "%stwo clusters: node %" PRIu32 " answers for another cluster. If it lost "
+                       "its data and formed a new one, stop it, and see " NODE_RECOVERY_PAGE,
+                       before, estranged->peer);
+    }
+}

@@ -1,0 +1,83 @@
+#include "core/node/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+const char requests_not_written[] = "the write was not applied";
+const char requests_not_read[] =
+    "nothing was read or changed; get and list with --stale read this node's own state";
+
+bool requests_are_taken(struct node *n, uint64_t token)
+{
+    const struct raft_view view = view_of(n);
+
+    if (!uuid_is_set(&view.cluster)) {
+        struct node_answer *a = output_answer(n, token, -RD_EUNCONFIGURED);
+        formation_reason(n, a->message, sizeof a->message);
+        return false;
+    }
+    if (node_is_removed(n)) {
+        output_refuse(n, token, -RD_EREMOVED, node_removed_text);
+        return false;
+    }
+    return true;
+}
+
+void requests_refuse(struct node *n, uint64_t token, const char *consequence)
+{
+    struct node_health health;
+
+    if (node_is_cut_off(n, n->now)) {
+        (void)snprintf(output_answer(n, token, -RD_ENO_LEADER)->message, NODE_MESSAGE_SIZE,
+                       "%s; %s", consequence, node_cut_off_text);
+        return;
+    }
+    if (node_is_behind(n, n->now)) {
+        output_refuse(n, token, -RD_ENO_LEADER, node_behind_text);
+        return;
+    }
+    node_health_get(n, n->now, &health);
+    if (health.need == 0) {
+        char text[NODE_MESSAGE_SIZE];
+        (void)snprintf(text, sizeof text,
+                       "this node is joining and has not got the cluster's log yet: %s",
+                       consequence);
+        output_refuse(n, token, -RD_ENO_LEADER, text);
+        return;
+    }
+    if (node_is_unwritable(n, n->now)) {
+        (void)snprintf(output_answer(n, token, -RD_ENO_LEADER)->message, NODE_MESSAGE_SIZE,
+                       "no leader by the deadline: %s; %s", consequence, node_unwritable_text);
+        return;
+    }
+    bool quorum = health.tally.reachable >= health.need;
+    struct node_answer *a = output_answer(n, token, quorum ? -RD_ENO_LEADER : -RD_ENO_QUORUM);
+
+    (void)snprintf(a->message, sizeof a->message,
+                   "no leader by the deadline, %" PRIu32 " of %" PRIu32
+                   " voters reachable, %" PRIu32 " needed: %s%s",
+                   health.tally.reachable, health.voters, health.need, consequence,
+                   quorum               ? ""
+                   : self_is_learner(n) ? "; " NODE_LEARNER_ADVICE
+                                        : "; if voters are lost for good: " NODE_RECOVERY_PAGE);
+}
+
+void requests_time_out(struct node *n, uint64_t token, const char *consequence)
+{
+    if (self_known_leader(n, n->now) == 0) {
+        requests_refuse(n, token, consequence);
+    } else {
+        output_refuse(n, token, -RD_ETIMEOUT,
+                      node_is_behind(n, n->now) ? node_behind_text
+                      : node_is_unwritable(n, n->now)
+                          ? node_unwritable_text
+                          : "no answer from the leader by the deadline");
+    }
+}
+
+void node_refuse(struct node *n, uint64_t token, bool is_write)
+{
+    if (requests_are_taken(n, token)) {
+        requests_refuse(n, token, is_write ? requests_not_written : requests_not_read);
+    }
+}

@@ -1,0 +1,50 @@
+#include "core/node/internal.h"
+
+const char node_removed_text[] = "this node was removed from the cluster: ask another member";
+
+const struct raft_member *self_member(const struct node *n)
+{
+    const struct raft_member *self = membership_find(raft_membership(n->raft), n->config.raft.id);
+
+    return self && uuid_equal(&self->store, &n->config.raft.store) ? self : NULL;
+}
+
+bool self_is_learner(const struct node *n)
+{
+    const struct raft_member *self = self_member(n);
+
+    return self && self->role == RAFT_LEARNER;
+}
+
+bool self_is_removed_in(const struct node *n, const struct raft_membership *m)
+{
+    return !membership_find(m, n->config.raft.id) &&
+           membership_tombstone(m, n->config.raft.id, &n->config.raft.store) != NULL;
+}
+
+bool node_is_removed(const struct node *n)
+{
+    return view_of(n).removed || self_is_removed_in(n, raft_membership_committed(n->raft));
+}
+
+raft_id self_known_leader(const struct node *n, mono_ms now)
+{
+    const struct raft_view view = view_of(n);
+
+    if (!view.leader_committed || node_is_removed(n)) {
+        return 0;
+    }
+    /* a leader counts as known to itself before it may claim to lead */
+    if (view.state == RAFT_LEADER) {
+        return raft_lease_remaining(n->raft, now) ? view.leader : 0;
+    }
+    return now < view.leader_contact + n->config.raft.election_timeout_ms ? view.leader : 0;
+}
+
+/* Before a node is a member, it cannot send requests to the leader. */
+bool self_reaches_leader(const struct node *n, const struct raft_view *view)
+{
+    const struct node_peer *peer = known_find(n, view->leader);
+
+    return view->state == RAFT_LEADER || (view->leader && peer && peer->up && self_member(n));
+}

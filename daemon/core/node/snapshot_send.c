@@ -1,0 +1,461 @@
+/* Snapshots that this leader sends: for each receiver, one reader of the rows on disk and a
+ * window of unacknowledged pieces.
+ *
+ * A connection loses nothing and keeps the order. So a piece is sent again only if the receiver
+ * has answered a later message and does not have the piece. If the receiver is silent, the
+ * leader asks how much it has by sending the first piece again, which is small. So a slow link
+ * carries each piece once. After a broken link the transfer continues where it stopped.
+ *
+ * A transfer ends early if there is no progress for long, if the receiver has lost what it had,
+ * or if it cannot use the snapshot. Only the last one makes the next attempt wait longer. */
+#include <string.h>
+
+#include "base/minmax.h"
+#include "core/node/internal.h"
+#include "core/state/saved.h"
+
+enum {
+    WINDOW_BYTES = 1024 * 1024, /* unacknowledged */
+    HISTORY_PIECE_BYTES = 64 * 1024,
+    READERS_MAX = 4,       /* more receivers wait */
+    SILENCE_MS = 30000,    /* without progress; a link waits as long for the rest of a frame */
+    LOST_TIMEOUTS = 10,    /* election timeouts until a lost link has to be up again */
+    WRITE_MS = 120000,     /* for the receiver to store a whole snapshot */
+    ASK_BEATS = 2,         /* heartbeat intervals without an answer until the first question */
+    ASK_BEATS_MAX = 16,    /* and at most between two questions */
+    AGAIN_TIMEOUTS = 2,    /* election timeouts until the next attempt after a failure */
+    AGAIN_DOUBLED_MAX = 6, /* doubled after each refusal, at most this often */
+};
+
+static struct node_outgoing *snapshot_send_find(struct node *n, raft_id to)
+{
+    for (uint32_t i = 0; i < n->outgoing.count; i++) {
+        if (n->outgoing.items[i].to == to) {
+            return &n->outgoing.items[i];
+        }
+    }
+    return NULL;
+}
+
+static void close_reader(struct node *n, struct node_outgoing *o)
+{
+    if (o->snapshot) {
+        n->outgoing.source.close(n->outgoing.source.arg, o->snapshot);
+        o->snapshot = NULL;
+    }
+}
+
+static void clear(struct node *n, struct node_outgoing *o)
+{
+    close_reader(n, o);
+    for (uint32_t i = 0; i < o->count; i++) {
+        blob_unref(o->pieces[i].data);
+    }
+    buf_done(&o->history);
+    blob_unref(o->head);
+    o->head = NULL;
+    raft_point_done(&o->mark.at);
+    o->count = 0;
+    o->begun = false;
+}
+
+/* It has this snapshot. It may need a newer one, if the entries after it were trimmed here
+ * meanwhile. */
+static bool is_done(const struct node *n, const struct node_outgoing *o)
+{
+    struct raft_peer_view peer;
+
+    return o->begun && raft_peer_view(n->raft, o->to, &peer) && peer.match >= o->mark.at.index;
+}
+
+static void end(struct node *n, struct node_outgoing *o, enum node_snapshot_end how)
+{
+    if (o->begun) {
+        n->out.snapshot.how = how;
+        n->out.snapshot.to = o->to;
+        n->out.snapshot.index = o->mark.at.index;
+        n->out.snapshot.bytes = o->sent;
+        n->out.snapshot.took_ms = n->now - o->began;
+    }
+    clear(n, o);
+}
+
+static void snapshot_send_remove(struct node *n, struct node_outgoing *o)
+{
+    end(n, o, is_done(n, o) ? NODE_SNAPSHOT_INSTALLED : NODE_SNAPSHOT_GIVEN_UP);
+    *o = n->outgoing.items[--n->outgoing.count];
+}
+
+static void fail(struct node *n, struct node_outgoing *o, enum node_snapshot_end how)
+{
+    mono_ms wait = AGAIN_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+
+    end(n, o, how);
+    /* The receiver's disk has no space, or our rows are damaged. Both take time to repair. */
+    o->refused += how == NODE_SNAPSHOT_REFUSED;
+    o->again_at = n->now + (wait << min_u64(o->refused, AGAIN_DOUBLED_MAX));
+}
+
+/* ---- Pieces ---- */
+
+static void send_piece(struct node *n, struct node_outgoing *o, struct node_piece *p)
+{
+    const struct raft_piece piece = {.to = o->to,
+                                     .index = o->mark.at.index,
+                                     .term = o->mark.at.term,
+                                     .chain = o->mark.at.chain,
+                                     .offset = p->offset,
+                                     .done = p->done,
+                                     .data = p->data};
+
+    core_step(n, &(struct raft_event){.type = RAFT_EV_SNAPSHOT_SEND, .piece = &piece});
+    p->seq = n->fx.snapshot_seq;
+    o->seq = p->seq;
+}
+
+static void set_patience(const struct node *n, struct node_outgoing *o, mono_ms ms)
+{
+    mono_ms beat = n->config.raft.heartbeat_ms;
+
+    ms = max_u64(ms, ASK_BEATS * beat);
+    o->patience_ms = min_u64(ms, ASK_BEATS_MAX * beat);
+    o->heard = n->now;
+}
+
+/* Ask how much the receiver has. */
+static void ask(struct node *n, struct node_outgoing *o)
+{
+    struct node_piece head = {.data = o->head};
+
+    send_piece(n, o, &head);
+    set_patience(n, o, 2 * o->patience_ms);
+}
+
+static void add_piece(struct node *n, struct node_outgoing *o, bool done)
+{
+    struct node_piece *p = &o->pieces[o->count++];
+
+    *p = (struct node_piece){.offset = o->sent,
+                             .done = done,
+                             .data = blob_copy(n->scratch.data, (uint32_t)n->scratch.size)};
+    o->sent += n->scratch.size;
+    send_piece(n, o, p);
+}
+
+void node_mark_head(const struct node_mark *mark, struct stream_head *out)
+{
+    const struct blob *membership = mark->at.membership;
+
+    *out = (struct stream_head){
+        .index = mark->at.index,
+        .term = mark->at.term,
+        .chain = mark->at.chain,
+        .revision = mark->revision,
+        .digest = mark->digest,
+        .membership_index = mark->at.membership_index,
+        .membership = membership ? membership->data : NULL,
+        .membership_size = membership ? membership->size : 0,
+    };
+}
+
+static void add_head(struct node *n, struct node_outgoing *o)
+{
+    struct stream_head head;
+
+    node_mark_head(&o->mark, &head);
+    n->scratch.size = 0;
+    stream_put_head(&n->scratch, &head);
+    add_piece(n, o, false);
+    o->head = blob_ref(o->pieces[0].data);
+    o->first_seq = o->seq;
+}
+
+/* False: the rows cannot be read any more. */
+static bool read_piece(struct node *n, struct node_outgoing *o)
+{
+    n->scratch.size = 0;
+    int more = n->outgoing.source.read(n->outgoing.source.arg, o->snapshot,
+                                       n->config.piece_bytes_max, &n->scratch);
+
+    if (more < 0) {
+        return false;
+    }
+    if (n->scratch.size > 0) {
+        add_piece(n, o, false);
+    }
+    if (more == 0) {
+        close_reader(n, o);
+    }
+    return true;
+}
+
+/* So that the watches on the receiver continue. */
+static void prepare_history(const struct node *n, struct node_outgoing *o)
+{
+    const struct node_peer *peer = known_find(n, o->to);
+    struct buf saved = BUF_INIT;
+
+    o->history_sent = 0;
+    if (peer && peer_protocol(&peer->hello) >= PEER_PROTOCOL_HISTORY) {
+        saved_put_summary(n->state, &o->history);
+        saved_encode(n->state, &(struct saved_owner){0}, STREAM_HISTORY_MAX - 2 * SAVED_SUMMARY_MAX,
+                     &saved);
+        buf_put(&o->history, saved.data, saved.size);
+        buf_done(&saved);
+    }
+}
+
+static void add_history(struct node *n, struct node_outgoing *o)
+{
+    size_t size = min_u64(o->history.size - o->history_sent, HISTORY_PIECE_BYTES);
+    const uint8_t key = STREAM_HISTORY;
+
+    n->scratch.size = 0;
+    stream_put_row(&n->scratch, &key, 1, o->history.data + o->history_sent, size);
+    o->history_sent += size;
+    add_piece(n, o, false);
+}
+
+static void add_tail(struct node *n, struct node_outgoing *o)
+{
+    n->scratch.size = 0;
+    stream_put_tail(&n->scratch, o->sent);
+    add_piece(n, o, true);
+    o->all_sent = true;
+    o->moved = n->now;
+}
+
+static void fill_window(struct node *n, struct node_outgoing *o)
+{
+    while (!o->all_sent && o->count < NODE_PIECES_MAX && o->sent - o->acked < WINDOW_BYTES) {
+        if (!o->snapshot) {
+            if (o->history_sent < o->history.size) {
+                add_history(n, o);
+            } else {
+                add_tail(n, o);
+            }
+        } else if (!read_piece(n, o)) {
+            fail(n, o, NODE_SNAPSHOT_GIVEN_UP);
+            return;
+        }
+    }
+}
+
+static uint32_t snapshots_read(const struct node *n)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < n->outgoing.count; i++) {
+        count += n->outgoing.items[i].snapshot != NULL;
+    }
+    return count;
+}
+
+static void begin(struct node *n, struct node_outgoing *o)
+{
+    if (n->now < o->again_at) {
+        return;
+    }
+    if (snapshots_read(n) < READERS_MAX) {
+        o->snapshot = n->outgoing.source.open(n->outgoing.source.arg, o->to, &o->mark);
+    }
+    if (!o->snapshot) {
+        o->again_at = n->now + n->config.raft.heartbeat_ms;
+        return;
+    }
+    n->leases.read_to = 0; /* the snapshot has no stopwatches */
+    o->begun = true;
+    o->all_sent = false;
+    o->sent = o->acked = o->acked_seq = 0;
+    o->lost_at = 0;
+    set_patience(n, o, 0);
+    o->began = o->moved = n->now;
+    prepare_history(n, o);
+    add_head(n, o);
+}
+
+/* ---- The turn ---- */
+
+/* A transfer has a time limit, because it delays checkpoints and keeps the log after the
+ * snapshot. */
+static mono_ms overdue_at(const struct node *n, const struct node_outgoing *o)
+{
+    mono_ms at = o->moved + (o->all_sent && o->acked == o->sent ? WRITE_MS : SILENCE_MS);
+    mono_ms lost = o->lost_at + LOST_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+
+    return o->lost_at && lost < at ? lost : at;
+}
+
+static void go_on(struct node *n, struct node_outgoing *o, bool answers)
+{
+    if (is_done(n, o)) {
+        end(n, o, NODE_SNAPSHOT_INSTALLED);
+    }
+    if (!o->begun && answers) {
+        begin(n, o);
+    }
+    if (o->begun && n->now >= overdue_at(n, o)) {
+        fail(n, o, NODE_SNAPSHOT_GIVEN_UP);
+    }
+    if (!o->begun || (o->lost_at && !answers)) {
+        return;
+    }
+    if (o->lost_at || n->now >= o->heard + o->patience_ms) {
+        o->lost_at = 0;
+        ask(n, o);
+    }
+    fill_window(n, o);
+}
+
+static bool is_wanted(const struct node *n, raft_id to)
+{
+    raft_id id;
+
+    for (uint32_t i = 0; raft_snapshot_wanted(n->raft, i, &id); i++) {
+        if (id == to) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct node_outgoing *snapshot_send_add(struct node *n, raft_id to)
+{
+    n->outgoing.items = mem_grow(n->outgoing.items, n->outgoing.count, &n->outgoing.capacity,
+                                 sizeof *n->outgoing.items);
+    struct node_outgoing *o = &n->outgoing.items[n->outgoing.count++];
+    *o = (struct node_outgoing){.to = to};
+    return o;
+}
+
+void snapshot_send_turn(struct node *n)
+{
+    raft_id id;
+
+    if (!n->outgoing.source.open) {
+        return;
+    }
+    for (uint32_t i = n->outgoing.count; i > 0; i--) {
+        struct node_outgoing *o = &n->outgoing.items[i - 1];
+        if (!raft_snapshot_needed(n->raft, o->to) || (!o->begun && !is_wanted(n, o->to))) {
+            snapshot_send_remove(n, o);
+        }
+    }
+    for (uint32_t i = 0; raft_snapshot_wanted(n->raft, i, &id); i++) {
+        if (!snapshot_send_find(n, id)) {
+            snapshot_send_add(n, id);
+        }
+    }
+    for (uint32_t i = 0; i < n->outgoing.count; i++) {
+        go_on(n, &n->outgoing.items[i], is_wanted(n, n->outgoing.items[i].to));
+    }
+}
+
+/* A piece that was sent before the answered message, and is not there, is lost. `hint` is the
+ * end of the last piece that the receiver holds: pieces before it may be held, except the first
+ * missing one. */
+static void send_lost(struct node *n, struct node_outgoing *o, const struct raft_msg *m)
+{
+    for (uint32_t i = 0; i < o->count; i++) {
+        struct node_piece *p = &o->pieces[i];
+        if (p->seq < m->seq && (i == 0 || p->offset >= m->hint)) {
+            send_piece(n, o, p);
+        }
+    }
+}
+
+static void acknowledged(struct node *n, struct node_outgoing *o, uint64_t acked)
+{
+    uint32_t gone = 0;
+
+    o->acked = acked;
+    o->acked_seq = o->seq;
+    o->moved = n->now;
+    while (gone < o->count && o->pieces[gone].offset + o->pieces[gone].data->size <= acked) {
+        blob_unref(o->pieces[gone++].data);
+    }
+    o->count -= gone;
+    memmove(o->pieces, o->pieces + gone, o->count * sizeof *o->pieces);
+}
+
+void snapshot_send_answered(struct node *n, const struct raft_msg *m)
+{
+    struct node_outgoing *o = snapshot_send_find(n, m->from);
+
+    if (!o || !o->begun || m->index != o->mark.at.index || m->seq < o->first_seq) {
+        return;
+    }
+    if (m->reject && m->offset > 0) {
+        fail(n, o, NODE_SNAPSHOT_REFUSED);
+        return;
+    }
+    /* It may have more than was sent in this attempt, from an earlier one. */
+    uint64_t acked = min_u64(m->offset, o->sent);
+    if (acked < o->acked) {
+        /* it had more when this message was sent, so it has lost some: start again */
+        if (m->seq > o->acked_seq) {
+            end(n, o, NODE_SNAPSHOT_GIVEN_UP);
+        }
+        return;
+    }
+    if (acked > o->acked) {
+        acknowledged(n, o, acked);
+    }
+    set_patience(n, o, 2 * (n->now - m->stamp)); /* on a slow link, ask less often */
+    send_lost(n, o, m);
+}
+
+void snapshot_send_lost(struct node *n, raft_id peer)
+{
+    struct node_outgoing *o = snapshot_send_find(n, peer);
+
+    if (o && o->lost_at == 0) {
+        o->lost_at = n->now;
+    }
+}
+
+raft_index snapshot_send_needed(const struct node *n)
+{
+    raft_index needed = UINT64_MAX;
+
+    for (uint32_t i = 0; i < n->outgoing.count; i++) {
+        const struct node_outgoing *o = &n->outgoing.items[i];
+        if (o->begun && o->mark.at.index < needed) {
+            needed = o->mark.at.index;
+        }
+    }
+    return needed;
+}
+
+mono_ms snapshot_send_deadline(const struct node *n)
+{
+    mono_ms deadline = UINT64_MAX;
+
+    for (uint32_t i = 0; i < n->outgoing.count; i++) {
+        const struct node_outgoing *o = &n->outgoing.items[i];
+        mono_ms at = !o->begun    ? o->again_at
+                     : o->lost_at ? overdue_at(n, o)
+                                  : o->heard + o->patience_ms;
+        deadline = mono_earlier(at, deadline);
+    }
+    return deadline;
+}
+
+void node_set_source(struct node *n, const struct node_source *source)
+{
+    n->outgoing.source = *source;
+}
+
+void node_close_source(struct node *n)
+{
+    while (n->outgoing.count > 0) {
+        snapshot_send_remove(n, &n->outgoing.items[0]);
+    }
+    n->outgoing.source = (struct node_source){0};
+}
+
+void snapshot_send_free(struct node *n)
+{
+    node_close_source(n);
+    mem_free(n->outgoing.items);
+}

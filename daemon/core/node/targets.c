@@ -1,0 +1,142 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crc.h"
+#include "core/node/internal.h"
+
+struct targets {
+    struct node_target *items;
+    uint32_t count;
+};
+
+static const struct node_target *target_find(const struct node_target *targets, uint32_t count,
+                                             raft_id id)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (targets[i].id == id) {
+            return &targets[i];
+        }
+    }
+    return NULL;
+}
+
+/* The first address for an id counts. */
+static struct node_target *add_target(const struct node *n, struct targets *t, raft_id id,
+                                      const char *address)
+{
+    if (target_find(t->items, t->count, id) || id == n->config.raft.id ||
+        t->count == NODE_TARGETS_MAX) {
+        return NULL;
+    }
+    struct node_target *target = &t->items[t->count++];
+    *target = (struct node_target){.id = id};
+    (void)snprintf(target->address, sizeof target->address, "%s", address);
+    return target;
+}
+
+/* Nodes that list us as a member, but are not in our log yet. One of them may be the leader, and
+ * our answers need a link. */
+static void unknown_member_targets(const struct node *n, struct targets *t)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *hello = &n->known.items[i].hello;
+        if (known_names_us(n, hello) && known_is_member(n, hello) && !admission_removal(n, hello)) {
+            add_target(n, t, hello->id, hello->address);
+        }
+    }
+}
+
+/* The members, servers that are about to be added, and removed members that the leader still
+ * sends the log to. */
+static void member_targets(const struct node *n, struct targets *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const char *address;
+    raft_id id;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        raft_id member = m->members[i].id;
+        (void)add_target(n, t, member, address_to_dial(n, member, m->members[i].address));
+    }
+    for (uint32_t i = 0; change_leader_candidate(n, i, &id, &address); i++) {
+        struct node_target *target = add_target(n, t, id, address);
+        if (target) {
+            target->now = true;
+        }
+    }
+    for (uint32_t i = 0; raft_leaving(n->raft, i, &id, &address); i++) {
+        (void)add_target(n, t, id, address_to_dial(n, id, address));
+    }
+    unknown_member_targets(n, t);
+}
+
+/* Without a membership: the founders, and nodes that list us as a member. */
+static void founding_targets(const struct node *n, struct targets *t)
+{
+    for (uint32_t i = 0; i < n->config.founders_count; i++) {
+        raft_id id = n->config.founders[i].id;
+        (void)add_target(n, t, id, address_to_dial(n, id, n->config.founders[i].address));
+    }
+    for (uint32_t i = 0; i < n->known.count && t->count < RAFT_MEMBERS_MAX; i++) {
+        const struct peer_hello *hello = &n->known.items[i].hello;
+        if (known_names_us(n, hello)) {
+            add_target(n, t, hello->id, hello->address);
+        }
+    }
+}
+
+uint32_t node_targets(const struct node *n, struct node_target *out)
+{
+    struct targets t = {.items = out};
+
+    /* a removed node keeps no links; until it knows of its removal, it has to answer the leader */
+    if (node_is_removed(n)) {
+        return 0;
+    }
+    if (raft_membership(n->raft)->members_count > 0) {
+        member_targets(n, &t);
+    } else {
+        founding_targets(n, &t);
+    }
+    return t.count;
+}
+
+/* Another value if the targets may have changed. Cheaper than the list. */
+static uint64_t targets_mark(const struct node *n)
+{
+    uint64_t mark = hash64_mix(hello_mark(n), node_is_removed(n));
+
+    return hash64_mix(hash64_mix(mark, n->known.mark), n->addresses.mark);
+}
+
+static void review_links(struct node *n)
+{
+    struct node_target targets[NODE_TARGETS_MAX] = {0};
+    uint32_t count = node_targets(n, targets);
+
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        struct node_peer *peer = &n->known.items[i];
+        const struct node_target *target = target_find(targets, count, peer->hello.id);
+        peer->up = peer->up && target && strcmp(target->address, peer->linked) == 0;
+    }
+}
+
+bool targets_review(struct node *n)
+{
+    uint64_t mark = targets_mark(n);
+
+    if (mark == n->targets_mark) {
+        return false;
+    }
+    n->targets_mark = mark;
+    review_links(n);
+    return true;
+}
+
+bool targets_include(const struct node *n, raft_id id, const char *address)
+{
+    struct node_target targets[NODE_TARGETS_MAX] = {0};
+    const struct node_target *target = target_find(targets, node_targets(n, targets), id);
+
+    return target && strcmp(target->address, address) == 0;
+}

@@ -1,0 +1,152 @@
+/* How many applied entries stay in the log. They are counted in segments. The oldest segment is
+ * dropped when the others are enough. */
+#include "base/minmax.h"
+#include "core/node/internal.h"
+
+enum {
+    KEEP_SEGMENTS = 32, /* of the entries to keep: more segments cut more precisely */
+    ENTRY_BYTES = 64,   /* about the size of an entry on disk without its payload */
+};
+
+static struct node_segment *segment_at(struct trim *t, uint32_t number)
+{
+    return &t->segments[(t->head + number) & (t->capacity - 1)];
+}
+
+static void grow(struct trim *t)
+{
+    uint32_t capacity = t->capacity ? t->capacity * 2 : 2 * KEEP_SEGMENTS;
+    struct node_segment *segments = mem_alloc(capacity * sizeof *segments);
+
+    for (uint32_t i = 0; i < t->count; i++) {
+        segments[i] = *segment_at(t, i);
+    }
+    mem_free(t->segments);
+    t->segments = segments;
+    t->capacity = capacity;
+    t->head = 0;
+}
+
+static bool is_full(const struct node *n, const struct node_segment *s)
+{
+    return s->entries > n->config.log_keep_entries / KEEP_SEGMENTS ||
+           s->bytes > n->config.log_keep_bytes / KEEP_SEGMENTS;
+}
+
+void trim_count(struct node *n, const struct raft_entry *e)
+{
+    struct trim *t = &n->trim;
+    uint64_t bytes = ENTRY_BYTES + (e->data ? e->data->size : 0);
+
+    if (!n->config.keeps_rows) {
+        return;
+    }
+    if (t->count == 0 || is_full(n, segment_at(t, t->count - 1))) {
+        if (t->count == t->capacity) {
+            grow(t);
+        }
+        *segment_at(t, t->count++) = (struct node_segment){0};
+    }
+    struct node_segment *s = segment_at(t, t->count - 1);
+    s->last = e->index;
+    s->entries++;
+    s->bytes += bytes;
+    t->entries += 1;
+    t->bytes += bytes;
+}
+
+static void drop(struct trim *t, uint32_t number)
+{
+    const struct node_segment *s = segment_at(t, number);
+
+    t->entries -= s->entries;
+    t->bytes -= s->bytes;
+}
+
+void trim_forget_after(struct node *n, raft_index index)
+{
+    struct trim *t = &n->trim;
+
+    while (t->count > 0 && segment_at(t, t->count - 1)->last > index) {
+        drop(t, t->count - 1);
+        t->count--;
+    }
+}
+
+void trim_forget(struct node *n)
+{
+    n->trim.count = 0;
+    n->trim.entries = 0;
+    n->trim.bytes = 0;
+}
+
+bool node_log_is_long(const struct node *n)
+{
+    return n->trim.bytes > n->config.log_hold_bytes ||
+           (n->disk.log_limit && n->disk.log_used > n->disk.log_limit / 2);
+}
+
+/* The last entry that may be deleted. */
+static raft_index limit(const struct node *n)
+{
+    raft_index needed = raft_needed(n->raft);
+    raft_index after_snapshots = snapshot_send_needed(n);
+
+    needed = min_u64(needed, after_snapshots);
+    return needed < n->checkpoint.index && !node_log_is_long(n) ? needed : n->checkpoint.index;
+}
+
+/* A member that restarts should find its next entries, because a snapshot ends its history. */
+static bool waits_for_member(const struct node *n, const struct node_segment *oldest)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    uint64_t most = n->config.log_keep_entries + n->config.log_away_entries;
+    struct raft_peer_view peer;
+
+    if (n->trim.entries - oldest->entries >= most || node_log_is_long(n)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (raft_peer_view(n->raft, m->members[i].id, &peer) && peer.match < oldest->last) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Are the other segments enough? On a low disk they always are, because deleted entries free
+ * pages for new ones. */
+static bool is_spare(const struct node *n, const struct node_segment *oldest)
+{
+    const struct trim *t = &n->trim;
+
+    return n->disk.space.low || t->bytes - oldest->bytes >= n->config.log_keep_bytes ||
+           (t->entries - oldest->entries >= n->config.log_keep_entries &&
+            !waits_for_member(n, oldest));
+}
+
+void trim_turn(struct node *n)
+{
+    struct trim *t = &n->trim;
+    raft_index to = 0;
+    raft_index most = t->count > 0 ? limit(n) : 0;
+
+    while (t->count > 0) {
+        const struct node_segment *s = segment_at(t, 0);
+        if (!is_spare(n, s) || s->last > most) {
+            break;
+        }
+        to = s->last;
+        drop(t, 0);
+        t->head = (t->head + 1) & (t->capacity - 1);
+        t->count--;
+    }
+    if (to) {
+        raft_trim(n->raft, to);
+    }
+}
+
+void trim_free(struct node *n)
+{
+    mem_free(n->trim.segments);
+}

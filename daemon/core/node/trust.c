@@ -1,0 +1,168 @@
+/* A removed host still has its certificate and the cluster id, and can make up the rest of a hello.
+ * But a sender that our log does not list may also be the leader, added by an entry that we lack.
+ * So its link stays, and each message is judged when it arrives. Raft repeats what was dropped. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+enum { ADRIFT_TIMEOUTS = 4 }; /* longer than an election takes */
+
+static mono_ms patience(const struct node *n)
+{
+    return ADRIFT_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+}
+
+/* Its log ends before its addition, so a removal in that log may be out of date. */
+static bool is_joining(const struct node *n)
+{
+    return !self_member(n) && !self_is_removed_in(n, raft_membership(n->raft));
+}
+
+static bool has_left(const struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    return !membership_find(m, id) && membership_tombstone(m, id, NULL) && !is_joining(n);
+}
+
+/* Without a leader for so long that the members it knows may all be gone. */
+static bool is_adrift(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    mono_ms last = mono_later(n->started, mono_later(view.leader_contact, n->led_at));
+    return view.state != RAFT_LEADER &&
+           (n->now >= last + patience(n) || (!view.leader_contact && is_joining(n)));
+}
+
+/* A client of this node is adding it. */
+static bool is_asked_for(const struct node *n, raft_id id)
+{
+    for (uint32_t i = 0; i < n->changes.count; i++) {
+        const struct peer_change *change = &n->changes.slots[i].change;
+        if (change->kind == PEER_CHANGE_ADD && change->id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does this voter have no membership after `m`? An earlier release does not tell. The hello of a
+ * silent voter may be out of date, even if its link is up. */
+static bool is_still_at(const struct node *n, const struct raft_member *voter,
+                        const struct raft_membership *m)
+{
+    if (voter->id == n->config.raft.id) {
+        return raft_membership(n->raft)->index == m->index;
+    }
+    const struct node_peer *peer = known_find(n, voter->id);
+    return peer && peer->heard != 0 && n->now < peer->heard + patience(n) &&
+           uuid_equal(&peer->hello.store, &voter->store) && peer->hello.membership_index != 0 &&
+           peer->hello.membership_index <= m->index;
+}
+
+/* A committed change is in the log of a voter of each majority. So if a majority has none, this
+ * node has missed none. */
+static bool has_missed_no_change(const struct node *n)
+{
+    const struct raft_membership *m = raft_membership_committed(n->raft);
+    uint32_t count = 0;
+
+    for (const struct raft_member *each = m->members; each < m->members + m->members_count;
+         each++) {
+        count += each->role == RAFT_VOTER && is_still_at(n, each, m);
+    }
+    return count > membership_voters(m) / 2;
+}
+
+/* Only a leader gives a data directory such a session. A removed host has to forge it. The removal
+ * is no bound for the session, because it may be an entry that was never committed. */
+static bool claims_addition(const struct node *n, raft_id id)
+{
+    const struct peer_hello *hello = node_peer_hello(n, id);
+
+    return hello && known_is_member(n, hello) && known_names_us(n, hello) &&
+           hello->session > view_of(n).commit && !has_missed_no_change(n);
+}
+
+/* Without TLS, a host that forges a hello could as well use the id of a member. */
+static bool is_added_again(const struct node *n, raft_id id)
+{
+    return n->config.has_no_tls ? claims_addition(n, id) : is_asked_for(n, id);
+}
+
+/* By id, because a certificate proves no more than that. */
+static bool counts_by_itself(const struct node *n, raft_id id)
+{
+    return membership_find(raft_membership(n->raft), id) ||
+           (is_adrift(n) && (!has_left(n, id) || is_added_again(n, id)));
+}
+
+/* The entry that added our leader may be a long snapshot away. */
+static bool is_followed(const struct node *n, const struct node_peer *peer)
+{
+    return view_of(n).leader == peer->hello.id && peer->heard != 0;
+}
+
+static bool is_vouched_for(const struct node *n, const struct peer_hello *hello)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *by = &n->known.items[i].hello;
+        const struct peer_binding *listed = known_binding(by, hello->id);
+
+        if (listed && uuid_equal(&listed->store, &hello->store) &&
+            uuid_equal(&by->cluster, &hello->cluster) &&
+            (counts_by_itself(n, by->id) || is_followed(n, &n->known.items[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Until its hello is refused. */
+static bool is_being_removed(const struct node *n, const struct peer_hello *hello)
+{
+    return membership_tombstone(raft_membership(n->raft), hello->id, &hello->store) != NULL;
+}
+
+bool trust_peer(const struct node *n, raft_id id)
+{
+    if (counts_by_itself(n, id)) {
+        return true;
+    }
+    const struct node_peer *peer = known_find(n, id);
+    return peer && (is_being_removed(n, &peer->hello) || is_followed(n, peer) ||
+                    is_vouched_for(n, &peer->hello));
+}
+
+/* An older copy of a data directory lacks the members that were added since, and must be found
+ * before it takes part. A false memory only stops the process. */
+bool trust_memory(const struct node *n, raft_id id)
+{
+    const struct raft_view view = view_of(n);
+
+    bool is_alone = (!view.leader_contact && !n->led_at) ||
+                    (view.state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) == 1);
+    return is_alone || trust_peer(n, id);
+}
+
+void trust_append_reason(const struct node *n, char *text, size_t size)
+{
+    size_t used = strlen(text);
+
+    if (n->config.has_no_tls) {
+        return;
+    }
+    for (uint32_t i = 0; i < n->known.count && is_adrift(n); i++) {
+        raft_id id = n->known.items[i].hello.id;
+        if (n->known.items[i].up && !trust_peer(n, id)) {
+            (void)snprintf(text + used, size - used,
+                           "; node %" PRIu32 " was removed and is ignored: if you have added it "
+                           "again, repeat that raftctl add-server on this node",
+                           id);
+            return;
+        }
+    }
+}

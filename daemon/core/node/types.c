@@ -1,0 +1,66 @@
+#include "core/node/types.h"
+
+#include "base/minmax.h"
+
+uint16_t peer_protocol(const struct peer_hello *theirs)
+{
+    uint16_t highest = (uint16_t)min_u64(theirs->protocol_max, PEER_PROTOCOL_MAX);
+
+    return highest >= PEER_PROTOCOL_MIN && highest >= theirs->protocol_min ? highest : 0;
+}
+
+const char *peer_disk_text(enum peer_disk disk)
+{
+    static const char *const names[PEER_DISK_COUNT] = {
+        [PEER_DISK_OK] = "ok",
+        [PEER_DISK_LOW] = "low",
+        [PEER_DISK_SLOW] = "slow",
+        [PEER_DISK_STALLED] = "stalled",
+    };
+
+    return names[disk];
+}
+
+void peer_msg_done(struct peer_msg *m)
+{
+    switch (m->type) {
+    case PEER_HELLO:
+    case PEER_REFUSAL:
+    case PEER_PROGRESS:
+    case PEER_CHANGE:
+    case PEER_CHANGE_REPLY:
+    case PEER_LEASES:
+        mem_free(m->hello); /* their pointers share this place */
+        m->hello = NULL;
+        break;
+    case PEER_RAFT:
+        raft_msg_done(&m->raft);
+        break;
+    case PEER_FORWARD:
+        blob_unref(m->forward.txn);
+        m->forward.txn = NULL;
+        break;
+    case PEER_FORWARD_REPLY: /* owns nothing */
+    case PEER_PROGRESS_ASK:
+        break;
+    }
+}
+
+bool change_is_sound(const struct peer_change *c)
+{
+    switch (c->kind) {
+    case PEER_CHANGE_ADD:
+        return c->id != 0 && c->address[0] && c->replaces != c->id;
+    case PEER_CHANGE_INVITE:
+        return c->id != 0 && c->address[0] && c->replaces == 0;
+    case PEER_CHANGE_ADDRESS:
+        return c->id != 0 && c->address[0];
+    case PEER_CHANGE_PROMOTE:
+    case PEER_CHANGE_DEMOTE:
+    case PEER_CHANGE_REMOVE:
+        return c->id != 0;
+    case PEER_CHANGE_TRANSFER:
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,328 @@
+/* types.h - what nodes send to each other: hellos, Raft messages, forwarded requests.
+ *
+ * Plain data. Ownership: stated at each pointer. */
+#ifndef RAFTD_CORE_NODE_TYPES_H
+#define RAFTD_CORE_NODE_TYPES_H
+
+#include "core/raft/types.h"
+#include "core/state/state.h"
+
+enum {
+    PEER_NAME_SIZE = 65, /* with the NUL */
+    PEER_URI_SIZE = 513,
+    PEER_URL_SIZE = 280,
+    PEER_VERSION_SIZE = 33,
+    PEER_MEMBER_LIST_SIZE = 2561, /* 9 founding voters */
+    PEER_WHY_SIZE = 256,
+};
+
+/* Versions of the peer protocol (proto/PROTOCOL.md, "What may change"). Two nodes speak the highest
+ * one that both offer. */
+enum {
+    PEER_PROTOCOL_MIN = 2,
+    PEER_PROTOCOL_MAX = 5,
+    /* From this version on, a node accepts long frames in parts. */
+    PEER_PROTOCOL_PARTS = 3,
+    /* From this version on, a node can change the address of a member, and reports the addresses
+     * at which it found the others. */
+    PEER_PROTOCOL_ADDRESSES = 3,
+    /* From this version on, a node applies transactions of version 2, and knows key leases. */
+    PEER_PROTOCOL_LEVEL_2 = 4,
+    /* From this version on, a node applies transactions of version 3, and takes the history of
+     * changes with a snapshot. */
+    PEER_PROTOCOL_LEVEL_3 = 5,
+    PEER_PROTOCOL_HISTORY = 5,
+};
+
+/* The lowest one whose nodes read this level. */
+static inline uint16_t peer_protocol_for(unsigned level)
+{
+    return level > 2    ? PEER_PROTOCOL_LEVEL_3
+           : level == 2 ? PEER_PROTOCOL_LEVEL_2
+                        : PEER_PROTOCOL_MIN;
+}
+
+/* What a data directory has promised to another node, as that node remembers it. It holds for
+ * the whole term: an entry that was acknowledged is never removed within the term. */
+struct peer_memory {
+    uint64_t process;   /* the process that promised last */
+    raft_term term;     /* its highest durable term; 0: nothing is remembered */
+    raft_index index;   /* the last entry that it had durably in that term; 0: none is known */
+    raft_term log_term; /* the highest term of an entry that it acknowledged; 0: not known */
+    bool voted;         /* it voted for the node that remembers this */
+};
+
+/* The name of a member, as another member knows it (names.h). */
+struct peer_name {
+    raft_index session;        /* of the member */
+    uint64_t incarnation;      /* of its store when it had this name; 0: from its invitation */
+    char text[PEER_NAME_SIZE]; /* "": not known */
+};
+
+struct peer_binding { /* which data directory an id belongs to */
+    raft_id id;
+    struct uuid store;
+    struct peer_memory seen; /* what the sender remembers of its promises */
+    struct peer_name name;
+    /* Not sent. The sender reaches this member, so the receiver is likely to get its name from
+     * the member itself. Such names are left out first if the hello is too long. */
+    bool is_linked;
+};
+
+enum { PEER_FOUND_MAX = 3 };
+
+/* a member that the sender reaches at another address than the membership has */
+struct peer_found {
+    raft_id id;
+    char address[RAFT_ADDRESS_SIZE];
+};
+
+/* The state of the disk under a data directory, as its node sees it. */
+enum peer_disk {
+    PEER_DISK_UNKNOWN, /* not reported yet, or by an earlier version that does not report it */
+    PEER_DISK_OK,
+    PEER_DISK_LOW,     /* only the reserve is left */
+    PEER_DISK_SLOW,    /* log commits take so long that elections may fail */
+    PEER_DISK_STALLED, /* a log commit is overdue */
+    PEER_DISK_COUNT,
+};
+const char *peer_disk_text(enum peer_disk disk); /* "ok", "stalled"; NULL: unknown */
+
+/* The first frame on a connection, from both sides. It is sent again on the same connection when
+ * its content changes. `bindings[].seen` changes with every message, so it is as of the start of
+ * the connection, or of the hello of a member's new process. */
+struct peer_hello {
+    struct uuid cluster; /* not set: in no cluster */
+    raft_id id;
+    struct uuid store;
+    uint64_t incarnation; /* counts the process starts of this store */
+    /* random number of this process: tells a copied data directory from the original */
+    uint64_t process;
+    uint16_t protocol_min; /* the versions it speaks */
+    uint16_t protocol_max;
+    raft_index session;          /* index of the entry that added it, in its own log; 0: none yet */
+    raft_index membership_index; /* of its membership in force; 0: none, or not reported */
+    bool empty;                  /* its log has no entry */
+    /* no lease may be longer than the shortest one allows; 0: not reported */
+    uint32_t election_timeout_ms;
+    /* no space for new data: a leader with a low disk hands over to a voter with space */
+    bool disk_low;
+    enum peer_disk disk;
+    raft_id survivor; /* a node of an earlier cluster that still dials the sender; 0: none */
+    char name[PEER_NAME_SIZE];
+    char uri[PEER_URI_SIZE];
+    char api_url[PEER_URL_SIZE];     /* of its [api] port; "": it has none */
+    char address[RAFT_ADDRESS_SIZE]; /* where others connect to it */
+    char version[PEER_VERSION_SIZE];
+    /* cluster.name, which prevents connections between clusters; "": none */
+    char cluster_name[PEER_NAME_SIZE];
+    /* its `member` lines in canonical form, by id: "1@host:port 2@host:port"; "": none, or it is
+     * in a cluster */
+    char member_list[PEER_MEMBER_LIST_SIZE];
+    uint32_t bindings_count; /* id and store of each member in force */
+    struct peer_binding bindings[RAFT_MEMBERS_MAX];
+    uint32_t found_count;
+    /* more are reported once these are in the membership */
+    struct peer_found found[PEER_FOUND_MAX];
+};
+
+/* The version to speak with the sender of this hello; 0: there is no common one. */
+uint16_t peer_protocol(const struct peer_hello *theirs);
+
+/* A write that a follower passes on to the leader. */
+struct peer_forward {
+    struct request_id request;
+    /* the origin's own session: a request of an earlier member with this id is ignored */
+    raft_index session;
+    struct blob *txn; /* state_txn_encode(); one reference owned */
+};
+
+enum { PEER_LACKING_MAX = 8 };
+
+struct peer_lacking { /* the first members that are not known to read a level */
+    uint32_t count;
+    raft_id ids[PEER_LACKING_MAX];
+};
+
+/* The leader's answer to a forwarded write. */
+struct peer_forward_reply {
+    uint64_t incarnation; /* of the origin's process that sent the request */
+    uint64_t seq;
+    struct state_result result; /* code -RD_ENOT_LEADER: ask the current leader */
+    /* -RD_ENO_SPACE with index 0: the leader's disk is low. Its free space and reserve. */
+    bool disk_low;
+    uint64_t free_bytes, reserve_bytes;
+    struct peer_lacking lacking; /* -RD_ENOT_READY: the write needs a higher level */
+};
+
+enum { PEER_LEASES_MAX = 1024 };
+
+struct peer_lease {
+    uint64_t seq; /* counts the requests of the asking process; one request may have many items */
+    uint64_t id;
+    bool keep;  /* renew it */
+    bool binds; /* its time has to hold under later leaders, as that of a renewal does */
+    /* The leader fills in the rest: */
+    bool is_ending;   /* not renewed: it has expired, and its revocation is not committed yet */
+    bool is_evicted;  /* core/node/locks/eviction.h. For a renewal, the TTL is then 0 */
+    bool is_outdated; /* own_is_outdated() */
+    uint64_t ttl_s;   /* 0: there is no such lease */
+    uint64_t remaining_ms;
+};
+
+/* Asks the leader about key leases. The reply has the same items. Since PEER_PROTOCOL_LEVEL_2. */
+struct peer_leases {
+    uint64_t process; /* that asks */
+    bool is_reply;
+    uint32_t count;            /* 1 to PEER_LEASES_MAX */
+    struct peer_lease items[]; /* by ascending seq */
+};
+
+static inline size_t peer_leases_size(uint32_t count)
+{
+    return sizeof(struct peer_leases) + count * sizeof(struct peer_lease);
+}
+
+enum peer_msg_type {
+    PEER_HELLO = 1,
+    PEER_RAFT = 2,
+    PEER_FORWARD = 3,
+    PEER_FORWARD_REPLY = 4,
+    PEER_REFUSAL = 5,
+    PEER_PROGRESS_ASK = 6,
+    PEER_PROGRESS = 7,
+    PEER_CHANGE = 8,
+    PEER_CHANGE_REPLY = 9,
+    PEER_LEASES = 10,
+};
+
+/* Sent before a connection is closed because the hello does not fit. */
+struct peer_refusal {
+    int code; /* negative RD_E... */
+    char why[PEER_WHY_SIZE];
+    /* Only for -RD_EREMOVED: proof for the removed node. It is sent only to a node that has
+     * shown the same cluster id. */
+    struct uuid cluster;
+    raft_index index; /* of the entry that removed it */
+    bool lacks_data;  /* not sent: the peer lists the refusing node with another data directory */
+    bool is_survivor; /* not sent: the same, and the peer is in another cluster */
+};
+
+enum { PEER_LINKS_MAX = RAFT_MEMBERS_MAX - 1 };
+
+/* The members to which a member has no link. It has no padding, and unused ids are 0. */
+struct peer_links {
+    raft_index membership; /* the one in force there */
+    uint16_t is_told;      /* false: nothing is known, as of a release before 0.5.0 */
+    uint16_t count;
+    uint32_t lasting; /* a bit for each one that answers the leader, and was lacked for long */
+    raft_id ids[PEER_LINKS_MAX];
+};
+
+/* Asks the leader for the state and the progress of the members. */
+struct peer_progress_ask {
+    uint64_t seq; /* from 1; the answer repeats it */
+    struct peer_links links;
+};
+
+/* The leader's answer to it. */
+struct peer_progress {
+    uint64_t seq;
+    raft_term term;         /* the sender's */
+    raft_index last;        /* of its log */
+    uint32_t members_count; /* the sender included; 0: the sender does not lead */
+    struct {
+        raft_id id;
+        raft_index match;    /* known to be durable there */
+        uint64_t contact_ms; /* since its last answer; UINT64_MAX: none in this term */
+        /* how long it has not answered; 0: it answers, or the leader does not report it */
+        uint64_t silent_ms;
+        enum peer_disk disk; /* as it reported to the leader */
+        /* provided that it answers. A leader before 0.4.0 says RAFT_SOUND of all */
+        enum raft_ability ability;
+        struct peer_links links;
+    } members[RAFT_MEMBERS_MAX];
+};
+
+/* A change of the membership or of the leader. The asking node sends it to the leader again and
+ * again until it gets the final answer. Repetition is harmless, because a change names the wanted
+ * result. */
+enum peer_change_kind {
+    PEER_CHANGE_ADD = 1,
+    PEER_CHANGE_PROMOTE = 2,
+    PEER_CHANGE_DEMOTE = 3,
+    PEER_CHANGE_REMOVE = 4,
+    PEER_CHANGE_TRANSFER = 5, /* the leader hands over */
+    PEER_CHANGE_ADDRESS = 6,  /* since PEER_PROTOCOL_ADDRESSES */
+    PEER_CHANGE_INVITE = 7, /* since 0.3.0: like ADD with no_wait, but the node need not run yet */
+};
+
+struct peer_change {
+    /* tells the processes of the asking node apart, across its data directories */
+    uint64_t incarnation;
+    uint64_t seq; /* from 1; the same in each repetition */
+    enum peer_change_kind kind;
+    raft_id id;       /* the member to change; TRANSFER: the successor, 0: the best one */
+    raft_id replaces; /* ADD: the member that is removed afterwards; 0: none */
+    /* TRANSFER: the leadership that is to end. Else: the term in which the leader is asked; a
+     * later leader is asked again */
+    raft_term term;
+    bool learner; /* ADD: it stays a learner */
+    bool no_wait; /* ADD: done when it is a learner. TRANSFER: done when the hand-over has begun */
+    bool force;   /* as in struct raft_change */
+    char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS, INVITE: host:port */
+    char name[PEER_NAME_SIZE];       /* INVITE: of the node */
+};
+bool change_is_sound(const struct peer_change *c); /* does it have all that its kind needs? */
+
+enum peer_change_step {
+    PEER_CHANGE_DIALLING = 1,
+    PEER_CHANGE_COMMITTING = 2,
+    PEER_CHANGE_CATCHING_UP = 3,
+    PEER_CHANGE_HANDING_OVER = 4,
+    PEER_CHANGE_DONE = 5,
+    PEER_CHANGE_REFUSED = 6,
+};
+
+#define PEER_GAP_UNKNOWN UINT32_MAX
+
+/* The answer: its progress, then DONE or REFUSED once. */
+struct peer_change_reply {
+    uint64_t incarnation;
+    uint64_t seq;
+    enum peer_change_step step;
+    int code;                /* REFUSED: negative RD_E...; else 0 */
+    raft_index index;        /* DONE: of the membership entry with this change */
+    enum raft_role role;     /* DONE: of the member in that entry; 0: it is not a member */
+    raft_index match, last;  /* CATCHING_UP: its last entry, and the leader's */
+    raft_id from;            /* TRANSFER: the leader that hands over */
+    raft_id to;              /* TRANSFER: the successor; DONE: the new leader */
+    raft_term term;          /* TRANSFER, DONE: the new leader's term; 0: not known yet (no_wait) */
+    uint32_t gap_ms;         /* TRANSFER, DONE: how long writes waited, or PEER_GAP_UNKNOWN */
+    char why[PEER_WHY_SIZE]; /* REFUSED: one sentence, with numbers */
+};
+
+struct peer_msg {
+    enum peer_msg_type type;
+    bool is_summed; /* received: its frame had a sum, and the sum is correct */
+    /* received: the sender's process, as the hello of its connection says; 0: the one of the
+     * last hello */
+    uint64_t process;
+    union {
+        struct peer_hello *hello; /* owned */
+        struct raft_msg raft;
+        struct peer_forward forward;
+        struct peer_forward_reply forward_reply;
+        struct peer_refusal *refusal; /* owned */
+        struct peer_progress_ask progress_ask;
+        struct peer_progress *progress;         /* owned */
+        struct peer_change *change;             /* owned */
+        struct peer_change_reply *change_reply; /* owned */
+        struct peer_leases *leases;             /* owned */
+    };
+};
+
+/* Free what the message owns. */
+void peer_msg_done(struct peer_msg *m);
+
+#endif

@@ -1,0 +1,313 @@
+/* What others see of this node: its state, its reason and its claim. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+const struct state *node_state(const struct node *n)
+{
+    return n->state;
+}
+
+const struct raft *node_raft(const struct node *n)
+{
+    return n->raft;
+}
+
+uint64_t node_quota(const struct node *n)
+{
+    return n->config.state_bytes_max;
+}
+
+const char *node_state_text(enum node_state_name s)
+{
+    static const char *const names[] = {
+        [NODE_UNCONFIGURED] = "unconfigured",
+        [NODE_FORMING] = "forming",
+        [NODE_JOINING] = "joining",
+        [NODE_FOLLOWER] = "follower",
+        [NODE_LEARNER] = "learner",
+        [NODE_CANDIDATE] = "candidate",
+        [NODE_LEADER] = "leader",
+        [NODE_HANDING_OVER] = "handing_over",
+        [NODE_REMOVED] = "removed",
+    };
+
+    return names[s];
+}
+
+static enum node_state_name state_name(const struct node *n, const struct raft_view *view)
+{
+    if (view->state == RAFT_LEADER) {
+        return view->transfer ? NODE_HANDING_OVER : NODE_LEADER;
+    }
+    if (!uuid_is_set(&view->cluster)) {
+        return n->config.founders_count ? NODE_FORMING : NODE_UNCONFIGURED;
+    }
+    if (node_is_removed(n)) {
+        return NODE_REMOVED;
+    }
+    const struct raft_member *self = self_member(n);
+    if (!self && !self_is_removed_in(n, raft_membership(n->raft))) {
+        return NODE_JOINING;
+    }
+    if (view->state != RAFT_FOLLOWER) {
+        return NODE_CANDIDATE;
+    }
+    return self_is_learner(n) ? NODE_LEARNER : NODE_FOLLOWER;
+}
+
+/* When this node last knew a leader, itself included; 0: never. */
+static mono_ms led_last(const struct node *n, const struct raft_view *view)
+{
+    return mono_later(view->leader_contact, n->led_at);
+}
+
+/* A quorum that is missing for longer than an election takes may be lost for good. */
+static bool misses_quorum(const struct node *n, mono_ms last, mono_ms now)
+{
+    mono_ms since = mono_later(last, n->started);
+    mono_ms patience = 3 * (mono_ms)n->config.raft.election_timeout_ms;
+
+    return now >= since + patience &&
+           node_voters_reachable(n, now) < membership_quorum(raft_membership(n->raft));
+}
+
+static void silence_reason(const struct node *n, const struct raft_view *view, mono_ms now,
+                           char *text, size_t size)
+{
+    mono_ms last = led_last(n, view);
+    char slow[SLOWNESS_TEXT_SIZE];
+
+    if (self_is_removed_in(n, raft_membership(n->raft))) { /* for example after a restart */
+        (void)snprintf(text, size,
+                       "its log ends with its removal, at index %" PRIu64
+                       ", which no member has confirmed yet",
+                       raft_membership(n->raft)->index);
+        return;
+    }
+    if (last) {
+        (void)snprintf(text, size, "electing: no leader%s for %" PRIu64 " ms",
+                       last == n->led_at ? "" : " heard", now - last);
+    } else {
+        (void)snprintf(text, size, "electing: no leader known");
+    }
+    if (slowness_of_votes(n, now, slow, sizeof slow)) {
+        size_t used = strlen(text);
+        (void)snprintf(text + used, size - used, "; votes are slow: %s", slow);
+    } else if (misses_quorum(n, last, now)) {
+        size_t used = strlen(text);
+        (void)snprintf(text + used, size - used, "; %s",
+                       self_is_learner(n)
+                           ? NODE_LEARNER_ADVICE
+                           : "start the voters that are missing, or see " NODE_RECOVERY_PAGE
+                             " if they are lost for good");
+    }
+}
+
+static void no_lease_reason(const struct node *n, const struct raft_view *view, mono_ms now,
+                            char *text, size_t size)
+{
+    char slow[SLOWNESS_TEXT_SIZE];
+    const char *why = "a majority has not answered lately";
+
+    if (view->disk_stalled) {
+        why = "disk: a log commit is overdue";
+    } else if (slowness_of_answers(n, now, slow, sizeof slow)) {
+        why = slow;
+    }
+    (void)snprintf(text, size, "leader, not entitled to act: %s", why);
+}
+
+static void removed_reason(const struct node *n, char *text, size_t size)
+{
+    const struct raft_tombstone *gone =
+        membership_tombstone(raft_membership(n->raft), n->config.raft.id, &n->config.raft.store);
+
+    (void)snprintf(text, size,
+                   "removed from the cluster at index %" PRIu64
+                   ": stop it; to bring it back, empty its data directory (raftctl reset), and use "
+                   "invite or add-server on a member",
+                   gone ? gone->index : n->refusals.removed_at);
+}
+
+static void leader_reason(const struct node *n, const struct raft_view *view, mono_ms now,
+                          char *text, size_t size)
+{
+    if (view->transfer) {
+        (void)snprintf(text, size, "%shands over to node %" PRIu32,
+                       view->disk_stalled  ? "disk: a log commit is overdue, "
+                       : n->disk.space.low ? "disk: low on space, "
+                                           : "",
+                       view->transfer);
+    } else if (!view->leader_committed) {
+        (void)snprintf(text, size,
+                       "leader, not yet entitled to act: no entry of its term is committed");
+    } else if (mono_left(now, now + raft_lease_remaining(n->raft, now)) == 0) {
+        no_lease_reason(n, view, now, text, size);
+    } else if (now < view->claims_after) {
+        (void)snprintf(
+            text, size,
+            "leader, not yet entitled to act: the previous leader's claim expires in %" PRIu64
+            " ms",
+            view->claims_after - now);
+    }
+}
+
+static void joining_reason(const struct node *n, const struct raft_view *view, char *text,
+                           size_t size)
+{
+    const struct node_peer *leader = known_find(n, view->leader);
+
+    if (leader && !leader->up) {
+        (void)snprintf(text, size,
+                       "joining: this node hears node %" PRIu32
+                       ", but cannot connect to it at %.100s: "
+                       "check the firewall there",
+                       view->leader, leader->hello.address);
+    } else {
+        (void)snprintf(text, size, "joining: waiting for the leader's log");
+    }
+}
+
+static void reason_text(const struct node *n, const struct raft_view *view,
+                        const struct node_public *p, mono_ms now, char *text, size_t size)
+{
+    switch (p->state) {
+    case NODE_UNCONFIGURED:
+    case NODE_FORMING:
+        formation_reason(n, text, size);
+        break;
+    case NODE_JOINING:
+        if (!refusals_reason(n, "joining: ", text, size)) {
+            joining_reason(n, view, text, size);
+        }
+        break;
+    case NODE_REMOVED:
+        removed_reason(n, text, size);
+        break;
+    case NODE_LEADER:
+    case NODE_HANDING_OVER:
+        leader_reason(n, view, now, text, size);
+        break;
+    case NODE_FOLLOWER:
+    case NODE_CANDIDATE:
+    case NODE_LEARNER:
+        if (p->is_cut_off) {
+            (void)snprintf(text, size, "node %" PRIu32 " cannot reach node %" PRIu32 "; %s",
+                           n->config.raft.id, p->leader, node_cut_off_text);
+        } else if (p->is_behind) {
+            (void)snprintf(text, size, "%s%s",
+                           view->disk_stalled ? "disk: a log commit is overdue; " : "",
+                           node_behind_text);
+        } else if (view->disk_stalled) {
+            (void)snprintf(text, size, "disk: a log commit is overdue");
+        } else if (!p->leader) {
+            silence_reason(n, view, now, text, size);
+            size_t used = strlen(text);
+            (void)refusals_reason(n, "; ", text + used, size - used);
+            trust_append_reason(n, text, size);
+        }
+        break;
+    }
+}
+
+void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
+{
+    const struct raft_member *self = self_member(n);
+    const struct raft_view view = view_of(n);
+
+    enum node_state_name state = state_name(n, &view);
+    *out = (struct node_public){
+        .state = state,
+        /* the node may be removed although its own log still lists it */
+        .role = self && state != NODE_REMOVED ? self->role : 0,
+        .is_behind = node_is_behind(n, now),
+        .is_cut_off = node_is_cut_off(n, now),
+        .leader = self_known_leader(n, now),
+        .term = view.term,
+        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now)),
+        .contact_ms = view.state == RAFT_LEADER ? 0
+                      : led_last(n, &view)      ? now - led_last(n, &view)
+                                                : UINT64_MAX,
+    };
+    out->is_leader = out->lease_remaining_ms > 0;
+    out->fence = out->leader ? view.term : 0;
+    reason_text(n, &view, out, now, out->reason, sizeof out->reason);
+    if (out->role) {
+        refusals_append_conflict(n, now, out->reason, sizeof out->reason);
+    }
+}
+
+/* The founder writes one or two entries in its own term, and the first leader appends the next. */
+static bool is_formation(const struct node *n, const struct raft_view *view)
+{
+    if (n->found.last > 0 || view->last < 2 || raft_membership(n->raft)->index != 1 ||
+        !self_member(n)) {
+        return false;
+    }
+    raft_index next = raft_term_at(n->raft, 2) == raft_term_at(n->raft, 1) ? 3 : 2;
+    return view->last >= next && raft_term_at(n->raft, next) == view->term;
+}
+
+/* The others have had no time to answer a leader that was just elected. */
+static bool lacks_quorum(const struct node *n, const struct raft_view *view)
+{
+    return !n->seen.leader && n->seen.role &&
+           (view->state != RAFT_LEADER || view->leader_committed) &&
+           node_voters_reachable(n, n->now) < membership_quorum(raft_membership(n->raft));
+}
+
+void node_witness(const struct node *n, struct leader_history *c)
+{
+    raft_id subject = leader_history_subject(c, n->now, n->seen.leader);
+    const struct node_peer *peer = known_find(n, subject);
+    const struct raft_view view = view_of(n);
+
+    const struct leader_history_facts facts = {
+        .now = n->now,
+        .wall_ms = n->wall_ms,
+        .timeout_ms = n->config.raft.election_timeout_ms,
+        .self = n->config.raft.id,
+        .leader = n->seen.leader,
+        .term = view.term,
+        .heard = view.leader_contact,
+        .offer = n->offer,
+        .late_ms = n->late_ms,
+        .is_stopping = n->handover.retiring,
+        .is_removed = n->seen.state == NODE_REMOVED,
+        .has_voted = view.vote && view.term > n->found.term,
+        .is_formation = !subject && is_formation(n, &view),
+        .has_expired = view.state == RAFT_LEADER && !n->seen.leader,
+        .lacks_quorum = lacks_quorum(n, &view),
+        .is_linked =
+            subject == n->config.raft.id || (peer && peer->up && peer->lost < view.leader_contact),
+        .is_gone = subject == view.gone,
+        .disk = contact_disk(n, subject),
+    };
+    leader_history_note(c, &facts);
+}
+
+void node_claim_told(struct node *n)
+{
+    uint32_t remaining = raft_claim_remaining(n->raft, n->now);
+
+    if (remaining) {
+        raft_claim_told(n->raft, n->now + remaining);
+    }
+}
+
+void node_claim_held(struct node *n)
+{
+    uint32_t remaining = raft_claim_remaining(n->raft, n->now);
+
+    if (remaining) {
+        raft_claim_held(n->raft, n->now + remaining);
+    }
+}
+
+void node_claims_released(struct node *n)
+{
+    core_step(n, &(struct raft_event){.type = RAFT_EV_CLAIMS_RELEASED});
+}

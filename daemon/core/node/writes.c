@@ -1,0 +1,560 @@
+/* Clients' writes (thesis 6.3).
+ *
+ * The node that a client talks to is responsible for the write. It sends the write to each new
+ * leader until it is answered. Each write has a request id in its entry, so it is applied only
+ * once. The answer is the leader's reply, or the result when this node applies the entry,
+ * whichever comes first. A write of version 2, or one whose client wants to know what it found, is
+ * answered only when this node applies it. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "core/node/internal.h"
+#include "core/state/walk.h"
+
+void writes_init(struct node *n)
+{
+    n->writes.next_seq = 1;
+    n->writes.floor = 1;
+    n->writes.alarm = UINT64_MAX;
+}
+
+void writes_free(struct node *n)
+{
+    for (uint32_t i = 0; n->writes.slots && i < STATE_WINDOW_MAX; i++) {
+        blob_unref(n->writes.slots[i].txn);
+        answer_free(n->writes.slots[i].found);
+    }
+    mem_free(n->writes.slots);
+}
+
+static struct node_write_slot *slot_of(struct node *n, uint64_t seq)
+{
+    return &n->writes.slots[seq % STATE_WINDOW_MAX];
+}
+
+static struct node_write_slot *find_open(struct node *n, uint64_t seq)
+{
+    if (seq < n->writes.floor || seq >= n->writes.next_seq) {
+        return NULL;
+    }
+    struct node_write_slot *w = slot_of(n, seq);
+    return w->open && w->seq == seq ? w : NULL;
+}
+
+static void alarm_by(struct node *n, mono_ms when)
+{
+    n->writes.alarm = mono_earlier(when, n->writes.alarm);
+}
+
+/* The write is no longer on its way to the leader, so another one may be. */
+static void forward_ended(struct node *n, struct node_write_slot *w)
+{
+    if (!w->is_forwarded) {
+        return;
+    }
+    w->is_forwarded = false;
+    n->writes.forwarded_bytes -= w->txn->size;
+    if (n->writes.forwards_wait) {
+        alarm_by(n, n->now);
+    }
+}
+
+static void close_slot(struct node *n, struct node_write_slot *w)
+{
+    forward_ended(n, w);
+    n->writes.held_bytes -= w->txn->size;
+    blob_unref(w->txn);
+    w->txn = NULL;
+    answer_free(w->found);
+    w->found = NULL;
+    w->open = false;
+    n->writes.open--;
+    n->writes.revocations -= w->revokes;
+    while (n->writes.floor < n->writes.next_seq && !slot_of(n, n->writes.floor)->open) {
+        n->writes.floor++;
+    }
+}
+
+static struct request_id request_id_of(const struct node *n, uint64_t seq)
+{
+    return (struct request_id){.node = n->config.raft.id,
+                               .incarnation = n->config.incarnation,
+                               .seq = seq,
+                               .floor = n->writes.floor};
+}
+
+/* ---- Sending ---- */
+
+enum {
+    HELD_BYTES_MAX = 64 * 1024 * 1024,     /* clients' writes that wait for an answer */
+    FORWARDED_BYTES_MAX = 8 * 1024 * 1024, /* the part of them that is on its way to the leader */
+    FORWARD_TIMEOUTS = 32, /* election timeouts until a write is sent again to a silent leader */
+    LEVEL_TIMEOUTS = 2,    /* election timeouts in which members may still connect for a level */
+};
+
+/* Not all writes are sent at once. A waiting write fails as "not applied", one on its way as
+ * "unknown", and those on their way have to be sent again when the leader changes. */
+static bool may_forward(struct node *n, const struct node_write_slot *w)
+{
+    bool fits = n->writes.forwarded_bytes == 0 ||
+                n->writes.forwarded_bytes + w->txn->size <= FORWARDED_BYTES_MAX;
+
+    n->writes.forwards_wait = n->writes.forwards_wait || !fits; /* keep the order */
+    return !n->writes.forwards_wait;
+}
+
+/* links.c reports when a message may be lost, and a slow link is no reason to send the write
+ * twice. So it is sent again only after a long silence. */
+static void forward(struct node *n, struct node_write_slot *w, const struct raft_view *view,
+                    const struct request_id *id)
+{
+    forward_ended(n, w);
+    if (!may_forward(n, w)) {
+        w->sent_term = 0;
+        return;
+    }
+    w->is_forwarded = true;
+    n->writes.forwarded_bytes += w->txn->size;
+    w->sent_to = view->leader;
+    w->sent_term = view->term;
+    w->resend_at = n->now + FORWARD_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    w->handed++;
+    alarm_by(n, w->resend_at);
+    *output_send(n, view->leader) = (struct peer_msg){
+        .type = PEER_FORWARD,
+        .forward = {.request = *id, .session = n->writes.session, .txn = blob_ref(w->txn)}};
+}
+
+static void retry_soon(struct node *n, struct node_write_slot *w)
+{
+    forward_ended(n, w);
+    w->sent_to = 0;
+    w->resend_at = n->now + n->config.raft.heartbeat_ms;
+    alarm_by(n, w->resend_at);
+}
+
+static unsigned level_of(const struct node_write_slot *w)
+{
+    return state_txn_version(w->txn->data, w->txn->size);
+}
+
+/* These members keep the cluster at its level. True: the write has waited for them long enough, and
+ * was refused. */
+static bool refuse_if_lacking(struct node *n, struct node_write_slot *w,
+                              const struct peer_lacking *lacking)
+{
+    mono_ms patience = min_u64(LEVEL_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms,
+                               (w->deadline - w->began) / 2);
+    bool may_retry =
+        n->now < w->began + patience && n->now + n->config.raft.heartbeat_ms < w->deadline;
+
+    if (lacking->count == 0 || w->handed > 0 || may_retry) {
+        return false;
+    }
+    level_refuse(n, w->token, level_of(w), lacking);
+    close_slot(n, w);
+    return true;
+}
+
+/* If the leader cannot take the write's version, the write waits or is refused. */
+static bool passes_gate(struct node *n, struct node_write_slot *w, const struct raft_view *view)
+{
+    struct peer_lacking lacking = {1, {view->leader}};
+
+    if (view->state == RAFT_LEADER
+            ? level_allows(n, w->txn, &lacking)
+            : level_of(w) < 2 || level_is_read_by(n, level_of(w), view->leader)) {
+        return true;
+    }
+    if (!refuse_if_lacking(n, w, &lacking)) {
+        w->sent_term = view->term;
+        retry_soon(n, w);
+    }
+    return false;
+}
+
+static void hand_over(struct node *n, struct node_write_slot *w, const struct raft_view *view)
+{
+    struct request_id id = request_id_of(n, w->seq);
+
+    if (!passes_gate(n, w, view)) {
+        return;
+    }
+    n->writes.session = self_member(n) ? self_member(n)->session : n->writes.session;
+    if (view->state != RAFT_LEADER) {
+        forward(n, w, view, &id);
+        return;
+    }
+    int code = proposals_add(n, &id, w->txn, view->term);
+    w->sent_term = view->term;
+    w->sent_to = code ? 0 : view->leader;
+    w->handed += code == 0;
+    if (code == -RD_ENO_SPACE && w->handed == 0) {
+        proposals_refuse(n, w->token, w->txn);
+        close_slot(n, w);
+    } else if (code) {
+        retry_soon(n, w);
+    }
+}
+
+uint64_t node_writes_begun(const struct node *n)
+{
+    return n->writes.next_seq - n->writes.floor;
+}
+
+/* The state remembers results for STATE_WINDOW_MAX requests from the oldest open one. The limit
+ * in bytes protects this node's memory. */
+static bool window_is_full(const struct node *n, const struct blob *txn)
+{
+    return node_writes_begun(n) >= STATE_WINDOW_MAX ||
+           n->writes.held_bytes + txn->size > HELD_BYTES_MAX;
+}
+
+static void refuse_full(struct node *n, uint64_t token)
+{
+    struct node_answer *a = output_answer(n, token, -RD_ENOT_READY);
+
+    (void)snprintf(a->message, sizeof a->message,
+                   "%" PRIu32 " writes of %" PRIu64 " bytes wait on this node, the oldest %" PRIu64
+                   " writes ago (at most %d and %d bytes): try again",
+                   n->writes.open, n->writes.held_bytes, node_writes_begun(n), STATE_WINDOW_MAX,
+                   HELD_BYTES_MAX);
+}
+
+/* Takes `txn`. */
+static struct node_write_slot *open_slot(struct node *n, uint64_t token, struct blob *txn,
+                                         mono_ms deadline)
+{
+    if (!n->writes.slots) {
+        n->writes.slots = mem_zalloc(STATE_WINDOW_MAX * sizeof *n->writes.slots);
+    }
+    uint64_t seq = n->writes.next_seq++;
+    struct node_write_slot *w = slot_of(n, seq);
+    *w = (struct node_write_slot){.open = true,
+                                  .token = token,
+                                  .seq = seq,
+                                  .txn = txn,
+                                  .began = n->now,
+                                  .deadline = deadline};
+    n->writes.open++;
+    n->writes.held_bytes += txn->size;
+    alarm_by(n, deadline);
+    return w;
+}
+
+/* The same for a new request. NULL: it was refused. */
+static struct node_write_slot *admit(struct node *n, uint64_t token, struct blob *txn,
+                                     mono_ms deadline)
+{
+    if (requests_are_taken(n, token)) {
+        if (!window_is_full(n, txn)) {
+            return open_slot(n, token, txn, deadline);
+        }
+        refuse_full(n, token);
+    }
+    blob_unref(txn);
+    return NULL;
+}
+
+static void send_now(struct node *n, struct node_write_slot *w)
+{
+    const struct raft_view view = view_of(n);
+
+    if (!n->writes.forwards_wait && self_reaches_leader(n, &view)) {
+        hand_over(n, w, &view);
+    }
+}
+
+void node_write(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline)
+{
+    struct node_write_slot *w = admit(n, token, txn, deadline);
+
+    if (w) {
+        send_now(n, w);
+    }
+}
+
+void node_transact(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline)
+{
+    struct node_write_slot *w = admit(n, token, txn, deadline);
+    struct state_survey survey;
+
+    if (!w) {
+        return;
+    }
+    w->found = mem_zalloc(sizeof *w->found);
+    if (state_txn_survey(txn->data, txn->size, &survey) == 0 && survey.revokes) {
+        w->revokes = true;
+        n->writes.revocations++;
+        send_now(n, w);
+    } else {
+        n->writes.has_new_txn = true;
+        alarm_by(n, n->now); /* writes_turn() sends it */
+    }
+}
+
+/* ---- Results ---- */
+
+static void end_unknown(struct node *n, struct node_write_slot *w, const char *why)
+{
+    output_refuse(n, w->token, -RD_EUNKNOWN_OUTCOME, why);
+    close_slot(n, w);
+}
+
+/* The operation has left keys, so the client's request continues as a new write. That one cannot
+ * fail as "not applied". */
+static void write_next_part(struct node *n, struct node_write_slot *w,
+                            const struct state_result *result)
+{
+    struct state_txn txn;
+
+    rd_assert(state_txn_decode(w->txn->data, w->txn->size, &txn) == 0);
+    if (window_is_full(n, w->txn)) {
+        end_unknown(n, w, "too many writes are open, and only some keys were deleted: try again");
+        return;
+    }
+    struct state_op op = *state_txn_op(&txn, 0);
+    op.granted_by = result->index;
+    struct node_write_slot *next = open_slot(n, w->token, state_txn_of(NULL, &op), w->deadline);
+    next->handed = 1;
+    next->deleted = w->deleted + result->deleted;
+    next->found = w->found;
+    w->found = NULL;
+    close_slot(n, w);
+    alarm_by(n, n->now);
+}
+
+void writes_complete(struct node *n, struct node_write_slot *w, const struct state_result *result,
+                     uint64_t quota)
+{
+    if (result->code == 0 && result->actual > 0 && level_of(w) > 1) {
+        write_next_part(n, w, result);
+        return;
+    }
+    struct node_answer *a = output_answer(n, w->token, result->code);
+    a->result = *result;
+    a->result.deleted += w->deleted;
+    if (w->deleted > 0 && result->code == -RD_ENO_LEASE) { /* the leader revoked the rest */
+        a->code = a->result.code = 0;
+        a->result.succeeded = true;
+        a->result.actual = 0;
+    }
+    a->quota = quota;
+    a->found = w->found;
+    w->found = NULL;
+    close_slot(n, w);
+}
+
+/* Does this reply mean that the write was certainly not applied? A write that the state refused
+ * is in the log and has an index. */
+static bool is_refused(const struct state_result *result)
+{
+    return result->code == -RD_ENOT_LEADER || result->code == -RD_ENOT_READY ||
+           result->code == -RD_ETRANSFER || result->code == -RD_EREMOVED ||
+           (result->code == -RD_ENO_SPACE && result->index == 0);
+}
+
+void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_reply *reply)
+{
+    struct node_write_slot *w = find_open(n, reply->seq);
+
+    if (reply->incarnation != n->config.incarnation || !w) {
+        return;
+    }
+    if (!is_refused(&reply->result)) {
+        if (reply->result.code != -RD_EINVALID && (w->found || level_of(w) > 1)) {
+            forward_ended(n, w); /* the entry comes soon */
+        } else {
+            writes_complete(n, w, &reply->result, 0);
+        }
+        return;
+    }
+    w->handed -= w->handed > 0; /* another attempt may still succeed */
+    if (reply->result.code == -RD_ENO_SPACE && w->handed == 0) {
+        proposals_refused(n, w->token, w->txn, from, reply);
+        close_slot(n, w);
+        return;
+    }
+    if (refuse_if_lacking(n, w, &reply->lacking)) {
+        return;
+    }
+    bool removed = reply->result.code == -RD_EREMOVED || node_is_removed(n);
+    if (removed && w->handed == 0) { /* no leader will take it */
+        output_refuse(n, w->token, -RD_EREMOVED, node_removed_text);
+        close_slot(n, w);
+        return;
+    }
+    if (w->sent_to == from) {
+        retry_soon(n, w);
+    }
+}
+
+/* Entries before the one that added us are from an earlier data directory, whose processes and
+ * requests have the same numbers. */
+struct node_write_slot *writes_find(struct node *n, raft_index index, const struct request_id *id)
+{
+    bool is_ours = id->node == n->config.raft.id && id->incarnation == n->config.incarnation &&
+                   n->writes.session && index > n->writes.session;
+
+    return is_ours ? find_open(n, id->seq) : NULL;
+}
+
+/* A snapshot replaced the entries up to `index`, so they will not be applied one by one. The
+ * results of open writes among them are in its state. Results of an earlier data directory with
+ * this id do not count. */
+void writes_installed(struct node *n, raft_index index)
+{
+    for (uint64_t seq = n->writes.floor;
+         seq < n->writes.next_seq && n->writes.session && index > n->writes.session; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        const struct request_id id = {.node = n->config.raft.id,
+                                      .incarnation = n->config.incarnation,
+                                      .seq = seq,
+                                      .floor = seq};
+        struct state_result result;
+        if (!w->open || w->handed == 0 || !state_recall(n->state, &id, &result)) {
+            continue;
+        }
+        if (w->found) {
+            end_unknown(n, w, "this node got a snapshot instead of the write, and has no answer");
+        } else {
+            writes_complete(n, w, &result, 0);
+        }
+    }
+}
+
+void writes_removed(struct node *n, bool applied)
+{
+    for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        /* If a leader got the write, its answer or the log may still arrive. */
+        if (w->open && applied && w->deleted > 0) {
+            end_unknown(n, w,
+                        "this node was removed, and only some keys were deleted: ask another");
+        } else if (w->open && (applied || w->handed == 0)) {
+            output_refuse(n, w->token, -RD_EREMOVED, node_removed_text);
+            close_slot(n, w);
+        }
+    }
+}
+
+void writes_lost(struct node *n, raft_id peer)
+{
+    for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        if (w->open && w->sent_to == peer) {
+            forward_ended(n, w);
+            w->sent_to = 0;
+            w->resend_at = n->now;
+            alarm_by(n, n->now);
+        }
+    }
+}
+
+void writes_link_up(struct node *n)
+{
+    alarm_by(n, n->now);
+}
+
+bool writes_cancel(struct node *n, uint64_t token)
+{
+    for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        if (w->open && w->token == token) {
+            close_slot(n, w);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Time ---- */
+
+static void expire(struct node *n, struct node_write_slot *w)
+{
+    if (w->handed > 0) {
+        end_unknown(n, w, "no answer by the deadline: the write may still be applied");
+    } else {
+        requests_refuse(n, w->token, requests_not_written);
+        close_slot(n, w);
+    }
+}
+
+/* Does the write have to be sent to the leader now? Not while it is in our own log, while a
+ * forward may still be answered, or for a moment after a refusal. */
+static bool is_due(const struct node *n, const struct node_write_slot *w,
+                   const struct raft_view *view)
+{
+    bool same_term = w->sent_term == view->term;
+
+    if (same_term && w->sent_to == view->leader && view->state == RAFT_LEADER) {
+        return false;
+    }
+    bool waits = same_term && (w->sent_to == view->leader || w->sent_to == 0);
+    return !waits || n->now >= w->resend_at;
+}
+
+static void turn_slot(struct node *n, struct node_write_slot *w, const struct raft_view *view,
+                      bool reachable)
+{
+    if (n->now >= w->deadline) {
+        expire(n, w);
+        return;
+    }
+    alarm_by(n, w->deadline);
+    if (!reachable) {
+        return;
+    }
+    if (is_due(n, w, view)) {
+        hand_over(n, w, view);
+    } else if (view->state != RAFT_LEADER || w->sent_to == 0) {
+        alarm_by(n, w->resend_at);
+    }
+}
+
+/* A revocation that a leader refused is retried early if a new transaction would overtake it. */
+static void turn_revocations(struct node *n, const struct raft_view *view, bool reachable)
+{
+    for (uint64_t seq = n->writes.floor; n->writes.revocations && seq < n->writes.next_seq; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        if (!w->open || !w->revokes) {
+            continue;
+        }
+        if (n->writes.has_new_txn && w->sent_to == 0) {
+            w->resend_at = n->now;
+        }
+        turn_slot(n, w, view, reachable);
+    }
+    n->writes.has_new_txn = false;
+}
+
+void writes_turn(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    raft_index session = self_member(n) ? self_member(n)->session : 0;
+    bool moved = view.leader != n->writes.last.leader || view.term != n->writes.last.term ||
+                 session != n->writes.last.session;
+    if (!moved && n->now < n->writes.alarm) {
+        return;
+    }
+    n->writes.last.leader = view.leader;
+    n->writes.last.term = view.term;
+    n->writes.last.session = session;
+    n->writes.alarm = UINT64_MAX;
+    n->writes.forwards_wait = false;
+    bool reachable = self_reaches_leader(n, &view);
+    turn_revocations(n, &view, reachable);
+    for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        if (w->open) {
+            turn_slot(n, w, &view, reachable);
+        }
+    }
+}
+
+mono_ms writes_deadline(const struct node *n)
+{
+    return n->writes.alarm;
+}

@@ -1,0 +1,139 @@
+/* The one rule for "this member can acknowledge a write now". Changes of the membership, the choice
+ * of a successor and all reports use it. */
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* A shorter lag is a slow disk or a burst of writes. */
+enum { LAG_MS = 2000, LAG_TIMEOUTS = 4 };
+
+mono_ms raft_lag_limit(uint32_t election_timeout_ms)
+{
+    return max_u64(LAG_MS, LAG_TIMEOUTS * (mono_ms)election_timeout_ms);
+}
+
+void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk)
+{
+    struct progress *p = peers_find(r, id);
+
+    if (id == r->config.id) {
+        r->disk = disk;
+    } else if (p) {
+        p->disk = disk;
+    }
+}
+
+/* After a round that took too long, it stays behind until it completes one in time. If all disks
+ * and links are slow, the limit is longer. */
+static bool is_behind(const struct raft *r, const struct progress *p, mono_ms now)
+{
+    mono_ms limit =
+        max_u64(raft_lag_limit(r->config.election_timeout_ms), 2 * patience_for_entries(r));
+    mono_ms since = mono_later(p->round_began, r->leader_since);
+
+    return p->match < p->round_last && (now >= since + limit || p->round_took >= limit);
+}
+
+enum raft_ability ability_to_store(const struct raft *r, const struct progress *p, mono_ms now)
+{
+    if (p->disk == RAFT_STALLED) {
+        return RAFT_STALLED;
+    }
+    if (p->state == PROGRESS_SNAPSHOT) {
+        return RAFT_NEEDS_SNAPSHOT;
+    }
+    return is_behind(r, p, now) ? RAFT_BEHIND : p->disk;
+}
+
+enum raft_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now)
+{
+    const struct progress *p = peers_find(r, id);
+
+    if (id == r->config.id) {
+        return r->disk_stalled ? RAFT_STALLED : r->disk;
+    }
+    return p ? ability_to_store(r, p, now) : RAFT_SILENT;
+}
+
+enum raft_ability ability_of(const struct raft *r, raft_id id)
+{
+    const struct progress *p = peers_find(r, id);
+
+    return p && !progress_heard_within(p, r->config.election_timeout_ms, r->now)
+               ? RAFT_SILENT
+               : raft_ability_to_store(r, id, r->now);
+}
+
+void raft_tally_add(struct raft_tally *t, enum raft_ability ability)
+{
+    t->reachable += ability != RAFT_SILENT;
+    t->able += raft_can_write(ability);
+    t->sound += ability == RAFT_SOUND;
+}
+
+struct raft_tally ability_tally(const struct raft *r, const struct raft_membership *m)
+{
+    struct raft_tally tally = {0};
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].role == RAFT_VOTER) {
+            raft_tally_add(&tally, ability_of(r, m->members[i].id));
+        }
+    }
+    return tally;
+}
+
+/* ---- Refusals ---- */
+
+/* Names the worst of the voters that answer, up to the ability `worst`. */
+static int refuse(const struct raft *r, const struct raft_membership *m, enum raft_ability worst,
+                  uint32_t count, struct raft_reason *why)
+{
+    static const char *const texts[RAFT_SILENT] = {
+        [RAFT_LOW] = "the disk of node # is low, so only # of the # voters that a write needs "
+                     "would have space: free space there first",
+        [RAFT_BEHIND] = "node # is far behind, so only # of the # voters that a write needs could "
+                        "store it: wait until that node has caught up",
+        [RAFT_NEEDS_SNAPSHOT] = "node # needs a snapshot, so only # of the # voters that a write "
+                                "needs could store it: wait until that node has caught up",
+        [RAFT_STALLED] = "the disk of node # is stalled, so only # of the # voters that a write "
+                         "needs could store it: repair that disk first",
+    };
+    enum raft_ability named = RAFT_SOUND;
+    raft_id id = 0;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        enum raft_ability ability = ability_of(r, m->members[i].id);
+
+        if (m->members[i].role == RAFT_VOTER && ability > named && ability <= worst) {
+            named = ability;
+            id = m->members[i].id;
+        }
+    }
+    return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM, texts[named], id, count, membership_quorum(m));
+}
+
+int ability_check(const struct raft *r, const struct raft_membership *m, struct raft_reason *why)
+{
+    struct raft_tally tally = ability_tally(r, m);
+    uint32_t need = membership_quorum(m);
+
+    return tally.reachable >= need && tally.able < need
+               ? refuse(r, m, RAFT_STALLED, tally.able, why)
+               : 0;
+}
+
+static uint32_t sound_lacking(const struct raft *r, const struct raft_membership *m)
+{
+    uint32_t sound = ability_tally(r, m).sound, need = membership_quorum(m);
+
+    return sound < need ? need - sound : 0;
+}
+
+/* Only "more than now" is refused, because members with low disks have to be replaceable. */
+int ability_check_low(const struct raft *r, const struct raft_membership *next,
+                      struct raft_reason *why)
+{
+    return sound_lacking(r, next) > sound_lacking(r, raft_in_force(r))
+               ? refuse(r, next, RAFT_LOW, ability_tally(r, next).sound, why)
+               : 0;
+}

@@ -1,0 +1,293 @@
+/* Elections: pre-votes and votes (thesis 3.4, 4.2.3, 9.6). */
+
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* A failed pre-vote is repeated sooner than after T. This is safe, because a living leader is
+ * protected by the voters' refusals, not by the patience of candidates. */
+static void pre_vote_timer_set(struct raft *r)
+{
+    uint32_t timeout = r->config.election_timeout_ms;
+    uint32_t answers = (uint32_t)patience_for_answers(r);
+    uint32_t low = max_u32(answers, timeout / 4);
+
+    role_timer_set(r, low, low > timeout / 2 ? low * 2 : timeout);
+}
+
+/* ---- Voters ---- */
+
+static bool candidate_is_up_to_date(const struct raft *r, const struct raft_msg *m)
+{
+    raft_term last_term = rlog_last_term(&r->log);
+
+    return m->log_term > last_term || (m->log_term == last_term && m->index >= r->log.last);
+}
+
+static void reply_vote(struct raft *r, const struct raft_msg *m, enum raft_msg_type type,
+                       bool granted)
+{
+    struct raft_msg *reply = effects_message(r, type, m->from);
+
+    reply->seq = m->seq;
+    reply->stamp = m->stamp;
+    reply->session = m->session;
+    reply->transfer = m->transfer;
+    reply->reject = !granted;
+    if (granted) {
+        reply->term = m->term;
+    }
+    /* An earlier version closes the connection if a vote carries a time. */
+    if (granted && type == RAFT_MSG_VOTE_REPLY && m->early && !m->transfer) {
+        reply->hold_ms = loyalty_rest(r);
+    }
+    effects_send(r, !save_hard_is_durable(r));
+}
+
+/* Would this node vote for the candidate now? Not while an earlier vote may still succeed, and
+ * not with a disk that cannot store the vote. */
+static bool is_free_to_vote(const struct raft *r, const struct raft_msg *m)
+{
+    bool waits = r->now < r->vote_until && r->vote != m->from;
+
+    return !waits && !r->disk_stalled && !loyalty_refuses(r, m);
+}
+
+/* Two candidates that ask at the same time split the vote, more often the slower messages are.
+ * So the one with the lower id goes first, but only in every other round, because it may be
+ * unable to win. The rounds of an early election end after T anyway. */
+static bool goes_first(const struct raft *r, const struct raft_msg *m)
+{
+    bool equal = m->log_term == rlog_last_term(&r->log) && m->index == r->log.last;
+
+    return r->state == RAFT_PRE_CANDIDATE && (r->pre_votes % 2 == 1 || loyalty_hurries(r)) &&
+           equal && r->config.id < m->from;
+}
+
+/* A voter that asks for a pre-vote has lost our request, or no longer has a reason to refuse it.
+ * This matters only if the election lasts longer than T. Otherwise a new round follows soon. */
+static void ask_again(struct raft *r, raft_id from)
+{
+    const struct raft_member *voter = membership_find(raft_in_force(r), from);
+    uint32_t at = 0;
+
+    if (!voter || r->state != RAFT_CANDIDATE || r->now >= r->vote_until ||
+        !save_hard_is_durable(r)) {
+        return;
+    }
+    while (at < r->votes_count && r->votes[at].id != from) {
+        at++;
+    }
+    if (at < r->votes_count && r->votes[at].granted) {
+        return;
+    }
+    if (at < r->votes_count) {
+        r->votes[at] = r->votes[--r->votes_count];
+    }
+    role_ask_vote(r, voter, RAFT_MSG_VOTE, r->term, false);
+}
+
+static void give_way(struct raft *r)
+{
+    r->election_deadline = mono_later(r->election_deadline, r->now + patience_for_candidate(r));
+}
+
+void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
+{
+    bool granted = m->term > r->term && is_free_to_vote(r, m) && candidate_is_up_to_date(r, m) &&
+                   !goes_first(r, m);
+    bool gives_way = granted && patience_gives_way(r);
+
+    if (gives_way && r->state == RAFT_PRE_CANDIDATE) {
+        r->votes_count = 0; /* its own round ends */
+        r->asked_after = r->seq;
+    }
+    if (gives_way && (r->state == RAFT_FOLLOWER || r->state == RAFT_PRE_CANDIDATE)) {
+        /* The candidate is about to ask for votes. To stand against it now would only split
+         * them. */
+        give_way(r);
+    }
+    reply_vote(r, m, RAFT_MSG_PRE_VOTE_REPLY, granted);
+    ask_again(r, m->from);
+}
+
+void election_on_vote(struct raft *r, const struct raft_msg *m)
+{
+    if (m->term > r->term) {
+        if (loyalty_refuses(r, m)) {
+            reply_vote(r, m, RAFT_MSG_VOTE_REPLY, false);
+            return;
+        }
+        role_follow(r, m->term, 0, "a candidate is in term #", m->term);
+        if (loyalty_hurries(r)) { /* also if it refuses: its own turn would depose the winner */
+            give_way(r);
+        }
+    }
+    /* A new vote may break a lease also in the current term, because this voter may have learned
+     * the term from any node. An earlier vote is only repeated. */
+    bool promised = r->vote == m->from;
+    bool free_to_vote = r->vote == 0 && !loyalty_refuses(r, m);
+    bool granted = m->term == r->term && (promised || free_to_vote) && r->leader == 0 &&
+                   candidate_is_up_to_date(r, m);
+
+    if (granted) {
+        if (r->state == RAFT_PRE_CANDIDATE) { /* it does not stand against its choice */
+            role_follow(r, r->term, 0, "voted for node #", m->from);
+        }
+        if (r->vote != m->from) {
+            r->vote = m->from;
+            save_mark_hard(r);
+        }
+        role_timer_wait(
+            r, patience_vote_began(r)); /* refused votes do not reset the timer (trap 25) */
+        loyalty_on_vote(r);
+    }
+    reply_vote(r, m, RAFT_MSG_VOTE_REPLY, granted);
+}
+
+/* ---- Candidates ---- */
+
+static void become_leader(struct raft *r)
+{
+    r->state = RAFT_LEADER;
+    r->leader = r->config.id;
+    r->patience.had_leader = true;
+    effects_reason(r, "elected by # votes", r->votes_count);
+    leader_start(r);
+}
+
+static void count_votes(struct raft *r)
+{
+    const struct raft_membership *m = raft_in_force(r);
+    uint32_t granted = 0;
+
+    for (uint32_t i = 0; i < r->votes_count; i++) {
+        granted += r->votes[i].granted && membership_is_voter(m, r->votes[i].id);
+    }
+    if (granted < membership_quorum(m)) {
+        loyalty_on_too_few_votes(r);
+        return;
+    }
+    if (r->state == RAFT_PRE_CANDIDATE) {
+        claims_delay(r, r->gone ? loyalty_rest(r) : 0); /* for its own vote, if that is early */
+        role_become_candidate(r, false);
+        effects_reason(r, "won the pre-vote, stands in term #", r->term);
+    } else {
+        become_leader(r);
+    }
+}
+
+/* Each voter counts once per round (trap 27). */
+static void record_vote(struct raft *r, raft_id from, bool granted)
+{
+    for (uint32_t i = 0; i < r->votes_count; i++) {
+        if (r->votes[i].id == from) {
+            return;
+        }
+    }
+    if (r->votes_count < RAFT_MEMBERS_MAX) {
+        r->votes[r->votes_count++] = (struct vote_record){.id = from, .granted = granted};
+        count_votes(r);
+    }
+}
+
+void election_own_vote_saved(struct raft *r)
+{
+    patience_asked(r);
+    uint32_t time = patience_vote_began(r);
+
+    if (time > r->config.election_timeout_ms) { /* the others are asked only now */
+        role_timer_set(r, time, time + time / 2);
+    }
+    record_vote(r, r->config.id, true);
+}
+
+void election_on_reply(struct raft *r, const struct raft_msg *m)
+{
+    bool pre = m->type == RAFT_MSG_PRE_VOTE_REPLY;
+
+    if (!membership_find(raft_in_force(r), m->from)) {
+        return;
+    }
+    patience_answered(r, m); /* also if it is late, so that the next round waits longer */
+    if (pre && m->reject && m->term > r->term) {
+        /* The loser takes over the voter's term. Otherwise a node with a higher term and a
+         * shorter log and one with a lower term and a longer log would refuse each other for
+         * ever (trap 22). */
+        role_follow(r, m->term, 0, "a voter is in term #", m->term);
+        return;
+    }
+    if (pre ? (r->state != RAFT_PRE_CANDIDATE || (!m->reject && m->term != r->term + 1) ||
+               (m->reject && m->term > r->term))
+            : (r->state != RAFT_CANDIDATE || m->term != r->term)) {
+        return;
+    }
+    /* Not an answer to an earlier round (trap 27), nor to a request that was not sent yet. */
+    bool asked = m->seq > r->asked_after && m->seq <= r->seq;
+    if (!asked || (!pre && !save_hard_is_durable(r)) ||
+        !membership_is_voter(raft_in_force(r), m->from)) {
+        return;
+    }
+    if (m->reject) {
+        loyalty_on_refusal(r);
+    }
+    claims_delay(r, m->hold_ms);
+    record_vote(r, m->from, !m->reject);
+}
+
+void election_on_late_vote(struct raft *r, const struct raft_msg *m)
+{
+    if (membership_find(raft_in_force(r), m->from)) {
+        patience_answered(r, m);
+    }
+}
+
+static struct raft_reason why_it_stands(const struct raft *r)
+{
+    mono_ms last = mono_later(r->led_until, r->heard.at);
+
+    if (last == 0) {
+        return (struct raft_reason){.text = "no leader heard yet"};
+    }
+    if (last == r->heard.at && r->gone == r->heard.leader) {
+        return (struct raft_reason){
+            .text = "node # disconnected, and could not be dialled; last heard # ms ago",
+            .numbers = {r->gone, r->now - last}};
+    }
+    return (struct raft_reason){.text = last == r->heard.at ? "no leader heard for # ms"
+                                                            : "no leader for # ms",
+                                .numbers = {r->now - last}};
+}
+
+static void campaign(struct raft *r)
+{
+    read_fail_all(r, -RD_ENO_LEADER);
+    r->state = RAFT_PRE_CANDIDATE;
+    r->pre_votes++;
+    patience_round_began(r);
+    r->leader = 0;
+    r->votes_count = 0;
+    r->fx->reason = why_it_stands(r);
+    pre_vote_timer_set(r);
+    role_ask_votes(r, RAFT_MSG_PRE_VOTE, r->term + 1, false);
+    record_vote(r, r->config.id, true);
+}
+
+/* Learners and nodes outside the membership never stand (trap 8). Neither do removed nodes (trap
+ * 46) and nodes that are about to stop. */
+bool election_may_stand(const struct raft *r)
+{
+    return raft_is_voter(r) && !r->disk_stalled && !r->removed && !r->retiring;
+}
+
+void election_tick(struct raft *r)
+{
+    if (r->now < r->election_deadline || r->state == RAFT_UNCONFIGURED) {
+        return;
+    }
+    /* While the disk writes a term or a vote, a new term would have to wait for one more commit. */
+    if (!election_may_stand(r) || save_hard_is_under_way(r)) {
+        role_timer_reset(r);
+        return;
+    }
+    campaign(r);
+}

@@ -1,0 +1,108 @@
+/* The log together with the memberships in it, and the commit index. */
+#include <string.h>
+
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* ---- Membership in force: the newest in the log, committed or not (thesis 4.1) ---- */
+
+const struct raft_membership *raft_in_force(const struct raft *r)
+{
+    static const struct raft_membership none;
+
+    return r->memberships_count ? &r->memberships[r->memberships_count - 1] : &none;
+}
+
+const struct raft_membership *raft_membership(const struct raft *r)
+{
+    return raft_in_force(r);
+}
+
+const struct raft_membership *raft_membership_committed(const struct raft *r)
+{
+    static const struct raft_membership none;
+    bool committed = r->memberships_count && r->memberships[0].index <= r->commit;
+
+    return committed ? &r->memberships[0] : &none;
+}
+
+/* The store must match, not only the id. The log may be incomplete and begin with an earlier
+ * store that had the same id (trap 12). */
+bool raft_is_voter(const struct raft *r)
+{
+    const struct raft_member *self = membership_find(raft_in_force(r), r->config.id);
+
+    return self && self->role == RAFT_VOTER && uuid_equal(&self->store, &r->config.store);
+}
+
+/* ---- Changing the log ---- */
+
+void raft_membership_push(struct raft *r, const struct raft_membership *m)
+{
+    r->memberships = mem_grow(r->memberships, r->memberships_count, &r->memberships_capacity,
+                              sizeof *r->memberships);
+    r->memberships[r->memberships_count++] = *m;
+}
+
+static void change_push(struct raft *r, raft_index index)
+{
+    r->changes = mem_grow(r->changes, r->changes_count, &r->changes_capacity, sizeof *r->changes);
+    r->changes[r->changes_count++] = index;
+}
+
+static int take_membership(struct raft *r, const struct raft_entry *entry)
+{
+    struct raft_membership *m = mem_zalloc(sizeof *m);
+    const struct blob *data = entry->data;
+    int rc = membership_decode(data ? data->data : NULL, data ? data->size : 0, entry->index, m);
+
+    if (rc == 0) {
+        raft_membership_push(r, m);
+        change_push(r, entry->index);
+    }
+    mem_free(m);
+    return rc ? -RD_ECORRUPT : 0;
+}
+
+int raft_log_append(struct raft *r, const struct raft_entry *entry)
+{
+    if (entry->type == RAFT_ENTRY_MEMBERSHIP) {
+        int rc = take_membership(r, entry);
+        if (rc) {
+            return rc;
+        }
+    }
+    rlog_append(&r->log, entry);
+    return 0;
+}
+
+void raft_log_truncate(struct raft *r, raft_index from)
+{
+    /* Committed entries must never be lost: the process stops instead (trap 17). */
+    rd_assert(from > r->commit);
+    while (r->memberships_count && r->memberships[r->memberships_count - 1].index >= from) {
+        r->memberships_count--;
+    }
+    while (r->changes_count && r->changes[r->changes_count - 1] >= from) {
+        r->changes_count--;
+    }
+    rlog_truncate(&r->log, from);
+    r->untaken = min_u64(r->untaken, from);
+    r->saved = min_u64(r->saved, from - 1);
+}
+
+void raft_set_commit(struct raft *r, raft_index commit)
+{
+    rd_assert(commit >= r->commit && commit <= r->log.last);
+    r->commit = commit;
+    uint32_t superseded = 0;
+    while (superseded + 1 < r->memberships_count &&
+           r->memberships[superseded + 1].index <= commit) {
+        superseded++;
+    }
+    if (superseded) {
+        r->memberships_count -= superseded;
+        memmove(r->memberships, r->memberships + superseded,
+                r->memberships_count * sizeof *r->memberships);
+    }
+}

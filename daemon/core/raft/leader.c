@@ -1,0 +1,101 @@
+/* A leader: its start, its turns and its end when it loses the majority (thesis 6.2) or commits
+ * nothing. */
+#include "core/raft/internal.h"
+
+/* at most, so that readers do not fill a slow link with heartbeats */
+enum { ROUNDS_PER_R = 5 };
+
+void leader_start(struct raft *r)
+{
+    rd_assert(save_hard_is_durable(r) && r->peers_count == 0);
+    r->leader_since = r->commit_moved = r->now;
+    r->heartbeat_deadline = r->now + r->config.heartbeat_ms;
+    r->commit_notice_deadline = UINT64_MAX;
+    r->round_wanted = false;
+    r->term_start = r->log.last + 1;
+    struct blob *payload = r->config.announcement ? blob_copy(&r->config.announcement, 1) : NULL;
+    replication_append(r, RAFT_ENTRY_NOOP, payload);
+    blob_unref(payload);
+    peers_sync(r);
+    leader_flush(r);
+}
+
+void leader_flush(struct raft *r)
+{
+    change_auto_promote(r);
+    peers_drop_removed(r);
+    if (r->now >= r->heartbeat_deadline) {
+        replication_beat(r);
+    } else if (r->now >= read_round_due(r)) {
+        r->round_after = r->now + loyalty_short_ms(r->lease_base_ms) / ROUNDS_PER_R;
+        replication_round(r);
+    }
+    if (r->reads_count > 0 && membership_voters(raft_in_force(r)) == 1) {
+        read_check_round(r); /* otherwise only a follower's reply does this */
+    }
+    replication_send(r);
+    transfer_advance(r);
+}
+
+/* ---- Time ---- */
+
+/* Before the first answer, silence counts from when an answer to this leader could have come. */
+static mono_ms heard_since(const struct raft *r, const struct progress *p)
+{
+    return p->contact > r->leader_since ? p->contact : r->leader_since + r->patience.reply_ms;
+}
+
+static uint64_t value_contact(const struct raft *r, raft_id voter, mono_ms now)
+{
+    const struct progress *p = peers_find(r, voter);
+
+    if (voter == r->config.id) {
+        return now;
+    }
+    return p ? heard_since(r, p) : 0;
+}
+
+static mono_ms quorum_deadline(const struct raft *r)
+{
+    return quorum_reached(r, value_contact, r->now) + r->config.election_timeout_ms;
+}
+
+/* A majority answers, but does not store what it is sent: its disks hang, or large messages are
+ * lost. Another leader may be able to commit without these nodes, so the others stand first. */
+static void give_way(struct raft *r)
+{
+    static const char why[] = "nothing was committed for # ms, though a majority answers";
+    mono_ms waited = r->now - r->commit_moved;
+
+    if (r->transfer.phase == TRANSFER_NONE && !transfer_give_way(r, why, waited)) {
+        transfer_stand_back(r, why);
+    }
+}
+
+mono_ms leader_deadline(const struct raft *r)
+{
+    mono_ms deadline = mono_earlier(r->heartbeat_deadline, r->commit_notice_deadline);
+
+    deadline = mono_earlier(deadline, read_round_due(r));
+    deadline = mono_earlier(deadline, transfer_deadline(r));
+    if (r->transfer.phase == TRANSFER_NONE) {
+        deadline = mono_earlier(deadline, stall_deadline(r));
+    }
+    return mono_earlier(deadline, quorum_deadline(r));
+}
+
+void leader_tick(struct raft *r)
+{
+    if (r->now >= quorum_deadline(r)) { /* check-quorum (thesis 6.2) */
+        mono_ms silent = r->now - quorum_reached(r, value_contact, r->now);
+        role_follow(r, r->term, 0, "no majority heard for # ms", silent);
+        return;
+    }
+    if (r->now >= r->heartbeat_deadline) {
+        replication_beat(r);
+    }
+    transfer_tick(r);
+    if (r->state == RAFT_LEADER && stall_timed_out(r)) {
+        give_way(r);
+    }
+}

@@ -1,0 +1,80 @@
+/* The leases of a leader (thesis 6.4.1). While the one for reads lasts, no other node can be
+ * elected. While the long one lasts, no other node can claim to lead. */
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+static uint64_t value_stamp(const struct raft *r, raft_id voter, mono_ms now)
+{
+    const struct progress *p = peers_find(r, voter);
+
+    if (voter == r->config.id) {
+        return now;
+    }
+    return p ? p->ack_stamp : 0;
+}
+
+void raft_set_lease_base(struct raft *r, uint32_t election_timeout_ms)
+{
+    bool shorter = election_timeout_ms < r->config.election_timeout_ms;
+
+    r->lease_base_ms = shorter ? election_timeout_ms : r->config.election_timeout_ms;
+}
+
+/* The length of a lease for this election timeout. The voter's clock may run 11/9 as fast as ours,
+ * and is rounded down. 0.8 T leaves room for both, unless T is below 45 ms. */
+static mono_ms lease_by(uint32_t timeout_ms)
+{
+    mono_ms refused = mono_left(0, timeout_ms);
+
+    return min_u64((mono_ms)timeout_ms * 8 / 10, refused * 9 / 11);
+}
+
+uint32_t lease_ms(const struct raft *r)
+{
+    return (uint32_t)lease_by(r->lease_base_ms);
+}
+
+/* The voter adds 1 ms to R, so its rounding costs nothing here. */
+uint32_t lease_read_ms(const struct raft *r)
+{
+    return loyalty_short_ms(r->lease_base_ms) * 8 / 10;
+}
+
+static mono_ms end_after(const struct raft *r, mono_ms length, mono_ms now)
+{
+    mono_ms stamp = r->state == RAFT_LEADER ? quorum_reached(r, value_stamp, now) : 0;
+
+    return stamp ? stamp + length : 0;
+}
+
+mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now)
+{
+    return end_after(r, lease_by(timeout_ms), now);
+}
+
+static uint32_t remaining(const struct raft *r, mono_ms length, mono_ms now)
+{
+    /* After TimeoutNow the target may be elected in spite of the lease. A leader with a hung
+     * disk is about to hand over. */
+    if (r->transfer.phase == TRANSFER_SENT || r->disk_stalled) {
+        return 0;
+    }
+    mono_ms end = end_after(r, length, now);
+
+    return end > now ? (uint32_t)(end - now) : 0;
+}
+
+uint32_t raft_lease_remaining(const struct raft *r, mono_ms now)
+{
+    return remaining(r, lease_ms(r), now);
+}
+
+uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now)
+{
+    return remaining(r, lease_read_ms(r), now);
+}
+
+mono_ms raft_quorum_age(const struct raft *r, mono_ms now)
+{
+    return now - quorum_reached(r, value_stamp, now);
+}

@@ -1,0 +1,163 @@
+/* How long a vote may take. If disks and links are fast, an election timeout is enough. A vote
+ * needs a commit of the candidate, one of the voter, and a round trip. So the time follows
+ * recent measurements of these, and it doubles with each further term without a leader. */
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* Votes and hand-overs get no more, or one election timeout if that is longer. */
+enum { PATIENCE_MS_MAX = 30000, DOUBLED_MAX = 16 };
+enum { YIELDED_ROUNDS = 4 }; /* of pre-votes by other nodes */
+
+/* A longer time counts at once, a shorter one gradually, because one fast commit proves little. */
+uint32_t patience_learn(uint32_t known_ms, mono_ms took)
+{
+    uint32_t ms = (uint32_t)min_u64(took, PATIENCE_MS_MAX);
+
+    return ms >= known_ms ? ms : (known_ms * 3 + ms) / 4;
+}
+
+void patience_save_taken(struct raft *r)
+{
+    r->patience.save_began = r->now;
+}
+
+/* A commit that hung says nothing about the next ones. */
+void patience_saved(struct raft *r)
+{
+    if (!r->disk_stalled) {
+        r->patience.save_ms = patience_learn(r->patience.save_ms, r->now - r->patience.save_began);
+    }
+}
+
+/* The requests for votes are sent when the node's own vote is durable. */
+void patience_asked(struct raft *r)
+{
+    r->patience.asked_at = r->now;
+}
+
+void patience_paused(struct raft *r)
+{
+    r->patience.save_began = r->patience.asked_at = r->now;
+}
+
+/* Once there is a leader, late answers do not count: they were not needed, and come from a node
+ * that was paused or is the slowest. */
+void patience_answered(struct raft *r, const struct raft_msg *m)
+{
+    struct patience *p = &r->patience;
+    mono_ms asked = mono_later(m->stamp, p->asked_at);
+
+    if (r->leader || m->stamp == 0 || asked > r->now || m->seq > r->seq) {
+        return;
+    }
+    p->reply_ms = patience_learn(p->reply_ms, r->now - asked);
+    if (m->type == RAFT_MSG_PRE_VOTE_REPLY) {
+        p->pre_ms = patience_learn(p->pre_ms, r->now - asked);
+    }
+}
+
+static void yield_anew(struct patience *p)
+{
+    p->yields_until = 0;
+    p->insists = false;
+}
+
+void patience_term_began(struct raft *r)
+{
+    struct patience *p = &r->patience;
+
+    p->leaderless = p->had_leader ? 0 : p->leaderless + 1;
+    p->had_leader = false;
+    yield_anew(p);
+}
+
+void patience_leader_heard(struct raft *r)
+{
+    r->patience.had_leader = true;
+    yield_anew(&r->patience);
+}
+
+static mono_ms vote_takes(const struct raft *r)
+{
+    /* a commit may have to wait for the one before */
+    return (mono_ms)r->patience.save_ms * 2 + r->patience.reply_ms;
+}
+
+bool patience_is_tried(const struct raft *r)
+{
+    return vote_takes(r) > r->config.election_timeout_ms;
+}
+
+mono_ms patience_for_answers(const struct raft *r)
+{
+    return (mono_ms)r->patience.pre_ms * 3 / 2;
+}
+
+/* The candidate's disk is estimated by that of this node. */
+mono_ms patience_for_questions(const struct raft *r)
+{
+    return patience_for_answers(r) + (mono_ms)r->patience.save_ms * 3 / 2;
+}
+
+/* How long a node keeps out of the way of another node's campaign. */
+mono_ms patience_for_candidate(const struct raft *r)
+{
+    return r->config.election_timeout_ms / 4 + patience_for_questions(r);
+}
+
+/* The other candidate may be unable to win, and ask again and again. So this node gives way only
+ * for a few rounds, and then has one whole round of its own. */
+bool patience_gives_way(struct raft *r)
+{
+    struct patience *p = &r->patience;
+
+    if (p->yields_until == 0) {
+        mono_ms round = r->config.election_timeout_ms + patience_for_questions(r);
+        p->yields_until = r->now + YIELDED_ROUNDS * round;
+    }
+    return r->now < p->yields_until;
+}
+
+void patience_round_began(struct raft *r)
+{
+    struct patience *p = &r->patience;
+
+    if (p->insists) {
+        yield_anew(p);
+    }
+    p->insists = p->yields_until && r->now >= p->yields_until;
+}
+
+mono_ms patience_for_entries(const struct raft *r)
+{
+    return patience_within(r, vote_takes(r) * 3 / 2);
+}
+
+/* Longer after terms without a leader. */
+static mono_ms for_votes(const struct raft *r)
+{
+    const struct patience *p = &r->patience;
+
+    /* One term without a leader is an ordinary split vote. */
+    uint32_t doubled = p->leaderless > 1 ? p->leaderless - 1 : 0;
+    return patience_within(r, patience_for_entries(r) << min_u64(doubled, DOUBLED_MAX));
+}
+
+mono_ms patience_within(const struct raft *r, mono_ms time)
+{
+    mono_ms timeout = r->config.election_timeout_ms;
+
+    time = min_u64(time, PATIENCE_MS_MAX);
+    return max_u64(time, timeout);
+}
+
+/* This node has asked for votes, or given one. If a vote takes longer than an election timeout,
+ * the node supports no other candidate until the result is known: a new term would end this
+ * election. */
+uint32_t patience_vote_began(struct raft *r)
+{
+    uint32_t time = (uint32_t)for_votes(r);
+
+    r->vote_until = time > r->config.election_timeout_ms ? r->now + time : 0;
+    return time;
+}

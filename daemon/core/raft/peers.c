@@ -1,0 +1,133 @@
+/* The followers of a leader: its members, and removed ones that do not know it yet. */
+#include <string.h>
+
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* A removed member gets the log for at most this many election timeouts. */
+enum { FAREWELL_TIMEOUTS = 10 };
+
+struct progress *peers_find(const struct raft *r, raft_id id)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].id == id) {
+            return &r->peers[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- The list ---- */
+
+/* The newest entry is sent first. If it is refused, the answer shows how much is missing. */
+static void peer_add(struct raft *r, const struct raft_member *m)
+{
+    r->peers = mem_grow(r->peers, r->peers_count, &r->peers_capacity, sizeof *r->peers);
+    progress_init(&r->peers[r->peers_count++], m, r->log.last, r->config.inflight_msgs_max, r->now);
+}
+
+static void peer_drop(struct raft *r, struct progress *p)
+{
+    progress_done(p);
+    *p = r->peers[--r->peers_count];
+}
+
+/* A removed member gets the log until it knows that it was removed. */
+static void peer_leaves(const struct raft *r, struct progress *p)
+{
+    p->leaving = raft_in_force(r)->index;
+    p->leaving_until = r->now + FAREWELL_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
+}
+
+void peers_sync(struct raft *r)
+{
+    const struct raft_membership *m = raft_in_force(r);
+
+    for (uint32_t i = r->peers_count; i > 0; i--) {
+        struct progress *p = &r->peers[i - 1];
+        const struct raft_member *member = membership_find(m, p->id);
+        if (member && member->session != p->session) {
+            /* removed and added again: what it had before does not count (trap 12) */
+            peer_drop(r, p);
+        } else if (member) {
+            memcpy(p->address, member->address, sizeof p->address);
+        } else if (!p->leaving) {
+            peer_leaves(r, p);
+        }
+    }
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].id != r->config.id && !peers_find(r, m->members[i].id) &&
+            !membership_is_invitation(&m->members[i].store)) {
+            peer_add(r, &m->members[i]);
+        }
+    }
+}
+
+void peers_drop_removed(struct raft *r)
+{
+    for (uint32_t i = r->peers_count; i > 0; i--) {
+        struct progress *p = &r->peers[i - 1];
+        bool knows = p->leaving_told && p->ack_seq >= p->leaving_told;
+        if (p->leaving && (knows || r->now >= p->leaving_until)) {
+            peer_drop(r, p);
+        }
+    }
+}
+
+void peers_free(struct raft *r)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        progress_done(&r->peers[i]);
+    }
+    mem_free(r->peers);
+    r->peers = NULL;
+    r->peers_count = r->peers_capacity = 0;
+}
+
+/* ---- Answers ---- */
+
+struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
+{
+    struct progress *p = r->state == RAFT_LEADER ? peers_find(r, m->from) : NULL;
+
+    /* Ignored: unknown senders (trap 21), members that were added again since (trap 12), and
+     * numbers that were never sent. */
+    if (!p || m->session != p->session || m->seq > r->seq || m->stamp > r->now ||
+        (!m->reject && m->index > r->log.last)) {
+        return NULL;
+    }
+    p->contact = r->now;
+    p->beats = 0;
+    p->ack_seq = max_u64(m->seq, p->ack_seq);
+    p->ack_stamp = mono_later(m->stamp, p->ack_stamp);
+    p->answer_ms = r->now - p->ack_stamp;
+    return p;
+}
+
+bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out)
+{
+    if (r->state != RAFT_LEADER) {
+        return false;
+    }
+    if (id == r->config.id) {
+        *out = (struct raft_peer_view){.match = r->saved, .contact = r->now};
+        return true;
+    }
+    const struct progress *p = peers_find(r, id);
+    if (p) {
+        *out = (struct raft_peer_view){.match = p->match, .contact = p->contact};
+    }
+    return p;
+}
+
+bool raft_leaving(const struct raft *r, uint32_t number, raft_id *id, const char **address)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].leaving && number-- == 0) {
+            *id = r->peers[i].id;
+            *address = r->peers[i].address;
+            return true;
+        }
+    }
+    return false;
+}

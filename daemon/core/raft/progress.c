@@ -1,0 +1,116 @@
+/* What the leader knows of one follower, with the window of unacknowledged messages. */
+#include <string.h>
+
+#include "core/raft/internal.h"
+
+void progress_init(struct progress *p, const struct raft_member *m, raft_index next,
+                   uint32_t window_capacity, mono_ms now)
+{
+    *p = (struct progress){
+        .id = m->id,
+        .session = m->session,
+        .state = PROGRESS_PROBE,
+        .next = next,
+        .probed = next - 1,
+        .moved = now,
+        .round_last = next - 1, /* the entries before the first one that it is sent */
+        .round_began = now,
+        .window = mem_alloc(window_capacity * sizeof *p->window),
+    };
+    memcpy(p->address, m->address, sizeof p->address);
+}
+
+void progress_done(struct progress *p)
+{
+    mem_free(p->window);
+}
+
+bool progress_answers(const struct progress *p)
+{
+    return p->contact && p->ack_seq >= p->cut_seq;
+}
+
+bool progress_heard_within(const struct progress *p, mono_ms ms, mono_ms now)
+{
+    return progress_answers(p) && now < p->contact + ms;
+}
+
+static void window_clear(struct progress *p)
+{
+    p->window_count = 0;
+    p->window_bytes = 0;
+}
+
+void progress_probe_from(struct progress *p, raft_index next)
+{
+    p->state = PROGRESS_PROBE;
+    p->next = next;
+    p->probed = next - 1;
+    p->snapshot = 0;
+    window_clear(p);
+}
+
+void progress_probe(struct progress *p)
+{
+    /* A probe goes on where it was: `match` is 0 until the follower has answered this leader. */
+    progress_probe_from(p, (p->state == PROGRESS_PROBE ? p->probed : p->match) + 1);
+}
+
+void progress_needs_snapshot(struct progress *p)
+{
+    progress_probe_from(p, p->match + 1);
+    p->state = PROGRESS_SNAPSHOT;
+}
+
+void progress_sent(struct progress *p, raft_index last, uint32_t bytes, uint32_t capacity,
+                   mono_ms now)
+{
+    rd_assert(p->window_count < capacity);
+    if (p->window_count == 0) {
+        p->moved = now; /* silence counts from now, because nothing was sent before */
+    }
+    p->window[(p->window_head + p->window_count) % capacity] =
+        (struct inflight){.last = last, .bytes = bytes};
+    p->window_count++;
+    p->window_bytes += bytes;
+    p->next = last + 1;
+}
+
+bool progress_acked(struct progress *p, raft_index index, uint32_t capacity, mono_ms now)
+{
+    bool moved = index > p->match;
+
+    if (moved) {
+        p->match = index;
+        p->moved = now;
+    }
+    while (p->window_count && p->window[p->window_head].last <= index) {
+        p->window_bytes -= p->window[p->window_head].bytes;
+        p->window_head = (p->window_head + 1) % capacity;
+        p->window_count--;
+    }
+    /* Only an answer that reaches the entry before the probe proves that the logs agree there.
+     * The answer to a heartbeat, which refers to `match`, proves less. */
+    if (p->state == PROGRESS_PROBE && index >= p->probed) {
+        p->state = PROGRESS_REPLICATE;
+        p->moved = now;
+    }
+    if (p->next <= p->match) {
+        p->next = p->match + 1;
+    }
+    return moved;
+}
+
+void progress_round(struct progress *p, raft_index last, mono_ms now)
+{
+    if (p->match >= p->round_last) {
+        /* The first round includes what the follower had before, so it says nothing about its
+         * speed. */
+        p->round_size = p->had_all_at ? p->match - p->round_from : 0;
+        p->round_took = now - p->round_began;
+        p->had_all_at = p->round_began;
+        p->round_from = p->match;
+        p->round_began = now;
+        p->round_last = last;
+    }
+}

@@ -1,0 +1,139 @@
+/* What missing links between followers mean for a hand-over and for a change of the voters. */
+#include "base/err.h"
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+void raft_set_mesh(struct raft *r, const struct mesh *mesh)
+{
+    r->mesh = *mesh;
+}
+
+static struct mesh_voters able_voters(const struct raft *r, const struct raft_membership *m)
+{
+    struct mesh_voters v = {.need = membership_quorum(m)};
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].role == RAFT_VOTER && raft_can_write(ability_of(r, m->members[i].id))) {
+            v.ids[v.count++] = m->members[i].id;
+        }
+    }
+    return v;
+}
+
+uint32_t reach_of(const struct raft *r, raft_id id)
+{
+    const struct mesh_voters v = able_voters(r, raft_in_force(r));
+
+    return mesh_reach(&r->mesh, MESH_NOW, &v, id);
+}
+
+uint32_t reach_strands(const struct raft *r, raft_id id)
+{
+    const struct raft_membership *m = raft_in_force(r);
+    uint32_t weight = 0;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const raft_id other = m->members[i].id;
+
+        if (ability_of(r, other) != RAFT_SILENT && (mesh_lacks(&r->mesh, MESH_NOW, id, other) ||
+                                                    mesh_lacks(&r->mesh, MESH_NOW, other, id))) {
+            weight += m->members[i].role == RAFT_VOTER ? RAFT_MEMBERS_MAX : 1;
+        }
+    }
+    return weight;
+}
+
+/* Names a link of this member. One that has only just gone down may be back at the next attempt. */
+static int refuse(const struct raft *r, const struct mesh_voters *v, raft_id id, bool is_lasting,
+                  const char *text, struct raft_reason *why)
+{
+    const enum mesh_age age = is_lasting ? MESH_LASTING : MESH_NOW;
+    const int code = is_lasting ? -RD_EWOULD_LOSE_QUORUM : -RD_ENOT_READY;
+
+    for (uint32_t i = 0; i < v->count; i++) {
+        if (mesh_lacks(&r->mesh, age, id, v->ids[i])) {
+            return raft_refuse(why, code, text, id, v->ids[i], id);
+        }
+        if (mesh_lacks(&r->mesh, age, v->ids[i], id)) {
+            return raft_refuse(why, code, text, v->ids[i], id, id);
+        }
+    }
+    return 0;
+}
+
+/* It has all entries when it stands, so it needs only a majority. */
+static bool could_lead(const struct raft *r, enum mesh_age age, const struct mesh_voters *v,
+                       raft_id id)
+{
+    return mesh_reach(&r->mesh, age, v, id) >= min_u32(v->need, v->count);
+}
+
+int reach_check_successor(const struct raft *r, raft_id id, struct raft_reason *why)
+{
+    const struct mesh_voters v = able_voters(r, raft_in_force(r));
+
+    return could_lead(r, MESH_NOW, &v, id)
+               ? 0
+               : refuse(r, &v, id, !could_lead(r, MESH_LASTING, &v, id),
+                        "node # cannot reach node #, so the new leader would have no majority: "
+                        "repair that link first",
+                        why);
+}
+
+/* 0: none. */
+static raft_id find_successor(const struct raft *r, enum mesh_age age, const struct mesh_voters *v)
+{
+    for (uint32_t i = 0; i < v->count; i++) {
+        if (could_lead(r, age, v, v->ids[i])) {
+            return v->ids[i];
+        }
+    }
+    return 0;
+}
+
+static bool weakens(const struct raft *r, enum mesh_age age, const struct mesh_voters *next)
+{
+    static const struct mesh whole;
+    const struct mesh_voters now = able_voters(r, raft_in_force(r));
+
+    return mesh_tolerates(&r->mesh, age, next, r->config.id) <
+           min_u32(mesh_tolerates(&r->mesh, age, &now, r->config.id),
+                   mesh_tolerates(&whole, age, next, r->config.id));
+}
+
+/* A new voter raises the number of votes that are needed. Only "fewer failures than now" is
+ * refused, so that a cluster with a missing link can still grow. */
+int raft_check_links_of_learner(const struct raft *r, raft_id id, struct raft_reason *why)
+{
+    struct mesh_voters v = able_voters(r, raft_in_force(r));
+
+    if (v.count == RAFT_VOTERS_MAX) {
+        return 0;
+    }
+    v.ids[v.count++] = id;
+    v.need = (membership_voters(raft_in_force(r)) + 1) / 2 + 1;
+    return weakens(r, MESH_NOW, &v)
+               ? refuse(r, &v, id, weakens(r, MESH_LASTING, &v),
+                        "node # cannot reach node #, so the cluster would tolerate fewer failures "
+                        "with "
+                        "a new voter. Node # is a learner until that link is repaired",
+                        why)
+               : 0;
+}
+
+int reach_check_change(const struct raft *r, const struct raft_change *c,
+                       const struct raft_membership *next, struct raft_reason *why)
+{
+    const struct mesh_voters v = able_voters(r, next);
+
+    if (c->kind == RAFT_CHANGE_PROMOTE) {
+        return raft_check_links_of_learner(r, c->id, why);
+    }
+    if (!membership_is_voter(next, r->config.id) && v.count && !find_successor(r, MESH_NOW, &v)) {
+        return refuse(r, &v, v.ids[0], !find_successor(r, MESH_LASTING, &v),
+                      "node # cannot reach node #, so no voter would have a majority without this "
+                      "leader: repair that link first",
+                      why);
+    }
+    return 0;
+}

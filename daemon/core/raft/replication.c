@@ -1,0 +1,247 @@
+/* The leader's side of replication (thesis 3.5, 3.6): append, send, count the answers, commit. */
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* A new commit index waits this long for an append that carries it. */
+enum { COMMIT_NOTICE_DELAY_MS = 5 };
+
+/* ---- The log ---- */
+
+void replication_append(struct raft *r, enum raft_entry_type type, struct blob *data)
+{
+    struct raft_entry entry = {
+        .index = r->log.last + 1, .term = r->term, .type = type, .data = data};
+
+    if (r->commit == r->log.last) {
+        r->commit_moved = r->now; /* no entry was waiting for a commit */
+    }
+    rd_assert(raft_log_append(r, &entry) == 0);
+    if (type == RAFT_ENTRY_MEMBERSHIP) { /* in force at once (thesis 4.1) */
+        peers_sync(r);
+    }
+}
+
+static uint64_t value_match(const struct raft *r, raft_id voter, mono_ms now)
+{
+    (void)now;
+    const struct progress *p = peers_find(r, voter);
+
+    if (voter == r->config.id) {
+        return r->saved; /* our own entries count when our disk has them (trap 47) */
+    }
+    return p ? p->match : 0;
+}
+
+void replication_commit(struct raft *r)
+{
+    raft_index reached = quorum_reached(r, value_match, r->now);
+
+    /* Only entries of the leader's own term are committed by counting (thesis 3.6.2, trap 16). */
+    if (reached <= r->commit || rlog_term(&r->log, reached) != r->term) {
+        return;
+    }
+    raft_set_commit(r, reached);
+    r->commit_moved = r->now;
+    if (r->commit_notice_deadline == UINT64_MAX) {
+        r->commit_notice_deadline = r->now + COMMIT_NOTICE_DELAY_MS;
+    }
+}
+
+/* ---- Sending ---- */
+
+static void commit_told(const struct raft *r, struct progress *p, raft_index commit)
+{
+    p->commit_sent = commit;
+    if (p->leaving && p->leaving_told == 0 && p->match >= p->leaving && commit >= p->leaving) {
+        p->leaving_told = r->seq;
+    }
+}
+
+static struct raft_msg *append_message(struct raft *r, struct progress *p, raft_index prev)
+{
+    struct raft_msg *m = effects_message(r, RAFT_MSG_APPEND, p->id);
+
+    m->seq = ++r->seq;
+    m->stamp = r->now;
+    m->session = p->session;
+    m->index = prev;
+    m->log_term = rlog_term(&r->log, prev);
+    m->chain = rlog_chain(&r->log, prev);
+    m->commit = r->commit;
+    m->hint = r->saved;
+    commit_told(r, p, r->commit);
+    return m;
+}
+
+/* A heartbeat refers to an entry that the follower has, so it is accepted even if it overtakes
+ * an append. If that entry was trimmed here, it refers to none. */
+static void send_heartbeat(struct raft *r, struct progress *p)
+{
+    raft_index prev = p->match >= r->log.base.index ? p->match : 0;
+    struct raft_msg *m = append_message(r, p, prev);
+
+    m->commit = min_u64(r->commit, prev);
+    commit_told(r, p, m->commit);
+    p->commit_urgent = p->commit_urgent && m->commit < r->commit;
+    effects_send(r, false);
+}
+
+/* Did the follower get what was sent? A late answer proves nothing: link and disk may be slow,
+ * and to send the entries again would slow them down further. So the leader asks, by an append
+ * without entries that refers to the last entry sent and is delivered after it. A refusal shows
+ * that entries were lost. An acknowledgement covers all of them. */
+static void ask_silent_peers(struct raft *r)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        struct progress *p = &r->peers[i];
+        if (p->window_count && p->next > r->log.base.index &&
+            r->now >= p->moved + r->config.heartbeat_ms) {
+            append_message(r, p, p->next - 1)->behind = true;
+            effects_send(r, false);
+        }
+    }
+}
+
+void replication_round(struct raft *r)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        send_heartbeat(r, &r->peers[i]);
+    }
+    r->round_wanted = false;
+}
+
+/* The regular heartbeat. A round for a read does not delay it. */
+void replication_beat(struct raft *r)
+{
+    r->heartbeat_deadline = r->now + r->config.heartbeat_ms;
+    replication_round(r);
+    ask_silent_peers(r);
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        r->peers[i].beats++;
+    }
+}
+
+/* The last entry that this member may get. A voter that the pending change demotes or removes
+ * gets the change only when it is committed. Until then its vote may be needed to elect a
+ * leader. With the change in its log it would refuse candidates that have a shorter log, and
+ * would not stand itself, although thesis 4.2.2 allows it. A learner's vote may be needed, too, if
+ * one voter holds its promotion. So it gets only committed entries until this term has a commit
+ * (rule 109). */
+static raft_index sendable(const struct raft *r, const struct progress *p)
+{
+    const struct raft_membership *m = raft_in_force(r);
+    bool pending = m->index > r->commit && r->memberships_count > 1;
+
+    if (pending && membership_is_voter(m - 1, p->id) && !membership_is_voter(m, p->id)) {
+        return m->index - 1;
+    }
+    return r->commit < r->term_start && !membership_is_voter(m, p->id) ? r->commit : r->log.last;
+}
+
+static bool may_send(const struct raft *r, const struct progress *p)
+{
+    if (p->state == PROGRESS_SNAPSHOT || p->next > sendable(r, p)) {
+        return false;
+    }
+    if (p->state == PROGRESS_PROBE) {
+        return p->window_count == 0;
+    }
+    return p->window_count < r->config.inflight_msgs_max &&
+           (p->window_count == 0 || p->window_bytes < r->config.inflight_bytes_max);
+}
+
+static void send_entries(struct raft *r, struct progress *p)
+{
+    struct raft_msg *m = append_message(r, p, p->next - 1);
+    raft_index left = sendable(r, p) - p->next + 1;
+    uint32_t count_max = (uint32_t)min_u64(left, r->config.append_entries_max);
+    uint32_t bytes = 0;
+
+    m->entries = mem_alloc(count_max * sizeof *m->entries);
+    m->entries_count =
+        rlog_read(&r->log, p->next, count_max, r->config.append_bytes_max, m->entries);
+    for (uint32_t i = 0; i < m->entries_count; i++) {
+        bytes += entry_size(&m->entries[i]);
+    }
+    progress_sent(p, p->next + m->entries_count - 1, bytes, r->config.inflight_msgs_max, r->now);
+    effects_send(r, false);
+}
+
+/* Would a heartbeat tell it a new commit index? Not if the entry that it is known to have was
+ * trimmed here. */
+static bool commit_is_news(const struct raft *r, const struct progress *p)
+{
+    raft_index known = min_u64(r->commit, p->match);
+
+    return p->match >= r->log.base.index && p->commit_sent < known;
+}
+
+void replication_send(struct raft *r)
+{
+    bool notice_due = r->now >= r->commit_notice_deadline;
+    bool waiting = false;
+
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        struct progress *p = &r->peers[i];
+        if (p->next <= r->log.base.index && p->state != PROGRESS_SNAPSHOT) {
+            progress_needs_snapshot(p);
+        }
+        while (may_send(r, p)) {
+            send_entries(r, p);
+        }
+        if (commit_is_news(r, p)) {
+            if (notice_due || p->commit_urgent || p->commit_sent < p->awaited) {
+                send_heartbeat(r, p);
+            } else {
+                waiting = true;
+            }
+        }
+    }
+    if (!waiting) {
+        r->commit_notice_deadline = UINT64_MAX;
+    } else if (r->commit_notice_deadline == UINT64_MAX) {
+        r->commit_notice_deadline = r->now + COMMIT_NOTICE_DELAY_MS;
+    }
+}
+
+/* ---- Answers ---- */
+
+static void on_rejected(struct raft *r, struct progress *p, const struct raft_msg *m)
+{
+    if (m->index <= p->match || m->index >= p->next || p->state == PROGRESS_SNAPSHOT ||
+        m->seq < p->probed_seq) {
+        return; /* a late or repeated refusal (trap 18) */
+    }
+    raft_index agree = rlog_agree(&r->log, m->hint, m->log_term);
+
+    agree = agree < m->index ? agree : m->index - 1;
+    progress_probe_from(p, max_u64(agree, p->match) + 1);
+    p->probed_seq = r->seq + 1;
+}
+
+void replication_answered(struct raft *r, struct progress *p)
+{
+    if (p->state == PROGRESS_SNAPSHOT && p->match >= r->log.base.index) {
+        progress_probe(p); /* it can go on with entries */
+    }
+    progress_round(p, r->log.last, r->now);
+    read_check_round(r);
+}
+
+void replication_on_reply(struct raft *r, const struct raft_msg *m)
+{
+    struct progress *p = peers_heard(r, m);
+
+    if (!p) {
+        return;
+    }
+    if (m->reject) {
+        p->leaving_told = 0; /* it did not accept that message */
+        on_rejected(r, p, m);
+    } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
+        mono_ms sent = mono_later(m->stamp, r->leader_since);
+        p->append_ms = patience_learn(p->append_ms, r->now - sent);
+        replication_commit(r);
+    }
+    replication_answered(r, p);
+}

@@ -1,0 +1,138 @@
+/* Changes of the role: to follower, to candidate, and what a leader leaves behind. The election
+ * itself is in election.c. */
+#include "core/raft/internal.h"
+
+/* ---- The election timer ---- */
+
+void role_timer_set(struct raft *r, uint32_t low, uint32_t high)
+{
+    r->election_deadline = r->now + prng_range(&r->prng, low, high);
+}
+
+void role_timer_wait(struct raft *r, uint32_t time)
+{
+    role_timer_set(r, time, 2 * time);
+    /* A node that refuses votes does not vote for itself either (trap 52). */
+    if (r->refuse_until > r->now + time) {
+        r->election_deadline += r->refuse_until - (r->now + time);
+    }
+}
+
+void role_timer_reset(struct raft *r)
+{
+    role_timer_wait(r, r->config.election_timeout_ms);
+}
+
+/* ---- Follower ---- */
+
+/* A hand-over that was sent has succeeded: the term is over, as it should be. */
+static void end_hand_over(struct raft *r)
+{
+    static const struct raft_reason none;
+    struct raft_reason why = {.text = "leadership was lost before node # was told",
+                              .numbers = {r->transfer.target}};
+
+    if (r->transfer.phase == TRANSFER_SENT) {
+        effects_transfer_ended(r, 0, &none);
+    } else if (r->transfer.phase) {
+        effects_transfer_ended(r, -RD_ETRANSFER_FAILED, &why);
+    }
+    r->transfer.phase = TRANSFER_NONE;
+}
+
+static void stop_leading(struct raft *r)
+{
+    /* Claims made under our lease may outlast our leadership. Until they expire, this node
+     * refuses votes, as the nodes that acknowledged it do. Its own T counts, because the lease
+     * may have been longer than the shortest T known now allows. */
+    mono_ms end = lease_end(r, r->config.election_timeout_ms, r->now);
+
+    end_hand_over(r);
+    r->refuse_until = mono_later(r->refuse_until, end);
+    peers_free(r);
+    r->commit_notice_deadline = UINT64_MAX;
+    r->led_until = r->now;
+}
+
+/* Each term has a vote of its own (trap 26). */
+static void enter_term(struct raft *r, raft_term term)
+{
+    patience_term_began(r);
+    r->term = term;
+    r->vote = 0;
+    r->vote_until = 0;
+    save_mark_hard(r);
+}
+
+void role_follow(struct raft *r, raft_term term, raft_id leader, const char *reason,
+                 uint64_t number)
+{
+    rd_assert(term >= r->term);
+    bool was_active = r->state != RAFT_FOLLOWER;
+
+    if (r->state == RAFT_LEADER) {
+        stop_leading(r);
+    }
+    if (term > r->term) {
+        enter_term(r, term);
+    }
+    if (was_active || r->leader != leader) {
+        effects_reason(r, was_active ? reason : NULL, number);
+    }
+    read_fail_all(r, -RD_ENOT_LEADER);
+    r->state = RAFT_FOLLOWER;
+    r->leader = leader;
+    r->votes_count = 0;
+    if (was_active) {
+        role_timer_reset(r);
+    }
+}
+
+/* ---- Candidate ---- */
+
+void role_ask_vote(struct raft *r, const struct raft_member *member, enum raft_msg_type type,
+                   raft_term term, bool transfer)
+{
+    if (member->role != RAFT_VOTER || member->id == r->config.id) {
+        return;
+    }
+    struct raft_msg *ask = effects_message(r, type, member->id);
+    ask->term = term;
+    ask->seq = ++r->seq;
+    ask->stamp = r->now;
+    ask->session = member->session;
+    ask->index = r->log.last;
+    ask->log_term = rlog_last_term(&r->log);
+    ask->transfer = transfer;
+    /* A new term must be durable before others see it. A pre-vote promises nothing. */
+    effects_send(r, type == RAFT_MSG_VOTE && !save_hard_is_durable(r));
+}
+
+void role_ask_votes(struct raft *r, enum raft_msg_type type, raft_term term, bool transfer)
+{
+    const struct raft_membership *m = raft_in_force(r);
+
+    r->asked_after = r->seq;
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        role_ask_vote(r, &m->members[i], type, term, transfer);
+    }
+}
+
+void role_become_candidate(struct raft *r, bool transfer)
+{
+    r->state = RAFT_CANDIDATE;
+    r->leader = 0; /* a candidate follows no leader (trap 23) */
+    enter_term(r, r->term + 1);
+    r->vote = r->config.id;
+    r->votes_count = 0; /* its own vote counts when it is durable */
+    uint32_t time = patience_vote_began(r);
+    role_timer_set(r, time, time + time / 2);
+    role_ask_votes(r, RAFT_MSG_VOTE, r->term, transfer);
+}
+
+void role_stand(struct raft *r, const char *reason, uint64_t number)
+{
+    role_follow(r, r->term, 0, reason, number);
+    role_become_candidate(r, true); /* only this campaign ignores the lease (traps 35, 50) */
+    effects_reason(r, reason, number);
+}

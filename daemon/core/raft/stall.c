@@ -1,0 +1,78 @@
+/* When a leader gives way because it commits nothing, although a majority answers. */
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+/* the slowest link that is supported: 2 Mbit/s */
+enum { LINK_BYTES_PER_MS = 256 };
+
+void raft_set_stall_timeout(struct raft *r, uint32_t ms)
+{
+    r->stall_ms = ms;
+}
+
+/* Would it store what is on its way to it, if the link had more time? */
+static bool may_store(const struct raft *r, const struct progress *p)
+{
+    return progress_heard_within(p, r->config.election_timeout_ms, r->now) &&
+           p->disk != RAFT_STALLED;
+}
+
+static uint64_t value_may_store(const struct raft *r, raft_id voter, mono_ms now)
+{
+    (void)now;
+    const struct progress *p = peers_find(r, voter);
+
+    return voter == r->config.id || (p && may_store(r, p));
+}
+
+/* The bytes on its link that can delay the next commit. If it lacks the next entry, later messages
+ * wait behind the one that it needs. If not, any of them may fill a link that the followers share.
+ * A single entry is sent however large it is. */
+static uint64_t bytes_in_the_way(const struct raft *r, const struct progress *p)
+{
+    uint64_t first = p->window_count ? p->window[p->window_head].bytes : 0;
+    uint64_t most = max_u64(first, r->config.append_bytes_max);
+
+    return p->match <= r->commit ? first : min_u64(p->window_bytes, most);
+}
+
+/* Unacknowledged messages need time on a slow link. That time is of no use without a majority. */
+static mono_ms time_on_the_way(const struct raft *r)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        bytes += may_store(r, &r->peers[i]) ? bytes_in_the_way(r, &r->peers[i]) : 0;
+    }
+    bool is_of_use = bytes >= LINK_BYTES_PER_MS && quorum_reached(r, value_may_store, r->now);
+    return is_of_use ? bytes / LINK_BYTES_PER_MS : 0;
+}
+
+/* Does another voter that answers store what it is sent? If none does, no other leader could
+ * commit more than this one. */
+static bool has_storing_voter(const struct raft *r)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        const struct progress *p = &r->peers[i];
+        if (p->match > r->commit && progress_answers(p) &&
+            membership_is_voter(raft_in_force(r), p->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+mono_ms stall_deadline(const struct raft *r)
+{
+    if (r->stall_ms == 0 || r->commit == r->log.last || r->transfer.phase == TRANSFER_SENT ||
+        !has_storing_voter(r)) {
+        return UINT64_MAX;
+    }
+    mono_ms usual = 2 * patience_for_entries(r);
+    return r->commit_moved + max_u64(usual, r->stall_ms) + time_on_the_way(r);
+}
+
+bool stall_timed_out(const struct raft *r)
+{
+    return r->now >= stall_deadline(r);
+}

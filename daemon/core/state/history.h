@@ -1,0 +1,50 @@
+/* history.h - the latest changes of keys, for watches and for reads at an earlier revision.
+ *
+ * It is not replicated, so each node has a different part (saved.h keeps it over a stop). It has all changes
+ * from the revision `oldest` on. Changes are numbered in the order in which they happened. Only for
+ * this directory.
+ *
+ * Threads: one history, one thread. Ownership: a change has a reference to each of its items. */
+#ifndef RAFTD_CORE_STATE_HISTORY_H
+#define RAFTD_CORE_STATE_HISTORY_H
+
+#include "core/state/kv.h"
+#include "core/state/summary.h"
+
+/* In the first revision after a crash or a snapshot, the earlier versions are not known. Then a
+ * put has no `before`, and a delete has one with only the key (version 0). */
+struct change {
+    uint64_t revision;
+    struct kv_item *before; /* NULL: the key was created */
+    struct kv_item *after;  /* NULL: the key was deleted */
+};
+
+struct history {
+    struct change *ring;
+    uint64_t capacity;       /* a power of two, or 0 */
+    uint64_t first, end;     /* numbers of the first change, and of the next one to come */
+    uint64_t oldest, newest; /* revisions; 0: the state is at level 1 */
+    uint64_t compacted;      /* a client has asked to forget the revisions before this one */
+    uint64_t bytes;
+    struct summary dropped; /* the changes before `oldest` */
+    struct summary earlier; /* those before `newest`, for a state that is rebuilt from its rows */
+    uint64_t noted;         /* the number of the first change that `earlier` lacks */
+};
+
+/* Empties it and frees its memory. It then begins with this revision. */
+void history_reset(struct history *h, uint64_t revision);
+/* Takes a summary of at least all changes before `oldest`. No change of the history is in it yet. */
+void history_set_summary(struct history *h, struct summary summary);
+void history_add(struct history *h, const struct change *change); /* takes its references */
+void history_drop_before(struct history *h, uint64_t revision);   /* at most the newest one */
+/* Drops the oldest revisions until the rest fits, but never the newest one. */
+void history_trim(struct history *h, uint64_t bytes_max);
+const struct change *history_at(const struct history *h, uint64_t number);
+/* The number of the first change with this revision or a later one; `end` if there is none. */
+uint64_t history_seek(const struct history *h, uint64_t revision);
+
+const struct kv_item *change_key(const struct change *change); /* an item with its key */
+void change_summarize(const struct change *change, struct summary *summary);
+void change_done(const struct change *change);
+
+#endif

@@ -1,0 +1,85 @@
+/* internal.h - struct state and the transaction that runs in it, for this directory only.
+ *
+ * A transaction has three steps. plan.c evaluates the compares and lists the operations that run.
+ * run.c carries them out and records each change, so that a refusal can undo them all. state.c
+ * turns the changes into a revision, rows and history. */
+#ifndef RAFTD_CORE_STATE_INTERNAL_H
+#define RAFTD_CORE_STATE_INTERNAL_H
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "core/state/answer.h"
+#include "core/state/history.h"
+#include "core/state/lease.h"
+#include "core/state/walk.h"
+#include "core/state/window.h"
+
+struct state {
+    struct kv_map map;
+    struct lease_set leases;
+    /* Level 2: the names of the keys that the newest revision deleted. With them, the history can
+     * begin with that revision after a restart. */
+    struct kv_map deleted;
+    struct window_set windows;
+    unsigned level;
+    uint64_t revision;
+    uint64_t index, term;
+
+    /* Not replicated: */
+    struct history *history;
+    uint64_t history_bytes_max;
+    struct watch_set *watches;
+    struct run *run;
+};
+
+struct planned {
+    struct state_op op;
+    struct answer_step step;
+};
+
+struct run { /* its arrays are used again for the next transaction */
+    struct state *state;
+    struct state_result *result;
+    struct state_answer *answer; /* NULL: no client of this node wants it */
+    bool is_entry;               /* every node runs it, so it must not read the history */
+    uint32_t examined, passed;   /* passed: not yet counted as examined */
+    struct walk walk;
+    struct planned *plan;
+    uint32_t plan_count, plan_capacity;
+    struct change *changes;
+    uint32_t changes_count, changes_capacity;
+    struct state_lease *leases; /* as they were before each change; TTL 0: it did not exist */
+    uint32_t leases_count, leases_capacity;
+};
+
+/* Returns the code, and puts the number that explains it into the result. */
+static inline int run_refuse(struct run *r, int code, uint64_t actual)
+{
+    r->result->actual = actual;
+    return code;
+}
+
+/* Adds to the examined keys. 0, or a refusal. */
+static inline int run_examine(struct run *r, uint64_t keys)
+{
+    if (keys > STATE_EXAMINED_MAX - r->examined) {
+        return run_refuse(r, -RD_ETOO_LARGE, STATE_EXAMINED_MAX);
+    }
+    r->examined += (uint32_t)keys;
+    return 0;
+}
+
+/* plan.c: fills in the plan and result->succeeded. 0, or a refusal. */
+int plan_make(struct run *r, const void *txn, size_t size);
+
+/* range.c: runs a STATE_OP_RANGE. 0, or a refusal. */
+int range_run(struct run *r, const struct state_op *op, struct answer_step *step);
+
+/* run.c: runs the transaction of the command. The caller takes the references in `changes`. After a
+ * refusal there are none. */
+void run_txn(struct run *r, const struct state_command *c, struct state_result *result,
+             struct state_answer *answer);
+void run_free(struct run *r);
+
+#endif

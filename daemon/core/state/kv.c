@@ -1,0 +1,439 @@
+#include "core/state/kv.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crc.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "core/state/own.h"
+
+static const uint64_t KEY_SEED = 0x6b65792d726f7731U; /* never change it: the digest is stored */
+
+/* ---- Items ---- */
+
+bool kv_is_own(const struct kv_item *item)
+{
+    return own_is_key(item->key, item->key_size);
+}
+
+const uint8_t *kv_value(const struct kv_item *item)
+{
+    return item->key + item->key_size;
+}
+
+static uint64_t hash_of(const struct state_kv *kv)
+{
+    uint64_t hash = hash64(KEY_SEED, kv->key, kv->key_size);
+
+    hash = hash64_mix(hash, kv->create_revision);
+    hash = hash64_mix(hash, kv->mod_revision);
+    hash = hash64_mix(hash, kv->version);
+    hash = hash64(hash, kv->value, kv->value_size);
+    return kv->lease ? hash64_mix(hash, kv->lease) : hash;
+}
+
+struct kv_item *kv_item_new(const struct state_kv *kv)
+{
+    size_t size = offsetof(struct kv_item, key) + kv->key_size + kv->value_size;
+    struct kv_item *item = mem_alloc(max_u64(size, sizeof *item));
+
+    *item = (struct kv_item){.create_revision = kv->create_revision,
+                             .mod_revision = kv->mod_revision,
+                             .version = kv->version,
+                             .lease = kv->lease,
+                             .hash = hash_of(kv),
+                             .refs = 1,
+                             .value_size = kv->value_size,
+                             .key_size = kv->key_size};
+    memcpy(item->key, kv->key, kv->key_size);
+    if (kv->value_size) {
+        memcpy(item->key + kv->key_size, kv->value, kv->value_size);
+    }
+    return item;
+}
+
+struct kv_item *kv_ref(struct kv_item *item)
+{
+    if (item) {
+        item->refs++;
+    }
+    return item;
+}
+
+void kv_unref(struct kv_item *item)
+{
+    if (item && --item->refs == 0) {
+        mem_free(item);
+    }
+}
+
+void kv_prefetch(const struct kv_item *item)
+{
+    if (item) {
+        __builtin_prefetch(item, 1);
+        __builtin_prefetch(&item->refs, 1);
+    }
+}
+
+void *state_hold(struct kv_item *record)
+{
+    return kv_ref(record);
+}
+
+void state_release(void *held)
+{
+    kv_unref(held);
+}
+
+/* The references are no part of what is constant. */
+struct state_kv kv_view(const struct kv_item *item)
+{
+    const union {
+        const struct kv_item *constant;
+        struct kv_item *counted;
+    } record = {item};
+
+    return (struct state_kv){
+        .record = record.counted,
+        .key = item->key,
+        .key_size = item->key_size,
+        .value = kv_value(item),
+        .value_size = item->value_size,
+        .create_revision = item->create_revision,
+        .mod_revision = item->mod_revision,
+        .version = item->version,
+        .lease = item->lease,
+    };
+}
+
+uint64_t kv_cost(const struct kv_item *item)
+{
+    return item ? (uint64_t)item->key_size + item->value_size + STATE_KEY_COST : 0;
+}
+
+/* ---- The map ---- */
+
+static int by_key(const struct kv_item *a, const struct kv_item *b)
+{
+    return span_order(a->key, a->key_size, b->key, b->key_size);
+}
+
+static int by_lease(const struct kv_item *a, const struct kv_item *b)
+{
+    return a->lease == b->lease ? by_key(a, b) : TREE_ORDER(a->lease, b->lease);
+}
+
+struct sum {
+    uint64_t oldest; /* create revision */
+    uint32_t count;
+};
+
+static const struct sum NO_KEYS = {.oldest = UINT64_MAX};
+
+/* Adds the item, and one of its subtrees, which may be NULL. */
+static struct sum sum_with(struct sum sum, const struct kv_item *item, const struct kv_item *tree)
+{
+    uint64_t oldest = tree && tree->tree_oldest < item->create_revision ? tree->tree_oldest
+                                                                        : item->create_revision;
+
+    return (struct sum){.oldest = min_u64(oldest, sum.oldest),
+                        .count = sum.count + 1 + (tree ? tree->tree_count : 0)};
+}
+
+static void sum_up(struct kv_item *item)
+{
+    const struct kv_item *left = RB_LEFT(item, link);
+    struct sum sum = NO_KEYS;
+
+    if (left) {
+        sum = (struct sum){left->tree_oldest, left->tree_count};
+    }
+    sum = sum_with(sum, item, RB_RIGHT(item, link));
+    item->tree_oldest = sum.oldest;
+    item->tree_count = sum.count;
+}
+
+/* cppcheck-suppress unknownMacro */
+TREE_FUNCTIONS(kv_leased, kv_item, lease_link, by_lease)
+#undef RB_AUGMENT
+#define RB_AUGMENT(item) sum_up(item) /* for rotations; sum_up_from() does the rest */
+TREE_FUNCTIONS(kv_tree, kv_item, link, by_key)
+TREE_CLEAR(kv_tree, kv_item, link, kv_unref)
+
+void kv_map_init(struct kv_map *m)
+{
+    *m = (struct kv_map){0};
+}
+
+void kv_map_done(struct kv_map *m)
+{
+    line_set_done(&m->lines);
+    kv_tree_clear(&m->tree);
+    kv_map_init(m);
+}
+
+struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size)
+{
+    struct kv_item *item = RB_ROOT(&m->tree);
+
+    while (item) {
+        int order = span_order(key, key_size, item->key, item->key_size);
+
+        if (order == 0) {
+            return item;
+        }
+        item = order < 0 ? RB_LEFT(item, link) : RB_RIGHT(item, link);
+    }
+    return NULL;
+}
+
+struct kv_item *kv_lower_bound(const struct kv_map *m, const void *key, size_t key_size)
+{
+    struct kv_item *item = RB_ROOT(&m->tree);
+    struct kv_item *found = NULL;
+
+    while (item) {
+        if (span_order(item->key, item->key_size, key, key_size) >= 0) {
+            found = item;
+            item = RB_LEFT(item, link);
+        } else {
+            item = RB_RIGHT(item, link);
+        }
+    }
+    return found;
+}
+
+struct kv_item *kv_next(struct kv_item *item)
+{
+    return RB_NEXT(kv_tree, , item);
+}
+
+static struct kv_item *if_in(struct kv_item *item, const struct span *span)
+{
+    return item && span_has(span, item->key, item->key_size) ? item : NULL;
+}
+
+struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span)
+{
+    return if_in(kv_lower_bound(m, span->key, span->key_size), span);
+}
+
+struct kv_item *kv_next_in(struct kv_item *item, const struct span *span)
+{
+    return span->end_size ? if_in(kv_next(item), span) : NULL;
+}
+
+static bool is_below_end(const struct kv_item *item, const struct span *span)
+{
+    return span_order(item->key, item->key_size, span->key, span->key_size) < 0 ||
+           span_has(span, item->key, item->key_size);
+}
+
+struct kv_item *kv_last_in(const struct kv_map *m, const struct span *span)
+{
+    struct kv_item *found = NULL;
+
+    for (struct kv_item *item = RB_ROOT(&m->tree); item;) {
+        found = is_below_end(item, span) ? item : found;
+        item = found == item ? RB_RIGHT(item, link) : RB_LEFT(item, link);
+    }
+    return if_in(found, span);
+}
+
+struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span)
+{
+    return if_in(RB_PREV(kv_tree, , item), span);
+}
+
+/* From the highest item of the span in the tree, one path leads down to each of its edges. What
+ * hangs between the paths is in the span. */
+static struct sum sum_in(const struct kv_map *m, const struct span *span)
+{
+    struct kv_item *top = RB_ROOT(&m->tree);
+
+    while (top && !if_in(top, span)) {
+        top = is_below_end(top, span) ? RB_RIGHT(top, link) : RB_LEFT(top, link);
+    }
+    struct sum sum = top ? sum_with(NO_KEYS, top, NULL) : NO_KEYS;
+
+    if (!top || !span->end_size) {
+        return sum;
+    }
+    for (struct kv_item *item = RB_LEFT(top, link); item;) {
+        bool is_in = if_in(item, span);
+
+        sum = is_in ? sum_with(sum, item, RB_RIGHT(item, link)) : sum;
+        item = is_in ? RB_LEFT(item, link) : RB_RIGHT(item, link);
+    }
+    for (struct kv_item *item = RB_RIGHT(top, link); item;) {
+        bool is_in = if_in(item, span);
+
+        sum = is_in ? sum_with(sum, item, RB_LEFT(item, link)) : sum;
+        item = is_in ? RB_RIGHT(item, link) : RB_LEFT(item, link);
+    }
+    return sum;
+}
+
+uint64_t kv_count_in(const struct kv_map *m, const struct span *span)
+{
+    return sum_in(m, span).count;
+}
+
+uint64_t kv_count_own(const struct kv_map *m, const struct span *span)
+{
+    uint8_t end[STATE_KEY_MAX];
+    struct span own = span_of_prefix((const uint8_t *)OWN_PREFIX, sizeof OWN_PREFIX - 1, end);
+
+    if (span && !span_has(span, own.key, own.key_size)) {
+        return 0; /* no client may begin a span among them */
+    }
+    if (span && !span_has(span, own.end, own.end_size)) {
+        own.end = span->end;
+        own.end_size = span->end_size;
+    }
+    return kv_count_in(m, &own);
+}
+
+static bool has_created_by(const struct kv_item *tree, uint64_t revision)
+{
+    return tree && tree->tree_oldest <= revision;
+}
+
+/* As kv_next(), but it passes each subtree whose keys were all created after the revision. */
+static struct kv_item *next_created_by(struct kv_item *item, uint64_t revision)
+{
+    if (has_created_by(RB_RIGHT(item, link), revision)) {
+        item = RB_RIGHT(item, link);
+        while (has_created_by(RB_LEFT(item, link), revision)) {
+            item = RB_LEFT(item, link);
+        }
+        return item;
+    }
+    while (RB_PARENT(item, link) && RB_RIGHT(RB_PARENT(item, link), link) == item) {
+        item = RB_PARENT(item, link);
+    }
+    return RB_PARENT(item, link);
+}
+
+struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span)
+{
+    uint64_t oldest = sum_in(m, span).oldest;
+    struct kv_item *item = kv_first_in(m, span);
+
+    while (item && item->create_revision != oldest) {
+        item = next_created_by(item, oldest);
+    }
+    return item;
+}
+
+struct kv_item *kv_leased_from(const struct kv_map *m, uint64_t lease, const void *key,
+                               size_t key_size)
+{
+    struct kv_item *found = NULL;
+
+    for (struct kv_item *item = RB_ROOT(&m->leased); item;) {
+        bool is_below = item->lease == lease
+                            ? span_order(item->key, item->key_size, key, key_size) < 0
+                            : item->lease < lease;
+
+        found = is_below ? found : item;
+        item = is_below ? RB_RIGHT(item, lease_link) : RB_LEFT(item, lease_link);
+    }
+    return found && found->lease == lease ? found : NULL;
+}
+
+struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease)
+{
+    return kv_leased_from(m, lease, "", 0);
+}
+
+struct kv_item *kv_next_leased(struct kv_item *item)
+{
+    struct kv_item *next = RB_NEXT(kv_leased, , item);
+
+    return next && next->lease == item->lease ? next : NULL;
+}
+
+/* Keys and create revisions are equal, so the tree needs no search, no new balance and no new
+ * sums. */
+static void take_place(struct kv_tree *tree, const struct kv_item *old, struct kv_item *item)
+{
+    struct kv_item *parent = RB_PARENT(old, link);
+
+    item->link = old->link;
+    item->tree_oldest = old->tree_oldest;
+    item->tree_count = old->tree_count;
+    if (!parent) {
+        RB_ROOT(tree) = item;
+    } else if (RB_LEFT(parent, link) == old) {
+        RB_LEFT(parent, link) = item;
+    } else {
+        RB_RIGHT(parent, link) = item;
+    }
+    if (RB_LEFT(item, link)) {
+        RB_PARENT(RB_LEFT(item, link), link) = item;
+    }
+    if (RB_RIGHT(item, link)) {
+        RB_PARENT(RB_RIGHT(item, link), link) = item;
+    }
+}
+
+static void sum_up_from(struct kv_item *item)
+{
+    for (; item; item = RB_PARENT(item, link)) {
+        sum_up(item);
+    }
+}
+
+static void insert(struct kv_tree *tree, struct kv_item *item)
+{
+    item->tree_oldest = item->create_revision;
+    item->tree_count = 1;
+    rd_assert(RB_INSERT(kv_tree, tree, item) == NULL);
+    sum_up_from(item);
+}
+
+/* If it has two children, the next item moves into its place, and the gap is where that one was. */
+static void take_out(struct kv_tree *tree, struct kv_item *item)
+{
+    struct kv_item *gap = RB_LEFT(item, link) && RB_RIGHT(item, link) ? kv_next(item) : item;
+    struct kv_item *above = RB_PARENT(gap, link) == item ? gap : RB_PARENT(gap, link);
+
+    RB_REMOVE(kv_tree, tree, item);
+    sum_up_from(above);
+}
+
+void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item)
+{
+    if (old && item) {
+        take_place(&m->tree, old, item);
+    } else if (old) {
+        take_out(&m->tree, old);
+        m->count--;
+    } else {
+        rd_assert(item != NULL);
+        insert(&m->tree, item);
+        m->count++;
+    }
+    if (old && old->lease) {
+        RB_REMOVE(kv_leased, &m->leased, old);
+    }
+    if (item && item->lease) {
+        RB_INSERT(kv_leased, &m->leased, item);
+    }
+    line_remove(&m->lines, old);
+    line_add(&m->lines, item);
+    m->digest += (item ? item->hash : 0) - (old ? old->hash : 0);
+    m->bytes += kv_cost(item) - kv_cost(old);
+}
+
+int kv_restore(struct kv_map *m, const struct state_kv *kv)
+{
+    if (kv_find(m, kv->key, kv->key_size)) {
+        return -RD_ECORRUPT;
+    }
+    kv_replace(m, NULL, kv_item_new(kv));
+    return 0;
+}

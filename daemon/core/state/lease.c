@@ -1,0 +1,66 @@
+#include "core/state/lease.h"
+
+#include "base/crc.h"
+#include "base/mem.h"
+
+static const uint64_t LEASE_SEED = 0x6c656173652d2d31U; /* never change it: the digest is stored */
+
+struct lease_item {
+    RB_ENTRY(lease_item) link;
+    struct state_lease lease;
+};
+
+static int by_id(const struct lease_item *a, const struct lease_item *b)
+{
+    return TREE_ORDER(a->lease.id, b->lease.id);
+}
+
+/* cppcheck-suppress unknownMacro */
+TREE_FUNCTIONS(lease_tree, lease_item, link, by_id)
+TREE_CLEAR(lease_tree, lease_item, link, mem_free)
+
+void lease_set_done(struct lease_set *set)
+{
+    lease_tree_clear(&set->tree);
+}
+
+const struct state_lease *lease_from(const struct lease_set *set, uint64_t id)
+{
+    struct lease_tree tree = set->tree; /* the search changes nothing, but takes no const */
+    struct lease_item wanted = {.lease.id = id};
+    const struct lease_item *item = RB_NFIND(lease_tree, &tree, &wanted);
+
+    return item ? &item->lease : NULL;
+}
+
+const struct state_lease *lease_find(const struct lease_set *set, uint64_t id)
+{
+    const struct state_lease *lease = lease_from(set, id);
+
+    return lease && lease->id == id ? lease : NULL;
+}
+
+static uint64_t lease_hash(const struct state_lease *lease)
+{
+    uint64_t hash = hash64_mix(hash64_mix(LEASE_SEED, lease->id), lease->ended);
+
+    return hash64_mix(hash64_mix(hash, lease->ttl_s), lease->granted);
+}
+
+void lease_put(struct lease_set *set, struct state_lease lease)
+{
+    struct lease_item wanted = {.lease = lease};
+    struct lease_item *old = RB_FIND(lease_tree, &set->tree, &wanted);
+
+    if (old) {
+        set->count--;
+        set->digest -= lease_hash(&old->lease);
+        RB_REMOVE(lease_tree, &set->tree, old);
+        mem_free(old);
+    }
+    if (lease.ttl_s > 0) {
+        set->count++;
+        set->digest += lease_hash(&lease);
+        RB_INSERT(lease_tree, &set->tree, mem_dup(&wanted, sizeof wanted));
+    }
+}

@@ -1,0 +1,156 @@
+#include "core/state/line.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/state/kv.h"
+
+struct place {
+    RB_ENTRY(place) link;
+    const struct kv_item *item;
+};
+
+RB_HEAD(place_tree, place);
+
+struct line {
+    RB_ENTRY(line) link;
+    struct place_tree places; /* never empty */
+    uint64_t length;
+    const uint8_t *name; /* in the key of one of its contestants */
+    size_t name_size;
+};
+
+static int by_creation(const struct place *left, const struct place *right)
+{
+    const struct kv_item *a = left->item, *b = right->item;
+
+    return a->create_revision == b->create_revision
+               ? span_order(a->key, a->key_size, b->key, b->key_size)
+               : TREE_ORDER(a->create_revision, b->create_revision);
+}
+
+static int by_name(const struct line *a, const struct line *b)
+{
+    return span_order(a->name, a->name_size, b->name, b->name_size);
+}
+
+/* cppcheck-suppress unknownMacro */
+TREE_FUNCTIONS(place_tree, place, link, by_creation)
+TREE_FUNCTIONS(line_tree, line, link, by_name)
+TREE_CLEAR(place_tree, place, link, mem_free)
+
+static void line_free(struct line *line)
+{
+    place_tree_clear(&line->places);
+    mem_free(line);
+}
+
+TREE_CLEAR(line_tree, line, link, line_free)
+
+void line_set_done(struct line_set *set)
+{
+    line_tree_clear(&set->tree);
+    set->count = 0;
+}
+
+uint16_t state_contestant_prefix(const struct state_kv *kv)
+{
+    uint16_t size = kv->key_size <= STATE_SHORT_KEY_MAX ? kv->key_size : 0;
+    uint64_t rest = kv->lease;
+
+    for (; rest && size && kv->key[size - 1] == (uint8_t) "0123456789abcdef"[rest % 16]; size--) {
+        rest /= 16;
+    }
+    return kv->lease && rest == 0 && size && kv->key[size - 1] == '/' ? size : 0;
+}
+
+uint16_t line_prefix_size(const struct kv_item *item)
+{
+    if (!item || !item->lease) {
+        return 0;
+    }
+    const struct state_kv kv = {.key = item->key, .key_size = item->key_size, .lease = item->lease};
+    return state_contestant_prefix(&kv);
+}
+
+static struct line line_named_by(const struct kv_item *contestant)
+{
+    return (struct line){.name = contestant->key, .name_size = line_prefix_size(contestant) - 1U};
+}
+
+static struct line *line_of(const struct line_set *set, const struct kv_item *contestant)
+{
+    struct line_tree tree = set->tree; /* the search changes nothing, but takes no const */
+    struct line wanted = line_named_by(contestant);
+
+    return RB_FIND(line_tree, &tree, &wanted);
+}
+
+/* The contestant has to be in `line`. */
+static struct place *place_of(struct line *line, const struct kv_item *contestant)
+{
+    rd_assert(line != NULL);
+    struct place wanted = {.item = contestant};
+    struct place *place = RB_FIND(place_tree, &line->places, &wanted);
+
+    rd_assert(place != NULL);
+    return place;
+}
+
+void line_add(struct line_set *set, const struct kv_item *item)
+{
+    if (!line_prefix_size(item)) {
+        return;
+    }
+    const struct place place = {.item = item};
+    struct line *line = line_of(set, item);
+
+    if (!line) {
+        line = mem_alloc(sizeof *line);
+        *line = line_named_by(item);
+        RB_INSERT(line_tree, &set->tree, line);
+        set->count++;
+    }
+    RB_INSERT(place_tree, &line->places, mem_dup(&place, sizeof place));
+    line->length++;
+}
+
+void line_remove(struct line_set *set, const struct kv_item *item)
+{
+    if (!line_prefix_size(item)) {
+        return;
+    }
+    struct line *line = line_of(set, item);
+
+    mem_free(RB_REMOVE(place_tree, &line->places, place_of(line, item)));
+    if (--line->length > 0) {
+        line->name = RB_ROOT(&line->places)->item->key;
+    } else {
+        mem_free(RB_REMOVE(line_tree, &set->tree, line));
+        set->count--;
+    }
+}
+
+struct line_head line_from(const struct line_set *set, const void *name, size_t name_size)
+{
+    struct line_tree tree = set->tree;
+    struct line wanted = {.name = name, .name_size = name_size};
+    struct line *line = RB_NFIND(line_tree, &tree, &wanted);
+    const struct place *first = line ? RB_MIN(place_tree, &line->places) : NULL;
+    struct line_head head = {0};
+
+    if (first) {
+        head.first = first->item;
+        head.length = line->length;
+    }
+    return head;
+}
+
+const struct kv_item *line_neighbour(const struct line_set *set, const struct kv_item *item,
+                                     bool is_ahead)
+{
+    rd_assert(item != NULL);
+    struct place *own = place_of(line_of(set, item), item);
+    const struct place *next = is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
+
+    return next ? next->item : NULL;
+}

@@ -1,0 +1,109 @@
+/* The key has a hash of the name, and the lease. The value: u32 flags, u32 member, u64 setup, u16
+ * size, the name, u8 size, the reason; if it has units: u16 size, the units. Later versions may
+ * append fields. */
+#include "core/state/notes.h"
+
+#include <inttypes.h>
+
+#include "base/crc.h"
+#include "core/state/internal.h"
+#include "core/state/own.h"
+
+static const char prefix[] = OWN_PREFIX "note-";
+
+/* Without a name or a lease, it is the beginning of such keys. It does not end with the id, which
+ * would make it a contestant. */
+static void put_key(struct cursor name, uint64_t lease, struct buf *out)
+{
+    buf_put(out, prefix, sizeof prefix - 1);
+    if (name.left) {
+        buf_printf(out, "%016" PRIx64 "-", hash64(0, name.data, name.left));
+    }
+    if (lease) {
+        buf_printf(out, "%" PRIx64 "-", lease);
+    }
+}
+
+static struct cursor part_of(struct cursor *at, size_t size)
+{
+    const uint8_t *bytes = cursor_bytes(at, size);
+
+    return cursor_over(bytes, at->bad ? 0 : size);
+}
+
+static struct note decode(const struct kv_item *item)
+{
+    struct cursor at = cursor_over(kv_value(item), item->value_size);
+    struct note n = {.lease = item->lease, .flags = cursor_u32(&at)};
+
+    n.member = cursor_u32(&at);
+    n.setup = cursor_u64(&at);
+    n.name = part_of(&at, cursor_u16(&at));
+    n.why = part_of(&at, cursor_u8(&at));
+    n.units = part_of(&at, cursor_u16(&at));
+    return n;
+}
+
+struct note notes_find(const struct state *s, struct cursor name, uint64_t lease)
+{
+    struct buf key = BUF_INIT;
+
+    put_key(name, lease, &key);
+    const struct kv_item *item = kv_find(&s->map, key.data, key.size);
+    buf_done(&key);
+    return item ? decode(item) : (struct note){0};
+}
+
+struct span notes_span(struct cursor name, uint64_t lease, struct buf *memory)
+{
+    put_key(name, lease, memory);
+    return (struct span){.key = memory->data, .key_size = (uint16_t)memory->size};
+}
+
+void notes_each(const struct state *s, struct cursor name,
+                bool (*cb)(void *arg, const struct note *n), void *arg)
+{
+    uint8_t end[STATE_KEY_MAX];
+    struct buf key = BUF_INIT;
+    bool goes_on = true;
+
+    put_key(name, 0, &key);
+    const struct span all = span_of_prefix(key.data, (uint16_t)key.size, end);
+    for (struct kv_item *item = kv_first_in(&s->map, &all); item && goes_on;
+         item = kv_next_in(item, &all)) {
+        const struct note n = decode(item);
+
+        goes_on = cb(arg, &n);
+    }
+    buf_done(&key);
+}
+
+void notes_put(const struct state *s, const struct note *n, struct buf *memory,
+               struct state_txn *txn)
+{
+    put_key(n->name, n->lease, memory);
+    const size_t key_size = memory->size;
+    buf_put_u32(memory, n->flags);
+    buf_put_u32(memory, n->member);
+    buf_put_u64(memory, n->setup);
+    buf_put_u16(memory, (uint16_t)n->name.left);
+    buf_put(memory, n->name.data, n->name.left);
+    buf_put_u8(memory, (uint8_t)n->why.left);
+    buf_put(memory, n->why.data, n->why.left);
+    if (n->units.left) {
+        buf_put_u16(memory, (uint16_t)n->units.left);
+        buf_put(memory, n->units.data, n->units.left);
+    }
+
+    const struct state_op put = {.type = STATE_OP_PUT,
+                                 .key = memory->data,
+                                 .key_size = (uint16_t)key_size,
+                                 .value = memory->data + key_size,
+                                 .value_size = (uint32_t)(memory->size - key_size),
+                                 .lease = n->lease};
+    const struct kv_item *old = kv_find(&s->map, put.key, key_size);
+    if (!old || old->value_size != put.value_size ||
+        memcmp(kv_value(old), put.value, put.value_size) != 0) {
+        txn->ops[txn->ops_count++] = put;
+    }
+}

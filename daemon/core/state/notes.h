@@ -1,0 +1,56 @@
+/* notes.h - what a contestant says about itself, also while it is outside the line of its lock.
+ *
+ * A note is one of raftd's own keys (own.h), and ends with its lease. It may influence which
+ * contestant is next, but never whether one holds the lock. Threads: that of the state. Ownership:
+ * a note that was found borrows from the state until that changes. */
+#ifndef RAFTD_CORE_STATE_NOTES_H
+#define RAFTD_CORE_STATE_NOTES_H
+
+#include "core/state/state.h"
+
+enum note_flag {                    /* the numbers are stored, and in the admin protocol */
+                 NOTE_AWARE = 1,    /* the client understands `drained` */
+                 NOTE_SERVICE = 2,  /* its lock should have a standby */
+                 NOTE_STARTS = 4,   /* as a holder, it is starting unless it sends `runs` */
+                 NOTE_DOUBTFUL = 8, /* its check fails while it waits */
+                 NOTE_PROVEN = 16,  /* its check has passed while it waited */
+                 NOTE_STUCK = 32,   /* it cannot stop its work, so it keeps the lock */
+                 NOTE_OUTSIDE = 64, /* raftd sets this one and the next two */
+                 NOTE_PREFERRED = 128,
+                 NOTE_DRAINED = 256,
+                 NOTE_STOPPING = 512,  /* as a holder, it stops its work, asked or not */
+                 NOTE_PAUSABLE = 1024, /* the client understands `paused` */
+                 NOTE_PAUSED =
+                     2048, /* a holder has paused. Outside, raftd sets it: the pause is why */
+                 NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE, /* these alone make no note */
+                 NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED,
+};
+
+enum { NOTE_WHY_MAX = 240, NOTE_UNITS_MAX = 1000 }; /* bytes */
+
+struct note {
+    uint64_t lease;
+    uint32_t flags; /* 0: there is no note */
+    uint32_t member;
+    uint64_t setup; /* a hash of its addresses and units; 0: it has none */
+    struct cursor name;
+    struct cursor why;   /* it does not work, or could not: printable UTF-8 */
+    struct cursor units; /* their names, with blanks between: printable UTF-8 */
+};
+
+struct note notes_find(const struct state *s, struct cursor name, uint64_t lease);
+
+/* The key of that note, for a watch. It borrows from `memory`, which is empty. */
+struct span notes_span(struct cursor name, uint64_t lease, struct buf *memory);
+
+/* Those of one lock, or with an empty name those of all locks, one lock after the other. It ends
+ * when `cb` returns false. */
+void notes_each(const struct state *s, struct cursor name,
+                bool (*cb)(void *arg, const struct note *n), void *arg);
+
+/* Adds the put of the note, unless the state has it already. It borrows from `memory`, which is
+ * empty. */
+void notes_put(const struct state *s, const struct note *n, struct buf *memory,
+               struct state_txn *txn);
+
+#endif

@@ -1,0 +1,180 @@
+#include "core/state/own.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/state/internal.h"
+
+static const char loss_key[] = OWN_LOSS_KEY;
+
+uint32_t own_cut(const struct span *span, struct span parts[2])
+{
+    static const uint8_t first[] = OWN_PREFIX, after[] = "\0raftd0";
+    const uint16_t size = sizeof first - 1;
+
+    if (span->end_size == 0 || !span_has(span, first, size)) {
+        return 0;
+    }
+    parts[0] = (struct span){span->key, first, span->key_size, size};
+    parts[1] = (struct span){after, span->end, size, span->end_size};
+    return span_has(span, after, size) ? 2 : 1;
+}
+
+/* ---- Marks. That of the member has: u32 member, u8 flags, the key of the contestant ---- */
+
+enum { YIELDS = 1, UNFIT = 2, AWARE = 4, PAUSABLE = 8, MEMBER_HEAD = 5 };
+
+/* The key does not end with the id, which would make it a contestant. */
+static struct own_key mark_key(enum own_mark mark, uint64_t lease)
+{
+    struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
+
+    key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
+                                   "lease-%" PRIx64 "-%d", lease, (int)mark);
+    return key;
+}
+
+static const struct kv_item *find_mark(const struct state *s, enum own_mark mark, uint64_t lease)
+{
+    const struct own_key key = mark_key(mark, lease);
+
+    return kv_find(&s->map, key.bytes, key.size);
+}
+
+struct own_contestant own_contestant(const struct state *s, uint64_t lease)
+{
+    const struct kv_item *member = find_mark(s, OWN_MEMBER, lease);
+    struct cursor value =
+        member ? cursor_over(kv_value(member), member->value_size) : cursor_over(NULL, 0);
+    struct own_contestant c = {.member = cursor_u32(&value)};
+    const struct kv_item *chosen = find_mark(s, OWN_CHOSEN, lease);
+    uint8_t flags = cursor_u8(&value);
+
+    c.key = value;
+    c.yields = flags & YIELDS;
+    c.is_unfit = flags & UNFIT;
+    c.is_aware = flags & AWARE;
+    c.is_pausable = flags & PAUSABLE;
+    c.is_evicted = own_is_evicted(s, lease);
+    c.is_asked = find_mark(s, OWN_ASKED, lease) != NULL;
+    c.is_starting = chosen != NULL;
+    c.named_at = member ? member->mod_revision : 0;
+    c.chosen_at = chosen ? chosen->mod_revision : 0;
+    return c;
+}
+
+uint32_t own_count(const struct state *s, uint64_t lease)
+{
+    uint32_t count = 0;
+
+    for (struct kv_item *item = kv_leased_from(&s->map, lease, OWN_PREFIX, sizeof OWN_PREFIX - 1);
+         item && own_is_key(item->key, item->key_size); item = kv_next_leased(item)) {
+        count++;
+    }
+    return count;
+}
+
+bool own_is_evicted(const struct state *s, uint64_t lease)
+{
+    return find_mark(s, OWN_EVICTED, lease) != NULL;
+}
+
+bool own_is_named_by(const struct own_contestant *c, const void *key, size_t key_size)
+{
+    return c->key.left == key_size && memcmp(c->key.data, key, key_size) == 0;
+}
+
+bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_t key_size)
+{
+    const struct own_contestant c = own_contestant(s, lease);
+    const struct kv_item *other = c.key.left ? kv_find(&s->map, c.key.data, c.key.left) : NULL;
+
+    return other && other->lease == lease && !own_is_named_by(&c, key, key_size);
+}
+
+struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
+                            struct own_key *memory)
+{
+    *memory = mark_key(mark, lease);
+    return (struct state_op){
+        .type = type, .key = memory->bytes, .key_size = memory->size, .lease = lease};
+}
+
+struct state_op own_member_put(uint64_t lease, const struct own_contestant *c,
+                               struct own_member *memory)
+{
+    struct state_op put = own_mark_op(STATE_OP_PUT, OWN_MEMBER, lease, &memory->key);
+
+    for (unsigned i = 0; i < 4; i++) { /* as buf_put_u32() */
+        memory->value[i] = (uint8_t)(c->member >> (8 * i));
+    }
+    memory->value[4] = (uint8_t)((c->yields ? YIELDS : 0) | (c->is_unfit ? UNFIT : 0) |
+                                 (c->is_aware ? AWARE : 0) | (c->is_pausable ? PAUSABLE : 0));
+    memcpy(memory->value + MEMBER_HEAD, c->key.data, c->key.left);
+    put.value = memory->value;
+    put.value_size = MEMBER_HEAD + (uint32_t)c->key.left;
+    return put;
+}
+
+struct span own_marks_span(uint64_t lease, struct own_key memory[2])
+{
+    memory[0] = mark_key(0, lease);
+    memory[1] = mark_key(OWN_MARKS, lease);
+    return (struct span){memory[0].bytes, memory[1].bytes, memory[0].size, memory[1].size};
+}
+
+/* ---- A member that is about to be removed ---- */
+
+static struct own_key leaving_key(uint32_t member)
+{
+    struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
+
+    key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
+                                   "leaving-%" PRIu32, member);
+    return key;
+}
+
+struct state_op own_leaving_put(uint32_t member, uint64_t lease, struct own_key *memory)
+{
+    *memory = leaving_key(member);
+    return (struct state_op){
+        .type = STATE_OP_PUT, .key = memory->bytes, .key_size = memory->size, .lease = lease};
+}
+
+uint64_t own_leaving_lease(const struct state *s, uint32_t member)
+{
+    const struct own_key key = leaving_key(member);
+    struct state_kv kv;
+
+    return state_get(s, key.bytes, key.size, &kv) ? kv.lease : 0;
+}
+
+/* ---- A loss of entries ---- */
+
+void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows)
+{
+    struct buf value = BUF_INIT;
+
+    buf_put_u64(&value, s->index);
+    buf_put_u64(&value, revision);
+    state_amend(s,
+                &(struct state_op){.type = STATE_OP_PUT,
+                                   .key = (const uint8_t *)loss_key,
+                                   .key_size = sizeof loss_key - 1,
+                                   .value = value.data,
+                                   .value_size = (uint32_t)value.size},
+                rows);
+    buf_done(&value);
+}
+
+bool own_is_outdated(const struct state *s, uint64_t lease)
+{
+    struct state_kv loss;
+
+    if (!state_get(s, loss_key, sizeof loss_key - 1, &loss)) {
+        return false;
+    }
+    const struct state_lease *found = state_lease(s, lease);
+    struct cursor index = cursor_over(loss.value, loss.value_size);
+    return found && found->granted <= cursor_u64(&index);
+}

@@ -1,0 +1,84 @@
+#include "core/state/permit.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+void permit_encode(const struct permit *p, struct buf *out)
+{
+    buf_printf(out, "member=%" PRIu32 " store=%s since_ms=%" PRIu64, p->member, p->store,
+               p->since_ms);
+}
+
+static bool take_text(struct cursor *c, const char *text)
+{
+    const size_t size = strlen(text);
+
+    if (c->left < size || memcmp(c->data, text, size) != 0) {
+        return false;
+    }
+    *c = cursor_over(c->data + size, c->left - size);
+    return true;
+}
+
+static bool take_number(struct cursor *c, uint64_t most, uint64_t *out)
+{
+    const size_t before = c->left;
+
+    for (*out = 0; c->left && *out <= most && *c->data >= '0' && *c->data <= '9';) {
+        *out = *out * 10 + cursor_u8(c) - '0';
+    }
+    return c->left < before && *out <= most;
+}
+
+static bool take_store(struct cursor *c, char store[UUID_TEXT_SIZE])
+{
+    size_t size = 0;
+
+    while (size < UUID_TEXT_SIZE - 1 && c->left && *c->data != ' ') {
+        store[size++] = (char)cursor_u8(c);
+    }
+    store[size] = 0;
+    return size == UUID_TEXT_SIZE - 1;
+}
+
+bool permit_decode(const void *value, size_t size, struct permit *out)
+{
+    struct cursor c = cursor_over(value, size);
+    uint64_t member = 0;
+    const bool is_whole = take_text(&c, "member=") && take_number(&c, UINT32_MAX, &member) &&
+                          take_text(&c, " store=") && take_store(&c, out->store) &&
+                          take_text(&c, " since_ms=") &&
+                          take_number(&c, UINT64_C(1) << 52U, &out->since_ms);
+
+    out->member = (uint32_t)member;
+    return is_whole && (c.left == 0 || take_text(&c, " "));
+}
+
+bool permit_find(const struct state *s, struct permit *out)
+{
+    struct state_kv kv;
+
+    return state_get(s, PERMIT_KEY, sizeof PERMIT_KEY - 1, &kv) &&
+           permit_decode(kv.value, kv.value_size, out);
+}
+
+bool permit_names(const struct permit *p, uint64_t member, const char *store)
+{
+    return p->member == member && (!store || strcmp(p->store, store) == 0);
+}
+
+uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms)
+{
+    return now_ms > p->since_ms ? now_ms - p->since_ms : 0;
+}
+
+void permit_drop(struct state *s, struct state_rows *rows)
+{
+    const struct state_op drop = {.type = STATE_OP_DELETE,
+                                  .key = (const uint8_t *)PERMIT_KEY,
+                                  .key_size = sizeof PERMIT_KEY - 1};
+
+    if (permit_find(s, &(struct permit){0})) {
+        state_amend(s, &drop, rows);
+    }
+}

@@ -1,0 +1,257 @@
+/* Reads a span of keys, with filters, an order and a limit.
+ *
+ * The keys at revision R are the versions that were written up to R and are still in the map, and
+ * those that were written up to R and that a later change replaced.
+ *
+ * The map counts the keys of a span without a visit, so a range visits only those that it may
+ * return. An entry still counts all of them as examined: every version of raftd has to refuse the
+ * same entries. In a read without an entry, a key counts in full only if it is among the first ones
+ * so far. */
+#include "base/minmax.h"
+#include "core/state/internal.h"
+
+enum { PREFETCH_AHEAD = 8 }; /* changes; their keys are all over the memory */
+
+/* For a read without an entry. 0, or a refusal. */
+static int pass(struct run *r, uint32_t keys)
+{
+    uint32_t all = r->passed + (r->is_entry ? 0 : keys);
+
+    r->passed = all % STATE_EXAMINED_PASSED;
+    return run_examine(r, all / STATE_EXAMINED_PASSED);
+}
+
+/* ---- Order ---- */
+
+static bool is_before(const struct state_op *op, const struct kv_item *a, const struct kv_item *b)
+{
+    const int orders[] = {
+        [STATE_BY_KEY] = 0,
+        [STATE_BY_VERSION] = TREE_ORDER(a->version, b->version),
+        [STATE_BY_CREATE] = TREE_ORDER(a->create_revision, b->create_revision),
+        [STATE_BY_MOD] = TREE_ORDER(a->mod_revision, b->mod_revision),
+    };
+    int order = op->query.sort == STATE_BY_VALUE
+                    ? span_order(kv_value(a), a->value_size, kv_value(b), b->value_size)
+                    : orders[op->query.sort];
+    bool descends = op->flags & STATE_DESCENDING && (order || op->query.sort == STATE_BY_KEY);
+
+    order = order ? order : span_order(a->key, a->key_size, b->key, b->key_size);
+    return descends ? order > 0 : order < 0;
+}
+
+/* Puts `key` at `at` or below it, in a heap whose root sorts last. */
+static void sift(const struct state_op *op, struct answer_key *heap, uint32_t count, uint32_t at,
+                 struct answer_key key)
+{
+    for (uint32_t child = 2 * at + 1; child < count; at = child, child = 2 * at + 1) {
+        child += child + 1 < count && is_before(op, heap[child].item, heap[child + 1].item);
+        if (!is_before(op, key.item, heap[child].item)) {
+            break;
+        }
+        heap[at] = heap[child];
+    }
+    heap[at] = key;
+}
+
+/* Moves the `wanted` keys that sort first to the front, in order. This takes O(count log wanted),
+ * and allocates nothing, unlike qsort(). 0, or a refusal. */
+static int sort_first(struct run *r, const struct state_op *op, struct answer_key *keys,
+                      uint32_t count, uint32_t wanted)
+{
+    int code = 0;
+
+    for (uint32_t i = wanted / 2; i-- > 0;) {
+        sift(op, keys, wanted, i, keys[i]);
+    }
+    for (uint32_t i = count; code == 0 && i-- > 1;) {
+        const struct answer_key key = keys[i];
+
+        if (is_before(op, key.item, keys[0].item)) {
+            keys[i] = keys[0];
+            sift(op, keys, min_u32(i, wanted), 0, key);
+            code = pass(r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
+        }
+    }
+    return code;
+}
+
+/* ---- Finding the keys ---- */
+
+static bool is_within(uint64_t value, uint64_t min, uint64_t max)
+{
+    return value >= min && (max == 0 || value <= max);
+}
+
+static uint32_t keys_found(const struct run *r)
+{
+    return r->answer ? r->answer->keys_count : 0;
+}
+
+static bool is_within_limit(const struct run *r, const struct state_op *op,
+                            const struct answer_step *step)
+{
+    return is_within(keys_found(r) - step->first, 0, op->query.limit);
+}
+
+static int consider(struct run *r, const struct state_op *op, struct kv_item *item,
+                    const struct answer_step *step, uint64_t cost_in_entry)
+{
+    const struct state_query *q = &op->query;
+    uint32_t sorted_bytes = q->sort == STATE_BY_VALUE ? item->value_size : 0;
+    bool is_chosen = false;
+
+    if (!(op->flags & STATE_COUNT_ONLY) && is_within(item->mod_revision, 0, q->revision) &&
+        is_within(item->mod_revision, q->mod_min, q->mod_max) &&
+        is_within(item->create_revision, q->create_min, q->create_max)) {
+        answer_add_key(r->answer, item);
+        is_chosen = is_within_limit(r, op, step);
+    }
+    uint64_t cost = r->is_entry ? cost_in_entry : is_chosen;
+    int code = run_examine(r, cost + sorted_bytes / STATE_EXAMINED_BYTES);
+
+    return code ? code : pass(r, !is_chosen);
+}
+
+/* Also takes the change out of the count. */
+static int consider_replaced(struct run *r, const struct state_op *op, const struct span *page,
+                             const struct change *change, struct answer_step *step)
+{
+    const struct kv_item *item = change_key(change);
+
+    if (!span_has(&SPAN_OF(op), item->key, item->key_size)) {
+        return 0;
+    }
+    if (!kv_is_own(item)) {
+        step->count = step->count + (change->before != NULL) - (change->after != NULL);
+    }
+    bool existed = change->before && span_has(page, item->key, item->key_size) &&
+                   change->before->mod_revision <= op->query.revision;
+
+    return existed ? consider(r, op, change->before, step, 1) : 0;
+}
+
+/* Later changes are in the history, or this transaction has made them. */
+static int find_replaced(struct run *r, const struct state_op *op, const struct span *page,
+                         struct answer_step *step)
+{
+    const struct state *s = r->state;
+    const struct history *h = s->history;
+    uint64_t oldest = r->is_entry || s->level < 2 ? s->revision : h->oldest;
+
+    if (op->query.revision > s->revision) {
+        return run_refuse(r, -RD_EFUTURE, s->revision);
+    }
+    if (op->query.revision < oldest) {
+        return run_refuse(r, -RD_ECOMPACTED, oldest);
+    }
+    uint64_t later = history_seek(h, op->query.revision + 1);
+    int code = run_examine(r, (h->end - later + r->changes_count) / STATE_EXAMINED_CHANGES);
+
+    for (uint64_t i = later; code == 0 && i < h->end; i++) {
+        if (h->end - i > PREFETCH_AHEAD) {
+            __builtin_prefetch(change_key(history_at(h, i + PREFETCH_AHEAD))->key);
+        }
+        code = consider_replaced(r, op, page, history_at(h, i), step);
+    }
+    for (uint32_t i = 0; code == 0 && i < r->changes_count; i++) {
+        code = consider_replaced(r, op, page, &r->changes[i], step);
+    }
+    return code;
+}
+
+static bool has_filters(const struct state_query *q)
+{
+    return q->mod_min | q->mod_max | q->create_min | q->create_max;
+}
+
+static bool wants_only_oldest(const struct state_op *op)
+{
+    const struct state_query *q = &op->query;
+
+    return q->sort == STATE_BY_CREATE && !(op->flags & STATE_DESCENDING) && q->limit == 1 &&
+           !has_filters(q);
+}
+
+/* The part of the span that has all keys which a read at an earlier revision may return. It ends
+ * after one key more than the limit, counting those that existed then and still do. */
+static struct span page_of(const struct run *r, const struct state_op *op)
+{
+    const struct state_query *q = &op->query;
+    struct span page = SPAN_OF(op);
+    uint64_t existed = 0;
+
+    if (r->is_entry || !q->limit || q->limit > STATE_EXAMINED_MAX || q->sort != STATE_BY_KEY ||
+        op->flags || has_filters(q) || !q->revision || q->revision >= r->state->revision) {
+        return page;
+    }
+    struct kv_item *item = kv_first_in(&r->state->map, &page);
+
+    for (; item && existed <= q->limit; item = kv_next_in(item, &page)) {
+        existed += item->create_revision <= q->revision && !kv_is_own(item);
+    }
+    return item ? (struct span){page.key, item->key, page.key_size, item->key_size} : page;
+}
+
+/* In the order of keys, one key beyond the limit shows that there are more. */
+static int find_present(struct run *r, const struct state_op *op, const struct span *page,
+                        const struct answer_step *step)
+{
+    const struct kv_map *map = &r->state->map;
+    bool is_by_key = op->query.sort == STATE_BY_KEY;
+    bool is_backwards = is_by_key && op->flags & STATE_DESCENDING;
+    uint32_t first = keys_found(r);
+    int code = 0;
+
+    if (op->query.sort != STATE_BY_VALUE && (!r->answer || op->flags & STATE_COUNT_ONLY)) {
+        return 0;
+    }
+    struct kv_item *oldest = wants_only_oldest(op) ? kv_oldest_in(map, page) : NULL;
+
+    if (oldest && !kv_is_own(oldest)) { /* if it has changed since, find_replaced() has found it */
+        return consider(r, op, oldest, step, 0);
+    }
+    for (struct kv_item *item = is_backwards ? kv_last_in(map, page) : kv_first_in(map, page);
+         item && code == 0 && (!is_by_key || is_within(keys_found(r) - first, 0, op->query.limit));
+         item = is_backwards ? kv_previous_in(item, page) : kv_next_in(item, page)) {
+        code = consider(r, op, item, step, 0);
+    }
+    return code;
+}
+
+/* The most frequent read needs only one search. */
+static int find_one(struct run *r, const struct state_op *op, struct answer_step *step)
+{
+    struct kv_item *item = kv_find(&r->state->map, op->key, op->key_size);
+
+    step->count = item && !kv_is_own(item);
+    return item ? consider(r, op, item, step, 0) : 0;
+}
+
+int range_run(struct run *r, const struct state_op *op, struct answer_step *step)
+{
+    uint32_t first = step->first = keys_found(r);
+
+    if (!r->is_entry && !op->end_size && !op->query.revision) {
+        return find_one(r, op, step);
+    }
+    uint64_t present = kv_count_in(&r->state->map, &SPAN_OF(op));
+
+    step->count = present - kv_count_own(&r->state->map, &SPAN_OF(op));
+    const struct span page = page_of(r, op);
+    int code = op->query.revision ? find_replaced(r, op, &page, step) : 0;
+    bool is_sorted = keys_found(r) == first && op->query.sort == STATE_BY_KEY;
+
+    code = code ? code : run_examine(r, r->is_entry ? present : 0);
+    code = code ? code : find_present(r, op, &page, step);
+    if (code || keys_found(r) == first) {
+        return code;
+    }
+    uint32_t count = keys_found(r) - first;
+    uint32_t wanted = is_within(count, 0, op->query.limit) ? count : (uint32_t)op->query.limit;
+
+    step->more = wanted < (wants_only_oldest(op) ? step->count : count);
+    code = is_sorted ? 0 : sort_first(r, op, r->answer->keys + first, count, wanted);
+    answer_keep_keys(r->answer, first + wanted);
+    return code;
+}

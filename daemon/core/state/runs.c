@@ -1,0 +1,113 @@
+/* The value: u8 phase, u8 changed_clock, u32 member, u32 status, u64 id, fence, every_ms, began_ms,
+ * took_ms, fired, counts_at, waits and ahead, u8 size, the host, u64 earlier_success_ms, u32
+ * earlier_failures. 0.3.0 ignores the last two, and does not write them. Later versions may append fields.
+ * Its size does not change during a run, so the quota never refuses the end. */
+#include "core/state/runs.h"
+
+#include "core/state/internal.h"
+#include "core/state/own.h"
+
+static const char prefix[] = OWN_PREFIX "run-";
+enum { PREFIX_SIZE = sizeof prefix - 1 };
+_Static_assert(PREFIX_SIZE + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have a record");
+
+static uint16_t key_of(const void *name, size_t name_size, uint8_t key[STATE_KEY_MAX])
+{
+    memcpy(key, prefix, PREFIX_SIZE);
+    memcpy(key + PREFIX_SIZE, name, name_size);
+    return (uint16_t)(PREFIX_SIZE + name_size);
+}
+
+static void encode(const struct run_record *r, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)r->phase);
+    buf_put_u8(out, r->times.changed_clock);
+    buf_put_u32(out, r->member);
+    buf_put_u32(out, r->status);
+    buf_put_u64(out, r->id);
+    buf_put_u64(out, r->fence);
+    buf_put_u64(out, r->every_ms);
+    buf_put_u64(out, r->began_ms);
+    buf_put_u64(out, r->took_ms);
+    buf_put_u64(out, r->times.fired);
+    buf_put_u64(out, r->times.counts_at);
+    buf_put_u64(out, r->times.waits);
+    buf_put_u64(out, r->times.ahead);
+    buf_put_u8(out, r->host_size);
+    buf_put(out, r->host, r->host_size);
+    buf_put_u64(out, r->earlier_success_ms);
+    buf_put_u32(out, r->earlier_failures);
+}
+
+static struct run_record decode(const struct kv_item *item)
+{
+    struct cursor at = cursor_over(kv_value(item), item->value_size);
+    struct run_record r = {.name = item->key + PREFIX_SIZE,
+                           .name_size = (uint16_t)(item->key_size - PREFIX_SIZE),
+                           .revision = item->mod_revision};
+
+    r.phase = (enum run_phase)cursor_u8(&at);
+    r.times.changed_clock = cursor_u8(&at) != 0;
+    r.member = cursor_u32(&at);
+    r.status = cursor_u32(&at);
+    r.id = cursor_u64(&at);
+    r.fence = cursor_u64(&at);
+    r.every_ms = cursor_u64(&at);
+    r.began_ms = cursor_u64(&at);
+    r.took_ms = cursor_u64(&at);
+    r.times.fired = cursor_u64(&at);
+    r.times.counts_at = cursor_u64(&at);
+    r.times.waits = cursor_u64(&at);
+    r.times.ahead = cursor_u64(&at);
+    r.host_size = cursor_u8(&at);
+    r.host = cursor_bytes(&at, r.host_size);
+    r.host_size = at.bad ? 0 : r.host_size;
+    r.earlier_success_ms = cursor_u64(&at);
+    r.earlier_failures = cursor_u32(&at);
+    return r;
+}
+
+struct run_record runs_find(const struct state *s, const void *name, size_t name_size)
+{
+    uint8_t key[STATE_KEY_MAX];
+    const struct kv_item *item = kv_find(&s->map, key, key_of(name, name_size, key));
+
+    return item ? decode(item)
+                : (struct run_record){.name = name, .name_size = (uint16_t)name_size};
+}
+
+void runs_each(const struct state *s, bool (*cb)(void *arg, const struct run_record *r), void *arg)
+{
+    uint8_t end[STATE_KEY_MAX];
+    const struct span all = span_of_prefix((const uint8_t *)prefix, PREFIX_SIZE, end);
+
+    for (struct kv_item *item = kv_first_in(&s->map, &all); item; item = kv_next_in(item, &all)) {
+        const struct run_record r = decode(item);
+
+        if (!cb(arg, &r)) {
+            return;
+        }
+    }
+}
+
+struct blob *runs_txn(const struct run_record *r, enum state_op_type type, struct state_txn *txn)
+{
+    uint8_t key[STATE_KEY_MAX];
+    const uint16_t key_size = key_of(r->name, r->name_size, key);
+    struct buf value = BUF_INIT;
+
+    encode(r, &value);
+    txn->compares[txn->compares_count++] =
+        (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                               .key = key,
+                               .key_size = key_size,
+                               .number = r->revision};
+    txn->ops[txn->ops_count++] = (struct state_op){.type = type,
+                                                   .key = key,
+                                                   .key_size = key_size,
+                                                   .value = value.data,
+                                                   .value_size = (uint32_t)value.size};
+    struct blob *encoded = state_txn_blob(txn);
+    buf_done(&value);
+    return encoded;
+}

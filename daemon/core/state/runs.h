@@ -1,0 +1,54 @@
+/* runs.h - the record of a job's last run, for `raftctl once`. It is a key of raftd's own (own.h)
+ * without a lease, and has the name of the job's lock.
+ *
+ * Names have 1 to STATE_NAME_MAX bytes. Threads: that of the state. Ownership: a record that was read
+ * borrows from the state until its next change. */
+#ifndef RAFTD_CORE_STATE_RUNS_H
+#define RAFTD_CORE_STATE_RUNS_H
+
+#include "core/state/state.h"
+
+enum { RUNS_HOST_MAX = 255 }; /* bytes. A longer name is cut */
+
+enum run_phase { /* the numbers are stored */
+                 RUN_BEGUN =
+                     1, /* it runs while its fence holds the lock. After that its end is not known */
+                 RUN_ENDED = 2,
+                 RUN_NOT_STARTED = 3,
+};
+
+struct run_times { /* milliseconds since 1970, by the clocks of clients. See core/native/period.h */
+    uint64_t fired;     /* when the timer fired */
+    uint64_t counts_at; /* a time in the period for which the run counts */
+    uint64_t waits;     /* when a client with a very different clock found this run; 0: none has */
+    uint64_t ahead;     /* the last time of a clock that is known to be far ahead; 0: none is */
+    bool changed_clock; /* the run before it had a very different clock */
+};
+
+struct run_record {
+    const uint8_t *name, *host;
+    uint16_t name_size;
+    uint8_t host_size;
+    uint64_t revision; /* of the key; 0: there is no record */
+    enum run_phase phase;
+    uint64_t id; /* chosen by the client */
+    uint64_t fence;
+    uint32_t member;
+    uint32_t status;
+    uint64_t every_ms; /* 0: a calendar month */
+    uint64_t began_ms, took_ms;
+    struct run_times times;
+    uint64_t earlier_success_ms; /* the end of the last success before this run; 0: none is known */
+    uint32_t earlier_failures;   /* runs between that success and this run */
+};
+
+/* Without a record, only the name is set, and borrows `name`. */
+struct run_record runs_find(const struct state *s, const void *name, size_t name_size);
+/* Calls cb for each record, in the order of the names, until it returns false. */
+void runs_each(const struct state *s, bool (*cb)(void *arg, const struct run_record *r), void *arg);
+
+/* A transaction with the compares of `txn` that stores or deletes the record, unless the key has changed
+ * since its `revision`. The caller gets one reference. */
+struct blob *runs_txn(const struct run_record *r, enum state_op_type type, struct state_txn *txn);
+
+#endif

@@ -1,0 +1,311 @@
+#include "core/state/saved.h"
+
+#include <string.h>
+
+#include "base/crc.h"
+#include "core/state/internal.h"
+
+enum { FORMAT = 1, HAS_BEFORE = 1, HAS_AFTER = 2 };
+
+static const uint32_t SUMMARY_MARK = UINT32_MAX; /* in the place of a number of changes */
+
+/* ---- Writing ---- */
+
+struct writer {
+    struct buf *out;
+    size_t sealed; /* the size after the last crc */
+    uint32_t crc;
+};
+
+static void seal(struct writer *w)
+{
+    w->crc = crc32c(w->crc, w->out->data + w->sealed, w->out->size - w->sealed);
+    buf_put_u32(w->out, w->crc);
+    w->sealed = w->out->size;
+}
+
+static void put_change(struct buf *out, const struct change *change)
+{
+    const struct kv_item *key = change_key(change), *before = change->before;
+
+    buf_put_u8(out, (uint8_t)((before ? HAS_BEFORE : 0) | (change->after ? HAS_AFTER : 0)));
+    buf_put_u16(out, key->key_size);
+    buf_put(out, key->key, key->key_size);
+    if (change->after) {
+        buf_put_u64(out, change->after->hash);
+    }
+    if (before) {
+        buf_put_u64(out, before->create_revision);
+        buf_put_u64(out, before->mod_revision);
+        buf_put_u64(out, before->version);
+        buf_put_u64(out, before->lease);
+        buf_put_u32(out, before->value_size);
+        buf_put(out, kv_value(before), before->value_size);
+    }
+}
+
+/* Its changes end before the number `*end`, which moves to their beginning. False: no room. */
+static bool put_revision(struct writer *w, const struct history *h, uint64_t revision,
+                         uint64_t *end, size_t size_max)
+{
+    uint64_t first = *end;
+
+    while (first > h->first && history_at(h, first - 1)->revision == revision) {
+        first--;
+    }
+    buf_put_u32(w->out, (uint32_t)(*end - first));
+    while (*end > first && w->out->size <= size_max) {
+        put_change(w->out, history_at(h, --*end));
+    }
+    if (w->out->size + sizeof w->crc > size_max) {
+        return false;
+    }
+    seal(w);
+    return true;
+}
+
+/* Of all changes before this revision. */
+static void put_summary(struct writer *w, const struct history *h, uint64_t oldest)
+{
+    struct summary summary = summary_copy(&h->dropped);
+
+    for (uint64_t i = h->first, end = history_seek(h, oldest); i < end; i++) {
+        change_summarize(history_at(h, i), &summary);
+    }
+    buf_put_u32(w->out, SUMMARY_MARK);
+    summary_encode(&summary, w->out);
+    seal(w);
+    summary_done(&summary);
+}
+
+void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
+                  struct buf *out)
+{
+    const struct history *h = s->history;
+    struct writer w = {.out = out};
+    uint64_t revision = h->newest, end = h->end;
+
+    if (s->level < 2) {
+        return;
+    }
+    buf_put_u8(out, FORMAT);
+    buf_put(out, owner, sizeof *owner);
+    buf_put_u64(out, h->newest);
+    buf_put_u64(out, s->map.digest);
+    buf_put_u64(out, h->compacted);
+    seal(&w);
+    while (revision >= h->oldest && put_revision(&w, h, revision, &end, size_max)) {
+        revision--;
+    }
+    out->size = revision < h->newest ? w.sealed : 0;
+    if (out->size > 0) {
+        put_summary(&w, h, revision + 1);
+    }
+}
+
+/* ---- Reading ---- */
+
+struct reader {
+    const struct state *state;
+    struct cursor in;
+    const uint8_t *sealed; /* the byte after the last crc */
+    uint32_t crc;
+    uint64_t revision;      /* the next one to undo */
+    uint64_t digest;        /* of the keys at that revision */
+    struct kv_map replaced; /* the earliest version of each key that was read so far */
+    struct change *changes; /* from the newest one back */
+    uint32_t count, capacity;
+    struct summary summary; /* since 0: none was read */
+};
+
+static bool is_sealed(struct reader *r)
+{
+    r->crc = crc32c(r->crc, r->sealed, (size_t)(r->in.data - r->sealed));
+    bool is_equal = cursor_u32(&r->in) == r->crc;
+
+    r->sealed = r->in.data;
+    return is_equal && !r->in.bad;
+}
+
+static struct kv_item *take_version(struct cursor *in, struct state_kv *kv)
+{
+    kv->create_revision = cursor_u64(in);
+    kv->mod_revision = cursor_u64(in);
+    kv->version = cursor_u64(in);
+    kv->lease = cursor_u64(in);
+    kv->value_size = cursor_u32(in);
+    kv->value = cursor_bytes(in, kv->value_size);
+    in->bad |= kv->value_size > STATE_VALUE_MAX || kv->lease > STATE_LEASE_ID_MAX;
+    return in->bad ? NULL : kv_item_new(kv);
+}
+
+/* The version that the change made is the one that the next change of its key replaced, or else
+ * that of the state. Takes `before`. */
+static void keep_change(struct reader *r, const struct state_kv *key, struct kv_item *before,
+                        const uint64_t *after_hash)
+{
+    struct kv_item *later = kv_find(&r->replaced, key->key, key->key_size), *after = NULL;
+
+    if (after_hash) {
+        after = later ? later : kv_find(&r->state->map, key->key, key->key_size);
+        r->in.bad |= !after || after->hash != *after_hash || after->mod_revision != r->revision;
+    }
+    r->changes = mem_grow(r->changes, r->count, &r->capacity, sizeof *r->changes);
+    r->changes[r->count++] = (struct change){r->revision, before, kv_ref(after)};
+    if (later || before) {
+        kv_replace(&r->replaced, later, kv_ref(before));
+        kv_unref(later);
+    }
+}
+
+static void take_change(struct reader *r)
+{
+    uint8_t flags = cursor_u8(&r->in);
+    struct state_kv kv = {.key_size = cursor_u16(&r->in)};
+
+    kv.key = cursor_bytes(&r->in, kv.key_size);
+    r->in.bad |= flags == 0 || flags > (HAS_BEFORE | HAS_AFTER) || kv.key_size == 0 ||
+                 kv.key_size > STATE_KEY_MAX;
+    uint64_t after_hash = flags & HAS_AFTER ? cursor_u64(&r->in) : 0;
+    struct kv_item *before = flags & HAS_BEFORE ? take_version(&r->in, &kv) : NULL;
+
+    if (r->in.bad) {
+        return;
+    }
+    if (r->revision > r->state->revision) {
+        r->digest += (before ? before->hash : 0) - after_hash;
+        kv_unref(before);
+    } else {
+        keep_change(r, &kv, before, flags & HAS_AFTER ? &after_hash : NULL);
+    }
+}
+
+static void take_summary(struct reader *r)
+{
+    r->summary = summary_decode(&r->in);
+    if (!is_sealed(r) || r->summary.since == 0) {
+        summary_done(&r->summary);
+    }
+}
+
+/* False: it is not whole, and none of its changes is kept. Or the summary is in its place. */
+static bool take_revision(struct reader *r)
+{
+    uint32_t kept = r->count, left = cursor_u32(&r->in);
+
+    if (left == SUMMARY_MARK) {
+        take_summary(r);
+        return false;
+    }
+    for (; left > 0 && !r->in.bad; left--) {
+        take_change(r);
+    }
+    if (is_sealed(r)) {
+        return true;
+    }
+    while (r->count > kept) {
+        change_done(&r->changes[--r->count]);
+    }
+    return false;
+}
+
+static const char *take_head(struct reader *r, const struct saved_owner *owner, uint64_t *compacted)
+{
+    uint8_t format = cursor_u8(&r->in);
+    const uint8_t *written_by = cursor_bytes(&r->in, sizeof *owner);
+
+    r->revision = cursor_u64(&r->in);
+    r->digest = cursor_u64(&r->in);
+    *compacted = cursor_u64(&r->in);
+    if (!is_sealed(r) || format != FORMAT) {
+        return "it is damaged, or has an unknown format";
+    }
+    if (memcmp(written_by, owner, sizeof *owner) != 0) {
+        return "it belongs to another cluster or data directory";
+    }
+    return r->revision < r->state->revision ? "it is older than the state" : NULL;
+}
+
+static const char *take_revisions(struct reader *r)
+{
+    uint64_t newest = r->state->revision;
+
+    while (r->revision > 0 && take_revision(r)) {
+        r->revision--;
+    }
+    if (r->revision >= newest || r->state->level < 2) {
+        return "it does not have the revision of the state";
+    }
+    return r->digest == r->state->map.digest ? NULL : "it belongs to other keys than the state has";
+}
+
+/* For bytes that have lost their own summary. */
+static struct summary summary_of_rest(const struct history *h, uint64_t oldest)
+{
+    return h->dropped.since < oldest ? summary_copy(&h->dropped)
+                                     : (struct summary){.since = oldest};
+}
+
+const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
+                       size_t size)
+{
+    struct reader r = {.state = s, .in = cursor_over(data, size), .sealed = data};
+    uint64_t compacted;
+    const char *why = take_head(&r, owner, &compacted);
+
+    why = why ? why : take_revisions(&r);
+    kv_map_done(&r.replaced);
+    if (why) {
+        summary_done(&r.summary);
+    } else {
+        const struct summary summary =
+            r.summary.since ? r.summary : summary_of_rest(s->history, r.revision + 1);
+
+        history_reset(s->history, r.revision + 1);
+        history_set_summary(s->history, summary);
+        s->history->compacted = compacted;
+    }
+    while (r.count-- > 0) {
+        if (why) {
+            change_done(&r.changes[r.count]);
+        } else {
+            history_add(s->history, &r.changes[r.count]);
+        }
+    }
+    s->history->newest = why ? s->history->newest : s->revision;
+    mem_free(r.changes);
+    return why;
+}
+
+/* ---- The summary alone ---- */
+
+void saved_put_summary(const struct state *s, struct buf *out)
+{
+    struct writer w = {.out = out, .sealed = out->size};
+
+    if (s->level > 1) {
+        buf_put_u64(out, s->revision);
+        buf_put_u64(out, s->map.digest);
+        summary_encode(&s->history->earlier, out);
+        seal(&w);
+    }
+}
+
+void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later)
+{
+    struct reader r = {.in = *in, .sealed = in->data};
+    const uint64_t revision = cursor_u64(&r.in), digest = cursor_u64(&r.in);
+    bool fits =
+        revision == s->revision ? digest == s->map.digest : may_be_later && revision > s->revision;
+
+    if (r.in.bad) {
+        return;
+    }
+    take_summary(&r);
+    if (fits && s->level > 1 && r.summary.since > 0) {
+        history_set_summary(s->history, r.summary);
+    } else {
+        summary_done(&r.summary);
+    }
+    *in = r.in;
+}

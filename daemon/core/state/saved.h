@@ -1,0 +1,51 @@
+/* saved.h - the history as bytes, so that it survives a clean stop and a snapshot. Its summary alone
+ * is written with each checkpoint, and survives a crash.
+ *
+ * The bytes say how to undo the changes, from the newest one back. The versions that are still in
+ * use come from the state.
+ *
+ *   head      u8 format, 16 bytes cluster id, 16 bytes store id, u64 newest revision,
+ *             u64 digest of the keys, u64 revision of the last compaction, u32 crc
+ *   revision  u32 number of changes, the changes from the last one to the first, u32 crc
+ *   change    u8 flags (1: it replaced a version, 2: it made one), u16 key size, key.
+ *             With flag 2: u64 hash of the new version. With flag 1: u64 create revision,
+ *             u64 mod revision, u64 version, u64 lease, u32 value size, value
+ *   summary   u32 0xffffffff, all that is known of earlier revisions (summary.h), u32 crc
+ *
+ * The summary alone is: u64 revision, u64 digest of the keys, the summary of the revisions before
+ * that one, u32 crc.
+ *
+ * Numbers are little-endian. Each crc is the CRC32C of all bytes before it, except the other crcs.
+ * So if the end is missing or damaged, the revisions before it are a shorter history.
+ * The summary comes last, so it is only read if it joins the revisions.
+ *
+ * Threads: that of the state. */
+#ifndef RAFTD_CORE_STATE_SAVED_H
+#define RAFTD_CORE_STATE_SAVED_H
+
+#include "base/uuid.h"
+#include "core/state/state.h"
+
+struct saved_owner {
+    struct uuid cluster, store;
+};
+
+enum { SAVED_SUMMARY_MAX = 64 << 10 }; /* bytes */
+
+/* Fills an empty buffer with as many revisions as fit into `size_max`. It stays empty if none does.
+ * The summary comes on top of that size. */
+void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
+                  struct buf *out);
+
+/* For a state that was just loaded from rows, and has no watches. Revisions after that of the state
+ * are left out, because the log has them. The limit of the history is not applied.
+ * Returns NULL, or why the bytes do not fit; then nothing has changed. */
+const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
+                       size_t size);
+
+void saved_put_summary(const struct state *s, struct buf *out); /* appends nothing at level 1 */
+/* Also for a state that was just loaded, before saved_load(). It takes only a summary of that state,
+ * or with `may_be_later` one of a later state of the cluster. */
+void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later);
+
+#endif

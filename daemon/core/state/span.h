@@ -1,0 +1,32 @@
+/* span.h - the order of keys, and ranges of keys. Threads: any. Ownership: a span borrows. */
+#ifndef RAFTD_CORE_STATE_SPAN_H
+#define RAFTD_CORE_STATE_SPAN_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    STATE_KEY_MAX = 4096,              /* bytes; at least 1 */
+    STATE_SHORT_KEY_MAX = 480,         /* below level 3, and for the key of a contestant */
+    STATE_END_MAX = STATE_KEY_MAX + 1, /* so that a span can end right after the longest key */
+};
+
+/* Without an end: one key. If the end is one zero byte: all keys from `key` on. Otherwise the keys
+ * from `key` to just before `end`. */
+struct span {
+    const uint8_t *key, *end;
+    uint16_t key_size, end_size;
+};
+
+/* The span of a compare or an operation. */
+#define SPAN_OF(x) ((struct span){(x)->key, (x)->end, (x)->key_size, (x)->end_size})
+
+/* Compares bytes: negative, 0 or positive. Empty ones may be NULL. */
+int span_order(const void *a, size_t a_size, const void *b, size_t b_size);
+bool span_is_endless(const struct span *span);
+bool span_has(const struct span *span, const void *key, size_t key_size);
+/* All keys that begin with the prefix, which may be empty. The span also borrows `end`. */
+struct span span_of_prefix(const uint8_t *prefix, uint16_t size, uint8_t end[STATE_KEY_MAX]);
+
+#endif

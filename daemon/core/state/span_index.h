@@ -1,0 +1,31 @@
+/* span_index.h - a set of spans that finds those which contain a key.
+ *
+ * A search takes O(log n + k) if the spans are single keys or prefixes. Only for this directory.
+ * Threads: one index, one thread. Ownership: the index borrows the spans. */
+#ifndef RAFTD_CORE_STATE_SPAN_INDEX_H
+#define RAFTD_CORE_STATE_SPAN_INDEX_H
+
+#include "core/state/span.h"
+
+struct span_list { /* ranges are sorted by key, then by end */
+    struct span_row *rows;
+    uint32_t count, capacity;
+    uint32_t linked; /* so many rows at the beginning have a correct `wider` */
+};
+
+struct span_index { /* all zeros: empty */
+    struct span_list keys, ranges;
+};
+
+void span_index_done(struct span_index *index);
+/* The equal span in the index, or NULL. */
+struct span *span_index_find(struct span_index *index, struct span span);
+void span_index_add(struct span_index *index, struct span *span); /* no equal one is in it */
+void span_index_remove(struct span_index *index, struct span *span);
+
+/* Calls cb for each span that contains the key. cb must not change the index. */
+typedef void span_cb(void *arg, struct span *span);
+void span_index_each(struct span_index *index, const uint8_t *key, uint16_t key_size, span_cb *cb,
+                     void *arg);
+
+#endif

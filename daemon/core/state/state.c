@@ -1,0 +1,558 @@
+#include "core/state/state.h"
+
+#include <string.h>
+
+#include "base/crc.h"
+#include "base/minmax.h"
+#include "core/state/internal.h"
+#include "core/state/rows.h"
+#include "core/state/watch.h"
+
+static const uint64_t DIGEST_SEED = 0x73746174652d2d31U; /* never change it: the digest is stored */
+
+struct state *state_new(void)
+{
+    struct state *s = mem_zalloc(sizeof *s);
+
+    kv_map_init(&s->map);
+    kv_map_init(&s->deleted);
+    window_set_init(&s->windows);
+    s->level = 1;
+    s->history = mem_zalloc(sizeof *s->history);
+    s->watches = watch_set_new(s);
+    s->run = mem_zalloc(sizeof *s->run);
+    s->run->state = s;
+    return s;
+}
+
+void state_free(struct state *s)
+{
+    if (s) {
+        run_free(s->run);
+        watch_set_free(s->watches);
+        history_reset(s->history, 0);
+        mem_free(s->history);
+        kv_map_done(&s->map);
+        kv_map_done(&s->deleted);
+        lease_set_done(&s->leases);
+        window_set_done(&s->windows);
+        mem_free(s);
+    }
+}
+
+void state_set_history_bytes(struct state *s, uint64_t bytes)
+{
+    s->history_bytes_max = bytes;
+    history_trim(s->history, bytes);
+}
+
+void state_compact(struct state *s, uint64_t revision)
+{
+    struct history *h = s->history;
+
+    history_drop_before(h, revision);
+    h->compacted = max_u64(revision, h->compacted);
+}
+
+void state_succeed(struct state *s, struct state *old)
+{
+    struct watch_set *unused = s->watches;
+    struct history *rebuilt = s->history;
+
+    s->watches = old->watches;
+    old->watches = unused;
+    s->history_bytes_max = old->history_bytes_max;
+    if (s->history->newest == old->history->newest) { /* the old history lacks nothing */
+        s->history = old->history;
+        old->history = rebuilt;
+    } else {
+        s->history->compacted = old->history->compacted;
+        history_trim(s->history, s->history_bytes_max);
+    }
+    watch_set_move(s->watches, s);
+    state_free(old);
+}
+
+/* ---- What a transaction has changed ---- */
+
+static void write_rows(const struct state *s, struct state_rows *rows)
+{
+    const struct run *r = s->run;
+
+    for (uint32_t i = 0; i < r->changes_count; i++) {
+        const struct change *change = &r->changes[i];
+
+        if (change->after) {
+            rows_put_key(rows, change->after);
+        } else {
+            rows_delete_key(rows, change->before->key, change->before->key_size);
+        }
+    }
+    for (uint32_t i = 0; i < r->leases_count; i++) {
+        const struct state_lease gone = {.id = r->leases[i].id};
+        const struct state_lease *lease = lease_find(&s->leases, gone.id);
+
+        rows_set_lease(rows, lease ? lease : &gone);
+    }
+}
+
+static void forget_deleted(struct state *s, struct state_rows *rows)
+{
+    if (rows) {
+        rows_set_deleted(rows, &s->deleted, false);
+    }
+    kv_map_done(&s->deleted);
+}
+
+static void note_deleted(struct state *s, struct state_rows *rows)
+{
+    forget_deleted(s, rows);
+    for (uint32_t i = 0; i < s->run->changes_count; i++) {
+        const struct change *change = &s->run->changes[i];
+
+        if (!change->after) { /* a key that was deleted twice is noted once */
+            (void)kv_restore(&s->deleted, &(struct state_kv){.key = change->before->key,
+                                                             .key_size = change->before->key_size});
+        }
+    }
+    if (rows) {
+        rows_set_deleted(rows, &s->deleted, true);
+    }
+}
+
+static void make_revision(struct state *s, struct state_rows *rows)
+{
+    const struct run *r = s->run;
+
+    s->revision++;
+    if (s->level < 2) {
+        for (uint32_t i = 0; i < r->changes_count; i++) {
+            change_done(&r->changes[i]);
+        }
+        return;
+    }
+    note_deleted(s, rows);
+    for (uint32_t i = 0; i < r->changes_count; i++) {
+        history_add(s->history, &r->changes[i]);
+        watch_set_notify(s->watches);
+    }
+    history_trim(s->history, s->history_bytes_max);
+}
+
+static void txn_apply(struct state *s, const struct state_command *c, struct state_result *r,
+                      struct state_rows *rows, struct state_answer *answer)
+{
+    s->run->is_entry = true;
+    run_txn(s->run, c, r, answer);
+    if (rows) {
+        write_rows(s, rows);
+    }
+    if (s->run->changes_count > 0) {
+        make_revision(s, rows);
+    }
+    r->revision = s->revision;
+}
+
+/* Level 2 begins with a revision that changes no key. The history cannot begin with the revision
+ * before it, because level 1 does not record which keys a revision deleted. */
+static void raise_level(struct state *s, unsigned level, struct state_rows *rows)
+{
+    if (s->level == 1) {
+        history_reset(s->history, ++s->revision);
+    }
+    s->level = level;
+    if (rows) {
+        rows_put_level(rows, s->level);
+    }
+}
+
+/* ---- Entries ---- */
+
+static void request_apply(struct state *s, const struct state_command *c, struct state_result *r,
+                          struct state_rows *rows, struct state_answer *answer)
+{
+    const unsigned version = state_txn_version(c->txn, c->txn_size);
+
+    if (version > s->level) {
+        raise_level(s, version, rows);
+        r->revision = s->revision;
+    }
+    if (c->request.node == 0) {
+        txn_apply(s, c, r, rows, answer);
+        return;
+    }
+    switch (window_check(&s->windows, &c->request, r)) {
+    case WINDOW_REPEATED:
+        return;
+    case WINDOW_DROPPED:
+        r->code = -RD_EUNKNOWN_OUTCOME;
+        return;
+    case WINDOW_INVALID:
+        r->code = -RD_EINVALID;
+        return;
+    case WINDOW_NEW:
+        break;
+    }
+    txn_apply(s, c, r, rows, answer);
+    uint64_t floor = window_add(&s->windows, &c->request, r);
+    if (rows) {
+        rows_put_request(rows, &c->request, floor, r);
+    }
+}
+
+void state_apply(struct state *s, uint64_t index, uint64_t term, const void *data, size_t size,
+                 struct state_result *result, struct state_rows *rows, struct state_answer *answer)
+{
+    struct state_command c;
+    struct state_result r = {.revision = s->revision, .index = index, .term = term};
+
+    state_skip(s, index, term);
+    if (state_command_decode(data, size, &c)) {
+        r.code = -RD_EINVALID;
+    } else {
+        request_apply(s, &c, &r, rows, answer);
+    }
+    *result = r;
+}
+
+uint64_t state_changed_lease(const struct state *s, uint32_t number)
+{
+    return number < s->run->leases_count ? s->run->leases[number].id : 0;
+}
+
+/* At level 1 the changes are freed already, and there are no contestants. */
+bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name)
+{
+    while (s->level > 1 && *at < s->run->changes_count) {
+        const struct change *change = &s->run->changes[(*at)++];
+        const struct kv_item *item =
+            line_prefix_size(change->before) ? change->before : change->after;
+        uint16_t prefix_size = line_prefix_size(item);
+
+        if (prefix_size) {
+            *name = cursor_over(item->key, prefix_size - 1U);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool state_has_deleted(const struct state *s, const void *key, size_t key_size)
+{
+    return kv_find(&s->deleted, key, key_size) != NULL;
+}
+
+uint32_t state_examined(const struct state *s)
+{
+    return s->run->examined;
+}
+
+void state_skip(struct state *s, uint64_t index, uint64_t term)
+{
+    rd_assert(index > s->index);
+    rd_assert(term >= s->term);
+    s->index = index;
+    s->term = term;
+    s->run->changes_count = s->run->leases_count = s->run->examined = 0;
+}
+
+void state_forget(struct state *s, uint32_t node, struct state_rows *rows)
+{
+    if (window_forget(&s->windows, node) && rows) {
+        rows_delete_requests(rows, node);
+    }
+}
+
+bool state_recall(const struct state *s, const struct request_id *id, struct state_result *result)
+{
+    return id->node != 0 && window_check(&s->windows, id, result) == WINDOW_REPEATED;
+}
+
+/* ---- Reading ---- */
+
+bool state_get(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+{
+    const struct kv_item *item = kv_find(&s->map, key, key_size);
+
+    if (item) {
+        *out = kv_view(item);
+    }
+    return item != NULL;
+}
+
+/* An empty prefix may be NULL, which is not allowed for memcmp(). */
+static bool item_has_prefix(const struct kv_item *item, const void *prefix, size_t prefix_size)
+{
+    return item->key_size >= prefix_size &&
+           (prefix_size == 0 || memcmp(item->key, prefix, prefix_size) == 0);
+}
+
+/* False: the caller has enough. */
+static bool offer(const struct kv_item *item, state_kv_cb *cb, void *arg)
+{
+    const struct state_kv kv = kv_view(item);
+
+    return kv_is_own(item) || cb(arg, &kv);
+}
+
+void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
+                size_t from_size, state_kv_cb *cb, void *arg)
+{
+    bool later = from_size > 0 && span_order(from, from_size, prefix, prefix_size) > 0;
+    struct kv_item *item = later ? kv_lower_bound(&s->map, from, from_size)
+                                 : kv_lower_bound(&s->map, prefix, prefix_size);
+
+    for (; item; item = kv_next(item)) {
+        if (!item_has_prefix(item, prefix, prefix_size)) {
+            return;
+        }
+        if (!offer(item, cb, arg)) {
+            return;
+        }
+    }
+}
+
+void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
+                struct state_answer *answer)
+{
+    *result = (struct state_result){.revision = s->revision, .index = s->index, .term = s->term};
+    s->run->is_entry = false;
+    run_txn(s->run, &(struct state_command){.txn = txn, .txn_size = size}, result, answer);
+}
+
+const struct state_lease *state_lease(const struct state *s, uint64_t id)
+{
+    return lease_find(&s->leases, id);
+}
+
+const struct state_lease *state_lease_from(const struct state *s, uint64_t id)
+{
+    return lease_from(&s->leases, id);
+}
+
+void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg)
+{
+    state_each_leased_from(s, id, "", 0, cb, arg);
+}
+
+void state_each_leased_from(const struct state *s, uint64_t id, const void *from, size_t from_size,
+                            state_kv_cb *cb, void *arg)
+{
+    for (struct kv_item *item = kv_leased_from(&s->map, id, from, from_size); item;
+         item = kv_next_leased(item)) {
+        if (!offer(item, cb, arg)) {
+            return;
+        }
+    }
+}
+
+uint64_t state_leases(const struct state *s)
+{
+    return s->leases.count;
+}
+
+bool state_line_from(const struct state *s, const void *name, size_t name_size,
+                     struct state_line *out)
+{
+    const struct line_head head = line_from(&s->map.lines, name, name_size);
+
+    if (head.first) {
+        *out = (struct state_line){.first = kv_view(head.first),
+                                   .name_size = (uint16_t)(line_prefix_size(head.first) - 1),
+                                   .length = head.length};
+    }
+    return head.first != NULL;
+}
+
+struct state_line state_line(const struct state *s, const void *name, size_t name_size)
+{
+    struct state_line line;
+    bool is_found = state_line_from(s, name, name_size, &line) &&
+                    span_order(line.first.key, line.name_size, name, name_size) == 0;
+
+    return is_found ? line : (struct state_line){0};
+}
+
+static bool neighbour(const struct state *s, const struct kv_item *item, bool is_ahead,
+                      struct state_kv *out)
+{
+    const struct kv_item *next =
+        line_prefix_size(item) ? line_neighbour(&s->map.lines, item, is_ahead) : NULL;
+
+    if (next) {
+        *out = kv_view(next);
+    }
+    return next != NULL;
+}
+
+bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+{
+    return neighbour(s, kv_find(&s->map, key, key_size), true, out);
+}
+
+bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+{
+    return neighbour(s, kv_find(&s->map, key, key_size), false, out);
+}
+
+uint64_t state_lines(const struct state *s)
+{
+    return s->map.lines.count;
+}
+
+struct state_history state_history(const struct state *s)
+{
+    const struct history *h = s->history;
+
+    return (struct state_history){h->oldest, h->end - h->first, h->bytes};
+}
+
+struct watch_set *state_watches(const struct state *s)
+{
+    return s->watches;
+}
+
+unsigned state_level(const struct state *s)
+{
+    return s->level;
+}
+
+uint64_t state_revision(const struct state *s)
+{
+    return s->revision;
+}
+
+uint64_t state_index(const struct state *s)
+{
+    return s->index;
+}
+
+uint64_t state_term(const struct state *s)
+{
+    return s->term;
+}
+
+uint64_t state_keys(const struct state *s)
+{
+    return s->map.count - kv_count_own(&s->map, NULL);
+}
+
+uint64_t state_digest(const struct state *s)
+{
+    uint64_t hash = hash64_mix(DIGEST_SEED, s->revision);
+
+    hash = hash64_mix(hash, s->map.digest);
+    hash = hash64_mix(hash, s->windows.digest);
+    /* Each of these is 0 at level 1. */
+    return hash + (s->level > 1 ? hash64_mix(DIGEST_SEED, s->level) : 0) + s->leases.digest +
+           s->deleted.digest;
+}
+
+/* ---- After a loss of data ---- */
+
+void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows *rows)
+{
+    rd_assert(revisions > 0 && watch_count(s->watches) == 0);
+    s->revision += revisions;
+    forget_deleted(s, rows);
+    history_reset(s->history, s->level > 1 ? s->revision : 0);
+}
+
+void state_amend(struct state *s, const struct state_op *op, struct state_rows *rows)
+{
+    const struct state_kv kv = {.key = op->key,
+                                .key_size = op->key_size,
+                                .value = op->value,
+                                .value_size = op->value_size,
+                                .create_revision = s->revision,
+                                .mod_revision = s->revision,
+                                .version = 1,
+                                .lease = op->lease};
+    struct kv_item *old = kv_find(&s->map, op->key, op->key_size);
+    struct kv_item *item = op->type == STATE_OP_PUT ? kv_item_new(&kv) : NULL;
+
+    kv_replace(&s->map, old, item);
+    kv_unref(old);
+    if (rows && item) {
+        rows_put_key(rows, item);
+    } else if (rows) {
+        rows_delete_key(rows, op->key, op->key_size);
+    }
+}
+
+void state_forget_origins(struct state *s)
+{
+    window_set_done(&s->windows);
+}
+
+void state_data_rows(const struct state *s, struct state_rows *rows)
+{
+    rows_set_deleted(rows, &s->deleted, true);
+    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
+        rows_put_key(rows, item);
+    }
+    for (const struct state_lease *lease = lease_from(&s->leases, 0); lease;
+         lease = lease_from(&s->leases, lease->id + 1)) {
+        rows_set_lease(rows, lease);
+    }
+    if (s->level > 1) {
+        rows_put_level(rows, s->level);
+    }
+}
+
+/* ---- Rebuilding ---- */
+
+int state_load_row(struct state *s, const void *key, size_t key_size, const void *value,
+                   size_t value_size)
+{
+    struct state_kv kv;
+    struct state_lease lease;
+    struct request_id id;
+    struct state_result result;
+
+    rd_assert(s->index == 0);
+    if (rows_parse_key(key, key_size, value, value_size, &kv) == 0) {
+        return kv_restore(&s->map, &kv);
+    }
+    if (rows_parse_request(key, key_size, value, value_size, &id, &result) == 0) {
+        return window_restore(&s->windows, &id, &result);
+    }
+    if (rows_parse_deleted(key, key_size, value, value_size, &kv) == 0) {
+        return kv_restore(&s->deleted, &kv);
+    }
+    if (rows_parse_lease(key, key_size, value, value_size, &lease) == 0 &&
+        !lease_find(&s->leases, lease.id)) {
+        lease_put(&s->leases, lease);
+        return 0;
+    }
+    return s->level == 1 ? rows_parse_level(key, key_size, value, value_size, &s->level)
+                         : -RD_ECORRUPT;
+}
+
+/* A client can always watch from the revision that it has just read. Deletes come first, because
+ * the revision may have put a deleted key again. */
+static void rebuild_history(struct state *s)
+{
+    history_reset(s->history, s->revision);
+    for (struct kv_item *item = kv_lower_bound(&s->deleted, NULL, 0); item; item = kv_next(item)) {
+        history_add(s->history, &(struct change){s->revision, kv_ref(item), NULL});
+    }
+    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
+        if (item->mod_revision == s->revision) {
+            history_add(s->history, &(struct change){s->revision, NULL, kv_ref(item)});
+        }
+    }
+}
+
+int state_load_done(struct state *s, uint64_t index, uint64_t term, uint64_t revision,
+                    uint64_t digest)
+{
+    rd_assert(s->index == 0);
+    s->index = index;
+    s->term = term;
+    s->revision = revision;
+    if (s->level > 1) {
+        rebuild_history(s);
+    }
+    return state_digest(s) == digest ? 0 : -RD_ECORRUPT;
+}

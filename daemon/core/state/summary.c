@@ -1,0 +1,292 @@
+#include "core/state/summary.h"
+
+#include <endian.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/minmax.h"
+
+enum { WORDS = SUMMARY_KEY_SIZE / 8, HINT_BITS = 12, MERGES_MIN = SUMMARY_PARTS_MAX / 4 };
+
+_Static_assert(WORDS == 6, "cut_set() and mask_of() are written for this size");
+
+/* A key that is cut, or filled up with zeros. Two keys keep their order, or become equal. */
+struct cut {
+    uint64_t words[WORDS];
+};
+
+struct part {
+    struct cut prefix; /* zeros after `size` bytes */
+    uint64_t revision;
+    uint8_t size;
+};
+
+struct summary_table {
+    struct part parts[SUMMARY_PARTS_MAX];
+    /* Guesses that save the search: the number of a part, by a hash of the first `depth` bytes. */
+    uint16_t hints[1 << HINT_BITS];
+    uint8_t depth;
+};
+
+/* ---- Keys ---- */
+
+/* Copies of fixed sizes, which may overlap, are much cheaper than one of any size. */
+static inline void cut_set(struct cut *cut, const uint8_t *key, size_t size)
+{
+    uint8_t *to = (uint8_t *)cut;
+
+    *cut = (struct cut){0};
+    size = min_u64(size, sizeof *cut);
+    if (size >= 16) {
+        memcpy(to, key, 16);
+        memcpy(to + size / 2 - 8, key + size / 2 - 8, 16);
+        memcpy(to + size - 16, key + size - 16, 16);
+    } else if (size >= 8) {
+        memcpy(to, key, 8);
+        memcpy(to + size - 8, key + size - 8, 8);
+    } else {
+        memcpy(to, key, size);
+    }
+}
+
+static struct cut cut_of(const uint8_t *key, size_t size)
+{
+    struct cut cut;
+
+    cut_set(&cut, key, size);
+    return cut;
+}
+
+/* The mask that keeps the first `size` bytes. */
+static inline struct cut mask_of(size_t size)
+{
+    static const struct cut ones[2] = {
+        {{UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX}}};
+    struct cut mask;
+
+    memcpy(&mask, (const uint8_t *)ones + sizeof mask - size, sizeof mask);
+    return mask;
+}
+
+static uint8_t common_size(const struct cut *a, const struct cut *b)
+{
+    for (unsigned i = 0; i < WORDS; i++) {
+        uint64_t differs = le64toh(a->words[i] ^ b->words[i]);
+
+        if (differs) {
+            return (uint8_t)(8 * i + (unsigned)__builtin_ctzll(differs) / 8);
+        }
+    }
+    return SUMMARY_KEY_SIZE;
+}
+
+static inline bool part_has(const struct part *part, const struct cut *key)
+{
+    const struct cut mask = mask_of(part->size);
+    uint64_t differs = 0;
+
+#pragma GCC unroll 8
+    for (size_t i = 0; i < WORDS; i++) {
+        differs |= (key->words[i] & mask.words[i]) ^ part->prefix.words[i];
+    }
+    return differs == 0;
+}
+
+static bool is_below(const struct cut *a, const struct cut *b)
+{
+    for (unsigned i = 0; i < WORDS; i++) {
+        if (a->words[i] != b->words[i]) {
+            return be64toh(a->words[i]) < be64toh(b->words[i]);
+        }
+    }
+    return false;
+}
+
+/* ---- The table ---- */
+
+static struct summary_table *table_new(void)
+{
+    struct summary_table *t = mem_zalloc(sizeof *t);
+
+    t->depth = SUMMARY_KEY_SIZE;
+    return t;
+}
+
+void summary_done(struct summary *s)
+{
+    mem_free(s->table);
+    *s = (struct summary){0};
+}
+
+struct summary summary_copy(const struct summary *s)
+{
+    return (struct summary){s->since, s->count,
+                            s->table ? mem_dup(s->table, sizeof *s->table) : NULL};
+}
+
+/* The number of the part that has the key, or else of the first part above it. */
+static uint32_t seek(const struct summary *s, const struct cut *key)
+{
+    uint32_t low = 0, high = s->count;
+
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (is_below(key, &s->table->parts[middle].prefix)) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return low > 0 && part_has(&s->table->parts[low - 1], key) ? low - 1 : low;
+}
+
+static void absorb(struct part *part, const struct part *next, uint8_t common)
+{
+    part->size = (uint8_t)min_u64(common, part->size);
+    part->revision = max_u64(next->revision, part->revision);
+    memset((uint8_t *)&part->prefix + part->size, 0, sizeof part->prefix - part->size);
+}
+
+/* Frees a quarter of a full table or more, so that it is rarely needed. */
+static void merge(struct summary *s)
+{
+    struct summary_table *t = s->table;
+    uint8_t common[SUMMARY_PARTS_MAX]; /* with the part before */
+    uint32_t pairs[SUMMARY_KEY_SIZE + 1] = {0};
+
+    for (uint32_t i = 1; i < SUMMARY_PARTS_MAX; i++) {
+        common[i] = common_size(&t->parts[i - 1].prefix, &t->parts[i].prefix);
+        pairs[common[i]]++;
+    }
+    t->depth = SUMMARY_KEY_SIZE;
+    for (uint32_t merges = 0; merges < MERGES_MIN;) {
+        merges += pairs[--t->depth];
+    }
+    s->count = 1;
+    for (uint32_t i = 1; i < SUMMARY_PARTS_MAX; i++) {
+        if (common[i] >= t->depth) {
+            absorb(&t->parts[s->count - 1], &t->parts[i], common[i]);
+        } else {
+            t->parts[s->count++] = t->parts[i];
+        }
+    }
+}
+
+/* The number of the part that has the key. It is added if there is none. */
+__attribute__((noinline)) static uint16_t place(struct summary *s, const struct cut *key)
+{
+    struct part *parts = s->table->parts;
+
+    if (s->count == SUMMARY_PARTS_MAX) {
+        merge(s);
+    }
+    uint32_t at = seek(s, key);
+
+    if (at == s->count || !part_has(&parts[at], key)) {
+        memmove(&parts[at + 1], &parts[at], (s->count++ - at) * sizeof *parts);
+        parts[at] = (struct part){.prefix = *key, .size = SUMMARY_KEY_SIZE};
+    }
+    return (uint16_t)at;
+}
+
+static uint16_t *hint_of(struct summary_table *t, const struct cut *key)
+{
+    const struct cut mask = mask_of(t->depth);
+    uint64_t hash = 0;
+
+#pragma GCC unroll 8
+    for (size_t i = 0; i < WORDS; i++) {
+        hash = (hash ^ (key->words[i] & mask.words[i])) * UINT64_C(0x9e3779b97f4a7c15);
+    }
+    return &t->hints[hash >> (64 - HINT_BITS)];
+}
+
+void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision)
+{
+    struct cut cut;
+
+    cut_set(&cut, key, key_size);
+    if (!s->table) {
+        s->table = table_new();
+    }
+    uint16_t *hint = hint_of(s->table, &cut);
+
+    if (*hint >= s->count || !part_has(&s->table->parts[*hint], &cut)) {
+        *hint = place(s, &cut);
+    }
+    s->table->parts[*hint].revision = revision;
+}
+
+/* The number of the first part above all keys of the span. */
+static uint32_t seek_end(const struct summary *s, const struct span *span)
+{
+    if (span_is_endless(span)) {
+        return s->count;
+    }
+    size_t size = span->end_size;
+    const struct cut end = size ? cut_of(span->end, size) : cut_of(span->key, span->key_size);
+    /* Otherwise a key of the span can have the same cut as the end. */
+    bool is_excluded = size > 0 && size <= SUMMARY_KEY_SIZE && span->end[size - 1] != 0;
+    uint32_t at = seek(s, &end);
+
+    if (at == s->count) {
+        return at;
+    }
+    const struct part *part = &s->table->parts[at];
+
+    return at + (is_excluded ? is_below(&part->prefix, &end) : part_has(part, &end));
+}
+
+bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision)
+{
+    const struct cut first = cut_of(span->key, span->key_size);
+
+    for (uint32_t at = seek(s, &first), end = seek_end(s, span); at < end; at++) {
+        if (s->table->parts[at].revision >= revision) {
+            return false;
+        }
+    }
+    return revision >= s->since;
+}
+
+/* ---- As bytes ---- */
+
+void summary_encode(const struct summary *s, struct buf *out)
+{
+    buf_put_u64(out, s->since);
+    buf_put_u16(out, (uint16_t)s->count);
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct part *part = &s->table->parts[i];
+
+        buf_put_u8(out, part->size);
+        buf_put(out, &part->prefix, part->size);
+        buf_put_u64(out, part->revision);
+    }
+}
+
+static bool follows(const struct part *before, const struct part *part)
+{
+    return is_below(&before->prefix, &part->prefix) && !part_has(before, &part->prefix);
+}
+
+struct summary summary_decode(struct cursor *in)
+{
+    struct summary s = {.since = cursor_u64(in), .table = table_new()};
+    uint16_t count = cursor_u16(in);
+
+    in->bad |= count > SUMMARY_PARTS_MAX;
+    while (s.count < count && !in->bad) {
+        uint8_t size = cursor_u8(in);
+        const uint8_t *prefix = cursor_bytes(in, size);
+        uint64_t revision = cursor_u64(in);
+        struct part *part = &s.table->parts[s.count];
+
+        in->bad |= size > SUMMARY_KEY_SIZE;
+        if (!in->bad) {
+            *part = (struct part){cut_of(prefix, size), revision, size};
+            in->bad = s.count++ > 0 && !follows(part - 1, part);
+        }
+    }
+    return s;
+}

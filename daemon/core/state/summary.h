@@ -1,0 +1,35 @@
+/* summary.h - where keys have changed, in bounded memory: what remains of the changes that have left
+ * the history. It may report a change that did not happen, but it never hides one.
+ *
+ * It is a sorted table of disjoint parts. A part is a key or a prefix, with the last revision that
+ * changed a key in it. Only the first SUMMARY_KEY_SIZE bytes of a key count. In a full table, the
+ * neighbours with the longest common prefixes are replaced by these prefixes.
+ *
+ * Threads: one summary, one thread. Only for this directory. */
+#ifndef RAFTD_CORE_STATE_SUMMARY_H
+#define RAFTD_CORE_STATE_SUMMARY_H
+
+#include "base/buf.h"
+#include "core/state/span.h"
+
+enum { SUMMARY_PARTS_MAX = 1024, SUMMARY_KEY_SIZE = 48 };
+
+struct summary {
+    uint64_t since; /* it knows nothing about earlier revisions */
+    uint32_t count;
+    struct summary_table *table; /* NULL until it has a part */
+};
+
+void summary_done(struct summary *s);
+struct summary summary_copy(const struct summary *s);
+/* Revisions come in rising order. One that comes again lowers its part, so all later ones follow again. */
+void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
+/* Is it certain that no key in the span was noted with this revision or a later one? */
+bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision);
+
+/* u64 since, u16 number of parts, and for each: u8 size, the prefix, u64 revision. A whole key is
+ * filled up with zeros to SUMMARY_KEY_SIZE. */
+void summary_encode(const struct summary *s, struct buf *out);
+struct summary summary_decode(struct cursor *in); /* needs summary_done() even if `in` is bad */
+
+#endif

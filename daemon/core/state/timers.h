@@ -1,0 +1,31 @@
+/* timers.h - one timer for each key lease, found by id and by time. Each call takes O(log n). */
+#ifndef RAFTD_CORE_STATE_TIMERS_H
+#define RAFTD_CORE_STATE_TIMERS_H
+
+#include <stdbool.h>
+
+#include "base/mono.h"
+#include "core/state/tree.h"
+
+struct timer {
+    RB_ENTRY(timer) id_link, time_link;
+    uint64_t id;
+    mono_ms at;
+};
+
+RB_HEAD(timer_ids, timer);
+RB_HEAD(timer_times, timer);
+
+struct timers { /* all zeros: empty */
+    struct timer_ids ids;
+    struct timer_times times;
+};
+
+/* Results borrow until the next change; NULL: there is none. */
+const struct timer *timers_find(const struct timers *t, uint64_t id);
+const struct timer *timers_first(const struct timers *t);
+void timers_set(struct timers *t, uint64_t id, mono_ms at);
+void timers_remove(struct timers *t, uint64_t id); /* if there is one */
+void timers_clear(struct timers *t);
+
+#endif

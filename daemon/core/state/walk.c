@@ -1,0 +1,149 @@
+#include "core/state/walk.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "core/state/own.h"
+
+static const struct state_txn *descend(struct walk *w)
+{
+    struct walk_level *level = &w->levels[w->depth++];
+
+    level->next = 0;
+    level->end = level->txn->ops_count + level->txn->else_count;
+    return level->txn;
+}
+
+int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn)
+{
+    if (w->depth == STATE_DEPTH_MAX) {
+        return -RD_ETOO_LARGE;
+    }
+    struct walk_level *level = &w->levels[w->depth];
+
+    if (!level->txn) {
+        level->txn = mem_alloc(sizeof *level->txn);
+    }
+    int err = state_txn_decode(data, size, level->txn);
+    if (err) {
+        return err;
+    }
+    *txn = descend(w);
+    return 0;
+}
+
+const struct state_txn *walk_again(struct walk *w)
+{
+    w->depth = 0;
+    return descend(w);
+}
+
+void walk_choose(struct walk *w, bool compares_hold)
+{
+    struct walk_level *level = &w->levels[w->depth - 1];
+
+    if (compares_hold) {
+        level->end = level->txn->ops_count;
+    } else {
+        level->next = level->txn->ops_count;
+    }
+}
+
+const struct state_op *walk_next(struct walk *w)
+{
+    for (; w->depth > 0; w->depth--) {
+        struct walk_level *level = &w->levels[w->depth - 1];
+
+        if (level->next < level->end) {
+            return state_txn_op(level->txn, level->next++);
+        }
+    }
+    return NULL;
+}
+
+void walk_done(struct walk *w)
+{
+    for (uint32_t i = 0; i < STATE_DEPTH_MAX; i++) {
+        if (w->levels[i].txn) {
+            mem_free(w->levels[i].txn);
+        }
+    }
+}
+
+static int enter_counted(struct walk *w, const void *data, size_t size, uint32_t *elements)
+{
+    const struct state_txn *txn;
+    int err = walk_enter(w, data, size, &txn);
+
+    if (err) {
+        return err;
+    }
+    *elements += txn->compares_count + txn->ops_count + txn->else_count;
+    return *elements > STATE_ELEMENTS_MAX ? -RD_ETOO_LARGE : 0;
+}
+
+/* runs_txn() compares the revision of the record last. */
+static bool replaces_record(const struct state_txn *txn)
+{
+    return txn->compares_count > 0 && txn->compares[txn->compares_count - 1].number != 0;
+}
+
+/* No contestant enters its line by a plain put, but services register under keys of the same
+ * form. */
+static enum state_growth growth_by(const struct state_op *op, const struct state_txn *outermost,
+                                   bool is_alone)
+{
+    const struct state_kv kv = {.key = op->key, .key_size = op->key_size, .lease = op->lease};
+
+    if (op->type == STATE_OP_GRANT && is_alone) {
+        return op->ttl_s > STATE_SESSION_TTL_MAX_S ? STATE_GROWS_FOR_LONG : STATE_GROWS_BY_SESSION;
+    }
+    if (op->type != STATE_OP_PUT) {
+        return op->type == STATE_OP_GRANT ? STATE_GROWS_BY_CONTESTANT : STATE_GROWS_BY_MARKS;
+    }
+    if (own_is_key(op->key, op->key_size)) {
+        return op->lease || replaces_record(outermost) ? STATE_GROWS_BY_MARKS
+                                                       : STATE_GROWS_FOR_LONG;
+    }
+    return !is_alone && op->value_size <= STATE_CONTESTANT_VALUE_MAX && state_contestant_prefix(&kv)
+               ? STATE_GROWS_BY_CONTESTANT
+               : STATE_GROWS_BY_KEY;
+}
+
+int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out)
+{
+    const struct state_op *op;
+    uint32_t elements = 0;
+
+    w->depth = 0;
+    int err = enter_counted(w, data, size, &elements);
+
+    *out = (struct state_survey){0};
+    while (err == 0 && (op = walk_next(w)) != NULL) {
+        enum state_growth growth = growth_by(op, w->levels[0].txn, elements == 1);
+
+        if (growth > out->growth) {
+            out->growth = growth;
+        }
+        out->writes |= op->type != STATE_OP_RANGE && op->type != STATE_OP_TXN;
+        out->grows |= (op->type == STATE_OP_PUT && !own_is_key(op->key, op->key_size)) ||
+                      op->type == STATE_OP_GRANT;
+        out->revokes |= op->type == STATE_OP_REVOKE;
+        if (op->type == STATE_OP_TXN) {
+            err = enter_counted(w, op->value, op->value_size, &elements);
+        } else if (op->flags & STATE_IN_PARTS && (w->depth > 1 || w->levels[0].end > 1)) {
+            err = -RD_EINVALID;
+        }
+    }
+    return err;
+}
+
+int state_txn_survey(const void *data, size_t size, struct state_survey *out)
+{
+    struct state_txn outermost; /* most transactions have no other level */
+    struct walk w = {.levels[0].txn = &outermost};
+    int err = walk_survey(&w, data, size, out);
+
+    w.levels[0].txn = NULL;
+    walk_done(&w);
+    return err;
+}

@@ -1,0 +1,50 @@
+/* walk.h - visits the operations of a transaction and of those nested in it, without recursion.
+ *
+ * Threads: one walk, one thread. Ownership: a walk borrows the bytes, and keeps its memory for the
+ * next transaction. Errors: those of state_txn_decode(). */
+#ifndef RAFTD_CORE_STATE_WALK_H
+#define RAFTD_CORE_STATE_WALK_H
+
+#include "core/state/txn.h"
+
+struct walk {
+    uint32_t depth; /* levels in use; set it to 0 to begin again */
+    struct walk_level {
+        struct state_txn *txn;
+        uint32_t next, end; /* numbers for state_txn_op() */
+    } levels[STATE_DEPTH_MAX];
+};
+
+/* The operations of this transaction come next: those of both branches, */
+int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn);
+void walk_choose(struct walk *w, bool compares_hold); /* or only those of one */
+const struct state_op *walk_next(struct walk *w);     /* NULL: there are no more */
+void walk_done(struct walk *w);
+
+enum {
+    STATE_CONTESTANT_VALUE_MAX = 4096, /* bytes; with a longer value it counts as another key */
+    STATE_SESSION_TTL_MAX_S = 600,
+};
+
+enum state_growth { /* what a transaction may add. The last one that fits counts */
+                    STATE_GROWS_BY_MARKS,      /* or by the host in a job's record, or by nothing */
+                    STATE_GROWS_BY_CONTESTANT, /* or by its lease */
+                    STATE_GROWS_BY_SESSION,    /* only a grant: a client of etcd may want a lock */
+                    STATE_GROWS_FOR_LONG,      /* the same with a longer TTL, or a new record */
+                    STATE_GROWS_BY_KEY,
+};
+
+struct state_survey { /* what a transaction may do, in any branch */
+    bool writes;
+    bool grows; /* it may make the state larger, by more than the few keys of own.h */
+    bool revokes;
+    enum state_growth growth;
+};
+
+/* Checks all levels of a transaction, and the limits that they share. */
+int state_txn_survey(const void *data, size_t size, struct state_survey *out);
+/* The same in a walk. After success, walk_again() enters that transaction without decoding it. */
+int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out);
+const struct state_txn *walk_again(struct walk *w);
+
+#endif

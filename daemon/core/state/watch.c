@@ -1,0 +1,449 @@
+#include "core/state/watch.h"
+
+#include <string.h>
+#include <sys/queue.h>
+
+#include "base/minmax.h"
+#include "core/state/internal.h"
+#include "core/state/own.h"
+#include "core/state/span_index.h"
+
+TAILQ_HEAD(watch_queue, watch);
+
+struct group {                      /* the watches with equal spans */
+    struct span span;               /* first, so that the index finds the group */
+    uint64_t quiet;                 /* no change from this number on is in the span */
+    uint64_t last_put, last_delete; /* revisions */
+    struct watch_queue idle;
+    uint32_t count;
+    bool is_line;
+    uint8_t bytes[]; /* key and end */
+};
+
+struct watch {
+    TAILQ_ENTRY(watch) link, all_link;
+    struct watch_queue *queue; /* the group's idle ones, or the set's ready ones; NULL: taken */
+    struct watch_set *set;
+    struct group *group;
+    uint64_t token;
+    bool no_puts, no_deletes;
+    bool is_lost;  /* in a move to another history */
+    uint64_t next; /* it needs no revision before this one */
+    uint64_t at;   /* unless it is idle: the number of the next change to examine */
+};
+
+struct watch_set {
+    const struct state *state;
+    const struct history *history;
+    struct span_index groups[2]; /* by is_line */
+    struct watch_queue ready, all;
+    uint32_t count;
+};
+
+static void enqueue(struct watch *w, struct watch_queue *queue)
+{
+    if (w->queue) {
+        TAILQ_REMOVE(w->queue, w, link);
+    }
+    w->queue = queue;
+    if (queue) {
+        TAILQ_INSERT_TAIL(queue, w, link);
+    }
+}
+
+static bool is_idle(const struct watch *w)
+{
+    return w->queue == &w->group->idle;
+}
+
+static bool is_put(const struct group *g, const struct change *change)
+{
+    return g->is_line ? line_prefix_size(change->after) > 0 : change->after != NULL;
+}
+
+/* The size of NAME/ if the key is a contestant before the change or after it; else 0. */
+static uint16_t line_of(const struct change *change)
+{
+    uint16_t size = line_prefix_size(change->before);
+
+    return size ? size : line_prefix_size(change->after);
+}
+
+static bool passes_filters(const struct watch *w, const struct change *change)
+{
+    return change->revision >= w->next && !(is_put(w->group, change) ? w->no_puts : w->no_deletes);
+}
+
+/* ---- Opening and closing ---- */
+
+static struct group *group_new(struct watch_set *set, const struct span *span, bool is_line)
+{
+    struct group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
+
+    memcpy(g->bytes, span->key, span->key_size);
+    if (span->end_size) {
+        memcpy(g->bytes + span->key_size, span->end, span->end_size);
+    }
+    g->span = (struct span){g->bytes, g->bytes + span->key_size, span->key_size, span->end_size};
+    g->quiet = set->history->end;
+    TAILQ_INIT(&g->idle);
+    g->is_line = is_line;
+    span_index_add(&set->groups[is_line], &g->span);
+    return g;
+}
+
+static void start_at(struct watch *w, const struct history *h, uint64_t revision)
+{
+    w->next = revision;
+    w->at = history_seek(h, revision);
+    enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
+}
+
+/* raftd watches one of its own keys only beside a client's watch. */
+static bool is_counted(const struct span *span)
+{
+    return !own_is_key(span->key, span->key_size);
+}
+
+struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
+{
+    rd_assert(set->history->newest > 0);
+    struct group *g = (void *)span_index_find(&set->groups[wish->is_line], wish->span);
+    struct watch *w = mem_alloc(sizeof *w);
+
+    *w = (struct watch){.set = set,
+                        .group = g ? g : group_new(set, &wish->span, wish->is_line),
+                        .token = wish->token,
+                        .no_puts = wish->no_puts,
+                        .no_deletes = wish->no_deletes};
+    w->group->count++;
+    set->count += is_counted(&wish->span);
+    TAILQ_INSERT_TAIL(&set->all, w, all_link);
+    start_at(w, set->history, wish->start ? wish->start : set->history->newest + 1);
+    return w;
+}
+
+void watch_close(struct watch *w)
+{
+    if (!w) {
+        return;
+    }
+    enqueue(w, NULL);
+    TAILQ_REMOVE(&w->set->all, w, all_link);
+    w->set->count -= is_counted(&w->group->span);
+    if (--w->group->count == 0) {
+        span_index_remove(&w->set->groups[w->group->is_line], &w->group->span);
+        mem_free(w->group);
+    }
+    mem_free(w);
+}
+
+uint32_t watch_count(const struct watch_set *set)
+{
+    return set->count;
+}
+
+/* ---- Reading ---- */
+
+bool watch_any_ready(const struct watch_set *set)
+{
+    return !TAILQ_EMPTY(&set->ready);
+}
+
+bool watch_take_ready(struct watch_set *set, uint64_t *token)
+{
+    struct watch *w = TAILQ_FIRST(&set->ready);
+
+    if (w) {
+        enqueue(w, NULL);
+        *token = w->token;
+    }
+    return w != NULL;
+}
+
+static struct watch_event event_of(const struct change *change)
+{
+    const struct kv_item *item = change_key(change);
+    const struct state_kv gone = {
+        .key = item->key, .key_size = item->key_size, .mod_revision = change->revision};
+
+    return (struct watch_event){.deleted = !change->after,
+                                .kv = change->after ? kv_view(item) : gone,
+                                .previous = change->before ? kv_view(change->before)
+                                                           : (struct state_kv){0}};
+}
+
+static void advance(struct watch *w)
+{
+    if (++w->at < w->group->quiet) {
+        w->next = history_at(w->set->history, w->at)->revision;
+    } else {
+        enqueue(w, &w->group->idle);
+    }
+}
+
+static bool is_wanted(const struct watch *w, const struct change *change)
+{
+    const struct kv_item *item = change_key(change);
+    uint16_t size = w->group->is_line ? line_of(change) : item->key_size;
+
+    return passes_filters(w, change) && !kv_is_own(item) &&
+           span_has(&w->group->span, item->key, size);
+}
+
+/* After an event: the watch shows at once whether it was the last one of its revision. */
+static void skip_rest(struct watch *w, uint64_t revision)
+{
+    while (!is_idle(w) && w->next == revision &&
+           !is_wanted(w, history_at(w->set->history, w->at))) {
+        advance(w);
+    }
+}
+
+/* Was this version there before the watch's next revision, so that the watch has missed nothing up
+ * to its end? A watch without puts only needs to know that the key was not deleted. */
+static bool is_old_news(const struct watch *w, const struct kv_item *item)
+{
+    return item && item->version > 0 &&
+           (w->no_puts ? item->create_revision : item->mod_revision) < w->next;
+}
+
+/* Is this version all that the watch has missed? A holder's first proclamation is such a change. */
+static bool is_only_news(const struct watch *w, const struct kv_item *item)
+{
+    return item && item->version == 2 && item->create_revision < w->next &&
+           item->mod_revision >= w->next && !w->no_puts;
+}
+
+/* Is the revision from before a loss of entries? Then the client may know versions that are lost.
+ * A loss at level 1 leaves no note. But it shows, because there are more revisions than entries. */
+static bool is_before_loss(const struct state *s, uint64_t revision)
+{
+    const struct kv_item *note = kv_find(&s->map, OWN_LOSS_KEY, sizeof OWN_LOSS_KEY - 1);
+    struct cursor value = cursor_over(note ? kv_value(note) : NULL, note ? note->value_size : 0);
+
+    (void)cursor_u64(&value);
+    return revision < cursor_u64(&value) || revision + s->index < s->revision;
+}
+
+static bool may_pass_gap(const struct watch *w)
+{
+    return !w->group->is_line && w->next >= w->set->history->compacted &&
+           !is_before_loss(w->set->state, w->next - 1);
+}
+
+/* The version that the one key of the watch had where the history begins decides: that of the
+ * state, or the one that the first change of the key replaced. Each call examines one change. If it
+ * fails, `first` may be that version. */
+static bool pass_by_version(struct watch *w, const struct kv_item **first)
+{
+    const struct history *h = w->set->history;
+    const struct span *span = &w->group->span;
+
+    if (w->at <= h->first) {
+        const struct kv_item *now = kv_find(&w->set->state->map, span->key, span->key_size);
+
+        if (is_old_news(w, now)) {
+            enqueue(w, &w->group->idle);
+            return true;
+        }
+        if (now && now->mod_revision < h->oldest) {
+            *first = now;
+            return false;
+        }
+        w->at = h->first;
+    }
+    if (w->at >= w->group->quiet) {
+        return false;
+    }
+    const struct change *change = history_at(h, w->at);
+
+    if (!span_has(span, change_key(change)->key, change_key(change)->key_size)) {
+        w->at++;
+    } else if (is_old_news(w, change->before)) {
+        w->next = change->revision;
+    } else {
+        *first = change->before;
+        return false;
+    }
+    return true;
+}
+
+/* The history lacks revisions that the watch needs. False: it may have missed an event. */
+static bool pass_gap(struct watch *w, const struct kv_item **first)
+{
+    const struct history *h = w->set->history;
+
+    if (w->at > h->first) {
+        return pass_by_version(w, first); /* its search has begun */
+    }
+    if (!may_pass_gap(w)) {
+        return false;
+    }
+    if (!summary_is_quiet(&h->dropped, &w->group->span, w->next)) {
+        return w->group->span.end_size == 0 && pass_by_version(w, first);
+    }
+    w->next = h->oldest;
+    w->at = h->first;
+    if (w->at >= w->group->quiet) {
+        enqueue(w, &w->group->idle);
+    }
+    return true;
+}
+
+static bool take_missed(struct watch *w, const struct kv_item *first, struct watch_event *event)
+{
+    if (!is_only_news(w, first) || kv_is_own(first)) {
+        return false;
+    }
+    *event = (struct watch_event){.kv = kv_view(first)};
+    w->next = first->mod_revision + 1;
+    w->at = max_u64(w->at, w->set->history->first);
+    if (w->at >= w->group->quiet) {
+        enqueue(w, &w->group->idle);
+    }
+    return true;
+}
+
+enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event)
+{
+    const struct history *h = w->set->history;
+
+    if (w->is_lost) {
+        return WATCH_CANCELLED;
+    }
+    while (!is_idle(w)) {
+        if (*budget == 0) {
+            enqueue(w, &w->set->ready);
+            return WATCH_LATER;
+        }
+        --*budget;
+        if (w->next < h->oldest) {
+            const struct kv_item *first = NULL;
+
+            if (pass_gap(w, &first)) {
+                continue;
+            }
+            return take_missed(w, first, event) ? WATCH_EVENT : WATCH_CANCELLED;
+        }
+        const struct change *change = history_at(h, w->at);
+        bool is_event = is_wanted(w, change);
+        advance(w);
+        if (is_event) {
+            *event = event_of(change);
+            skip_rest(w, change->revision);
+            return WATCH_EVENT;
+        }
+    }
+    return WATCH_IDLE;
+}
+
+static uint64_t revision_in(const struct watch *w, const struct history *h)
+{
+    return is_idle(w) && w->next <= h->newest ? h->newest : w->next - 1;
+}
+
+uint64_t watch_revision(const struct watch *w)
+{
+    return revision_in(w, w->set->history);
+}
+
+/* ---- The set ---- */
+
+struct watch_set *watch_set_new(const struct state *state)
+{
+    struct watch_set *set = mem_zalloc(sizeof *set);
+
+    set->state = state;
+    set->history = state->history;
+    TAILQ_INIT(&set->ready);
+    TAILQ_INIT(&set->all);
+    return set;
+}
+
+void watch_set_free(struct watch_set *set)
+{
+    for (struct watch *w = TAILQ_FIRST(&set->all), *next; w; w = next) {
+        next = TAILQ_NEXT(w, all_link);
+        watch_close(w);
+    }
+    span_index_done(&set->groups[false]);
+    span_index_done(&set->groups[true]);
+    mem_free(set);
+}
+
+static void wake(void *arg, struct span *span)
+{
+    struct watch_set *set = arg;
+    struct group *g = (void *)span;
+    const struct change *change = history_at(set->history, set->history->end - 1);
+    uint64_t *last = is_put(g, change) ? &g->last_put : &g->last_delete;
+
+    g->quiet = set->history->end;
+    if (*last == change->revision) {
+        return; /* the watches that are still idle do not want this change either */
+    }
+    *last = change->revision;
+    for (struct watch *w = TAILQ_FIRST(&g->idle), *next; w; w = next) {
+        next = TAILQ_NEXT(w, link);
+        if (passes_filters(w, change)) {
+            w->next = change->revision;
+            w->at = g->quiet - 1;
+            enqueue(w, &set->ready);
+        }
+    }
+}
+
+void watch_set_notify(struct watch_set *set)
+{
+    const struct change *change = history_at(set->history, set->history->end - 1);
+    const struct kv_item *item = change_key(change);
+    uint16_t line = line_of(change);
+
+    span_index_each(&set->groups[false], item->key, item->key_size, wake, set);
+    if (line) {
+        span_index_each(&set->groups[true], item->key, line, wake, set);
+    }
+}
+
+/* Reads again the events of a revision that the watch had begun in another history. False: their
+ * order differs here, as in a rebuilt revision, so the watch has no place to continue from. */
+static bool reread(struct watch *w, const struct history *old, uint64_t from, uint64_t to)
+{
+    for (uint64_t at = from; at < to; at++) {
+        const struct watch_event read = event_of(history_at(old, at));
+        struct watch_event again = {0};
+
+        if (is_wanted(w, history_at(old, at)) &&
+            (watch_read(w, &(uint64_t){UINT64_MAX}, &again) != WATCH_EVENT ||
+             again.deleted != read.deleted || again.kv.mod_revision != read.kv.mod_revision ||
+             span_order(again.kv.key, again.kv.key_size, read.kv.key, read.kv.key_size) != 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void watch_set_move(struct watch_set *set, const struct state *state)
+{
+    const struct history *old = set->history;
+    struct watch *w;
+
+    set->state = state;
+    set->history = state->history;
+    if (old == set->history) {
+        return;
+    }
+    TAILQ_FOREACH (w, &set->all, all_link) {
+        const uint64_t reached = is_idle(w) || w->next < old->oldest ? 0 : w->at;
+        const uint64_t next = revision_in(w, old) + 1;
+
+        w->group->quiet = set->history->end;
+        start_at(w, set->history, next);
+        if (w->is_lost || !reread(w, old, history_seek(old, next), reached)) {
+            w->is_lost = true;
+            start_at(w, set->history, next);
+            enqueue(w, &set->ready);
+        }
+    }
+}

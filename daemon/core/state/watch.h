@@ -1,0 +1,69 @@
+/* watch.h - watches: each gets every change in a span of keys once and in order, or is cancelled.
+ *
+ * A watch has no queue, only a position in the history. It is in one of three states:
+ *
+ *   idle    it has read everything. Changes of other keys cost nothing, and never cancel it
+ *   ready   it may have something to read. watch_take_ready() returns it once
+ *   taken   its owner calls watch_read() at its own pace, until the watch is idle again
+ *
+ * A watch passes revisions that the history lacks, if its keys are known not to have changed in them:
+ * from the summary (summary.h), or from the version of its one key. If that key has changed only once
+ * since its creation, this version is the missing event.
+ *
+ * Watches belong to one node, and are not replicated. They need level 2.
+ * Threads: that of the state. Ownership: the set owns its watches. */
+#ifndef RAFTD_CORE_STATE_WATCH_H
+#define RAFTD_CORE_STATE_WATCH_H
+
+#include "core/state/state.h"
+
+struct watch;
+
+struct watch_wish {
+    struct span span; /* is copied */
+    uint64_t start;   /* the first revision, which may be in the future; 0: the next one */
+    bool no_puts, no_deletes;
+    /* The span is the one key NAME/, and stands for the contestants of NAME (state_line). For the
+     * filters, a put that takes a key out of the line is a delete. Such a watch is for waking
+     * up: after a snapshot it is ready, but its events may lack a key that has left the line. */
+    bool is_line;
+    uint64_t token; /* the owner's */
+};
+
+/* If `start` is too old, a read says so. */
+struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish);
+void watch_close(struct watch *w); /* NULL is allowed */
+uint32_t watch_count(const struct watch_set *set);
+
+/* The token of the watch that has been ready for the longest time. False: none is ready. */
+bool watch_take_ready(struct watch_set *set, uint64_t *token);
+bool watch_any_ready(const struct watch_set *set);
+
+struct watch_event { /* borrows until the state changes */
+    bool deleted;
+    struct state_kv kv;       /* of a deleted key: only the key and mod_revision */
+    struct state_kv previous; /* version 0: there was none, or it is not known */
+};
+
+enum watch_found {
+    WATCH_EVENT,
+    WATCH_IDLE,
+    WATCH_LATER,     /* the budget is used up. The watch is ready again, after the others */
+    WATCH_CANCELLED, /* close it. A new one can start at state_history().oldest or later */
+};
+
+/* The next event. Each change that is examined before it takes 1 from the budget. */
+enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
+/* All events up to this revision were read. Some events of the next one may have been read, too. */
+uint64_t watch_revision(const struct watch *w);
+
+/* ---- For state.c ---- */
+
+struct watch_set *watch_set_new(const struct state *state);
+void watch_set_free(struct watch_set *set);
+void watch_set_notify(struct watch_set *set); /* after each history_add() */
+/* The watches continue in another state. It has the same history, or one with a later newest
+ * revision. The old history must still exist. */
+void watch_set_move(struct watch_set *set, const struct state *state);
+
+#endif

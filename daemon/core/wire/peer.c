@@ -1,0 +1,394 @@
+/* Messages between members, except those with files of their own (peer_*.c). */
+#include "core/wire/peer.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "core/wire/arena.h"
+#include "core/wire/peer_internal.h"
+
+/* ---- Forwarded writes ---- */
+
+static bool forward_is_valid(const Raftd__Peer__Forward *m, size_t payload_size)
+{
+    return m->node != 0 && field_is_number(m->incarnation) && m->seq > 0 &&
+           field_is_number(m->seq) && m->floor <= m->seq && m->seq - m->floor < STATE_WINDOW_MAX &&
+           field_is_number(m->session) && payload_size > 0 && payload_size <= STATE_REQUEST_MAX;
+}
+
+static void forward_encode(const struct peer_forward *f, struct buf *out)
+{
+    Raftd__Peer__Forward m = RAFTD__PEER__FORWARD__INIT;
+
+    m.node = f->request.node;
+    m.incarnation = f->request.incarnation;
+    m.seq = f->request.seq;
+    m.floor = f->request.floor;
+    m.session = f->session;
+    rd_assert(f->txn && forward_is_valid(&m, f->txn->size));
+    size_t at = peer_begin(RAFTD__PEER__ENVELOPE__BODY_FORWARD, &m.base, f->txn->size, out);
+    buf_put(out, f->txn->data, f->txn->size);
+    peer_end(out, at);
+}
+
+static int forward_decode(const Raftd__Peer__Forward *m, const struct frame *frame,
+                          struct peer_msg *out)
+{
+    if (!forward_is_valid(m, frame->payload_size)) {
+        return -RD_EPROTOCOL;
+    }
+    *out = (struct peer_msg){
+        .type = PEER_FORWARD,
+        .forward = {.request = {.node = m->node,
+                                .incarnation = m->incarnation,
+                                .seq = m->seq,
+                                .floor = m->floor},
+                    .session = m->session,
+                    .txn = blob_copy(frame->payload, frame->payload_size)},
+    };
+    return 0;
+}
+
+#define RESULT_FIELDS(X) X(succeeded) X(revision) X(index) X(term) X(actual) X(deleted)
+
+static bool forward_reply_is_valid(const Raftd__Peer__ForwardReply *m)
+{
+    return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
+           field_is_code(m->code) && field_is_number(m->revision) && field_is_number(m->index) &&
+           field_is_number(m->term) && field_is_number(m->actual) &&
+           field_is_number(m->free_bytes) && field_is_number(m->reserve_bytes) &&
+           m->n_lacking <= PEER_LACKING_MAX;
+}
+
+static void forward_reply_encode(const struct peer_forward_reply *r, struct buf *out)
+{
+    Raftd__Peer__ForwardReply m = RAFTD__PEER__FORWARD_REPLY__INIT;
+    struct peer_lacking lacking = r->lacking;
+
+    rd_assert(r->result.code <= 0);
+    m.incarnation = r->incarnation;
+    m.seq = r->seq;
+    m.code = (uint32_t)-r->result.code;
+    m.repeated_request = r->result.repeated;
+    COPY_FIELDS(RESULT_FIELDS, &m, &r->result);
+    m.disk_low = r->disk_low;
+    m.free_bytes = r->free_bytes;
+    m.reserve_bytes = r->reserve_bytes;
+    m.n_lacking = lacking.count;
+    m.lacking = lacking.ids;
+    rd_assert(forward_reply_is_valid(&m));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_FORWARD_REPLY, &m.base, 0, out));
+}
+
+static int forward_reply_decode(const Raftd__Peer__ForwardReply *m, const struct frame *frame,
+                                struct peer_msg *out)
+{
+    if (frame->payload_size > 0 || !forward_reply_is_valid(m)) {
+        return -RD_EPROTOCOL;
+    }
+    *out = (struct peer_msg){
+        .type = PEER_FORWARD_REPLY,
+        .forward_reply = {.incarnation = m->incarnation,
+                          .seq = m->seq,
+                          .result = {.code = -(int)m->code, .repeated = m->repeated_request != 0},
+                          .disk_low = m->disk_low != 0,
+                          .free_bytes = m->free_bytes,
+                          .reserve_bytes = m->reserve_bytes,
+                          .lacking.count = (uint32_t)m->n_lacking},
+    };
+    COPY_FIELDS(RESULT_FIELDS, &out->forward_reply.result, m);
+    for (size_t i = 0; i < m->n_lacking; i++) {
+        out->forward_reply.lacking.ids[i] = m->lacking[i];
+    }
+    return 0;
+}
+
+/* ---- Refusal ---- */
+
+static bool refusal_is_valid(const Raftd__Peer__Refusal *m)
+{
+    return m->code != 0 && field_text_fits(&m->why, PEER_WHY_SIZE) && field_is_uuid(&m->cluster) &&
+           field_is_number(m->index);
+}
+
+static void refusal_encode(const struct peer_refusal *r, struct buf *out)
+{
+    Raftd__Peer__Refusal m = RAFTD__PEER__REFUSAL__INIT;
+    struct peer_refusal copy = *r;
+
+    rd_assert(r->code < 0 && field_is_code((uint32_t)-r->code));
+    m.code = (uint32_t)-r->code;
+    m.why = field_mended(copy.why, sizeof copy.why);
+    if (r->code == -RD_EREMOVED) {
+        m.cluster = field_uuid(&r->cluster);
+        m.index = r->index;
+    }
+    rd_assert(refusal_is_valid(&m));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_REFUSAL, &m.base, 0, out));
+}
+
+static int refusal_decode(const Raftd__Peer__Refusal *m, const struct frame *frame,
+                          struct peer_msg *out)
+{
+    if (frame->payload_size > 0 || !refusal_is_valid(m)) {
+        return -RD_EPROTOCOL;
+    }
+    struct peer_refusal *r = mem_zalloc(sizeof *r);
+    /* It may come from a newer raftd: its sentence is more useful than its number. */
+    r->code = field_is_code(m->code) ? -(int)m->code : -RD_EPROTOCOL;
+    field_copy_text(&m->why, r->why);
+    if (r->code == -RD_EREMOVED) { /* with other codes they have no meaning */
+        r->cluster = field_copy_uuid(&m->cluster);
+        r->index = m->index;
+    }
+    *out = (struct peer_msg){.type = PEER_REFUSAL, .refusal = r};
+    return 0;
+}
+
+/* ---- Progress ---- */
+
+struct links_memory {
+    Raftd__Peer__Links m;
+    uint32_t down[PEER_LINKS_MAX], lasting[PEER_LINKS_MAX];
+};
+
+/* NULL: they are not known. */
+static Raftd__Peer__Links *links_encode(const struct peer_links *links, struct links_memory *memory)
+{
+    Raftd__Peer__Links *m = &memory->m;
+
+    raftd__peer__links__init(m);
+    m->membership = links->membership;
+    m->down = memory->down;
+    m->lasting = memory->lasting;
+    for (uint32_t i = 0; i < links->count; i++) {
+        *(links->lasting >> i & 1 ? &m->lasting[m->n_lasting++] : &m->down[m->n_down++]) =
+            links->ids[i];
+    }
+    return links->is_told ? m : NULL;
+}
+
+static bool links_are_valid(const Raftd__Peer__Links *m)
+{
+    return !m || (field_is_number(m->membership) && m->n_down + m->n_lasting <= PEER_LINKS_MAX);
+}
+
+static struct peer_links links_decode(const Raftd__Peer__Links *m)
+{
+    struct peer_links links = {.membership = m ? m->membership : 0, .is_told = m != NULL};
+
+    for (size_t i = 0; m && i < m->n_down + m->n_lasting; i++) {
+        links.lasting |= (uint32_t)(i >= m->n_down) << i;
+        links.ids[links.count++] = i < m->n_down ? m->down[i] : m->lasting[i - m->n_down];
+    }
+    return links;
+}
+
+static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *out)
+{
+    Raftd__Peer__ProgressAsk m = RAFTD__PEER__PROGRESS_ASK__INIT;
+    struct links_memory links;
+
+    rd_assert(a->seq > 0 && field_is_number(a->seq));
+    m.seq = a->seq;
+    m.links = links_encode(&a->links, &links);
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK, &m.base, 0, out));
+}
+
+static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct frame *frame,
+                               struct peer_msg *out)
+{
+    if (frame->payload_size > 0 || m->seq == 0 || !field_is_number(m->seq) ||
+        !links_are_valid(m->links)) {
+        return -RD_EPROTOCOL;
+    }
+    *out = (struct peer_msg){.type = PEER_PROGRESS_ASK,
+                             .progress_ask = {m->seq, links_decode(m->links)}};
+    return 0;
+}
+
+SAME(RAFT_LOW, RAFTD__PEER__ABILITY__ABILITY_LOW);
+SAME(RAFT_BEHIND, RAFTD__PEER__ABILITY__ABILITY_BEHIND);
+SAME(RAFT_NEEDS_SNAPSHOT, RAFTD__PEER__ABILITY__ABILITY_NEEDS_SNAPSHOT);
+SAME(RAFT_STALLED, RAFTD__PEER__ABILITY__ABILITY_STALLED);
+
+static bool member_progress_is_valid(const Raftd__Peer__MemberProgress *m)
+{
+    return m->id != 0 && field_is_number(m->match) && field_is_number(m->contact_ms) &&
+           field_is_number(m->silent_ms) && (m->heard || m->contact_ms == 0) &&
+           links_are_valid(m->links);
+}
+
+static bool progress_is_valid(const Raftd__Peer__Progress *m)
+{
+    if (m->seq == 0 || !field_is_number(m->seq) || !field_is_number(m->term) ||
+        !field_is_number(m->last) || m->n_members > RAFT_MEMBERS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < m->n_members; i++) {
+        if (!member_progress_is_valid(m->members[i])) {
+            return false;
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (m->members[k]->id == m->members[i]->id) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void progress_encode(const struct peer_progress *p, struct buf *out)
+{
+    Raftd__Peer__Progress m = RAFTD__PEER__PROGRESS__INIT;
+    Raftd__Peer__MemberProgress members[RAFT_MEMBERS_MAX];
+    Raftd__Peer__MemberProgress *pointers[RAFT_MEMBERS_MAX];
+    struct links_memory links[RAFT_MEMBERS_MAX];
+
+    rd_assert(p->members_count <= RAFT_MEMBERS_MAX);
+    for (uint32_t i = 0; i < p->members_count; i++) {
+        raftd__peer__member_progress__init(&members[i]);
+        members[i].id = p->members[i].id;
+        members[i].match = p->members[i].match;
+        members[i].heard = p->members[i].contact_ms != UINT64_MAX;
+        members[i].contact_ms = members[i].heard ? p->members[i].contact_ms : 0;
+        members[i].silent_ms = p->members[i].silent_ms;
+        members[i].disk = (Raftd__Peer__Disk)p->members[i].disk;
+        members[i].ability = (Raftd__Peer__Ability)p->members[i].ability;
+        members[i].links = links_encode(&p->members[i].links, &links[i]);
+        pointers[i] = &members[i];
+    }
+    m.seq = p->seq;
+    m.term = p->term;
+    m.last = p->last;
+    m.n_members = p->members_count;
+    m.members = pointers;
+    rd_assert(progress_is_valid(&m));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS, &m.base, 0, out));
+}
+
+static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *frame,
+                           struct peer_msg *out)
+{
+    if (frame->payload_size > 0 || !progress_is_valid(m)) {
+        return -RD_EPROTOCOL;
+    }
+    struct peer_progress *p = mem_zalloc(sizeof *p);
+    p->seq = m->seq;
+    p->term = m->term;
+    p->last = m->last;
+    p->members_count = (uint32_t)m->n_members;
+    for (uint32_t i = 0; i < p->members_count; i++) {
+        p->members[i].id = m->members[i]->id;
+        p->members[i].match = m->members[i]->match;
+        p->members[i].contact_ms = m->members[i]->heard ? m->members[i]->contact_ms : UINT64_MAX;
+        p->members[i].silent_ms = m->members[i]->silent_ms;
+        p->members[i].disk = peer_disk_unpack(m->members[i]->disk);
+        p->members[i].links = links_decode(m->members[i]->links);
+        uint32_t ability = (uint32_t)m->members[i]->ability;
+        p->members[i].ability = ability < RAFT_SILENT ? (enum raft_ability)ability : RAFT_BEHIND;
+    }
+    *out = (struct peer_msg){.type = PEER_PROGRESS, .progress = p};
+    return 0;
+}
+
+/* ---- Parts ---- */
+
+void peer_encode_part(const uint8_t *piece, size_t size, struct buf *out)
+{
+    Raftd__Peer__Part m = RAFTD__PEER__PART__INIT;
+
+    rd_assert(size > 0);
+    size_t at = peer_begin(RAFTD__PEER__ENVELOPE__BODY_PART, &m.base, size, out);
+    buf_put(out, piece, size);
+    peer_end(out, at);
+}
+
+/* ---- All messages ---- */
+
+void peer_encode(const struct peer_msg *msg, struct buf *out)
+{
+    rd_assert(msg->type >= PEER_HELLO && msg->type <= PEER_LEASES);
+    switch (msg->type) {
+    case PEER_HELLO:
+        peer_hello_encode(msg->hello, out);
+        return;
+    case PEER_RAFT:
+        peer_raft_encode(&msg->raft, out);
+        return;
+    case PEER_FORWARD:
+        forward_encode(&msg->forward, out);
+        return;
+    case PEER_FORWARD_REPLY:
+        forward_reply_encode(&msg->forward_reply, out);
+        return;
+    case PEER_REFUSAL:
+        refusal_encode(msg->refusal, out);
+        return;
+    case PEER_PROGRESS_ASK:
+        progress_ask_encode(&msg->progress_ask, out);
+        return;
+    case PEER_PROGRESS:
+        progress_encode(msg->progress, out);
+        return;
+    case PEER_CHANGE:
+        peer_change_encode(msg->change, out);
+        return;
+    case PEER_CHANGE_REPLY:
+        peer_change_reply_encode(msg->change_reply, out);
+        return;
+    case PEER_LEASES:
+        peer_leases_encode(msg->leases, out);
+        return;
+    }
+}
+
+static int body_decode(const Raftd__Peer__Envelope *e, const struct frame *frame,
+                       struct peer_msg *out)
+{
+    bool is_summed = e->sum_presence_case == RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
+
+    switch (e->body_case) {
+    case RAFTD__PEER__ENVELOPE__BODY_HELLO:
+        return peer_hello_decode(e->hello, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_RAFT:
+        return peer_raft_decode(e->raft, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_FORWARD:
+        return forward_decode(e->forward, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_FORWARD_REPLY:
+        return forward_reply_decode(e->forward_reply, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_REFUSAL:
+        return refusal_decode(e->refusal, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK:
+        return progress_ask_decode(e->progress_ask, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_PROGRESS:
+        return progress_decode(e->progress, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_CHANGE:
+        return peer_change_decode(e->change, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY:
+        return peer_change_reply_decode(e->change_reply, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_LEASES:
+        return peer_leases_decode(e->leases, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_PART: /* every version with parts also has checksums */
+        return is_summed && frame->payload_size > 0 ? PEER_IS_PART : -RD_EPROTOCOL;
+    case RAFTD__PEER__ENVELOPE__BODY__NOT_SET:
+    case _RAFTD__PEER__ENVELOPE__BODY__CASE_IS_INT_SIZE:
+        break; /* not known here */
+    }
+    return -RD_EPROTOCOL;
+}
+
+int peer_decode(const struct frame *frame, struct peer_msg *out)
+{
+    struct arena arena;
+
+    arena_init(&arena, arena_cap(frame->header_size));
+    const Raftd__Peer__Envelope *e =
+        arena_unpack(&arena, &raftd__peer__envelope__descriptor, frame);
+    int err = e ? peer_sum_check(frame, e) : -RD_EPROTOCOL;
+    err = err ? err : body_decode(e, frame, out);
+    if (err == 0) {
+        out->is_summed = e->sum_presence_case == RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
+    }
+    arena_done(&arena);
+    return err;
+}

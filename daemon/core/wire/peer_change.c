@@ -1,0 +1,118 @@
+/* Changes of the membership or of the leader, and the replies. One set of rules serves both
+ * directions: what this node refuses from others, it never sends (asserted). */
+#include "base/check.h"
+#include "base/err.h"
+#include "core/wire/peer_internal.h"
+
+SAME(PEER_CHANGE_ADD, RAFTD__PEER__CHANGE_KIND__ADD);
+SAME(PEER_CHANGE_PROMOTE, RAFTD__PEER__CHANGE_KIND__PROMOTE);
+SAME(PEER_CHANGE_DEMOTE, RAFTD__PEER__CHANGE_KIND__DEMOTE);
+SAME(PEER_CHANGE_REMOVE, RAFTD__PEER__CHANGE_KIND__REMOVE);
+SAME(PEER_CHANGE_TRANSFER, RAFTD__PEER__CHANGE_KIND__TRANSFER);
+SAME(PEER_CHANGE_ADDRESS, RAFTD__PEER__CHANGE_KIND__ADDRESS);
+SAME(PEER_CHANGE_INVITE, RAFTD__PEER__CHANGE_KIND__INVITE);
+SAME(PEER_CHANGE_DIALLING, RAFTD__PEER__CHANGE_STEP__DIALLING);
+SAME(PEER_CHANGE_COMMITTING, RAFTD__PEER__CHANGE_STEP__COMMITTING);
+SAME(PEER_CHANGE_CATCHING_UP, RAFTD__PEER__CHANGE_STEP__CATCHING_UP);
+SAME(PEER_CHANGE_HANDING_OVER, RAFTD__PEER__CHANGE_STEP__HANDING_OVER);
+SAME(PEER_CHANGE_DONE, RAFTD__PEER__CHANGE_STEP__DONE);
+SAME(PEER_CHANGE_REFUSED, RAFTD__PEER__CHANGE_STEP__REFUSED);
+SAME(0, RAFTD__PEER__ROLE__NO_MEMBER);
+SAME(RAFT_LEARNER, RAFTD__PEER__ROLE__LEARNER);
+SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
+#undef SAME
+
+/* ---- The change ---- */
+
+#define CHANGE_FIELDS(X)                                                                           \
+    X(incarnation) X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force)
+
+static bool change_is_valid(const Raftd__Peer__Change *m)
+{
+    int kind = (int)m->kind; /* any value may arrive, so compare it as a number */
+
+    return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
+           kind >= PEER_CHANGE_ADD && kind <= PEER_CHANGE_INVITE &&
+           (m->id != 0 || kind == PEER_CHANGE_TRANSFER) && field_is_number(m->term) &&
+           field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
+           field_text_fits(&m->name, PEER_NAME_SIZE) &&
+           (m->address.len > 0) == (kind == PEER_CHANGE_ADD || kind >= PEER_CHANGE_ADDRESS);
+}
+
+void peer_change_encode(const struct peer_change *c, struct buf *out)
+{
+    Raftd__Peer__Change m = RAFTD__PEER__CHANGE__INIT;
+    struct peer_change copy = *c;
+
+    COPY_FIELDS(CHANGE_FIELDS, &m, c);
+    m.kind = (Raftd__Peer__ChangeKind)c->kind;
+    m.address = field_mended(copy.address, sizeof copy.address);
+    m.name = field_mended(copy.name, sizeof copy.name);
+    rd_assert(change_is_valid(&m));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE, &m.base, 0, out));
+}
+
+int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
+                       struct peer_msg *out)
+{
+    if (frame->payload_size > 0 || !change_is_valid(m)) {
+        return -RD_EPROTOCOL;
+    }
+    struct peer_change *c = mem_zalloc(sizeof *c);
+    COPY_FIELDS(CHANGE_FIELDS, c, m);
+    c->kind = (enum peer_change_kind)m->kind;
+    field_copy_text(&m->address, c->address);
+    field_copy_text(&m->name, c->name);
+    *out = (struct peer_msg){.type = PEER_CHANGE, .change = c};
+    return 0;
+}
+
+/* ---- The reply ---- */
+
+#define REPLY_FIELDS(X)                                                                            \
+    X(incarnation) X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms)
+
+static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
+{
+    int step = (int)m->step;
+    int role = (int)m->role;
+
+    return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
+           step >= PEER_CHANGE_DIALLING && step <= PEER_CHANGE_REFUSED &&
+           (m->code != 0) == (step == PEER_CHANGE_REFUSED) && field_is_number(m->index) &&
+           role >= RAFTD__PEER__ROLE__NO_MEMBER && role <= RAFT_VOTER &&
+           field_is_number(m->match) && field_is_number(m->last) && field_is_number(m->term) &&
+           field_text_fits(&m->why, PEER_WHY_SIZE);
+}
+
+void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out)
+{
+    Raftd__Peer__ChangeReply m = RAFTD__PEER__CHANGE_REPLY__INIT;
+    struct peer_change_reply copy = *r;
+
+    rd_assert(r->code <= 0 && field_is_code((uint32_t)-r->code));
+    COPY_FIELDS(REPLY_FIELDS, &m, r);
+    m.step = (Raftd__Peer__ChangeStep)r->step;
+    m.code = (uint32_t)-r->code;
+    m.role = (Raftd__Peer__Role)r->role;
+    m.why = field_mended(copy.why, sizeof copy.why);
+    rd_assert(reply_is_valid(&m));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
+}
+
+int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct frame *frame,
+                             struct peer_msg *out)
+{
+    if (frame->payload_size > 0 || !reply_is_valid(m)) {
+        return -RD_EPROTOCOL;
+    }
+    struct peer_change_reply *r = mem_zalloc(sizeof *r);
+    COPY_FIELDS(REPLY_FIELDS, r, m);
+    r->step = (enum peer_change_step)m->step;
+    /* A newer leader may know more error numbers. Its sentence says what is wrong. */
+    r->code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID;
+    r->role = (enum raft_role)m->role;
+    field_copy_text(&m->why, r->why);
+    *out = (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = r};
+    return 0;
+}

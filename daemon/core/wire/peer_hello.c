@@ -1,0 +1,228 @@
+/* The hello: the identity of the sender, and what it knows of the other members. */
+#include "base/check.h"
+#include "base/err.h"
+#include "core/wire/peer_internal.h"
+
+/* A frame fits the longest hello without bindings, and the longest one without the member list.
+ * If both together do not fit, the encoder omits the list, then names of other members, and then
+ * the URL. Each field has 3 bytes of tag and length. */
+enum {
+    HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
+                     PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
+                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5) + (2 + 9),
+    HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
+    HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
+    HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
+    HELLO_FOUND_MAX = PEER_FOUND_MAX * (4 + 6 + 3 + RAFT_ADDRESS_SIZE - 1),
+};
+_Static_assert(HELLO_REST_MAX + HELLO_LIST_MAX + PEER_URL_SIZE + 3 <= FRAME_HELLO_MAX,
+               "a founder's hello fits");
+_Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HELLO_MAX,
+               "a member's hello fits");
+
+/* clang-format off */
+#define HELLO_FIELDS(X) \
+    X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
+    X(session) X(membership_index)
+/* clang-format on */
+
+static bool binding_is_valid(const Raftd__Peer__Binding *b)
+{
+    return b->id != 0 && field_is_uuid(&b->store) && field_is_number(b->seen_term) &&
+           field_is_number(b->seen_index) && b->seen_log_term <= b->seen_term &&
+           field_text_fits(&b->name, PEER_NAME_SIZE) && field_is_number(b->name_session) &&
+           field_is_number(b->name_incarnation);
+}
+
+static bool bindings_are_valid(const Raftd__Peer__Hello *m)
+{
+    for (size_t i = 0; i < m->n_bindings; i++) {
+        if (!binding_is_valid(m->bindings[i])) {
+            return false;
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (m->bindings[k]->id == m->bindings[i]->id) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool found_is_valid(const Raftd__Peer__Hello *m)
+{
+    for (size_t i = 0; i < m->n_found; i++) {
+        const Raftd__Peer__Found *f = m->found[i];
+        if (f->id == 0 || f->address.len == 0 || !field_text_fits(&f->address, RAFT_ADDRESS_SIZE)) {
+            return false;
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (m->found[k]->id == f->id) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool hello_is_valid(const Raftd__Peer__Hello *m)
+{
+    return field_is_uuid(&m->cluster) && m->id != 0 && m->store.len > 0 &&
+           field_is_uuid(&m->store) && field_is_number(m->incarnation) &&
+           field_is_number(m->session) && field_is_number(m->membership_index) &&
+           m->protocol_min > 0 && m->protocol_min <= m->protocol_max &&
+           m->protocol_max <= UINT16_MAX && field_text_fits(&m->name, PEER_NAME_SIZE) &&
+           field_text_fits(&m->uri, PEER_URI_SIZE) &&
+           field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
+           field_text_fits(&m->api_url, PEER_URL_SIZE) &&
+           field_text_fits(&m->version, PEER_VERSION_SIZE) &&
+           field_text_fits(&m->cluster_name, PEER_NAME_SIZE) &&
+           field_text_fits(&m->member_list, PEER_MEMBER_LIST_SIZE) &&
+           m->n_bindings <= RAFT_MEMBERS_MAX && bindings_are_valid(m) &&
+           m->n_found <= PEER_FOUND_MAX && found_is_valid(m);
+}
+
+static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
+{
+    raftd__peer__binding__init(to);
+    to->id = from->id;
+    to->store = field_uuid(&from->store);
+    to->seen_process = from->seen.process;
+    to->seen_term = from->seen.term;
+    to->seen_index = from->seen.index;
+    to->seen_log_term = from->seen.log_term;
+    to->seen_vote = from->seen.voted;
+    to->name = field_mended(from->name.text, sizeof from->name.text);
+    to->name_session = from->name.session;
+    to->name_incarnation = from->name.incarnation;
+}
+
+static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding *to)
+{
+    to->id = from->id;
+    to->store = field_copy_uuid(&from->store);
+    to->seen = (struct peer_memory){.process = from->seen_process,
+                                    .term = from->seen_term,
+                                    .index = from->seen_index,
+                                    .log_term = from->seen_log_term,
+                                    .voted = from->seen_vote != 0};
+    field_copy_text(&from->name, to->name.text);
+    to->name.session = from->name_session;
+    to->name.incarnation = from->name_incarnation;
+}
+
+static void hello_pack(struct peer_hello *h, struct buf *out)
+{
+    Raftd__Peer__Hello m = RAFTD__PEER__HELLO__INIT;
+    Raftd__Peer__Binding bindings[RAFT_MEMBERS_MAX];
+    Raftd__Peer__Binding *pointers[RAFT_MEMBERS_MAX];
+
+    Raftd__Peer__Found found[PEER_FOUND_MAX];
+    Raftd__Peer__Found *found_pointers[PEER_FOUND_MAX];
+
+    rd_assert(h->bindings_count <= RAFT_MEMBERS_MAX && h->found_count <= PEER_FOUND_MAX);
+    for (uint32_t i = 0; i < h->bindings_count; i++) {
+        binding_pack(&h->bindings[i], &bindings[i]);
+        pointers[i] = &bindings[i];
+    }
+    for (uint32_t i = 0; i < h->found_count; i++) {
+        raftd__peer__found__init(&found[i]);
+        found[i].id = h->found[i].id;
+        found[i].address = field_mended(h->found[i].address, sizeof h->found[i].address);
+        found_pointers[i] = &found[i];
+    }
+    m.cluster = field_uuid(&h->cluster);
+    COPY_FIELDS(HELLO_FIELDS, &m, h);
+    m.store = field_uuid(&h->store);
+    m.protocol_min = h->protocol_min;
+    m.protocol_max = h->protocol_max;
+    m.disk = (Raftd__Peer__Disk)h->disk;
+    m.name = field_mended(h->name, sizeof h->name);
+    m.uri = field_mended(h->uri, sizeof h->uri);
+    m.api_url = field_mended(h->api_url, sizeof h->api_url);
+    m.address = field_mended(h->address, sizeof h->address);
+    m.version = field_mended(h->version, sizeof h->version);
+    m.cluster_name = field_mended(h->cluster_name, sizeof h->cluster_name);
+    m.member_list = field_mended(h->member_list, sizeof h->member_list);
+    m.n_bindings = h->bindings_count;
+    m.bindings = pointers;
+    m.n_found = h->found_count;
+    m.found = found_pointers;
+    rd_assert(hello_is_valid(&m));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_HELLO, &m.base, 0, out));
+}
+
+static bool omit_text(char *text)
+{
+    bool had_one = text[0] != 0;
+
+    text[0] = 0;
+    return had_one;
+}
+
+/* Each sender begins at another member, so that a receiver gets from one what another omits. */
+static bool omit_name(struct peer_hello *h, bool is_linked)
+{
+    for (uint32_t i = 0; i < h->bindings_count; i++) {
+        struct peer_binding *b = &h->bindings[(h->id % h->bindings_count + i) % h->bindings_count];
+
+        if (b->is_linked == is_linked &&
+            (b->name.text[0] || b->name.session || b->name.incarnation)) {
+            b->name = (struct peer_name){0};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node with bindings is in a cluster, and its list is ignored. */
+static bool omit_next(struct peer_hello *h)
+{
+    return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||
+           omit_text(h->api_url);
+}
+
+void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
+{
+    struct peer_hello copy = *hello;
+    size_t at = out->size;
+
+    hello_pack(&copy, out);
+    while (out->size - at > FRAME_HELLO_MAX && omit_next(&copy)) {
+        out->size = at;
+        hello_pack(&copy, out);
+    }
+    rd_assert(out->size - at <= FRAME_HELLO_MAX);
+}
+
+int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, struct peer_msg *out)
+{
+    if (frame->total > FRAME_HELLO_MAX || frame->payload_size > 0 || !hello_is_valid(m)) {
+        return -RD_EPROTOCOL;
+    }
+    struct peer_hello *h = mem_zalloc(sizeof *h);
+    h->cluster = field_copy_uuid(&m->cluster);
+    COPY_FIELDS(HELLO_FIELDS, h, m);
+    h->store = field_copy_uuid(&m->store);
+    h->protocol_min = (uint16_t)m->protocol_min;
+    h->protocol_max = (uint16_t)m->protocol_max;
+    h->disk = peer_disk_unpack(m->disk);
+    field_copy_text(&m->name, h->name);
+    field_copy_text(&m->uri, h->uri);
+    field_copy_text(&m->api_url, h->api_url);
+    field_copy_text(&m->address, h->address);
+    field_copy_text(&m->version, h->version);
+    field_copy_text(&m->cluster_name, h->cluster_name);
+    field_copy_text(&m->member_list, h->member_list);
+    h->bindings_count = (uint32_t)m->n_bindings;
+    for (size_t i = 0; i < m->n_bindings; i++) {
+        binding_unpack(m->bindings[i], &h->bindings[i]);
+    }
+    h->found_count = (uint32_t)m->n_found;
+    for (size_t i = 0; i < m->n_found; i++) {
+        h->found[i].id = m->found[i]->id;
+        field_copy_text(&m->found[i]->address, h->found[i].address);
+    }
+    *out = (struct peer_msg){.type = PEER_HELLO, .hello = h};
+    return 0;
+}

@@ -1,0 +1,284 @@
+/* The socket, and its connections: accepted, drained and freed. */
+#include <grp.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/units.h"
+#include "core/call/calls.h"
+#include "ports/admin/internal.h"
+
+/* ---- Connections ---- */
+
+static bool is_answered(const struct admin_conn *c)
+{
+    return c->calls_open == 0 && c->out_sent == c->out.size;
+}
+
+/* Watches end when the client closes its side, but not when this raftd does. */
+static bool goes_on(const struct admin_conn *c)
+{
+    return c->admin->draining && c->watches_open + c->streams_open > 0;
+}
+
+/* After the replies, it reads again where a limit is no longer reached, and closes connections that
+ * are done. */
+void admin_flush(struct admin *a)
+{
+    replies_flush(a);
+    for (struct admin_conn *c = LIST_FIRST(&a->stalled), *next; c; c = next) {
+        next = LIST_NEXT(c, stalled_link);
+        if (c->ending || c->doomed) {
+            continue;
+        }
+        requests_go_on(c);
+        if (c->input_ended && is_answered(c) && !goes_on(c)) {
+            admin_conn_doom(c);
+        }
+    }
+}
+
+static void refuse_connection(int fd, const char *why)
+{
+    struct buf reply = BUF_INIT;
+
+    if (admin_reply_put(&reply, 0, -RD_ETOO_LARGE, false, 0, why, NULL, 0) == 0) {
+        /* into an empty socket buffer; a lost reply does not matter */
+        (void)send(fd, reply.data, reply.size, MSG_NOSIGNAL);
+    }
+    buf_done(&reply);
+    (void)close(fd);
+}
+
+static bool accepted(void *admin, int fd, const struct sockaddr *from)
+{
+    struct admin *a = admin;
+    struct credentials who;
+    char why[ADMIN_REFUSAL_SIZE];
+
+    (void)from;
+    if (credentials_get(fd, &who)) {
+        (void)close(fd);
+        return true;
+    }
+    struct admin_conn *c = mem_zalloc(sizeof *c);
+    c->admin = a;
+    c->fd = fd;
+    c->who = who;
+    c->may_change = credentials_allow(&who, &a->policy, ADMIN_CHANGE);
+    if (!places_take(c, why)) {
+        credentials_done(&who);
+        mem_free(c);
+        refuse_connection(fd, why);
+        return true;
+    }
+    c->number = ++a->conns_ever;
+    LIST_INIT(&c->calls);
+    c->read_event = event_new(a->base, fd, EV_READ | EV_PERSIST, requests_read_cb, c);
+    c->write_event = event_new(a->base, fd, EV_WRITE, replies_write_cb, c);
+    rd_assert(c->read_event && c->write_event);
+    LIST_INSERT_HEAD(&a->conns, c, link);
+    a->conns_count++;
+    if (event_add(c->read_event, NULL)) {
+        admin_conn_doom(c);
+    }
+    if (a->draining) {
+        (void)shutdown(fd, SHUT_RD);
+    }
+    return true;
+}
+
+void admin_drain(struct admin *a)
+{
+    struct admin_conn *c;
+
+    a->draining = true;
+    unix_socket_remove(&a->file); /* clients that are connecting are still accepted */
+    LIST_FOREACH (c, &a->conns, link) {
+        c->spared = a->ops.holds(a->ops.server, c->number);
+        if (!c->spared) {
+            (void)shutdown(c->fd, SHUT_RD); /* what is in the socket can still be read */
+        }
+    }
+}
+
+static bool hears_nothing_more(const struct admin_conn *c)
+{
+    const struct admin_ops *ops = &c->admin->ops;
+
+    return c->input_ended || (c->spared && !ops->holds(ops->server, c->number));
+}
+
+void admin_drop_slow_streams(struct admin *a)
+{
+    struct admin_conn *c;
+
+    LIST_FOREACH (c, &a->conns, link) {
+        if (c->blocked && c->streams_open > 0 && c->calls_open == 0) {
+            admin_conn_doom(c);
+        }
+    }
+}
+
+bool admin_is_drained(const struct admin *a)
+{
+    struct pollfd waiting = {.fd = a->listener->fds[0], .events = POLLIN};
+    const struct admin_conn *c;
+
+    LIST_FOREACH (c, &a->conns, link) {
+        if (!c->doomed && !(hears_nothing_more(c) && is_answered(c))) {
+            return false;
+        }
+    }
+    return poll(&waiting, 1, 0) == 0;
+}
+
+static void conn_free(struct admin_conn *c)
+{
+    struct admin *a = c->admin;
+    struct admin_call *call;
+
+    while ((call = LIST_FIRST(&c->calls)) != NULL) {
+        if (call->native) {
+            calls_drop(call->native);
+        } else {
+            a->ops.cancel(a->ops.server, call);
+        }
+        admin_call_close(call);
+    }
+    if (c->dirty) {
+        TAILQ_REMOVE(&a->dirty, c, dirty_link);
+    }
+    requests_dequeue(c);
+    if (c->paused || c->input_ended) {
+        LIST_REMOVE(c, stalled_link);
+    }
+    if (c->doomed) {
+        LIST_REMOVE(c, doomed_link);
+    }
+    places_leave(c);
+    LIST_REMOVE(c, link);
+    a->conns_count--;
+    event_free(c->read_event);
+    event_free(c->write_event);
+    (void)close(c->fd);
+    credentials_done(&c->who);
+    buf_done(&c->in);
+    buf_done(&c->out);
+    mem_free(c);
+}
+
+void admin_reap(struct admin *a)
+{
+    while (!LIST_EMPTY(&a->doomed)) {
+        conn_free(LIST_FIRST(&a->doomed));
+    }
+}
+
+uint32_t admin_connections(const struct admin *a)
+{
+    return a->conns_count;
+}
+
+/* ---- The socket ---- */
+
+/* A name goes before a number, as for chgrp. */
+static bool find_group(const char *name, gid_t *out)
+{
+    char space[16384];
+    struct group entry;
+    struct group *found = NULL;
+    uint64_t number = 0;
+
+    if (getgrnam_r(name, &entry, space, sizeof space, &found) == 0 && found) {
+        number = entry.gr_gid;
+    } else if (units_parse_number(name, 0, UINT32_MAX - 1, &number)) {
+        return false;
+    }
+    *out = (gid_t)number;
+    return true;
+}
+
+static int open_listener(struct admin *a, const struct admin_config *config)
+{
+    static struct listener_kind kind = {.room = "admin", .backlog = ADMIN_BACKLOG};
+    const struct unix_socket_config local = {.option = "[admin] socket",
+                                             .path = config->socket_path,
+                                             .mode = config->mode,
+                                             .group_set = a->policy.group_set,
+                                             .group = a->policy.group};
+    int fd = -1;
+    int code = unix_socket_bind(&local, &a->file, &fd);
+
+    if (code) {
+        return code;
+    }
+    a->listener = listener_open(a->base, &kind, accepted, a);
+    code = listener_add(a->listener, fd);
+    if (code) {
+        log_error("admin", "cannot listen on the admin socket",
+                  LOG_STR("socket", config->socket_path), LOG_STR("why", err_text(code)));
+        return -RD_ECONFIG;
+    }
+    listener_start(a->listener);
+    return 0;
+}
+
+static void set_policy(struct admin *a, const char *group)
+{
+    a->policy.daemon_uid = geteuid();
+    if (!*group) {
+        return;
+    }
+    a->policy.group_set = find_group(group, &a->policy.group);
+    if (!a->policy.group_set) {
+        log_warning("admin",
+                    "the group of [admin] does not exist: only root and raftd's own user may "
+                    "change things",
+                    LOG_STR("group", group));
+    }
+}
+
+int admin_open(struct event_base *base, const struct admin_config *config,
+               const struct admin_ops *ops, struct admin **out)
+{
+    struct admin *a = mem_zalloc(sizeof *a);
+    a->base = base;
+    a->ops = *ops;
+    LIST_INIT(&a->conns);
+    TAILQ_INIT(&a->dirty);
+    TAILQ_INIT(&a->queue);
+    places_init(a, config);
+    set_policy(a, config->group);
+    int code = open_listener(a, config);
+    if (code) {
+        admin_close(a);
+        return code;
+    }
+    *out = a;
+    return 0;
+}
+
+void admin_close(struct admin *a)
+{
+    if (!a) {
+        return;
+    }
+    unix_socket_remove(&a->file);
+    listener_free(a->listener);
+    while (!LIST_EMPTY(&a->conns)) {
+        conn_free(LIST_FIRST(&a->conns));
+    }
+    mem_cache_done(&a->blocks);
+    mem_free(a);
+}
+
+bool admin_group(const struct admin *a, gid_t *out)
+{
+    *out = a->policy.group;
+    return a->policy.group_set;
+}

@@ -1,0 +1,40 @@
+/* credentials.h - the user at the other end of the admin socket, and what this user may do.
+ *
+ * The kernel tells uid, pid and groups as they were when the client connected (unix(7)).
+ * Threads: loop thread only. Ownership: credentials own their groups until credentials_done(). */
+#ifndef RAFTD_PORTS_ADMIN_CREDENTIALS_H
+#define RAFTD_PORTS_ADMIN_CREDENTIALS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+enum admin_permission {
+    ADMIN_DENY = 0,   /* a row without a permission: always refused */
+    ADMIN_ASK = 1,    /* every local user: which node leads */
+    ADMIN_CHANGE = 2, /* data and changes: root, the daemon's own user, the group */
+};
+
+struct credentials {
+    uid_t uid;
+    gid_t gid;
+    pid_t pid;
+    gid_t *groups; /* supplementary; owned */
+    uint32_t groups_count;
+};
+
+struct credentials_policy { /* users that may make changes, besides root */
+    uid_t daemon_uid;
+    bool group_set;
+    gid_t group;
+};
+
+/* Asks the kernel. 0, or -errno: close the connection; there is nothing to free. Without
+ * SO_PEERGROUPS in the kernel there are no supplementary groups. */
+int credentials_get(int fd, struct credentials *out);
+void credentials_done(struct credentials *c);
+
+bool credentials_allow(const struct credentials *c, const struct credentials_policy *policy,
+                       enum admin_permission wanted);
+
+#endif

@@ -1,0 +1,173 @@
+/* internal.h - struct admin, for the files of this directory only.
+ *
+ * A callback frees nothing. It marks a connection that ends as `doomed`; admin_reap() cancels
+ * its calls and frees it. */
+#ifndef RAFTD_PORTS_ADMIN_INTERNAL_H
+#define RAFTD_PORTS_ADMIN_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "base/mem.h"
+#include "base/mono.h"
+#include "net/listener.h"
+#include "net/unix_socket.h"
+#include "ports/admin/admin.h"
+#include "ports/admin/credentials.h"
+
+enum {
+    ADMIN_OPEN_MAX = 4000,     /* open calls of all connections, without watches */
+    ADMIN_REQUESTS_MAX = 256,  /* per turn, of all connections; the others wait for the next turn */
+    ADMIN_WATCHES_MAX = 4,     /* per connection */
+    ADMIN_SMALL_INPUT = 1024,  /* bytes. Such a client may have one call beyond ADMIN_OPEN_MAX */
+    ADMIN_SIDECARS_SURE = 256, /* have room, however few descriptors there are */
+    ADMIN_GUESTS_MAX = 256,
+    ADMIN_GUESTS_PER_UID = 64, /* of one user without permission for changes */
+    ADMIN_USERS = 4096,        /* users are counted in a table, so two may share a number */
+    ADMIN_BACKLOG = 4096,      /* after a restart, all sidecars connect at once */
+    ADMIN_REFUSAL_SIZE = 192,
+    ADMIN_OUTPUT_MAX = 8 << 20,     /* unread replies: above it, the client is disconnected */
+    ADMIN_OUTPUT_PAUSE = 256 << 10, /* unread replies: above it, no more requests are read */
+    /* Large output buffers of connections with streams. Above it, no events are sent, and such a
+     * connection is closed if its client reads nothing for ADMIN_CROWDED_MS. */
+    ADMIN_STREAM_BYTES_MAX = 64 << 20,
+    ADMIN_CROWDED_MS = 1000,
+    ADMIN_READ_SIZE = 64 << 10, /* one recv */
+    /* from users without permission for changes, whose requests are small */
+    ADMIN_ASK_FRAME_MAX = 16 << 10,
+    ADMIN_ASK_BUFFER_SIZE = 4 << 10, /* one recv from them, and a buffer that is kept for them */
+    ADMIN_ASK_UNREAD_MAX = 64 << 20, /* buffers of all those whose socket is full */
+    ADMIN_ENDING_MS = 3000,          /* time for a client to read why it is disconnected */
+    ADMIN_LOG_LINES_MAX = 20,        /* on misbehaving clients, per second; more are only counted */
+    ADMIN_TIMEOUT_DEFAULT_MS = 10000, /* for a request without a time-out */
+    ADMIN_TIMEOUT_MAX_MS = 3600 * 1000,
+};
+
+struct admin_conn {
+    LIST_ENTRY(admin_conn) link;         /* admin->conns */
+    TAILQ_ENTRY(admin_conn) dirty_link;  /* admin->dirty, while `dirty` */
+    TAILQ_ENTRY(admin_conn) queue_link;  /* admin->queue, while `queued` */
+    TAILQ_ENTRY(admin_conn) guest_link;  /* admin->places.guests, while `is_guest` */
+    LIST_ENTRY(admin_conn) stalled_link; /* admin->stalled, while `paused` or `input_ended` */
+    LIST_ENTRY(admin_conn) doomed_link;  /* admin->doomed, while `doomed` */
+    struct admin *admin;
+    uint64_t number; /* counts up from 1 */
+    int fd;
+    struct event *read_event, *write_event;
+    struct credentials who;
+    struct origin origin;
+    bool may_change;
+    bool is_guest;
+    bool has_spoken;  /* raftd has read from it */
+    bool dirty;       /* has output for admin_flush() */
+    bool blocked;     /* the socket is full; write_event is set */
+    bool queued;      /* `in` may have whole frames for admin_take() */
+    bool paused;      /* not read, because of a limit */
+    bool holds;       /* has sent `hold` */
+    bool spared;      /* not closed by admin_drain(): its `release` is still expected */
+    bool input_ended; /* the client closed its sending side, and still reads */
+    bool ending;      /* broke the protocol: closed after the last reply, or at ends_at */
+    bool doomed;      /* freed by the next admin_reap() */
+    mono_ms ends_at;  /* while `ending` */
+    struct buf in;    /* received and not parsed: less than a frame and ADMIN_READ_SIZE */
+    struct buf out;
+    /* the part of `out` that was sent; always less than half of it while `blocked` */
+    size_t out_sent;
+    size_t stream_bytes; /* its part of admin->stream_bytes */
+    size_t unread_bytes; /* its part of admin->unread_bytes */
+    LIST_HEAD(, admin_call) calls;
+    const struct admin_call *waits_for; /* no request is taken until this one is answered */
+    uint32_t calls_open;                /* without watches */
+    uint32_t watches_open, streams_open;
+};
+
+struct admin_call {
+    LIST_ENTRY(admin_call) link; /* conn->calls */
+    struct admin_conn *conn;
+    uint64_t id;         /* as the client numbered it */
+    uint64_t token;      /* as the server numbered it */
+    struct call *native; /* NULL: the server answers it */
+    const void *detail;
+    enum admin_kind kind;
+};
+
+struct admin_counts {
+    uint32_t residents, guests;
+};
+
+struct admin_places {
+    struct client_limit limits[ADMIN_LIMITS];
+    const char *advice;              /* for more sidecars */
+    uint64_t descriptors;            /* client_limit_descriptors() */
+    TAILQ_HEAD(, admin_conn) guests; /* the first one has been silent for the longest time */
+    struct admin_counts all;
+    struct admin_counts of_user[ADMIN_USERS]; /* without permission for changes */
+};
+
+struct admin {
+    struct event_base *base;
+    struct admin_ops ops;
+    struct credentials_policy policy;
+    struct listener *listener;
+    bool draining;
+    struct unix_socket_file file;
+    LIST_HEAD(, admin_conn) conns, stalled, doomed;
+    struct admin_places places;
+    TAILQ_HEAD(, admin_conn) dirty;
+    TAILQ_HEAD(, admin_conn) queue; /* requests are taken from these next, in this order */
+    struct mem_cache blocks;        /* of calls */
+    uint64_t conns_ever;
+    uint32_t conns_count;
+    uint32_t conns_queued;
+    uint32_t calls_open;
+    size_t stream_bytes; /* for ADMIN_STREAM_BYTES_MAX */
+    size_t unread_bytes; /* for ADMIN_ASK_UNREAD_MAX */
+    struct {
+        mono_ms since;
+        uint32_t lines;
+        uint64_t dropped; /* lines suppressed since the last one */
+    } log;
+    uint8_t read_buffer[ADMIN_READ_SIZE];
+};
+
+/* ---- replies.c ---- */
+
+/* Counts the new call against the limits. */
+struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind);
+void admin_call_close(struct admin_call *call);
+/* A reply to a request that has no call. */
+void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *message);
+/* The input cannot be parsed further: send the reason, then close the connection. */
+void admin_conn_end(struct admin_conn *c, int code, const char *why);
+/* The same without a line in the log. */
+void admin_conn_dismiss(struct admin_conn *c, int code, const char *why);
+void admin_conn_doom(struct admin_conn *c);
+bool admin_is_crowded(const struct admin *a); /* see ADMIN_STREAM_BYTES_MAX */
+/* May a line on a client be logged now? The limit keeps a misbehaving client from filling the
+ * log. True: `*dropped` lines before it were suppressed. */
+bool admin_may_log(struct admin *a, uint64_t *dropped);
+void replies_write_cb(evutil_socket_t fd, short what, void *conn); /* the socket can take more */
+void replies_flush(struct admin *a);
+
+/* ---- places.c ---- */
+
+void places_init(struct admin *a, const struct admin_config *config);
+bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]); /* false: there is none */
+void places_leave(struct admin_conn *c);
+void places_note_request(struct admin_conn *c, bool renews);   /* a guest may become a resident */
+void places_refuse_sidecar(struct admin_conn *c, uint64_t id); /* this request of a guest */
+void places_reach(struct admin *a, enum admin_limit limit);
+
+/* requests.c: the socket is readable. Reads, and does nothing else. */
+void requests_read_cb(evutil_socket_t fd, short what, void *conn);
+/* requests.c: read again if no limit is reached any more. */
+void requests_go_on(struct admin_conn *c);
+void requests_dequeue(struct admin_conn *c); /* does nothing if it is not in the queue */
+
+/* native.c: takes the blobs of the request. */
+void admin_native_run(struct admin_call *call, const struct method *method,
+                      struct admin_request *r);
+
+/* commands.c: runs or refuses a decoded request, which stays the caller's. */
+void admin_command_run(struct admin_conn *c, struct admin_request *request);
+
+#endif

@@ -1,0 +1,214 @@
+/* The commands for keys, leases and locks: the socket as a transport of native/. */
+#include "core/native/native.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "core/call/calls.h"
+#include "core/native/report.h"
+#include "core/native/request.h"
+#include "ports/admin/internal.h"
+
+enum { UNSENT_BYTES = 64 << 10 }; /* unread by the client: above it, no more events are sent */
+
+static const char too_many[] = "watches of keys are open on this node, the limit: watch a prefix "
+                               "instead of many keys, or ask another member";
+
+/* ---- The sink ---- */
+
+static void message(void *client, const void *message)
+{
+    const struct native_news *news = message;
+    struct admin_call *call = client;
+    struct buf json = BUF_INIT;
+    const struct buf *text = news->holder ? news->holder : &json;
+
+    if (news->topic == NATIVE_NEWS_BEGUN) {
+        const struct uuid cluster = calls_cluster(call->conn->admin->ops.entrance->calls);
+
+        native_report_watching(&json, UUID_TEXT(&cluster), news->revision);
+    } else if (news->topic != NATIVE_NEWS_HOLDER) {
+        native_report_events(&json, news->events, news->events_count, news->revision);
+    }
+    (void)admin_answer_more(call, text->data, text->size);
+    buf_done(&json);
+}
+
+static void refuse(void *client, const struct call_error *error)
+{
+    const struct admin_call *call = client;
+    struct admin *a = call->conn->admin;
+    const char *why = error->why;
+    char text[ADMIN_REFUSAL_SIZE];
+
+    if (why == too_many) {
+        places_reach(a, ADMIN_LIMIT_WATCHES);
+        (void)snprintf(text, sizeof text, "%" PRIu32 " %s", a->ops.entrance->held.max, too_many);
+        why = text;
+    }
+    admin_answer(client, error->code == -RD_ETOO_MANY ? -RD_ETOO_LARGE : error->code, error->leader,
+                 why, error->json, error->json ? strlen(error->json) : 0);
+}
+
+/* Only an error ends a stream. */
+static void end(void *client, const void *answer, const struct call_error *error)
+{
+    const struct buf *json = answer;
+
+    if (error) {
+        refuse(client, error);
+    } else {
+        admin_answer(client, 0, 0, NULL, json->data, json->size);
+    }
+}
+
+static bool has_room(void *client)
+{
+    const struct admin_call *call = client;
+
+    return admin_call_unsent(call) < UNSENT_BYTES && !admin_is_crowded(call->conn->admin);
+}
+
+/* The connection takes no more requests while many replies are unread. */
+static bool fits(void *client, size_t size)
+{
+    (void)client;
+    (void)size;
+    return true;
+}
+
+static const struct sink sink = {
+    .message = message, .end = end, .cut = refuse, .has_room = has_room, .fits = fits};
+
+/* ---- Requests ---- */
+
+struct entrance *admin_add_entrance(struct calls *calls, uint32_t watches_max)
+{
+    return calls_add_entrance(
+        calls,
+        &(struct entrance){.keeps_order = true, .held.max = watches_max, .too_many = too_many});
+}
+
+/* A client that resumes a stream names the cluster in which it began. */
+static bool is_of_another_cluster(const struct admin_call *call, const struct admin_request *r)
+{
+    if (call->kind != ADMIN_STREAM || !r->text[0]) {
+        return false;
+    }
+    const struct uuid cluster = calls_cluster(call->conn->admin->ops.entrance->calls);
+    return strcmp(r->text, UUID_TEXT(&cluster)) != 0;
+}
+
+/* If a write cannot go to the node at once, later requests of its connection wait for its answer. */
+static void start(struct admin_call *call)
+{
+    struct admin_conn *c = call->conn;
+    struct call *native = call->native;
+
+    c->waits_for = native->kind == CALL_WRITE ? call : NULL;
+    calls_start(native);
+    if (c->waits_for && native->ask == ASK_WRITE) {
+        c->waits_for = NULL;
+    }
+    calls_ask(c->admin->ops.entrance->calls); /* before commands that ask the node themselves */
+}
+
+static void log_removal(const struct admin_request *r)
+{
+    char lock[STATE_KEY_MAX + 1] = "", lease[24];
+
+    if (r->key) {
+        memcpy(lock, r->key->data, r->key->size);
+    }
+    (void)snprintf(lease, sizeof lease, "%" PRIx64, r->lease);
+    log_notice("admin", "removing a lease", LOG_STR("lease", lease), LOG_STR("lock", lock),
+               LOG_STR("why", r->text));
+}
+
+void admin_native_run(struct admin_call *call, const struct method *method, struct admin_request *r)
+{
+    if (is_of_another_cluster(call, r)) {
+        admin_answer(call, -RD_EWRONG_CLUSTER, 0,
+                     "this node is no longer in the cluster in which the watch began: list the "
+                     "keys again, and start a new watch",
+                     NULL, 0);
+        return;
+    }
+    if (method == &native_methods[NATIVE_REVOKE] && r->text[0]) {
+        log_removal(r);
+    }
+    struct admin_conn *c = call->conn;
+    struct blob *cgroup = blob_take(&r->cgroup);
+    uint32_t linger_ms = r->linger_ms;
+
+    call->native =
+        native_call(c->admin->ops.entrance, method, r, &(struct native_options){0}, &sink, call);
+    if (cgroup) {
+        owners_check_named(c->admin->ops.owners, call->native, &c->origin, c->who.pid, cgroup,
+                           linger_ms);
+        blob_unref(cgroup);
+    }
+    call->native->connection = (uint32_t)c->fd;
+    call->native->outlasts_leader = method == &native_methods[NATIVE_WATCH];
+    start(call);
+}
+
+/* ---- The table ---- */
+
+static const char needs_lock[] = "lock: the name of a lock is required";
+
+static const char *check_put_locked(const struct admin_request *r)
+{
+    return r->lock ? native_check_write(r) : needs_lock;
+}
+
+static const char *check_del_locked(const struct admin_request *r)
+{
+    return r->lock ? native_check_key(r) : needs_lock;
+}
+
+static const char *check_remove_lease(const struct admin_request *r)
+{
+    return r->fence_set ? native_check_contestant(r) : native_check_lease(r);
+}
+
+#define ROW(name, kind, check, op)                                                                 \
+    {                                                                                              \
+        name, ADMIN_CHANGE, kind, check, NULL, &native_methods[op]                                 \
+    }
+
+/* Writes with a lease or a lock have names of their own, because an earlier raftd ignores unknown
+ * fields. It would store a key that never ends, or take the fence for a term. */
+const struct admin_command admin_native_commands[] = {
+    ROW("put", ADMIN_ONCE, native_check_put, NATIVE_PUT),
+    ROW("put-leased", ADMIN_ONCE, native_check_put_leased, NATIVE_PUT),
+    ROW("put-locked", ADMIN_ONCE, check_put_locked, NATIVE_PUT),
+    ROW("del-locked", ADMIN_ONCE, check_del_locked, NATIVE_DELETE),
+    ROW("get", ADMIN_ONCE, native_check_key, NATIVE_GET),
+    ROW("del", ADMIN_ONCE, native_check_key, NATIVE_DELETE),
+    ROW("list", ADMIN_ONCE, native_check_prefix, NATIVE_LIST),
+    ROW("leases", ADMIN_ONCE, native_check_after, NATIVE_LEASES),
+    ROW("add-lease", ADMIN_ONCE, native_check_ttl, NATIVE_GRANT),
+    ROW("renew-lease", ADMIN_RENEWAL, native_check_lease, NATIVE_RENEW),
+    ROW("remove-lease", ADMIN_ONCE, check_remove_lease, NATIVE_REVOKE),
+    ROW("holder", ADMIN_ONCE, native_check_name, NATIVE_HOLDER),
+    ROW("evict", ADMIN_ONCE, native_check_name, NATIVE_EVICT),
+    ROW("move-lock", ADMIN_ONCE, native_check_name, NATIVE_MOVE),
+    ROW("drain-lock", ADMIN_ONCE, native_check_name, NATIVE_DRAIN),
+    ROW("pause-lock", ADMIN_ONCE, native_check_name, NATIVE_PAUSE),
+    ROW("resume-lock", ADMIN_ONCE, native_check_name, NATIVE_RESUME),
+    ROW("enter-lock", ADMIN_CONTESTANT, native_check_contestant, NATIVE_ENTER),
+    ROW("hold-lock", ADMIN_RENEWAL, native_check_contestant, NATIVE_HOLD),
+    ROW("note-lock", ADMIN_CONTESTANT, native_check_contestant, NATIVE_NOTE),
+    ROW("last-run", ADMIN_ONCE, native_check_any_name, NATIVE_LAST_RUN),
+    ROW("begin-run", ADMIN_ONCE, native_check_run, NATIVE_BEGIN_RUN),
+    ROW("end-run", ADMIN_ONCE, native_check_run, NATIVE_END_RUN),
+    ROW("forget-run", ADMIN_ONCE, native_check_name, NATIVE_FORGET_RUN),
+    ROW("forget-lock", ADMIN_ONCE, native_check_name, NATIVE_FORGET_LOCK),
+    ROW("watch-key", ADMIN_STREAM, native_check_watch, NATIVE_WATCH),
+    ROW("watch-holder", ADMIN_STREAM, native_check_name, NATIVE_WATCH_HOLDER),
+    {0},
+};

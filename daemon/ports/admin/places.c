@@ -1,0 +1,205 @@
+/* The places of connections: which one may stay as a sidecar, and which one is only a guest. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/err.h"
+#include "base/minmax.h"
+#include "ports/admin/internal.h"
+
+enum {
+    /* Its connection, two for its control group, and one for a holder that returns. */
+    DESCRIPTORS_PER_SIDECAR = 4,
+    WATCHES_PER_SIDECAR = 2,
+    WATCHES_MIN = 10000,
+};
+
+/* ---- Limits ---- */
+
+static uint32_t sidecars_max(const struct admin_config *config)
+{
+    const uint64_t fit = client_limit_descriptors(config->descriptors) / DESCRIPTORS_PER_SIDECAR;
+
+    return (uint32_t)min_u64(config->sidecars_max, max_u64(fit, ADMIN_SIDECARS_SURE));
+}
+
+uint32_t admin_watches_max(const struct admin_config *config)
+{
+    return max_u32(WATCHES_PER_SIDECAR * config->sidecars_max, WATCHES_MIN);
+}
+
+void places_init(struct admin *a, const struct admin_config *config)
+{
+    static const char raise[] = "raise [admin] max_sidecars";
+    struct admin_places *p = &a->places;
+    const uint32_t most = sidecars_max(config);
+
+    TAILQ_INIT(&p->guests);
+    p->descriptors = client_limit_descriptors(config->descriptors);
+    p->advice = most == config->sidecars_max ? raise : CLIENT_LIMIT_DESCRIPTORS;
+    p->limits[ADMIN_LIMIT_SIDECARS] = (struct client_limit){"sidecars", p->advice, most, 0};
+    p->limits[ADMIN_LIMIT_USER] =
+        (struct client_limit){"sidecars_of_user", p->advice, most - most / 2, 0};
+    p->limits[ADMIN_LIMIT_COMMANDS] = (struct client_limit){
+        "commands", "find the clients that keep so many connections (ss -xp)", ADMIN_GUESTS_MAX, 0};
+    p->limits[ADMIN_LIMIT_WATCHES] =
+        (struct client_limit){"watches", raise, admin_watches_max(config), 0};
+}
+
+const struct client_limit *admin_limits(const struct admin *a)
+{
+    return a->places.limits;
+}
+
+void places_reach(struct admin *a, enum admin_limit limit)
+{
+    client_limit_reach(&a->places.limits[limit], "admin", mono_now_ms());
+}
+
+/* ---- Counts ---- */
+
+static struct admin_counts *counts_of_user(struct admin_conn *c)
+{
+    return &c->admin->places.of_user[c->who.uid % ADMIN_USERS];
+}
+
+static void count(struct admin_conn *c, uint32_t more)
+{
+    struct admin_counts *all = &c->admin->places.all, *own = counts_of_user(c);
+
+    *(c->is_guest ? &all->guests : &all->residents) += more;
+    *(c->is_guest ? &own->guests : &own->residents) += c->may_change ? 0 : more;
+}
+
+static void enter(struct admin_conn *c, bool is_guest)
+{
+    c->is_guest = is_guest;
+    count(c, 1);
+    if (is_guest) {
+        TAILQ_INSERT_TAIL(&c->admin->places.guests, c, guest_link);
+    }
+}
+
+void places_leave(struct admin_conn *c)
+{
+    count(c, UINT32_MAX);
+    if (c->is_guest) {
+        TAILQ_REMOVE(&c->admin->places.guests, c, guest_link);
+    }
+}
+
+/* An eighth of each kind of place is kept for users with permission for changes. */
+static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
+{
+    const uint64_t all = c->admin->places.limits[limit].value;
+
+    return c->may_change ? all : all - all / 8;
+}
+
+/* ---- Residents ---- */
+
+/* A new descriptor has the lowest free number. So a high one shows that other clients, such as
+ * those of the [api] port, have the rest. */
+static bool lacks_descriptors(const struct admin_conn *c)
+{
+    const struct admin_places *p = &c->admin->places;
+
+    return (uint64_t)c->fd >= p->descriptors && p->all.residents >= ADMIN_SIDECARS_SURE;
+}
+
+static bool user_is_full(struct admin_conn *c)
+{
+    return !c->may_change &&
+           counts_of_user(c)->residents >= c->admin->places.limits[ADMIN_LIMIT_USER].value;
+}
+
+/* After a restart, sidecars that were refused before may connect sooner than the holders. */
+static bool may_reside(struct admin_conn *c, bool renews)
+{
+    const uint64_t most = share_of(c, ADMIN_LIMIT_SIDECARS) * (renews ? 2 : 1);
+
+    return c->admin->places.all.residents < most && !user_is_full(c) && !lacks_descriptors(c);
+}
+
+void places_note_request(struct admin_conn *c, bool renews)
+{
+    if (c->is_guest) {
+        places_leave(c);
+        enter(c, !may_reside(c, renews));
+    }
+}
+
+void places_refuse_sidecar(struct admin_conn *c, uint64_t id)
+{
+    struct admin_places *p = &c->admin->places;
+    const bool is_user = user_is_full(c);
+    const enum admin_limit limit = is_user ? ADMIN_LIMIT_USER : ADMIN_LIMIT_SIDECARS;
+    const bool has_no_descriptor = !is_user && p->all.residents < share_of(c, limit);
+    char why[ADMIN_REFUSAL_SIZE];
+
+    p->limits[limit].advice = has_no_descriptor ? CLIENT_LIMIT_DESCRIPTORS : p->advice;
+    places_reach(c->admin, limit);
+    (void)snprintf(why, sizeof why,
+                   "raftd has no room for another sidecar%s, because %" PRIu32
+                   " are connected: stop some, or %s and restart raftd",
+                   is_user ? " of this user" : "",
+                   is_user ? counts_of_user(c)->residents : p->all.residents,
+                   p->limits[limit].advice);
+    if (c->calls_open > 0) { /* their outcome would be unknown if the connection ended */
+        admin_conn_reply(c, id, -RD_ETOO_LARGE, why);
+    } else {
+        admin_conn_dismiss(c, -RD_ETOO_LARGE, why);
+    }
+}
+
+/* ---- Guests ---- */
+
+static bool is_idle(const struct admin_conn *c)
+{
+    return !c->doomed && !c->ending && c->calls_open == 0 && c->in.size == 0 && c->out.size == 0;
+}
+
+/* A program may keep a connection without ever showing that it is a sidecar. */
+static bool dismiss_idle_guest(struct admin *a)
+{
+    struct admin_conn *c;
+
+    TAILQ_FOREACH (c, &a->places.guests, guest_link) {
+        if (is_idle(c)) {
+            admin_conn_dismiss(c, -RD_ETOO_LARGE,
+                               "raftd has too many connections, and closed this idle one: connect "
+                               "again, or raise [admin] max_sidecars and restart raftd");
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The limit that keeps this guest out; 0: none. */
+static uint64_t guests_reached(struct admin_conn *c)
+{
+    const uint64_t most = share_of(c, ADMIN_LIMIT_COMMANDS);
+
+    if (!c->may_change && counts_of_user(c)->guests >= ADMIN_GUESTS_PER_UID) {
+        return ADMIN_GUESTS_PER_UID;
+    }
+    return c->admin->places.all.guests >= most ? most : 0;
+}
+
+bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE])
+{
+    const bool is_guest = !may_reside(c, false);
+    const uint64_t limit = is_guest ? guests_reached(c) : 0;
+
+    if (limit) {
+        places_reach(c->admin, ADMIN_LIMIT_COMMANDS);
+    }
+    if (limit && !(c->may_change && dismiss_idle_guest(c->admin))) {
+        (void)snprintf(why, ADMIN_REFUSAL_SIZE,
+                       "%" PRIu64 " admin connections are open beyond those of sidecars, the "
+                       "limit: close some first",
+                       limit);
+        return false;
+    }
+    enter(c, is_guest);
+    return true;
+}

@@ -1,0 +1,303 @@
+/* Open calls, and the replies to them. */
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "ports/admin/internal.h"
+
+/* ---- Calls ---- */
+
+static uint32_t *count_of(struct admin_conn *c, enum admin_kind kind)
+{
+    return kind == ADMIN_WATCH    ? &c->watches_open
+           : kind == ADMIN_STREAM ? &c->streams_open
+                                  : &c->calls_open;
+}
+
+struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind)
+{
+    struct admin *a = c->admin;
+    struct admin_call *call = mem_cache_take(&a->blocks, sizeof *call);
+
+    *call = (struct admin_call){.conn = c, .id = id, .kind = kind};
+    LIST_INSERT_HEAD(&c->calls, call, link);
+    *count_of(c, kind) += 1;
+    a->calls_open += count_of(c, kind) == &c->calls_open;
+    return call;
+}
+
+void admin_call_close(struct admin_call *call)
+{
+    struct admin_conn *c = call->conn;
+    struct admin *a = c->admin;
+
+    LIST_REMOVE(call, link);
+    c->waits_for = c->waits_for == call ? NULL : c->waits_for;
+    *count_of(c, call->kind) -= 1;
+    a->calls_open -= count_of(c, call->kind) == &c->calls_open;
+    mem_cache_give(&a->blocks, call);
+}
+
+uint64_t admin_call_client(const struct admin_call *call)
+{
+    return call->conn->number;
+}
+
+void admin_call_hold(struct admin_call *call)
+{
+    call->conn->holds = true;
+}
+
+bool admin_call_may(const struct admin_call *call, enum admin_permission permission)
+{
+    return credentials_allow(&call->conn->who, &call->conn->admin->policy, permission);
+}
+
+bool admin_call_is_holders(const struct admin_call *call)
+{
+    return call->conn->holds;
+}
+
+void admin_call_set(struct admin_call *call, uint64_t token)
+{
+    call->token = token;
+}
+
+uint64_t admin_call_get(const struct admin_call *call)
+{
+    return call->token;
+}
+
+const void *admin_call_detail(const struct admin_call *call)
+{
+    return call->detail;
+}
+
+/* ---- Replies ---- */
+
+bool admin_may_log(struct admin *a, uint64_t *dropped)
+{
+    mono_ms now = mono_now_ms();
+
+    if (now - a->log.since >= 1000) {
+        a->log.since = now;
+        a->log.lines = 0;
+    }
+    if (a->log.lines == ADMIN_LOG_LINES_MAX) {
+        a->log.dropped++;
+        return false;
+    }
+    a->log.lines++;
+    *dropped = a->log.dropped;
+    a->log.dropped = 0;
+    return true;
+}
+
+static void log_closed(struct admin_conn *c, const char *why)
+{
+    uint64_t dropped;
+
+    if (admin_may_log(c->admin, &dropped)) {
+        log_info("admin", "closed a connection", LOG_STR("why", why), LOG_U64("uid", c->who.uid),
+                 LOG_I64("pid", c->who.pid), LOG_U64("suppressed", dropped));
+    }
+}
+
+/* A buffer keeps its memory until all of it is sent. */
+static void count_stream_bytes(struct admin_conn *c)
+{
+    bool counts = !c->doomed && c->out.capacity > ADMIN_OUTPUT_PAUSE &&
+                  (c->streams_open > 0 || c->stream_bytes > 0);
+
+    c->admin->stream_bytes -= c->stream_bytes;
+    c->stream_bytes = counts ? c->out.capacity : 0;
+    c->admin->stream_bytes += c->stream_bytes;
+}
+
+/* Each local user can open thousands of connections, and read none of them. */
+static void count_unread_bytes(struct admin_conn *c)
+{
+    c->admin->unread_bytes -= c->unread_bytes;
+    c->unread_bytes = !c->doomed && !c->may_change && c->blocked ? c->out.capacity : 0;
+    c->admin->unread_bytes += c->unread_bytes;
+}
+
+bool admin_is_crowded(const struct admin *a)
+{
+    return a->stream_bytes > ADMIN_STREAM_BYTES_MAX;
+}
+
+void admin_conn_doom(struct admin_conn *c)
+{
+    if (!c->doomed) {
+        c->doomed = true;
+        LIST_INSERT_HEAD(&c->admin->doomed, c, doomed_link);
+        count_stream_bytes(c);
+        count_unread_bytes(c);
+    }
+}
+
+static void limit_unread_bytes(struct admin_conn *c)
+{
+    count_unread_bytes(c);
+    if (c->unread_bytes > 0 && c->admin->unread_bytes > ADMIN_ASK_UNREAD_MAX) {
+        log_closed(c, "its replies are not read, and those of users without rights take 64 MiB");
+        admin_conn_doom(c);
+    }
+}
+
+static void conn_put(struct admin_conn *c, uint64_t id, int code, bool more, uint32_t leader,
+                     const char *message, const void *json, size_t json_size)
+{
+    struct admin *a = c->admin;
+
+    if (c->doomed) {
+        return;
+    }
+    if (admin_reply_put(&c->out, id, code, more, leader, message, json, json_size)) {
+        int put = admin_reply_put(&c->out, id, -RD_ETOO_LARGE, false, 0,
+                                  "the result does not fit into one reply: ask for less", NULL, 0);
+        rd_assert(put == 0);
+    }
+    count_stream_bytes(c);
+    if (c->out.size - c->out_sent > ADMIN_OUTPUT_MAX) {
+        log_closed(c, "8 MiB of replies are not read");
+        admin_conn_doom(c);
+        return;
+    }
+    limit_unread_bytes(c);
+    if (!c->dirty) {
+        c->dirty = true;
+        TAILQ_INSERT_TAIL(&a->dirty, c, dirty_link);
+    }
+}
+
+void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *message)
+{
+    conn_put(c, id, code, false, 0, message, NULL, 0);
+}
+
+void admin_answer(struct admin_call *call, int code, uint32_t leader, const char *message,
+                  const void *json, size_t json_size)
+{
+    conn_put(call->conn, call->id, code, false, leader, message, json, json_size);
+    admin_call_close(call);
+}
+
+bool admin_answer_more(struct admin_call *call, const void *json, size_t json_size)
+{
+    conn_put(call->conn, call->id, 0, true, 0, NULL, json, json_size);
+    return !call->conn->doomed;
+}
+
+size_t admin_call_unsent(const struct admin_call *call)
+{
+    return call->conn->out.size - call->conn->out_sent;
+}
+
+/* ---- Output ---- */
+
+/* Waits until the socket takes more. A client that is being disconnected gets at most
+ * ADMIN_ENDING_MS to read the reason. */
+static void conn_wait_writable(struct admin_conn *c)
+{
+    mono_ms now = mono_now_ms();
+
+    c->blocked = true;
+    limit_unread_bytes(c);
+    if (c->ending && now >= c->ends_at) {
+        admin_conn_doom(c);
+        return;
+    }
+    uint64_t left = c->ending ? c->ends_at - now : ADMIN_CROWDED_MS;
+    (void)event_add(c->write_event, MONO_TIMEVAL(left));
+}
+
+void admin_conn_dismiss(struct admin_conn *c, int code, const char *why)
+{
+    admin_conn_reply(c, 0, code, why);
+    c->ending = true;
+    c->ends_at = mono_now_ms() + ADMIN_ENDING_MS;
+    (void)event_del(c->read_event);
+    if (c->blocked) {
+        conn_wait_writable(c); /* it waits already, but with another time limit */
+    }
+}
+
+void admin_conn_end(struct admin_conn *c, int code, const char *why)
+{
+    log_closed(c, why);
+    admin_conn_dismiss(c, code, why);
+}
+
+/* A slow client may never have read everything, so the part that it has read is dropped. Each
+ * byte is moved at most once for each byte sent. */
+static void conn_trim_output(struct admin_conn *c)
+{
+    if (c->out_sent >= c->out.size - c->out_sent) {
+        buf_drop(&c->out, c->out_sent);
+        c->out_sent = 0;
+    }
+}
+
+static void conn_send(struct admin_conn *c)
+{
+    while (c->out_sent < c->out.size) {
+        ssize_t n = send(c->fd, c->out.data + c->out_sent, c->out.size - c->out_sent, MSG_NOSIGNAL);
+        if (n < 0 && errno == EAGAIN) {
+            conn_trim_output(c);
+            conn_wait_writable(c);
+            return;
+        }
+        if (n < 0 && errno != EINTR) {
+            admin_conn_doom(c);
+            return;
+        }
+        c->out_sent += n > 0 ? (size_t)n : 0;
+    }
+    c->out.size = 0;
+    c->out_sent = 0;
+    count_unread_bytes(c);
+    if (c->out.capacity > (c->may_change ? ADMIN_OUTPUT_PAUSE : ADMIN_ASK_BUFFER_SIZE)) {
+        buf_done(&c->out);
+        count_stream_bytes(c);
+    }
+    if (c->ending) {
+        admin_conn_doom(c);
+    }
+}
+
+void replies_write_cb(evutil_socket_t fd, short what, void *arg)
+{
+    struct admin_conn *c = arg;
+
+    (void)fd;
+    c->blocked = false;
+    if (c->doomed) {
+        return;
+    }
+    if (what & EV_TIMEOUT && c->ending) {
+        admin_conn_doom(c);
+    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 && admin_is_crowded(c->admin)) {
+        log_closed(c, "its events are not read, and all unread events take 64 MiB");
+        admin_conn_doom(c);
+    } else {
+        conn_send(c);
+    }
+}
+
+void replies_flush(struct admin *a)
+{
+    struct admin_conn *c;
+
+    while ((c = TAILQ_FIRST(&a->dirty)) != NULL) {
+        TAILQ_REMOVE(&a->dirty, c, dirty_link);
+        c->dirty = false;
+        if (!c->doomed && !c->blocked) {
+            conn_send(c);
+        }
+    }
+}

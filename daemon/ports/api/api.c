@@ -1,0 +1,384 @@
+#include "ports/api/api.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/minmax.h"
+#include "core/call/calls.h"
+#include "ports/api/exchange.h"
+#include "ports/api/grpc.h"
+
+/* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
+ * long. So while it makes progress, normal calls rest for as long as their last turn took. */
+enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
+enum { CONNECTIONS_SPARE = 1024, GUESTS_MAX = 1024 }; /* in addition to max_streams */
+enum { WATCHES_PER_STREAM = 4, WATCHES_MIN = 10000 };
+
+struct api {
+    struct exchange_shared shared;
+    struct exchanges fresh[LANES]; /* requests that wait for their turn */
+    struct api_stats stats;
+    struct client_limit limits[LIMITS];
+    uint64_t sockets; /* the descriptors that are not for guests */
+    struct grpc *grpc;
+    struct etcd_context etcd;
+    mono_ms rest_ends;
+    mono_ms raise_at; /* UINT64_MAX: the level is being raised, or need not be */
+    int raise_code;   /* of the last attempt */
+};
+
+/* ---- Level 2: the port asks for it until the cluster has it, even without a client ---- */
+
+static void has_level(struct call *call)
+{
+    call_reply(call, NULL);
+}
+
+static void raise_ended(void *api, const void *answer, const struct call_error *error)
+{
+    struct api *a = api;
+
+    (void)answer;
+    if (!error) {
+        return;
+    }
+    if (error->code == -RD_ENOT_READY && a->raise_code != error->code) {
+        log_warning("api", "clients get \"not capable\" until the cluster is at level 2",
+                    LOG_STR("why", error->why));
+    }
+    a->raise_code = error->code;
+    a->raise_at =
+        a->shared.calls->now + (error->code == -RD_ENOT_READY ? CALL_RETRY_MS : LEVEL_RETRY_MS);
+}
+
+static void raise_was_cut(void *api, const struct call_error *why)
+{
+    (void)api;
+    (void)why;
+}
+
+static void raise_level(struct api *a)
+{
+    static const struct method method = {has_level, CALL_UNCOUNTED, METHOD_LEVEL_2};
+    static const struct sink sink = {.end = raise_ended, .cut = raise_was_cut};
+
+    a->raise_at = UINT64_MAX;
+    if (!a->shared.entrance->is_draining) {
+        calls_start(call_new(a->shared.entrance, &method, &sink, a));
+    }
+}
+
+/* ---- Users ---- */
+
+static struct http_conn *conn_of(const struct call *call)
+{
+    return call->is_duplex ? grpc_conn_of(call->client)
+                           : http_conn_of(((const struct exchange *)call->client)->request);
+}
+
+static enum etcd_failure log_in(void *api, const struct call *call, const char *name,
+                                const char *secret, struct buf *token)
+{
+    const struct api *a = api;
+    const struct users *users = a->shared.users;
+    const struct uuid cluster = calls_cluster(a->shared.calls);
+
+    if (!users) {
+        return ETCD_NO_AUTH;
+    }
+    const struct user *user = users_log_in(users, name, secret);
+    if (!user) {
+        http_log_wrong_secret(conn_of(call), users_name(users, name));
+        return ETCD_WRONG_SECRET;
+    }
+    users_put_token(user, &cluster, token);
+    return ETCD_OK;
+}
+
+static const struct user *find_same(const void *users, const struct user *user)
+{
+    return users_find_same(users, user);
+}
+
+bool api_set_users(struct api *a, struct users *users)
+{
+    bool is_same = users_equal(users, a->shared.users);
+
+    calls_replace_users(a->shared.calls, find_same, users);
+    users_free(a->shared.users);
+    a->shared.users = users;
+    a->shared.entrance->users = users_all(users, &a->shared.entrance->users_count);
+    return !is_same;
+}
+
+/* ---- Requests ---- */
+
+static void *on_request(void *api, struct http_request *request)
+{
+    struct api *a = api;
+    struct exchange *x = exchange_new(&a->shared, request);
+    enum lane lane = gateway_route(x);
+
+    TAILQ_INSERT_TAIL(&a->fresh[lane], x, link);
+    return x;
+}
+
+static void on_gone(void *exchange)
+{
+    struct exchange *x = exchange;
+
+    if (x->call) {
+        calls_abandon(x->call);
+    } else if (x->has_ended) {
+        exchange_cut(x, NULL);
+    }
+}
+
+static struct exchange *take_first(struct exchanges *list)
+{
+    struct exchange *x = TAILQ_FIRST(list);
+
+    TAILQ_REMOVE(list, x, link);
+    return x;
+}
+
+/* ---- Limits ---- */
+
+static const char raise_streams[] = "raise [api] max_streams";
+
+static void limit_connections(struct api *a, uint64_t sockets)
+{
+    struct client_limit *limit = &a->limits[LIMIT_CONNECTIONS];
+    const uint64_t wanted = a->limits[LIMIT_STREAMS].value + CONNECTIONS_SPARE;
+
+    limit->value = min_u64(wanted, sockets);
+    limit->advice = wanted <= sockets ? raise_streams : CLIENT_LIMIT_DESCRIPTORS;
+}
+
+/* Returns the number of guests. */
+static uint32_t set_limits(struct api *a, const struct api_config *port)
+{
+    struct client_limit *limits = a->limits;
+    const uint64_t sockets = client_limit_descriptors(port->descriptors);
+    const uint32_t guests = (uint32_t)min_u64(sockets / 8, GUESTS_MAX);
+
+    limits[LIMIT_CONNECTIONS].name = "connections";
+    limits[LIMIT_STREAMS] = (struct client_limit){"streams", raise_streams, port->streams_max, 0};
+    limits[LIMIT_WATCHES] =
+        (struct client_limit){"watches", raise_streams, a->shared.entrance->watches.max, 0};
+    limits[LIMIT_MEMORY] = (struct client_limit){
+        "memory", "find the clients that send or leave unread so much", HTTP_MEMORY_MAX, 0};
+    a->sockets = sockets - guests;
+    limit_connections(a, a->sockets);
+    return guests;
+}
+
+void api_lend_descriptors(struct api *a, uint64_t count)
+{
+    limit_connections(a, a->sockets - min_u64(count, a->sockets / 8 * 7));
+    http_server_set_limit(a->shared.server, (uint32_t)a->limits[LIMIT_CONNECTIONS].value);
+}
+
+/* Clients of gRPC ask again, and often tell nobody. */
+static void note_limits(struct api *a)
+{
+    struct entrance *port = a->shared.entrance;
+    const mono_ms now = port->calls->now;
+
+    port->has_reached[LIMIT_CONNECTIONS] |= http_server_is_full(a->shared.server);
+    port->has_reached[LIMIT_MEMORY] =
+        http_server_lacks_memory(a->shared.server) || grpc_lacks_memory(a->grpc);
+    http_server_expect_clients(a->shared.server, port->has_reached[LIMIT_CONNECTIONS] &&
+                                                     node_misses_member(port->calls->config.node));
+    for (enum limit i = 0; i < LIMITS; i++) {
+        if (port->has_reached[i]) {
+            client_limit_reach(&a->limits[i], "api", now);
+        }
+        port->has_reached[i] = false;
+    }
+}
+
+const struct client_limit *api_limits(const struct api *a)
+{
+    return a->limits;
+}
+
+/* ---- Life ---- */
+
+/* The configuration was checked, but only the socket shows what a name or systemd has made of
+ * it. */
+static int check_reach(const struct api *a, const struct api_config *config)
+{
+    if (config->is_open || http_server_is_local(a->shared.server)) {
+        return 0;
+    }
+    log_error("api", "cannot start: other hosts could write through a socket of the [api] port",
+              LOG_STR("do", "listen on loopback, or set users, client_ca or open = yes in [api]"));
+    return -RD_ECONFIG;
+}
+
+static int open_server(struct api *a, struct event_base *base, const struct api_config *port)
+{
+    const uint32_t guests = set_limits(a, port);
+    const struct http_server_config config = {
+        .listen = port->listen,
+        .connections_max = (uint32_t)a->limits[LIMIT_CONNECTIONS].value,
+        .guests_max = guests,
+        .body_max = GATEWAY_BODY_MAX,
+        /* a LavinMQ that stops sends its revocation once, on an idle connection */
+        .idle_ms = UINT32_MAX,
+        .tls = port->tls,
+        .user = a,
+        .http2 = &grpc_handler,
+        .http2_user = a->grpc,
+        .on_request = on_request,
+        .on_gone = on_gone,
+        .put_refusal = gateway_put_refusal};
+    int code = http_server_open(base, &config, &a->shared.server);
+
+    return code ? code : check_reach(a, port);
+}
+
+int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
+             struct api **out)
+{
+    struct api *a = mem_alloc(sizeof *a);
+    const struct entrance entrance = {
+        .held.max = config->streams_max,
+        .watches.max = max_u32(WATCHES_PER_STREAM * config->streams_max, WATCHES_MIN),
+        .too_many = "too many streams are open: try again, or raise [api] max_streams",
+        .context = &a->etcd};
+
+    *a =
+        (struct api){.shared = {.calls = calls,
+                                .entrance = calls_add_entrance(calls, &entrance),
+                                .users = config->users,
+                                .owners = config->owners,
+                                .stats = &a->stats,
+                                .document = config->document},
+                     .etcd = {.compacted = -1, .log_in = log_in, .arg = a},
+                     .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
+    TAILQ_INIT(&a->shared.sending);
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        TAILQ_INIT(&a->fresh[lane]);
+    }
+    if (config->users) {
+        a->shared.entrance->users = users_all(config->users, &a->shared.entrance->users_count);
+    }
+    a->grpc = grpc_open(
+        &(struct grpc_config){a->shared.entrance, config->owners, &a->shared.users, &a->stats});
+    int code = open_server(a, base, config);
+    if (code) {
+        api_close(a);
+        return code;
+    }
+    *out = a;
+    return 0;
+}
+
+void api_close(struct api *a)
+{
+    if (!a) {
+        return;
+    }
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        while (!TAILQ_EMPTY(&a->fresh[lane])) {
+            exchange_cut(take_first(&a->fresh[lane]), NULL);
+        }
+    }
+    while (!TAILQ_EMPTY(&a->shared.sending)) {
+        exchange_cut(TAILQ_FIRST(&a->shared.sending), NULL);
+    }
+    http_server_close(a->shared.server);
+    mem_cache_done(&a->shared.blocks);
+    buf_done(&a->shared.body);
+    users_free(a->shared.users);
+    grpc_close(a->grpc);
+    mem_free(a);
+}
+
+void api_set_tls(struct api *a, struct tls_context *tls)
+{
+    http_server_set_tls(a->shared.server, tls);
+}
+
+void api_drain(struct api *a)
+{
+    calls_drain(a->shared.entrance);
+    grpc_review(a->grpc);
+    http_server_drain(a->shared.server);
+}
+
+bool api_is_drained(const struct api *a)
+{
+    return http_server_is_drained(a->shared.server);
+}
+
+/* ---- The turn ---- */
+
+void api_take(struct api *a)
+{
+    mono_ms now = a->shared.calls->now;
+
+    a->shared.entrance->is_resting =
+        now < a->rest_ends && http_server_needs_turns(a->shared.server);
+    if (now >= a->raise_at) {
+        raise_level(a);
+    }
+    exchanges_send(&a->shared);
+    for (enum lane lane = 0; lane < entrance_lanes(a->shared.entrance); lane++) {
+        struct share share = {0};
+
+        while (!TAILQ_EMPTY(&a->fresh[lane]) && share_take(a->shared.calls, &share)) {
+            gateway_serve(take_first(&a->fresh[lane]));
+        }
+    }
+    grpc_take(a->grpc);
+}
+
+void api_turn(struct api *a)
+{
+    mono_ms now = a->shared.calls->now;
+
+    note_limits(a);
+    etcd_health_turn(a->shared.entrance);
+    grpc_turn(a->grpc);
+    http_server_turn(a->shared.server, now);
+    if (!a->shared.entrance->is_resting) {
+        mono_ms end = mono_now_ms();
+
+        a->rest_ends = end + min_u64(end - now, REST_MAX_MS);
+    }
+}
+
+mono_ms api_due(const struct api *a)
+{
+    bool is_idle = TAILQ_EMPTY(&a->fresh[LANE_URGENT]) && TAILQ_EMPTY(&a->fresh[LANE_NORMAL]) &&
+                   !exchanges_have_work(&a->shared);
+    mono_ms due = is_idle ? http_server_due(a->shared.server) : a->shared.calls->now;
+
+    return mono_earlier(a->raise_at, mono_earlier(due, grpc_due(a->grpc)));
+}
+
+void api_stats_get(const struct api *a, struct api_stats *out)
+{
+    *out = a->stats;
+    http_server_stats(a->shared.server, &out->http);
+    out->http.requests += a->stats.http.requests;
+    out->http.refused += a->stats.http.refused;
+    out->http.cut_off += a->stats.http.cut_off;
+    out->http.watchers = a->shared.entrance->held.count;
+    out->watches_cancelled = a->shared.entrance->watches_cancelled;
+}
+
+void api_each_method(api_method_cb *cb, void *arg)
+{
+    for (const struct etcd_method *m = etcd_methods; m->method.run; m++) {
+        char names[128];
+
+        (void)snprintf(names, sizeof names, "%s, %s", m->path, strrchr(m->rpc, '.') + 1);
+        cb(arg, names, m->help);
+    }
+}

@@ -1,0 +1,64 @@
+/* api.h - the [api] port: a transport of the engine for etcd's v3 calls and raftd's own paths, as
+ * JSON over HTTP and as gRPC (raftd-api(7)).
+ *
+ * One turn:  api_take() after calls_begin(), and api_turn() after calls_run().
+ * Threads:   loop thread only.
+ * Ownership: the engine is borrowed. calls_done() comes before api_close(). */
+#ifndef RAFTD_PORTS_API_API_H
+#define RAFTD_PORTS_API_API_H
+
+#include "base/client_limit.h"
+#include "ports/api/users.h"
+#include "ports/http/operation.h"
+#include "ports/http/server.h"
+#include "ports/owners/owners.h"
+
+struct api;
+
+struct api_config {
+    struct http_listen listen; /* without addresses and sockets, the port is off */
+    struct tls_context *tls;   /* NULL: plain HTTP. Counted */
+    struct users *users;       /* NULL: no credentials are needed. Taken, also after an error */
+    struct owners *owners;     /* borrowed */
+    bool is_open;              /* other hosts may connect */
+    uint32_t streams_max;
+    uint64_t descriptors;   /* that the process may have */
+    struct cursor document; /* the answer to /v1/openapi.json; borrowed */
+};
+
+/* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */
+int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
+             struct api **out);
+void api_close(struct api *a); /* NULL is allowed */
+void api_set_tls(struct api *a, struct tls_context *tls);
+/* Takes the list, and cuts the calls of users whose line has changed. False: it is the same. */
+bool api_set_users(struct api *a, struct users *users);
+
+void api_take(struct api *a);
+void api_turn(struct api *a);
+mono_ms api_due(const struct api *a); /* UINT64_MAX: no time is set */
+
+/* The process stops: requests that were read are answered, and streams end. */
+void api_drain(struct api *a);
+bool api_is_drained(const struct api *a);
+
+const struct client_limit *api_limits(const struct api *a); /* by enum limit */
+/* Other clients have so many descriptors now. If too few are left, the port takes fewer clients. */
+void api_lend_descriptors(struct api *a, uint64_t count);
+
+struct api_stats {
+    struct http_stats http;
+    uint64_t unavailable, denied; /* requests that failed for these reasons */
+    uint64_t watches_cancelled;
+};
+void api_stats_get(const struct api *a, struct api_stats *out);
+
+/* For the manual: calls cb for each method that is served, in the order of the table. */
+typedef void api_method_cb(void *arg, const char *path, const char *help);
+void api_each_method(api_method_cb *cb, void *arg);
+
+/* The paths under /v1/, and their errors in the order of the statuses. */
+http_operation_at api_operation_at;
+http_error_at api_error_at;
+
+#endif

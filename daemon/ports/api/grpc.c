@@ -1,0 +1,167 @@
+/* The transport's share of a turn, and the time limits of its clients. */
+#include "base/minmax.h"
+#include "core/call/calls.h"
+#include "ports/api/grpc_internal.h"
+
+enum { SWEEP_MS = 100 };
+
+struct grpc *grpc_open(const struct grpc_config *config)
+{
+    struct grpc *g = mem_alloc(sizeof *g);
+    uint32_t streams = 2 * config->entrance->held.max; /* keepalives need streams, too */
+
+    *g = (struct grpc){.config = *config,
+                       .calls = config->entrance->calls,
+                       .streams_max = max_u32(streams, GRPC_STREAMS_MIN)};
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        TAILQ_INIT(&g->unread[lane]);
+        TAILQ_INIT(&g->ready[lane]);
+    }
+    sessions_init(g);
+    return g;
+}
+
+void grpc_close(struct grpc *g)
+{
+    for (struct session *s = LIST_FIRST(&g->sessions), *next; s; s = next) {
+        next = LIST_NEXT(s, link);
+        session_release(s);
+    }
+    nghttp2_session_callbacks_del(g->callbacks);
+    nghttp2_option_del(g->option);
+    heap_done(&g->heap);
+    mem_free(g);
+}
+
+void grpc_take(struct grpc *g)
+{
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        struct share share = {0};
+
+        while (!TAILQ_EMPTY(&g->unread[lane]) && share_take(g->calls, &share)) {
+            session_read(TAILQ_FIRST(&g->unread[lane]));
+        }
+    }
+    for (enum lane lane = 0; lane < entrance_lanes(g->config.entrance); lane++) {
+        struct share share = {0};
+        struct rpc *r;
+
+        while ((r = TAILQ_FIRST(&g->ready[lane])) != NULL && share_take(g->calls, &share)) {
+            rpc_set_ready(r, false);
+            rpc_step(r);
+        }
+    }
+}
+
+/* ---- The sweep ---- */
+
+static mono_ms waited(struct rpc *r, enum flow flow, bool waits)
+{
+    mono_ms now = r->session->grpc->calls->now, *since = &r->waits_since[flow];
+
+    if (!waits) {
+        *since = 0;
+        return 0;
+    }
+    if (!*since) {
+        *since = now;
+    }
+    return now - *since;
+}
+
+/* A stream may keep its window closed for ever, unless its memory is needed. */
+static mono_ms patience_for_reader(const struct rpc *r)
+{
+    const struct grpc *g = r->session->grpc;
+
+    if (grpc_is_crowded(g, FLOW_OUT) || g->config.entrance->is_draining) {
+        return HTTP_CROWDED_MS;
+    }
+    return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
+}
+
+/* False: it does not wait for its client. */
+static bool sweep_rpc(struct rpc *r)
+{
+    const struct grpc_config *config = &r->session->grpc->config;
+    bool is_stopping = config->entrance->is_draining;
+    bool owes = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
+
+    if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
+        (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
+        rpc_cut(r, is_stopping ? calls_stop_error(false)->why
+                               : "the request was not complete within 10 s: send it again");
+    } else if (waited(r, FLOW_OUT, owes) >= patience_for_reader(r)) {
+        config->stats->http.cut_off++;
+        r->waits_since[FLOW_OUT] = 0;
+        rpc_reset(r);
+    }
+    return owes || r->is_ready || rpc_lacks_bytes(r);
+}
+
+/* Clients spread their calls over all members that take connections. So a removed node takes none,
+ * and no further call. A session that waits for nothing leaves the list until it is used again. */
+static void sweep(struct session *s)
+{
+    struct grpc *g = s->grpc;
+    struct rpc *r;
+    bool waits = false;
+
+    if (g->is_removed && !s->farewell) {
+        s->farewell = NOTIFIED;
+        s->farewell_at = 0;
+    }
+    if (g->calls->now >= s->farewell_at || (g->config.entrance->is_draining && !s->farewell)) {
+        session_advance(s);
+    }
+    LIST_FOREACH (r, &s->rpcs, link) {
+        waits |= r->id && sweep_rpc(r);
+    }
+    session_time(s, waits || s->farewell == NOTIFIED);
+    g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
+}
+
+/* The notice goes out before the end of any stream, so that its client resumes on another
+ * member. */
+void grpc_review(struct grpc *g)
+{
+    struct session *s;
+
+    LIST_FOREACH (s, &g->sessions, link) {
+        session_time(s, true);
+    }
+    g->sweep_at = 0;
+}
+
+void grpc_turn(struct grpc *g)
+{
+    if (g->is_removed != node_is_removed(g->calls->config.node)) {
+        g->is_removed = !g->is_removed;
+        grpc_review(g);
+    }
+    if (g->calls->now < g->sweep_at || LIST_EMPTY(&g->timed)) {
+        return;
+    }
+    g->sweep_at = g->calls->now + SWEEP_MS;
+    for (struct session *s = LIST_FIRST(&g->timed), *next; s; s = next) {
+        next = LIST_NEXT(s, timed);
+        if (s->conn) {
+            sweep(s);
+        } else {
+            session_release(s);
+        }
+    }
+}
+
+mono_ms grpc_due(const struct grpc *g)
+{
+    bool is_idle = true;
+
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        is_idle = is_idle && TAILQ_EMPTY(&g->unread[lane]) && TAILQ_EMPTY(&g->ready[lane]);
+    }
+    if (!is_idle) {
+        return g->calls->now;
+    }
+    return LIST_EMPTY(&g->timed) ? UINT64_MAX : g->sweep_at;
+}

@@ -1,0 +1,271 @@
+/* What an rpc sends: headers, messages, and its status. The code of the status decides what clients
+ * repeat (docs/design/api.md). */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "core/call/calls.h"
+#include "ports/api/exchange.h"
+#include "ports/api/grpc_internal.h"
+
+enum { TEXT_MAX = NODE_MESSAGE_SIZE + 16, LASTING = NGHTTP2_NV_FLAG_NO_COPY_VALUE };
+
+/* nghttp2 has no const in its fields, but only reads them. */
+static nghttp2_nv header(const char *name, const char *value, unsigned flags)
+{
+    nghttp2_nv nv = {.namelen = strlen(name),
+                     .valuelen = strlen(value),
+                     .flags = (uint8_t)(NGHTTP2_NV_FLAG_NO_COPY_NAME | flags)};
+
+    memcpy(&nv.name, &name, sizeof name);
+    memcpy(&nv.value, &value, sizeof value);
+    return nv;
+}
+
+static size_t put_head(nghttp2_nv to[2], const char *status)
+{
+    to[0] = header(":status", status, LASTING);
+    to[1] = header("content-type", "application/grpc", LASTING);
+    return 2;
+}
+
+static size_t put_status(nghttp2_nv to[2], const struct rpc *r)
+{
+    static const char codes[][3] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
+                                    "9", "10", "11", "12", "13", "14", "15", "16"};
+
+    to[0] = header("grpc-status", codes[r->code], LASTING);
+    if (!r->text) {
+        return 1;
+    }
+    to[1] = header("grpc-message", r->text, 0);
+    return 2;
+}
+
+/* ---- Messages ---- */
+
+static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room, uint32_t *flags,
+                       nghttp2_data_source *source, void *session)
+{
+    struct rpc *r = source->ptr;
+    size_t size = 0;
+    nghttp2_nv trailers[2];
+
+    (void)session;
+    while (size < room && !STAILQ_EMPTY(&r->out)) {
+        size += parcel_read(STAILQ_FIRST(&r->out), to + size, room - size);
+        if (STAILQ_FIRST(&r->out)->left == 0) {
+            rpc_drop_output(r);
+        }
+    }
+    r->waits_since[FLOW_OUT] = 0;
+    if (STAILQ_EMPTY(&r->out) && r->has_status) {
+        *flags = NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
+        (void)nghttp2_submit_trailer(h2, id, trailers, put_status(trailers, r));
+        return (ssize_t)size;
+    }
+    r->is_deferred = size == 0;
+    return r->is_deferred ? NGHTTP2_ERR_DEFERRED : (ssize_t)size;
+}
+
+static void flush(struct rpc *r)
+{
+    const nghttp2_data_provider body = {{.ptr = r}, provide};
+    nghttp2_nv head[2];
+
+    if (!r->has_headers) {
+        (void)nghttp2_submit_response(r->session->h2, r->id, head, put_head(head, "200"), &body);
+    } else if (r->is_deferred) {
+        (void)nghttp2_session_resume_data(r->session->h2, r->id);
+    }
+    r->has_headers = true;
+    r->is_deferred = false;
+    session_wake(r->session);
+}
+
+static void send_message(void *rpc, const void *message)
+{
+    struct rpc *r = rpc;
+    struct grpc *g = r->session->grpc;
+    size_t size = protobuf_c_message_get_packed_size(message);
+
+    if (size > INT32_MAX) {
+        const struct call_error error = etcd_error(ETCD_ANSWER_TOO_LARGE);
+
+        rpc_refuse(r, &error);
+    } else if (!r->has_status) {
+        struct parcel *p = parcel_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
+
+        STAILQ_INSERT_TAIL(&r->out, p, link);
+        rpc_charge(r, FLOW_OUT, p->memory);
+        flush(r);
+    }
+}
+
+/* ---- The status ---- */
+
+static char *percent_encoded(struct heap *heap, const char *text)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    char *encoded = heap_alloc(heap, 3 * strlen(text) + 1), *to = encoded;
+
+    for (const uint8_t *c = (const uint8_t *)text; *c; c++) {
+        if (*c < ' ' || *c > '~' || *c == '%') {
+            *to++ = '%';
+            *to++ = digits[*c / 16];
+            *to++ = digits[*c % 16];
+        } else {
+            *to++ = (char)*c;
+        }
+    }
+    *to = 0;
+    return encoded;
+}
+
+/* False: it has one already. */
+static bool set_status(struct rpc *r, struct etcd_status status)
+{
+    if (r->has_status) {
+        return false;
+    }
+    r->has_status = true;
+    r->code = status.code;
+    r->text = status.text ? percent_encoded(&r->session->grpc->heap, status.text) : NULL;
+    rpc_set_ready(r, false);
+    rpc_drop_input(r, r->in.size);
+    if (r->call) {
+        calls_abandon(r->call);
+    }
+    return true;
+}
+
+static void send_only_status(struct rpc *r, const char *http_status)
+{
+    nghttp2_nv all[4];
+    size_t count = put_head(all, http_status);
+
+    (void)nghttp2_submit_response(r->session->h2, r->id, all, count + put_status(all + count, r),
+                                  NULL);
+    session_wake(r->session);
+}
+
+/* gRPC's own retry repeats no call that has got headers. */
+static void finish(struct rpc *r, struct etcd_status status, bool may_have_written)
+{
+    if (!set_status(r, status)) {
+        return;
+    }
+    if (r->has_headers || (may_have_written && status.code == CODE_UNAVAILABLE)) {
+        flush(r);
+    } else {
+        send_only_status(r, "200");
+    }
+}
+
+static void finish_cut(struct rpc *r, const char *why, bool may_have_written)
+{
+    char text[TEXT_MAX];
+
+    (void)snprintf(text, sizeof text, "raftd: %s", why);
+    finish(r, (struct etcd_status){CODE_UNAVAILABLE, text}, may_have_written);
+}
+
+void rpc_cut(struct rpc *r, const char *why)
+{
+    finish_cut(r, why, false);
+}
+
+void rpc_refuse(struct rpc *r, const struct call_error *error)
+{
+    if (!r->has_status) {
+        exchange_count(r->session->grpc->config.stats, error);
+        finish(r, etcd_translate(error), false);
+    }
+}
+
+void rpc_refuse_http(struct rpc *r, const char *status, const char *why)
+{
+    if (set_status(r, (struct etcd_status){CODE_INVALID, why})) {
+        send_only_status(r, status);
+    }
+}
+
+/* After CANCEL, Go would repeat a write. The messages go when the stream is closed. */
+void rpc_reset(struct rpc *r)
+{
+    (void)set_status(r, (struct etcd_status){CODE_UNAVAILABLE, NULL});
+    (void)nghttp2_submit_rst_stream(r->session->h2, NGHTTP2_FLAG_NONE, r->id,
+                                    NGHTTP2_INTERNAL_ERROR);
+    session_wake(r->session);
+}
+
+/* ---- The sink ---- */
+
+/* At a refusal for a limit, a client would give up, although another member may have room. */
+static void end(void *rpc, const void *answer, const struct call_error *error)
+{
+    struct rpc *r = rpc;
+    const struct call *call = r->call;
+
+    r->call = NULL;
+    if (answer) {
+        send_message(r, answer);
+    }
+    if (error) {
+        exchange_count(r->session->grpc->config.stats, error);
+    }
+    if (!error) {
+        finish(r, (struct etcd_status){0}, false);
+    } else if (error->code == -RD_ETOO_MANY && error->why &&
+               call->method->flags & (METHOD_HELD | METHOD_SETTLES)) {
+        finish_cut(r, error->why, false);
+    } else {
+        finish(r, etcd_status_of(r->method, call, error), call->kind == CALL_WRITE);
+    }
+    rpc_release(r);
+}
+
+/* Clients give up their watches at "no leader", so only those get it that have asked for it. */
+static void cut(void *rpc, const struct call_error *why)
+{
+    struct rpc *r = rpc;
+    bool writes = r->call->kind == CALL_WRITE && !r->call->is_held;
+
+    r->call = NULL;
+    if (why && r->wants_leader && (why->code == -RD_ENO_QUORUM || why->code == -RD_ENO_LEADER)) {
+        const struct call_error no_leader = etcd_error(ETCD_NO_LEADER);
+
+        finish(r, etcd_translate(&no_leader), writes);
+    } else if (why) {
+        finish_cut(r, why->why, writes);
+    }
+    rpc_release(r);
+}
+
+static void hold(void *rpc)
+{
+    (void)rpc; /* a client that leaves is always noticed */
+}
+
+/* The answers to keepalives are small, and must not wait for the slow watches of others. */
+static bool has_room(void *rpc)
+{
+    const struct rpc *r = rpc;
+
+    if (grpc_is_crowded(r->session->grpc, FLOW_OUT)) {
+        return !r->call->is_held && r->memory[FLOW_OUT] == 0;
+    }
+    return r->memory[FLOW_OUT] < RPC_UNREAD_MAX;
+}
+
+static bool fits(void *rpc, size_t size)
+{
+    const struct rpc *r = rpc;
+
+    if (size > INT32_MAX) {
+        return r->call->kind != CALL_WRITE; /* send_message() tells a reader why */
+    }
+    return size <= RPC_SMALL_MAX || session_has_memory(r->session, FLOW_OUT, size);
+}
+
+const struct sink rpc_sink = {send_message, end, cut, hold, has_room, fits};

@@ -1,0 +1,148 @@
+/* The life of an rpc, and the memory that it takes. */
+
+#include "base/minmax.h"
+#include "core/call/calls.h"
+#include "ports/api/grpc_internal.h"
+
+void session_time(struct session *s, bool is_timed)
+{
+    if (is_timed && !s->is_timed) {
+        LIST_INSERT_HEAD(&s->grpc->timed, s, timed);
+    } else if (!is_timed && s->is_timed) {
+        LIST_REMOVE(s, timed);
+    }
+    s->is_timed = is_timed;
+}
+
+void session_wake(struct session *s)
+{
+    session_time(s, true);
+    http2_wake(s->conn);
+}
+
+/* ---- Memory ---- */
+
+bool grpc_is_crowded(const struct grpc *g, enum flow flow)
+{
+    size_t streams = min_u64(GRPC_STREAMS_MIN + g->lasting, g->streams_max);
+
+    return g->memory[flow] > HTTP_MEMORY_MAX + (flow == FLOW_IN ? streams * RPC_MEMORY : 0);
+}
+
+bool grpc_lacks_memory(const struct grpc *g)
+{
+    return grpc_is_crowded(g, FLOW_IN) || grpc_is_crowded(g, FLOW_OUT);
+}
+
+bool session_has_memory(const struct session *s, enum flow flow, size_t more)
+{
+    return !grpc_is_crowded(s->grpc, flow) || s->memory[flow] + more <= SESSION_MEMORY;
+}
+
+void rpc_charge(struct rpc *r, enum flow flow, size_t size)
+{
+    r->memory[flow] += size;
+    r->session->memory[flow] += size;
+    r->session->grpc->memory[flow] += size;
+}
+
+void rpc_refund(struct rpc *r, enum flow flow, size_t size)
+{
+    r->memory[flow] -= size;
+    r->session->memory[flow] -= size;
+    r->session->grpc->memory[flow] -= size;
+}
+
+void rpc_drop_input(struct rpc *r, size_t size)
+{
+    fifo_drop(&r->session->grpc->heap, &r->in, size);
+    rpc_refund(r, FLOW_IN, size);
+    r->waits_since[FLOW_IN] = 0;
+}
+
+void rpc_drop_output(struct rpc *r)
+{
+    struct parcel *p = STAILQ_FIRST(&r->out);
+
+    STAILQ_REMOVE_HEAD(&r->out, link);
+    rpc_refund(r, FLOW_OUT, p->memory);
+    parcel_free(&r->session->grpc->heap, p);
+}
+
+/* ---- Life ---- */
+
+struct rpc *rpc_new(struct session *s, int32_t id)
+{
+    struct rpc *r = heap_alloc(&s->grpc->heap, sizeof *r);
+
+    *r = (struct rpc){.session = s, .id = id};
+    STAILQ_INIT(&r->out);
+    LIST_INSERT_HEAD(&s->rpcs, r, link);
+    rpc_charge(r, FLOW_IN, RPC_MEMORY);
+    return r;
+}
+
+/* A client queues the calls above the connection's limit. So that limit grows only with the streams
+ * that never end, and a burst of short calls waits at the client instead of being refused. */
+void rpc_set_lasting(struct rpc *r)
+{
+    struct session *s = r->session;
+
+    r->is_lasting = true;
+    s->grpc->lasting++;
+    if (++s->lasting > s->streams_max / 2 && s->streams_max < s->grpc->streams_max) {
+        s->streams_max = min_u32(2 * s->streams_max, s->grpc->streams_max);
+        nghttp2_settings_entry more = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, s->streams_max};
+        (void)nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, &more, 1);
+        session_wake(s);
+    }
+}
+
+void rpc_set_ready(struct rpc *r, bool is_ready)
+{
+    struct rpcs *lane =
+        &r->session->grpc->ready[method_lane(r->method ? &r->method->method : NULL)];
+
+    if (is_ready && !r->is_ready) {
+        TAILQ_INSERT_TAIL(lane, r, ready);
+    } else if (!is_ready && r->is_ready) {
+        TAILQ_REMOVE(lane, r, ready);
+    }
+    r->is_ready = is_ready;
+}
+
+void rpc_release(struct rpc *r)
+{
+    struct heap *heap = &r->session->grpc->heap;
+
+    if (!r->id && !r->call && r->requests == 0) {
+        rpc_refund(r, FLOW_IN, r->memory[FLOW_IN]);
+        r->session->lasting -= r->is_lasting;
+        r->session->grpc->lasting -= r->is_lasting;
+        LIST_REMOVE(r, link);
+        heap_free(heap, r->text);
+        heap_free(heap, r);
+    }
+}
+
+void rpc_closed(struct rpc *r)
+{
+    r->id = 0;
+    r->has_status = true;
+    rpc_set_ready(r, false);
+    rpc_drop_input(r, r->in.size);
+    while (!STAILQ_EMPTY(&r->out)) {
+        rpc_drop_output(r);
+    }
+    nghttp2_rcbuf_decref(r->token);
+    r->token = NULL;
+    if (r->call) {
+        calls_abandon(r->call);
+    }
+    rpc_release(r);
+}
+
+struct http_conn *grpc_conn_of(const void *client)
+{
+    return ((const struct rpc *)client)->session->conn;
+}

@@ -1,0 +1,291 @@
+/* A connection of HTTP/2: nghttp2's session, its callbacks, and the end of the connection.
+ *
+ * nghttp2 gets the bytes in slices, within a share of the turn, and only while few of its frames
+ * wait to be sent. So a flood of frames takes neither the loop nor the memory. */
+#include <string.h>
+
+#include "base/check.h"
+#include "base/minmax.h"
+#include "ports/api/grpc_internal.h"
+
+enum { SLICE = 4 << 10, QUEUED_FRAMES_MAX = 256, URGENT_BYTES_MAX = 1 << 10 };
+
+static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
+
+/* ---- The farewell ---- */
+
+/* The answer to the ping comes after all calls that the client began before it knew. */
+void session_advance(struct session *s)
+{
+    if (s->farewell == STAYS) {
+        (void)nghttp2_submit_shutdown_notice(s->h2);
+        s->farewell = NOTIFIED;
+        s->farewell_at = s->grpc->calls->now + GRPC_GOODBYE_MS;
+    } else {
+        (void)nghttp2_submit_goaway(s->h2, NGHTTP2_FLAG_NONE,
+                                    nghttp2_session_get_last_proc_stream_id(s->h2),
+                                    NGHTTP2_NO_ERROR, NULL, 0);
+        s->farewell = TAKES_NO_MORE;
+        s->farewell_at = UINT64_MAX;
+    }
+    session_wake(s);
+}
+
+/* ---- nghttp2's callbacks ---- */
+
+static int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
+{
+    struct session *s = session;
+    int32_t id = frame->hd.stream_id;
+
+    if (frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
+        return 0;
+    }
+    s->grpc->config.stats->http.requests++;
+    if (session_has_memory(s, FLOW_IN, RPC_MEMORY)) {
+        return nghttp2_session_set_stream_user_data(h2, id, rpc_new(s, id));
+    }
+    s->grpc->config.stats->http.refused++;
+    (void)nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
+    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+}
+
+/* nghttp2 limits the size of headers, and an rpc keeps only its token. */
+static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, nghttp2_rcbuf *name,
+                     nghttp2_rcbuf *value, uint8_t flags, void *session)
+{
+    struct rpc *r = nghttp2_session_get_stream_user_data(h2, frame->hd.stream_id);
+
+    (void)flags;
+    (void)session;
+    if (r && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+        rpc_header(r, name, value);
+    }
+    return 0;
+}
+
+/* Only the window of a stream is ever withheld, so that one call does not block the others. */
+static int on_data(nghttp2_session *h2, uint8_t flags, int32_t id, const uint8_t *data, size_t size,
+                   void *session)
+{
+    struct rpc *r = nghttp2_session_get_stream_user_data(h2, id);
+
+    (void)flags;
+    (void)session;
+    if (r) {
+        rpc_data(r, data, size);
+    }
+    return nghttp2_session_consume_connection(h2, size);
+}
+
+static int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
+{
+    struct session *s = session;
+    uint8_t type = frame->hd.type;
+
+    if (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA) {
+        struct rpc *r = nghttp2_session_get_stream_user_data(h2, frame->hd.stream_id);
+
+        if (r && !r->has_status) {
+            r->is_half_closed = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+            rpc_set_ready(r, true);
+        }
+    } else if (type == NGHTTP2_PING && frame->hd.flags & NGHTTP2_FLAG_ACK &&
+               s->farewell == NOTIFIED) {
+        session_advance(s);
+    }
+    return 0;
+}
+
+/* A ping would overtake the notice if both were submitted together. A client that is still sending
+ * learns that it can stop. */
+static int on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
+{
+    const struct session *s = session;
+    int32_t id = frame->hd.stream_id;
+
+    if (frame->hd.type == NGHTTP2_GOAWAY && s->farewell == NOTIFIED) {
+        (void)nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, last_ping);
+    } else if (frame->hd.type == NGHTTP2_HEADERS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM &&
+               nghttp2_session_get_stream_remote_close(h2, id) == 0) {
+        (void)nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
+    }
+    return 0;
+}
+
+static int on_stream_closed(nghttp2_session *h2, int32_t id, uint32_t code, void *session)
+{
+    struct rpc *r = nghttp2_session_get_stream_user_data(h2, id);
+
+    (void)code;
+    (void)session;
+    if (r) {
+        rpc_closed(r);
+    }
+    return 0;
+}
+
+/* NULL if the library at run time is too old to have this limit. */
+static void set_glitch_rate_limit(nghttp2_option *option, uint64_t burst, uint64_t rate)
+    __attribute__((weakref("nghttp2_option_set_glitch_rate_limit")));
+
+void sessions_init(struct grpc *g)
+{
+    rd_assert(nghttp2_session_callbacks_new(&g->callbacks) == 0);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(g->callbacks, on_begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback2(g->callbacks, on_header);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(g->callbacks, on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(g->callbacks, on_frame);
+    nghttp2_session_callbacks_set_on_frame_send_callback(g->callbacks, on_frame_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(g->callbacks, on_stream_closed);
+    rd_assert(nghttp2_option_new(&g->option) == 0);
+    nghttp2_option_set_no_auto_window_update(g->option, 1);
+    /* Its checks refuse the :authority of Go, which can be a socket's path or a list of URLs. */
+    nghttp2_option_set_no_http_messaging(g->option, 1);
+    nghttp2_option_set_no_closed_streams(g->option, 1);
+    nghttp2_option_set_stream_reset_rate_limit(g->option, GRPC_RESETS, GRPC_RESETS);
+    if (set_glitch_rate_limit) {
+        set_glitch_rate_limit(g->option, GRPC_GLITCHES, GRPC_GLITCHES);
+    }
+}
+
+/* ---- nghttp2's memory ---- */
+
+static void *h2_malloc(size_t size, void *heap)
+{
+    return heap_alloc(heap, size);
+}
+
+static void h2_free(void *block, void *heap)
+{
+    heap_free(heap, block);
+}
+
+static void *h2_calloc(size_t count, size_t size, void *heap)
+{
+    return memset(heap_alloc(heap, count * size), 0, count * size);
+}
+
+static void *h2_realloc(void *block, size_t size, void *heap)
+{
+    return heap_realloc(heap, block, size);
+}
+
+/* ---- Bytes that come and go ---- */
+
+/* A keepalive of a quiet client does not wait behind the floods of others. */
+static void line_up(struct session *s)
+{
+    bool is_ready =
+        s->in.size > 0 && nghttp2_session_get_outbound_queue_size(s->h2) < QUEUED_FRAMES_MAX;
+    enum lane lane = s->in.size <= URGENT_BYTES_MAX ? LANE_URGENT : LANE_NORMAL;
+
+    if (is_ready && !s->queue) {
+        s->queue = &s->grpc->unread[lane];
+        TAILQ_INSERT_TAIL(s->queue, s, ready);
+    }
+}
+
+static void leave_line(struct session *s)
+{
+    if (s->queue) {
+        TAILQ_REMOVE(s->queue, s, ready);
+        s->queue = NULL;
+    }
+}
+
+static void on_read(void *session, const uint8_t *data, size_t size)
+{
+    struct session *s = session;
+
+    fifo_put(&s->grpc->heap, &s->in, data, size);
+    line_up(s);
+}
+
+void session_read(struct session *s)
+{
+    size_t size = min_u64(s->in.size, SLICE);
+
+    leave_line(s);
+    s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0;
+    fifo_drop(&s->grpc->heap, &s->in, size);
+    line_up(s);
+    session_wake(s);
+}
+
+static bool on_write(void *session, struct buf *out, size_t room)
+{
+    struct session *s = session;
+    const uint8_t *frame;
+    ssize_t size = s->is_broken ? -1 : 1;
+
+    while (size > 0 && out->size < room && (size = nghttp2_session_mem_send(s->h2, &frame)) > 0) {
+        buf_put(out, frame, (size_t)size);
+    }
+    line_up(s);
+    http2_pause(s->conn, s->in.size > 0);
+    return size > 0 ||
+           (size == 0 && (nghttp2_session_want_read(s->h2) || nghttp2_session_want_write(s->h2)));
+}
+
+/* ---- Life ---- */
+
+static void *on_open(void *grpc, struct http_conn *conn)
+{
+    struct grpc *g = grpc;
+    struct session *s = mem_alloc(sizeof *s);
+    nghttp2_mem memory = {&g->heap, h2_malloc, h2_free, h2_calloc, h2_realloc};
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, GRPC_STREAMS_MIN},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_WINDOW},
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
+
+    *s = (struct session){.grpc = g,
+                          .conn = conn,
+                          .is_broken = g->is_removed,
+                          .farewell_at = UINT64_MAX,
+                          .streams_max = GRPC_STREAMS_MIN};
+    LIST_INSERT_HEAD(&g->sessions, s, link);
+    rd_assert(nghttp2_session_server_new3(&s->h2, g->callbacks, s, g->option, &memory) == 0);
+    rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,
+                                      sizeof settings / sizeof *settings) == 0);
+    rd_assert(nghttp2_session_set_local_window_size(s->h2, NGHTTP2_FLAG_NONE, 0, GRPC_WINDOW) == 0);
+    session_time(s, true);
+    return s;
+}
+
+static bool is_idle(const void *session)
+{
+    const struct session *s = session;
+
+    return LIST_EMPTY(&s->rpcs);
+}
+
+void session_release(struct session *s)
+{
+    session_time(s, !is_idle(s));
+    if (is_idle(s)) {
+        LIST_REMOVE(s, link);
+        mem_free(s);
+    }
+}
+
+static void on_closed(void *session)
+{
+    struct session *s = session;
+
+    for (struct rpc *r = LIST_FIRST(&s->rpcs), *next; r; r = next) {
+        next = LIST_NEXT(r, link);
+        if (r->id) {
+            rpc_closed(r);
+        }
+    }
+    nghttp2_session_del(s->h2);
+    s->h2 = NULL;
+    s->conn = NULL;
+    leave_line(s);
+    fifo_drop(&s->grpc->heap, &s->in, s->in.size);
+    session_release(s);
+}
+
+const struct http2_handler grpc_handler = {on_open, on_read, on_write, is_idle, on_closed};

@@ -1,0 +1,151 @@
+#include "ports/api/exchange.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/units.h"
+
+#define CONDITIONS "only PUT and DELETE of /v1/keys/KEY take conditions: If-Match and If-None-Match"
+#define SEPARATORS ", \t"
+
+static bool is_named(const struct http_field *h, const char *name)
+{
+    return (h->name[0] | ' ') == (name[0] | ' ') && strcasecmp(h->name, name) == 0;
+}
+
+/* ---- Conditions ---- */
+
+/* The ETag of a key is its mod_revision in quotes, which a shell may have removed. 0: no key has
+ * this tag. */
+static uint64_t revision_of(const char *tag, size_t size)
+{
+    const size_t quote = size > 1 && tag[0] == '"' && tag[size - 1] == '"';
+    char digits[24];
+    uint64_t revision;
+
+    if (size >= sizeof digits) {
+        return 0;
+    }
+    (void)snprintf(digits, sizeof digits, "%.*s", (int)(size - 2 * quote), tag + quote);
+    return units_parse_number(digits, 1, INT64_MAX, &revision) ? 0 : revision;
+}
+
+/* Adds to `tags`, because several headers of one name are one list. A weak tag counts only for
+ * If-None-Match (RFC 9110, 13.1). Some clients put the * into quotes. */
+static const char *take_tags(const char *list, bool takes_weak, struct admin_tags *tags)
+{
+    tags->is_given = true;
+    while (*(list += strspn(list, SEPARATORS))) {
+        list += takes_weak && strncmp(list, "W/", 2) == 0 ? 2 : 0;
+        const char *quote = list + strcspn(list, "\"" SEPARATORS);
+        const char *end = *quote == '"' ? strchr(quote + 1, '"') : NULL;
+        const size_t size = end ? (size_t)(end + 1 - list) : strcspn(list, SEPARATORS);
+        const uint64_t revision = revision_of(list, size);
+
+        if (revision && tags->count == ADMIN_TAGS_MAX) {
+            return "list at most 8 revisions";
+        }
+        if (revision) {
+            tags->revisions[tags->count++] = revision;
+        }
+        tags->is_any |= (size == 1 && *list == '*') || strncmp(list, "\"*\"", 3) == 0;
+        list += size;
+    }
+    return NULL;
+}
+
+static struct admin_conditions *conditions_of(struct admin_request *r)
+{
+    r->conditions = r->conditions ? r->conditions : mem_zalloc(sizeof *r->conditions);
+    return r->conditions;
+}
+
+/* ---- The body and the method ---- */
+
+/* Clients also name character sets in Content-Encoding. Those leave the body as it is. */
+static bool has_coding(const char *list)
+{
+    static const char *const codings[] = {
+        "aes128gcm", "aws-chunked", "base64", "br",  "bzip2",        "compress", "dcb", "dcz",
+        "deflate",   "exi",         "gzip",   "lz4", "pack200-gzip", "snappy",   "xz",  "zstd"};
+
+    while (*(list += strspn(list, SEPARATORS ";"))) {
+        list += strncasecmp(list, "x-", 2) == 0 ? 2 : 0;
+        const size_t size = strcspn(list, SEPARATORS ";");
+
+        for (size_t i = 0; i < sizeof codings / sizeof *codings; i++) {
+            if (size == strlen(codings[i]) && strncasecmp(list, codings[i], size) == 0) {
+                return true;
+            }
+        }
+        list += size;
+    }
+    return false;
+}
+
+static bool is_whole(const char *range, size_t size)
+{
+    char whole[64];
+
+    (void)snprintf(whole, sizeof whole, "bytes 0-%zu/%zu", size - 1, size);
+    return strcasecmp(range, size ? whole : "bytes */0") == 0;
+}
+
+static bool overrides_method(const struct http_field *h, enum http_method method)
+{
+    return (is_named(h, "X-HTTP-Method-Override") || is_named(h, "X-HTTP-Method") ||
+            is_named(h, "X-Method-Override")) &&
+           strcasecmp(h->value, http_verbs[method]) != 0;
+}
+
+/* ---- A request ---- */
+
+/* Returns the advice if the header is refused. */
+static const char *take(struct http_request *r, const struct http_field *h,
+                        struct admin_request *conditional)
+{
+    const size_t size = http_body(r)->size;
+
+    if (is_named(h, "If-Match")) {
+        return conditional ? take_tags(h->value, false, &conditions_of(conditional)->match)
+                           : CONDITIONS;
+    }
+    if (!h->value[0]) {
+        return NULL;
+    }
+    if (is_named(h, "If-None-Match") && conditional) {
+        return take_tags(h->value, true, &conditions_of(conditional)->none_match);
+    }
+    if (is_named(h, "If") || (is_named(h, "If-None-Match") && strchr(h->value, '*'))) {
+        return CONDITIONS;
+    }
+    if (is_named(h, "Content-Encoding") && size > 0 && has_coding(h->value)) {
+        return "send the body without compression";
+    }
+    if (is_named(h, "Content-Range") && http_method(r) == HTTP_PUT && !is_whole(h->value, size)) {
+        return "send the whole value";
+    }
+    return overrides_method(h, http_method(r)) ? "use that method itself" : NULL;
+}
+
+int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why)
+{
+    const enum http_method method = http_method(r);
+    struct http_field h = {0};
+
+    if (method != HTTP_POST && method != HTTP_PUT && method != HTTP_DELETE) {
+        return 0;
+    }
+    while (http_header_next(r, &h)) {
+        const char *advice = take(r, &h, conditional);
+
+        if (advice) {
+            return buf_fail(why, -RD_EINVALID, "raftd cannot honour the header '%.30s: %.30s': %s",
+                            h.name, h.value, advice);
+        }
+    }
+    return 0;
+}

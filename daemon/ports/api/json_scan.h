@@ -1,0 +1,42 @@
+/* json_scan.h - checks JSON (RFC 8259), and lists its values. It copies only strings with escapes.
+ * Strings have to be UTF-8 without NUL. Threads: that of the pool. */
+#ifndef RAFTD_PORTS_API_JSON_SCAN_H
+#define RAFTD_PORTS_API_JSON_SCAN_H
+
+#include "base/buf.h"
+#include "core/call/pool.h"
+
+enum { SCAN_DEPTH_MAX = 2048 };
+
+enum token_type {
+    TOKEN_OBJECT, /* the name and the value of each member follow */
+    TOKEN_ARRAY,  /* its items follow */
+    TOKEN_STRING,
+    TOKEN_INTEGER,
+    TOKEN_REAL,
+    TOKEN_TRUE,
+    TOKEN_FALSE,
+    TOKEN_NULL,
+};
+
+struct token {
+    enum token_type type;
+    uint32_t span;    /* it and all tokens within it */
+    size_t size;      /* bytes of `text`; the members or items of an object or array */
+    const char *text; /* of a string or number, without a NUL */
+};
+
+struct scan {
+    struct cursor text;   /* borrowed by the tokens */
+    struct pool *pool;    /* gets the tokens */
+    uint32_t values_left; /* each comma and each opening bracket takes one */
+    const char *problem;  /* what is wrong at `text` */
+    struct token *tokens;
+    uint32_t count, capacity;
+};
+
+bool scan_has_more(struct scan *s); /* skips white space */
+/* Reads the next value into `tokens`. 0; -RD_ETOO_LARGE; or -RD_EINVALID with a `problem`. */
+int scan_value(struct scan *s);
+
+#endif

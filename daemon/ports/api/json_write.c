@@ -1,0 +1,229 @@
+/* Writes messages as JSON, whole or in pieces. */
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/buf.h"
+#include "base/check.h"
+#include "base/jw.h"
+#include "base/minmax.h"
+#include "ports/api/json.h"
+
+enum {
+    STEP_MAX = 128,         /* bytes of a name, a number and their signs */
+    PIECE_BYTES = 12 << 10, /* of a long value at once. A multiple of 3, so it needs no padding */
+};
+
+typedef ProtobufCFieldDescriptor field;
+
+size_t transcode_size_of(const field *f)
+{
+    static const uint8_t sizes[] = {[PROTOBUF_C_TYPE_INT64] = sizeof(int64_t),
+                                    [PROTOBUF_C_TYPE_UINT64] = sizeof(uint64_t),
+                                    [PROTOBUF_C_TYPE_BOOL] = sizeof(protobuf_c_boolean),
+                                    [PROTOBUF_C_TYPE_ENUM] = sizeof(int),
+                                    [PROTOBUF_C_TYPE_STRING] = sizeof(char *),
+                                    [PROTOBUF_C_TYPE_BYTES] = sizeof(ProtobufCBinaryData),
+                                    [PROTOBUF_C_TYPE_MESSAGE] = sizeof(void *)};
+
+    return sizes[f->type];
+}
+
+/* ---- One value. `out` has room for STEP_MAX bytes ---- */
+
+static void put(struct buf *out, char c)
+{
+    out->data[out->size++] = (uint8_t)c;
+}
+
+static void put_text(struct buf *out, const char *text)
+{
+    size_t size = strlen(text);
+
+    rd_assert(size < STEP_MAX / 3);
+    memcpy(out->data + out->size, text, size);
+    out->size += size;
+}
+
+static void put_quoted(struct buf *out, const char *text)
+{
+    put(out, '"');
+    put_text(out, text);
+    put(out, '"');
+}
+
+static void write_number(const field *f, const void *from, struct buf *out)
+{
+    uint64_t number = *(const uint64_t *)from;
+
+    put(out, '"');
+    if (f->type == PROTOBUF_C_TYPE_INT64 && (int64_t)number < 0) {
+        put(out, '-');
+        number = 0 - number;
+    }
+    out->size += number_format(number, (char *)out->data + out->size);
+    put(out, '"');
+}
+
+static void write_piece(struct transcoder *t, struct buf *out)
+{
+    size_t size = min_u64(t->bytes.left, PIECE_BYTES);
+
+    base64_encode(cursor_bytes(&t->bytes, size), size, out);
+    if (t->bytes.left == 0) {
+        buf_put_u8(out, '"');
+    }
+}
+
+static void write_value(struct transcoder *t, const field *f, const void *from, struct buf *out)
+{
+    const ProtobufCBinaryData *bytes = from;
+    struct jw json;
+
+    switch ((int)f->type) {
+    case PROTOBUF_C_TYPE_BOOL:
+        put_text(out, *(const protobuf_c_boolean *)from ? "true" : "false");
+        break;
+    case PROTOBUF_C_TYPE_ENUM:
+        put_quoted(out,
+                   protobuf_c_enum_descriptor_get_value(f->descriptor, *(const int *)from)->name);
+        break;
+    case PROTOBUF_C_TYPE_STRING:
+        json = jw_begin(out);
+        jw_str(&json, NULL, *(char *const *)from);
+        break;
+    case PROTOBUF_C_TYPE_BYTES:
+        put(out, '"');
+        t->left_out += t->only_counts ? base64_encoded_size(bytes->len) : 0;
+        t->bytes = cursor_over(bytes->data, t->only_counts ? 0 : bytes->len);
+        write_piece(t, out);
+        break;
+    case PROTOBUF_C_TYPE_MESSAGE:
+        rd_assert(t->depth < TRANSCODE_LEVELS);
+        t->stack[t->depth++] = (struct transcoder_place){.message = *(void *const *)from};
+        t->sign = 0;
+        put(out, '{');
+        break;
+    default:
+        rd_assert(f->type == PROTOBUF_C_TYPE_INT64 || f->type == PROTOBUF_C_TYPE_UINT64);
+        write_number(f, from, out);
+    }
+}
+
+/* ---- Messages ---- */
+
+/* How many values of the field are written. */
+static size_t count_of(const field *f, const char *message)
+{
+    const void *quantifier = message + f->quantifier_offset, *value = message + f->offset;
+    uint64_t word;
+
+    if (f->label == PROTOBUF_C_LABEL_REPEATED) {
+        return *(const size_t *)quantifier;
+    }
+    if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
+        return *(const uint32_t *)quantifier == f->id;
+    }
+    if (f->type == PROTOBUF_C_TYPE_STRING) {
+        return **(char *const *)value != 0;
+    }
+    if (f->type == PROTOBUF_C_TYPE_BYTES) {
+        return ((const ProtobufCBinaryData *)value)->len > 0;
+    }
+    if (transcode_size_of(f) == sizeof(int)) {
+        return *(const int *)value != 0;
+    }
+    memcpy(&word, value, sizeof word);
+    return word != 0;
+}
+
+/* Moves to the field that has the next value. NULL: the message has no more. */
+static const field *find_next(struct transcoder_place *at, struct buf *out)
+{
+    const ProtobufCMessageDescriptor *type = at->message->descriptor;
+
+    for (; at->field < type->n_fields; at->field++, at->item = 0) {
+        const field *f = &type->fields[at->field];
+
+        if (at->item < count_of(f, (const char *)at->message)) {
+            return f;
+        }
+        if (at->item > 0) {
+            put(out, ']');
+        }
+    }
+    return NULL;
+}
+
+static void write_next(struct transcoder *t, struct buf *out)
+{
+    struct transcoder_place *at = &t->stack[t->depth - 1];
+
+    buf_reserve(out, STEP_MAX);
+    if (t->sign == '{') {
+        put(out, '{');
+        t->sign = 0;
+    }
+    const field *f = find_next(at, out);
+    if (!f) {
+        put(out, '}');
+        t->depth--;
+        t->sign = ',';
+        return;
+    }
+    const void *value = (const char *)at->message + f->offset;
+    if (t->sign) {
+        put(out, t->sign);
+    }
+    t->sign = ',';
+    if (at->item == 0) {
+        put_quoted(out, f->name);
+        put(out, ':');
+    }
+    if (f->label != PROTOBUF_C_LABEL_REPEATED) {
+        at->field++;
+    } else {
+        if (at->item == 0) {
+            put(out, '[');
+        }
+        value = *(char *const *)value + at->item++ * transcode_size_of(f);
+    }
+    write_value(t, f, value, out);
+}
+
+void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message)
+{
+    t->stack[0] = (struct transcoder_place){.message = message};
+    t->depth = 1;
+    t->sign = '{';
+    t->bytes = cursor_over(NULL, 0);
+    t->only_counts = false;
+    t->left_out = 0;
+}
+
+bool transcoder_write(struct transcoder *t, struct buf *out, size_t room)
+{
+    while (t->depth > 0 && out->size < room) {
+        if (t->bytes.left) {
+            write_piece(t, out);
+        } else {
+            write_next(t, out);
+        }
+    }
+    return t->depth == 0;
+}
+
+size_t transcode_size(const ProtobufCMessage *message)
+{
+    struct buf piece = BUF_INIT;
+    struct transcoder t;
+
+    transcoder_begin(&t, message);
+    t.only_counts = true;
+    while (t.depth > 0) {
+        piece.size = 0;
+        (void)transcoder_write(&t, &piece, PIECE_BYTES);
+        t.left_out += piece.size;
+    }
+    buf_done(&piece);
+    return t.left_out;
+}

@@ -1,0 +1,240 @@
+#include "ports/api/users.h"
+
+#include <errno.h>
+#include <openssl/crypto.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "base/base64.h"
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mem.h"
+
+#define BOM "\xef\xbb\xbf"
+#define BASIC "Basic "
+#define BEARER "Bearer "
+
+_Static_assert((int)USER_PREFIX_MAX == (int)STATE_SHORT_KEY_MAX, "a prefix is a key");
+
+struct users {
+    struct user *items;
+    uint32_t count, capacity;
+};
+
+static const struct user *find(const struct users *users, const char *name, size_t size)
+{
+    for (uint32_t i = 0; i < users->count; i++) {
+        const struct user *user = &users->items[i];
+
+        if (strlen(user->name) == size && memcmp(user->name, name, size) == 0) {
+            return user;
+        }
+    }
+    return NULL;
+}
+
+static bool has_secret(const struct user *user, const void *secret, size_t size)
+{
+    uint8_t hash[USER_HASH_SIZE];
+
+    rd_assert(SHA256(secret, size, hash));
+    return user && CRYPTO_memcmp(hash, user->hash, sizeof hash) == 0;
+}
+
+/* ---- The file ---- */
+
+static FILE *open_private(const char *path, struct buf *errors)
+{
+    struct stat st;
+    bool exists = stat(path, &st) == 0;
+
+    if (exists && !S_ISREG(st.st_mode)) {
+        buf_printf(errors, "%s:0: api.users is not a regular file\n", path);
+        return NULL;
+    }
+    if (exists && st.st_mode & (S_IROTH | S_IWOTH)) {
+        buf_printf(errors,
+                   "%s:0: every local user can read or write api.users, and a hash is enough to "
+                   "log in; run: chmod o-rwx %s\n",
+                   path, path);
+        return NULL;
+    }
+    FILE *file = fopen(path, "re");
+    if (!file) {
+        buf_printf(errors, "%s:0: api.users cannot be read: %s\n", path, err_text(-errno));
+    }
+    return file;
+}
+
+/* NULL, or what is wrong. */
+static const char *add_line(struct users *users, char *line, size_t size)
+{
+    const char *cr = strchr(line, '\r');
+    struct user user;
+
+    if (strlen(line) != size || (cr && cr[strspn(cr, "\r\n")])) {
+        return "the line has a zero byte or a carriage return in it; save the file as UTF-8 with "
+               "Unix line ends";
+    }
+    const char *wrong = user_line_read(line + (strncmp(line, BOM, 3) == 0 ? 3 : 0), &user);
+    if (wrong || !user.name[0]) {
+        return wrong;
+    }
+    if (find(users, user.name, strlen(user.name))) {
+        return "an earlier line has the same name; delete one";
+    }
+    if (has_secret(&user, "", 0)) {
+        return "this is the hash of an empty secret; raftctl new-user prints a line with a random "
+               "one";
+    }
+    users->items = mem_grow(users->items, users->count, &users->capacity, sizeof user);
+    users->items[users->count++] = user;
+    return NULL;
+}
+
+int users_load(const char *path, struct buf *errors, struct users **out)
+{
+    FILE *file = open_private(path, errors);
+    const char *wrong = NULL;
+    char *line = NULL;
+    size_t capacity = 0, number = 0;
+
+    if (!file) {
+        return -RD_ECONFIG;
+    }
+    struct users *users = mem_zalloc(sizeof *users);
+    for (ssize_t size; !wrong && (size = getline(&line, &capacity, file)) >= 0; number++) {
+        wrong = add_line(users, line, (size_t)size);
+    }
+    wrong = ferror(file) || (!wrong && !feof(file)) ? "the rest of the file cannot be read" : wrong;
+    mem_free(line);
+    (void)fclose(file);
+    if (wrong) {
+        buf_printf(errors, "%s:%zu: %s\n", path, number, wrong);
+        users_free(users);
+        return -RD_ECONFIG;
+    }
+    *out = users;
+    return 0;
+}
+
+void users_free(struct users *users)
+{
+    if (users) {
+        mem_free(users->items);
+        mem_free(users);
+    }
+}
+
+const struct user *users_all(const struct users *users, uint32_t *count)
+{
+    *count = users->count;
+    return users->items;
+}
+
+const struct user *users_find_same(const struct users *users, const struct user *user)
+{
+    const struct user *found = find(users, user->name, strlen(user->name));
+
+    return found && memcmp(found, user, sizeof *user) == 0 ? found : NULL;
+}
+
+bool users_equal(const struct users *a, const struct users *b)
+{
+    return a->count == b->count &&
+           (a->count == 0 || memcmp(a->items, b->items, a->count * sizeof *a->items) == 0);
+}
+
+/* ---- Credentials ---- */
+
+const struct user *users_log_in(const struct users *users, const char *name, const char *secret)
+{
+    const struct user *user = find(users, name, strlen(name));
+
+    return has_secret(user, secret, strlen(secret)) ? user : NULL;
+}
+
+void users_put_token(const struct user *user, const struct uuid *cluster, struct buf *out)
+{
+    struct buf subject = BUF_INIT;
+    uint8_t mac[USER_HASH_SIZE];
+
+    buf_put(&subject, cluster, sizeof *cluster);
+    buf_put_str(&subject, user->name);
+    rd_assert(
+        HMAC(EVP_sha256(), user->hash, sizeof user->hash, subject.data, subject.size, mac, NULL));
+    buf_printf(out, "%s:", user->name);
+    buf_put_hex(out, mac, sizeof mac);
+    buf_done(&subject);
+}
+
+static const struct user *by_basic(const struct users *users, const char *encoded)
+{
+    struct buf pair = BUF_INIT;
+
+    (void)base64_decode(encoded, strlen(encoded), &pair);
+    const char *name = buf_str(&pair);
+    size_t size = strcspn(name, ":");
+    const struct user *user = find(users, name, size);
+    bool is_right = name[size] == ':' && has_secret(user, name + size + 1, pair.size - size - 1);
+
+    buf_done(&pair);
+    return is_right ? user : NULL;
+}
+
+static const struct user *by_token(const struct users *users, const char *token,
+                                   const struct uuid *cluster)
+{
+    const struct user *user = find(users, token, strcspn(token, ":"));
+    struct buf right = BUF_INIT;
+
+    if (!user) {
+        return NULL;
+    }
+    users_put_token(user, cluster, &right);
+    bool is_right =
+        strlen(token) == right.size && CRYPTO_memcmp(token, right.data, right.size) == 0;
+    buf_done(&right);
+    return is_right ? user : NULL;
+}
+
+enum etcd_failure users_identify(const struct users *users, const char *credentials,
+                                 const struct uuid *cluster, const struct user **out)
+{
+    if (!credentials || !*credentials) {
+        return ETCD_NO_USER;
+    }
+    if (strncasecmp(credentials, BASIC, strlen(BASIC)) == 0) {
+        *out = by_basic(users, credentials + strlen(BASIC));
+        return *out ? ETCD_OK : ETCD_WRONG_SECRET;
+    }
+    credentials += strncasecmp(credentials, BEARER, strlen(BEARER)) == 0 ? strlen(BEARER) : 0;
+    *out = by_token(users, credentials, cluster);
+    return *out ? ETCD_OK : ETCD_BAD_TOKEN;
+}
+
+const char *users_name(const struct users *users, const char *name)
+{
+    const struct user *user = find(users, name, strcspn(name, ":"));
+
+    return user ? user->name : NULL;
+}
+
+const char *users_name_in(const struct users *users, const char *credentials)
+{
+    struct buf pair = BUF_INIT;
+    const char *last_word = strrchr(credentials, ' ');
+
+    last_word = last_word ? last_word + 1 : credentials;
+    if (strncasecmp(credentials, BASIC, strlen(BASIC)) != 0) {
+        return users_name(users, last_word);
+    }
+    (void)base64_decode(last_word, strlen(last_word), &pair);
+    const char *name = users_name(users, buf_str(&pair));
+    buf_done(&pair);
+    return name;
+}

@@ -1,0 +1,36 @@
+/* users.h - the file of [api] users, and the credentials that requests carry.
+ *
+ * A line is `NAME sha256:HEX [PREFIX]`. Secrets are long and random, so one fast hash is enough. A
+ * token is NAME:HMAC, keyed with that hash. So each member with the same line accepts it, and no
+ * member stores it.
+ *
+ * Threads: any. Ownership: a user is borrowed from its list. */
+#ifndef RAFTD_PORTS_API_USERS_H
+#define RAFTD_PORTS_API_USERS_H
+
+#include "base/buf.h"
+#include "base/user_line.h"
+#include "base/uuid.h"
+#include "core/etcd/errors.h"
+
+struct users;
+
+/* 0, or -RD_ECONFIG with lines "FILE:LINE: what\n" appended to `errors`. */
+int users_load(const char *path, struct buf *errors, struct users **out);
+void users_free(struct users *users); /* NULL is allowed */
+bool users_equal(const struct users *a, const struct users *b);
+const struct user *users_all(const struct users *users, uint32_t *count);
+/* The user with the same line, or NULL. */
+const struct user *users_find_same(const struct users *users, const struct user *user);
+
+/* NULL: the name or the secret is wrong. */
+const struct user *users_log_in(const struct users *users, const char *name, const char *secret);
+void users_put_token(const struct user *user, const struct uuid *cluster, struct buf *out);
+/* `credentials`: "Basic ...", a token, or NULL. */
+enum etcd_failure users_identify(const struct users *users, const char *credentials,
+                                 const struct uuid *cluster, const struct user **out);
+/* For the log: the name, if a user has it. Otherwise NULL, because it may be a secret. */
+const char *users_name(const struct users *users, const char *name);
+const char *users_name_in(const struct users *users, const char *credentials);
+
+#endif

@@ -1,0 +1,47 @@
+/* v1_query.h - reads the parameters of a path under /v1/. For this directory only.
+ *
+ * Each int is 0, or -RD_EINVALID or -RD_ETOO_LARGE with the reason in `out->why`. */
+#ifndef RAFTD_PORTS_API_V1_QUERY_H
+#define RAFTD_PORTS_API_V1_QUERY_H
+
+#include "core/native/native.h"
+#include "ports/http/operation.h"
+
+struct v1_query {
+    struct admin_request request;
+    struct native_options options;
+    bool is_watch;
+    char why[NODE_MESSAGE_SIZE];
+};
+
+enum v1_parameter {
+    V1_KEY,
+    V1_PREFIX,
+    V1_FROM,
+    V1_LOCK,
+    V1_LIMIT,
+    V1_IF_REVISION,
+    V1_FENCE,
+    V1_AFTER,
+    V1_LEASE,
+    V1_AFTER_LEASE,
+    V1_TTL,
+    V1_WAIT,
+    V1_STALE,
+    V1_KEYS_ONLY,
+    V1_RAW,
+    V1_WATCH,
+    V1_PARAMETERS,
+};
+
+struct http_parameter v1_query_describe(enum v1_parameter parameter);
+int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
+/* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
+int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);
+/* One of these parameters that the text names, as a form or JSON does, with a value that is
+ * neither null nor that of the query. NULL: none. */
+const char *v1_query_named_in(const char *body, const char *query, unsigned allowed);
+int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+#endif

@@ -1,0 +1,166 @@
+/* The sink of the paths under /v1/. A stream has Server-Sent Events, or lines of JSON. */
+#include <inttypes.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "core/native/native.h"
+#include "core/native/report.h"
+#include "ports/api/exchange.h"
+
+int v1_put_error(const struct call_error *error, struct buf *out)
+{
+    struct jw json = jw_begin(out);
+
+    jw_object(&json, NULL);
+    jw_object(&json, "error");
+    jw_str(&json, "code", v1_error_name(error->code));
+    jw_str(&json, "message", error->why);
+    jw_object_end(&json);
+    if (error->json) {
+        buf_printf(out, ",%s", error->json + 1);
+    } else {
+        jw_object_end(&json);
+    }
+    return v1_error_status(error->code);
+}
+
+/* ---- Streams ---- */
+
+/* `id`: the client has all changes up to this revision; or 0. */
+static void put_id(struct exchange *x, uint64_t id)
+{
+    if (id) {
+        buf_printf(x->body, "id: %" PRIu64 "\n", id);
+    }
+}
+
+/* The JSON of the event follows. */
+static void begin_event(struct exchange *x, const char *name, uint64_t id)
+{
+    if (!x->is_ndjson) {
+        buf_printf(x->body, "event: %s\n", name);
+        put_id(x, id);
+        buf_put_str(x->body, "data: ");
+    }
+}
+
+static void end_event(struct exchange *x)
+{
+    buf_put_str(x->body, x->is_ndjson ? "\n" : "\n\n");
+}
+
+/* Only the last event of a revision has an id, so a client that resumes misses none. */
+static void put_changes(struct exchange *x, const struct native_news *news)
+{
+    const struct watch_event *end = news->events + news->events_count;
+
+    for (const struct watch_event *e = news->events; e < end; e++) {
+        uint64_t complete = e + 1 < end ? e[1].kv.mod_revision - 1 : news->revision;
+        struct jw json = jw_begin(x->body);
+
+        begin_event(x, e->deleted ? "delete" : "put",
+                    e->kv.mod_revision <= complete ? e->kv.mod_revision : 0);
+        native_report_event(&json, e);
+        end_event(x);
+    }
+}
+
+/* Without data, an EventSource takes the id and gives its application no event. */
+static void put_heartbeat(struct exchange *x, const struct native_news *news)
+{
+    if (!x->is_ndjson) {
+        buf_put_str(x->body, ": hb\n");
+        put_id(x, news->revision);
+        buf_put_u8(x->body, '\n');
+    } else if (news->revision) {
+        buf_printf(x->body, "{\"event\":\"hb\",\"revision\":%" PRIu64 "}\n", news->revision);
+    } else {
+        buf_put_str(x->body, "{\"event\":\"hb\"}\n");
+    }
+}
+
+/* A stream does not begin before it has news, so that a first error gets its own status. */
+static void message(void *exchange, const void *message)
+{
+    const struct native_news *news = message;
+    struct exchange *x = exchange;
+
+    exchange_hold(x);
+    if (news->topic == NATIVE_NEWS_BEGUN) {
+        return;
+    }
+    if (news->topic == NATIVE_NEWS_CHANGES) {
+        put_changes(x, news);
+    } else if (news->topic == NATIVE_NEWS_HOLDER) {
+        begin_event(x, "holder", 0);
+        buf_put(x->body, news->holder->data, news->holder->size);
+        end_event(x);
+    } else {
+        put_heartbeat(x, news);
+    }
+    exchange_put(x, x->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS);
+}
+
+/* ---- Ends ---- */
+
+static void put_error(struct exchange *x, const struct call_error *error)
+{
+    if (x->is_streaming) {
+        begin_event(x, "error", 0);
+        (void)v1_put_error(error, x->body);
+        end_event(x);
+        return;
+    }
+    x->is_raw = false;
+    int status = v1_put_error(error, x->body);
+    x->status = x->has_precondition && error->code == -RD_ECONFLICT ? 412 : status;
+    buf_put_u8(x->body, '\n');
+    if (error->code == -RD_ENO_USER) {
+        http_put_header(x->request, "WWW-Authenticate", "Basic realm=\"raftd\"");
+    }
+}
+
+static void put_etag(const struct exchange *x)
+{
+    char etag[NUMBER_DIGITS_MAX + sizeof "\"\""] = "\"";
+
+    if (x->has_etag) {
+        etag[1 + number_format(x->call->result.revision, etag + 1)] = '"';
+        http_put_header(x->request, "ETag", etag);
+    }
+}
+
+static void end(void *exchange, const void *answer, const struct call_error *error)
+{
+    const struct buf *text = answer;
+    struct exchange *x = exchange;
+
+    if (error) {
+        struct call_error told = *error;
+
+        told.code = x->call && call_lacks_level(x->call) ? -RD_ENOT_READY : told.code;
+        exchange_count(x->shared->stats, &told);
+        put_error(x, &told);
+    } else if (text) {
+        put_etag(x);
+        buf_put(x->body, text->data, text->size);
+        buf_put_str(x->body, x->is_raw ? "" : "\n");
+    }
+    exchange_reply(x);
+}
+
+/* A client that waits for a lock gets no status if it may still be in the line. */
+static void cut(void *exchange, const struct call_error *why)
+{
+    struct exchange *x = exchange;
+
+    if (why && (x->is_streaming || why->code == -RD_EREMOVED) && exchange_has_room(x)) {
+        put_error(x, why);
+        exchange_reply(x);
+    } else {
+        exchange_cut(x, why);
+    }
+}
+
+const struct sink exchange_v1 = {message,           end,          cut, exchange_hold,
+                                 exchange_has_room, exchange_fits};

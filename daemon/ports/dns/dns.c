@@ -1,0 +1,232 @@
+/* The sockets of the [dns] port, and the queries that wait. */
+#include "ports/dns/dns.h"
+
+#include <event2/dns.h>
+#include <event2/event.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/queue.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "net/listener.h"
+#include "ports/dns/internal.h"
+
+struct dns_socket {
+    int fd;
+    struct event *readable;
+    bool is_ready;
+};
+
+struct client {
+    int fd;
+    struct sockaddr_storage address;
+    socklen_t address_size;
+    /* The address of this host that the query was sent to. The answer leaves from it. */
+    _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+    size_t control_size;
+};
+
+struct dns_query {
+    LIST_ENTRY(dns_query) link;
+    struct dns *dns;
+    struct client client;
+    struct dns_packet packet;
+    struct evdns_server_request *request;
+    struct dns_subject subject;
+};
+
+struct dns {
+    struct dns_config config; /* listen[] is not kept */
+    struct dns_codec *codec;
+    struct dns_socket sockets[DNS_LISTEN_MAX * LISTENER_SOCKETS_MAX];
+    uint32_t sockets_count;
+    LIST_HEAD(, dns_query) waiting;
+    uint32_t waiting_count;
+    struct dns_stats stats;
+};
+
+/* ---- Packets ---- */
+
+static struct msghdr message_of(struct client *c, struct iovec *bytes)
+{
+    return (struct msghdr){.msg_name = &c->address,
+                           .msg_namelen = c->address_size,
+                           .msg_iov = bytes,
+                           .msg_iovlen = 1,
+                           .msg_control = c->control,
+                           .msg_controllen = c->control_size};
+}
+
+/* The route to the client chooses the interface of the answer, which may not be that of the query. */
+static void forget_interface(struct cmsghdr *info)
+{
+    if (info) {
+        size_t at = info->cmsg_level == IPPROTO_IP ? offsetof(struct in_pktinfo, ipi_ifindex)
+                                                   : offsetof(struct in6_pktinfo, ipi6_ifindex);
+        memset(CMSG_DATA(info) + at, 0, sizeof(int));
+    }
+}
+
+/* A longer packet is cut: only its question counts. */
+static bool receive(int fd, struct client *c, struct dns_packet *packet)
+{
+    *c = (struct client){
+        .fd = fd, .address_size = sizeof c->address, .control_size = sizeof c->control};
+    struct iovec bytes = {.iov_base = packet->bytes, .iov_len = sizeof packet->bytes};
+    struct msghdr message = message_of(c, &bytes);
+    ssize_t size = recvmsg(fd, &message, 0);
+
+    if (size < 0) {
+        return false;
+    }
+    packet->size = (size_t)size;
+    c->address_size = message.msg_namelen;
+    c->control_size = message.msg_controllen;
+    forget_interface(CMSG_FIRSTHDR(&message));
+    return true;
+}
+
+/* If the answer cannot be sent now, it is lost, and the client asks again. */
+static void reply(struct client *c, struct dns_packet *packet)
+{
+    struct iovec bytes = {.iov_base = packet->bytes, .iov_len = packet->size};
+    const struct msghdr message = message_of(c, &bytes);
+
+    if (packet->size) {
+        (void)sendmsg(c->fd, &message, 0);
+    }
+}
+
+/* ---- Queries ---- */
+
+static void respond(struct dns_query *q, int rcode)
+{
+    q->dns->stats.failed += rcode == DNS_ERR_SERVERFAILED;
+    dns_codec_write(q->dns->codec, q->request, rcode, &q->packet);
+    reply(&q->client, &q->packet);
+}
+
+static void begin(struct dns *d, struct dns_query *q)
+{
+    int rcode = dns_zone_begin(q->request, d->config.shows_locks, &q->subject);
+
+    if (rcode != DNS_ZONE_ASK || d->waiting_count == DNS_WAITING_MAX) {
+        respond(q, rcode == DNS_ZONE_ASK ? DNS_ERR_SERVERFAILED : rcode);
+        return;
+    }
+    struct dns_query *kept = mem_dup(q, sizeof *q);
+    LIST_INSERT_HEAD(&d->waiting, kept, link);
+    d->waiting_count++;
+    d->config.ask(d->config.server, kept);
+}
+
+static void read_queries(struct dns *d, int fd)
+{
+    struct dns_query q = {.dns = d};
+
+    for (int i = 0; i < DNS_READS_MAX && receive(fd, &q.client, &q.packet); i++) {
+        d->stats.queries++;
+        q.request = dns_codec_parse(d->codec, &q.packet);
+        if (q.request) {
+            begin(d, &q);
+        } else {
+            reply(&q.client, &q.packet);
+        }
+    }
+}
+
+void dns_turn(struct dns *d)
+{
+    for (struct dns_socket *s = d->sockets; s < d->sockets + d->sockets_count; s++) {
+        if (s->is_ready) {
+            s->is_ready = false;
+            read_queries(d, s->fd);
+        }
+    }
+}
+
+const char *dns_lock_name(const struct dns_query *query)
+{
+    return query->subject.lock[0] ? query->subject.lock : NULL;
+}
+
+void dns_answer(struct dns_query *query, const struct dns_holder *holder)
+{
+    respond(query, dns_zone_finish(query->request, &query->subject, holder));
+    LIST_REMOVE(query, link);
+    query->dns->waiting_count--;
+    mem_free(query);
+}
+
+struct dns_stats dns_stats_get(const struct dns *d)
+{
+    return d->stats;
+}
+
+/* ---- Life ---- */
+
+static void readable_cb(evutil_socket_t fd, short what, void *socket)
+{
+    (void)fd;
+    (void)what;
+    ((struct dns_socket *)socket)->is_ready = true;
+}
+
+static int listen_on(struct dns *d, struct event_base *base, const char *address)
+{
+    int fds[LISTENER_SOCKETS_MAX];
+    struct host_port where;
+
+    rd_assert(units_parse_host_port(address, &where) == 0); /* the configuration was checked */
+    int count = listener_bind_udp(&where, "[dns] listen", fds);
+    for (int i = 0; i < count; i++) {
+        struct dns_socket *s = &d->sockets[d->sockets_count++];
+
+        s->fd = fds[i];
+        s->readable = event_new(base, s->fd, EV_READ | EV_PERSIST, readable_cb, s);
+        rd_assert(s->readable && event_add(s->readable, NULL) == 0);
+    }
+    return count < 0 ? count : 0;
+}
+
+int dns_open(struct event_base *base, const struct dns_config *config, struct dns **out)
+{
+    struct dns *d = mem_zalloc(sizeof *d);
+    int code = config->listen_count ? dns_codec_open(&d->codec) : 0;
+
+    if (code) {
+        log_error("dns", "cannot open a pair of sockets", LOG_ERR(code));
+        code = -RD_ECONFIG;
+    }
+    d->config = *config;
+    for (uint32_t i = 0; i < config->listen_count && code == 0; i++) {
+        code = listen_on(d, base, config->listen[i]);
+    }
+    if (code) {
+        dns_close(d);
+        return code;
+    }
+    *out = d;
+    return 0;
+}
+
+void dns_close(struct dns *d)
+{
+    if (!d) {
+        return;
+    }
+    for (struct dns_query *q = LIST_FIRST(&d->waiting), *next; q; q = next) {
+        next = LIST_NEXT(q, link);
+        dns_answer(q, &(struct dns_holder){.finding = DNS_UNSURE});
+    }
+    for (uint32_t i = 0; i < d->sockets_count; i++) {
+        event_free(d->sockets[i].readable);
+        (void)close(d->sockets[i].fd);
+    }
+    dns_codec_close(d->codec);
+    mem_free(d);
+}

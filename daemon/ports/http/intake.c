@@ -1,0 +1,209 @@
+/* What a client sends: the choice of the protocol, requests, and their refusals. */
+#include <string.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "ports/http/internal.h"
+
+#define HTTP2_PREFACE "PRI * HTTP/2.0\r\n" /* its first line */
+#define CONTINUE "HTTP/1.1 100 Continue\r\n\r\n"
+
+enum { TLS_HANDSHAKE = 22 }; /* the first byte of a client with TLS */
+
+/* ---- Refusals ---- */
+
+static const struct http_refusal refusals[] = {
+    [HTTP_MALFORMED] = {400, -RD_EINVALID, "the request is not valid HTTP/1.1"},
+    [HTTP_AMBIGUOUS] = {400, -RD_EINVALID,
+                        "the length of the body is unclear: send one Content-Length, or only "
+                        "Transfer-Encoding: chunked"},
+    [HTTP_UNKNOWN_METHOD] = {501, -RD_EINVALID, "raftd does not know this method"},
+    [HTTP_UNKNOWN_EXPECT] = {417, -RD_EINVALID, "raftd knows only Expect: 100-continue"},
+    [HTTP_NO_BODY] = {413, -RD_ETOO_LARGE, "this port is read-only: send no body"},
+    [HTTP_LONG_HEAD] =
+        {400, -RD_EINVALID,
+         "the path and the headers are above the limit of 8 KiB, or 15 KiB on the [api] port"},
+    [HTTP_TOO_GREEDY] = {400, -RD_EINVALID,
+                         "the request has more than 128 lines of headers, or broken chunks"},
+    [HTTP_TOO_LARGE] = {413, -RD_ETOO_LARGE,
+                        "the value is above the limit of 1 MiB, or has too many small chunks"},
+    [HTTP_TOO_MANY] = {429, -RD_ETOO_MANY, "too many large requests are open: try again"},
+    [HTTP_TOO_FAR_AHEAD] = {400, -RD_EINVALID,
+                            "16 KiB were sent after a request that waits: use another "
+                            "connection for further requests"},
+    [HTTP_NO_ROOM] = {503, -RD_ENOT_READY, "too many connections are open: try again"},
+    [HTTP_TOO_SLOW] = {408, -RD_ETIMEOUT,
+                       "the request was not complete within 10 s: send it again"},
+    [HTTP_STOPPING] = {503, -RD_ENOT_READY, "this raftd is stopping: ask again"},
+};
+
+/* An idle client gets none, because it would take it for the answer to its next request. */
+void intake_refuse(struct http_conn *c, enum http_problem problem)
+{
+    struct buf json = BUF_INIT, text = BUF_INIT;
+
+    c->http->refused += problem >= HTTP_LONG_HEAD && problem <= HTTP_NO_ROOM;
+    if (c->phase != CONN_WAITS && (c->phase != CONN_ASKS || !c->request)) {
+        return;
+    }
+    int status = c->http->config.put_refusal(&refusals[problem], c->begin, &json);
+    buf_printf(&text,
+               "HTTP/1.1 %d %s\r\nContent-Type: " HTTP_TYPE_JSON
+               "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
+               status, http_reason(status), json.size, buf_str(&json));
+    http_conn_reserve(c, text.size);
+    http_conn_put(c, text.data, text.size);
+    buf_done(&json);
+    buf_done(&text);
+}
+
+/* The rest of a large body is read and dropped, because most clients read the answer only when they
+ * have sent everything. */
+static void give_up(struct http_conn *c, enum http_problem problem)
+{
+    intake_refuse(c, problem);
+    request_free(c->request);
+    c->is_last = problem != HTTP_TOO_LARGE && problem != HTTP_TOO_MANY;
+    http_conn_enter(c, c->is_last ? CONN_TAKES : CONN_DISCARDS);
+}
+
+/* ---- Log lines ---- */
+
+/* Users share the rows of the limit, so no number of names or hosts can fill the log. */
+void http_log_wrong_secret(const struct http_conn *c, const char *user)
+{
+    uint64_t row = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
+    char peer[SOCKET_TEXT_SIZE];
+    uint32_t suppressed;
+
+    if (c && log_limit_allows(&c->http->secrets_limit, row, mono_now_ms(), &suppressed)) {
+        socket_peer(c->fd, peer, NULL);
+        log_warning("api", "a client has sent a wrong secret or token",
+                    LOG_STR("user", user ? user : "(unknown)"), LOG_STR("address", peer),
+                    LOG_U64("suppressed", suppressed));
+    }
+}
+
+/* Such a client shows its user only a time-out, or an error that does not help. */
+static void refuse_protocol(struct http_conn *c, bool is_tls)
+{
+    char peer[SOCKET_TEXT_SIZE];
+    uint32_t suppressed;
+
+    if (log_limit_allows(&c->http->protocols_limit, 1 + is_tls, mono_now_ms(), &suppressed)) {
+        socket_peer(c->fd, peer, NULL);
+        log_warning("http",
+                    is_tls ? "refused a client that speaks TLS on a port without TLS"
+                           : "refused a client that speaks HTTP/2 or gRPC on the [http] port",
+                    LOG_STR("address", peer),
+                    LOG_STR("do", is_tls ? "write http:// there, or set https = yes here"
+                                         : "give etcdctl the [api] port, or use HTTP/1.1"),
+                    LOG_U64("suppressed", suppressed));
+    }
+    give_up(c, HTTP_MALFORMED);
+}
+
+/* ---- Requests ---- */
+
+static void begin_session(struct http_conn *c)
+{
+    const struct http_server_config *config = &c->http->config;
+    struct http_conn *instead_of;
+
+    if (!places_find_for_session(c, &instead_of)) {
+        give_up(c, HTTP_NO_ROOM);
+        return;
+    }
+    if (instead_of) {
+        http_conn_dismiss(instead_of);
+        http_conn_wake(instead_of);
+    }
+    request_free(c->request);
+    http_conn_enter(c, CONN_HTTP2);
+    c->session = config->http2->open(config->http2_user, c);
+}
+
+/* An incomplete first line is read again with the next bytes, so the preface may come in parts. */
+static void choose_protocol(struct http_conn *c, const struct cursor *in)
+{
+    size_t size = strlen(HTTP2_PREFACE);
+    bool is_http2 = in->left >= size && memcmp(in->data, HTTP2_PREFACE, size) == 0;
+
+    if (is_http2 && c->http->config.http2) {
+        begin_session(c);
+    } else if (is_http2 || in->data[0] == TLS_HANDSHAKE) {
+        refuse_protocol(c, !is_http2);
+    }
+}
+
+static enum http_method method_of(const char *name)
+{
+    enum http_method method = HTTP_DELETE;
+
+    while (method != HTTP_OTHER && strcmp(http_verbs[method], name) != 0) {
+        method--;
+    }
+    return method;
+}
+
+static void hand_over(struct http_conn *c)
+{
+    struct http_server *h = c->http;
+    struct http_request *r = c->request;
+
+    h->requests++;
+    c->is_used = true;
+    (void)http_admits(c, false);
+    r->method = method_of(r->message.method);
+    http_conn_enter(c, CONN_WAITS);
+    r->owner = h->config.on_request(h->config.user, r);
+}
+
+static enum http_problem read_message(struct http_conn *c, struct cursor *in)
+{
+    struct http_server *h = c->http;
+    struct http_message *m = &c->request->message;
+    enum http_problem problem = message_read(m, in, h->config.body_max);
+
+    h->received += m->size - c->received;
+    c->received = m->size;
+    if (problem || c->received <= HTTP_SMALL_MAX) {
+        return problem;
+    }
+    h->turns_needed = HTTP_PIECE_TURNS;
+    return h->received > HTTP_MEMORY_MAX ? HTTP_TOO_MANY : HTTP_FINE;
+}
+
+void intake_read(struct http_conn *c, struct cursor *in)
+{
+    if (!c->request) {
+        c->request = request_new(c);
+        if (c->is_used) {
+            http_conn_enter(c, CONN_ASKS); /* its time begins anew */
+        }
+        c->patience_ms = HTTP_REQUEST_MS;
+    }
+    struct http_message *m = &c->request->message;
+    if (m->size == 0) {
+        size_t size = in->left < sizeof c->begin ? in->left : sizeof c->begin - 1;
+
+        memcpy(c->begin, in->data, size);
+        c->begin[size] = 0;
+    }
+    if (m->size == 0 && !c->is_used) {
+        choose_protocol(c, in);
+    }
+    if (c->phase != CONN_ASKS) {
+        return;
+    }
+    enum http_problem problem = read_message(c, in);
+    if (problem) {
+        give_up(c, problem);
+    } else if (m->part == PART_DONE) {
+        hand_over(c);
+    } else if (m->expects_continue) {
+        m->expects_continue = false;
+        http_conn_reserve(c, strlen(CONTINUE));
+        http_conn_put(c, CONTINUE, strlen(CONTINUE));
+    }
+}

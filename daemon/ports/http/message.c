@@ -1,0 +1,422 @@
+/* The parser is llhttp or http-parser. It gets one whole line at a time, so its callbacks get whole
+ * texts. This file refuses the forms in which a proxy might see another end of the request. Where
+ * the two libraries differ, it decides itself, or gives them a form on which they agree. */
+#include "ports/http/message.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
+
+/* ---- The library ---- */
+
+#ifdef HAVE_LLHTTP
+#include <llhttp.h>
+
+typedef llhttp_t http_parser;
+typedef llhttp_settings_t http_parser_settings;
+#define http_method_str llhttp_method_name
+#define http_should_keep_alive llhttp_should_keep_alive
+
+/* read_first_line() and check_head() have the rules that are turned off here. */
+static void parser_begin(http_parser *p, const http_parser_settings *settings)
+{
+    llhttp_init(p, HTTP_REQUEST, settings);
+    llhttp_set_lenient_version(p, 1);
+    llhttp_set_lenient_chunked_length(p, 1);
+    llhttp_set_lenient_transfer_encoding(p, 1);
+}
+
+/* It pauses after a whole request with `Upgrade`, a header that raftd ignores. */
+static int parser_run(http_parser *p, const http_parser_settings *settings, const char *text,
+                      size_t size)
+{
+    const llhttp_errno_t error = llhttp_execute(p, text, size);
+
+    (void)settings;
+    return error == HPE_PAUSED_UPGRADE ? HPE_OK : (int)error;
+}
+#else
+#include <http_parser.h>
+
+#define F_CONTENT_LENGTH F_CONTENTLENGTH
+
+static void parser_begin(http_parser *p, const http_parser_settings *settings)
+{
+    (void)settings;
+    http_parser_init(p, HTTP_REQUEST);
+}
+
+static int parser_run(http_parser *p, const http_parser_settings *settings, const char *text,
+                      size_t size)
+{
+    (void)http_parser_execute(p, settings, text, size);
+    return p->http_errno;
+}
+#endif
+
+/* ---- Headers ---- */
+
+const char *message_next_field(const struct http_message *m, const char *name, const char **value)
+{
+    const char *head = (const char *)m->head.data;
+
+    name = name ? *value + strlen(*value) + 1 : head + m->fields;
+    if (name == head + m->head.size) {
+        return NULL;
+    }
+    *value = name + strlen(name) + 1;
+    return name;
+}
+
+static bool is_named(const char *name, const char *wanted)
+{
+    return (name[0] | ' ') == (wanted[0] | ' ') && strcasecmp(name, wanted) == 0;
+}
+
+const char *message_header(const struct http_message *m, const char *name)
+{
+    const char *value = NULL;
+
+    for (const char *at = NULL; (at = message_next_field(m, at, &value)) != NULL;) {
+        if (is_named(at, name)) {
+            return value;
+        }
+    }
+    return NULL;
+}
+
+/* ---- The parser's callbacks ---- */
+
+static void put_text(struct buf *out, const char *text, size_t size)
+{
+    buf_reserve(out, size + 2);
+    memcpy(out->data + out->size, text, size);
+    out->size += size;
+    out->data[out->size++] = 0;
+}
+
+static int on_url(http_parser *p, const char *text, size_t size)
+{
+    struct http_message *m = p->data;
+
+    put_text(&m->head, text, size);
+    m->fields = (uint32_t)m->head.size;
+    return 0;
+}
+
+static int on_name(http_parser *p, const char *text, size_t size)
+{
+    struct http_message *m = p->data;
+
+    if (m->part == PART_HEAD) {
+        put_text(&m->head, text, size);
+        m->head.data[m->head.size++] = 0; /* an empty value */
+    }
+    return memchr(text, ' ', size) != NULL;
+}
+
+static int on_value(http_parser *p, const char *text, size_t size)
+{
+    struct http_message *m = p->data;
+
+    while (size > 0 && (text[size - 1] == ' ' || text[size - 1] == '\t')) {
+        size--;
+    }
+    if (m->part == PART_HEAD && size > 0) {
+        m->head.size--;
+        put_text(&m->head, text, size);
+    }
+    return 0;
+}
+
+static int on_head(http_parser *p)
+{
+    struct http_message *m = p->data;
+
+    m->part = p->flags & F_CHUNKED ? PART_CHUNK : PART_BODY;
+    m->left = p->flags & F_CONTENT_LENGTH ? p->content_length : 0;
+    m->keeps_alive = m->keeps_alive && http_should_keep_alive(p);
+    return 0;
+}
+
+static int on_chunk(http_parser *p)
+{
+    struct http_message *m = p->data;
+
+    m->left = p->content_length;
+    m->part = m->left ? PART_CHUNK_END : PART_TRAILERS;
+    return 0;
+}
+
+static int on_end(http_parser *p)
+{
+    struct http_message *m = p->data;
+
+    m->part = PART_DONE;
+    return 0;
+}
+
+static const http_parser_settings callbacks = {.on_url = on_url,
+                                               .on_header_field = on_name,
+                                               .on_header_value = on_value,
+                                               .on_headers_complete = on_head,
+                                               .on_chunk_header = on_chunk,
+                                               .on_message_complete = on_end};
+
+/* Gives the parser the first `size` bytes of a line, and CRLF. Returns its error, HPE_*. */
+static int parse_line(struct http_message *m, const char *line, size_t size)
+{
+    if (line[size] == '\r') {
+        return parser_run(m->parser, &callbacks, line, size + 2);
+    }
+    const int error = size ? parser_run(m->parser, &callbacks, line, size) : HPE_OK;
+    return error ? error : parser_run(m->parser, &callbacks, "\r\n", 2);
+}
+
+/* ---- The head ---- */
+
+/* Ends path and query with a NUL. A client that sends a whole URI takes raftd for a proxy. */
+static void split_target(struct http_message *m)
+{
+    char *target = (char *)m->head.data;
+    const char *host = *target == '/' ? NULL : strstr(target, "://");
+    char *path = host ? target + (host + 3 - target) + strcspn(host + 3, "/?#") : target;
+    char *end = path + strcspn(path, "#");
+
+    m->keeps_alive = !host;
+    m->has_fragment = *end == '#';
+    *end = 0;
+    char *mark = path + strcspn(path, "?");
+    m->path = (uint32_t)(path - target);
+    m->query = (uint32_t)(mark - target) + (*mark == '?');
+    *mark = 0;
+}
+
+static enum http_problem check_head(struct http_message *m)
+{
+    bool may_be_chunked =
+        m->part == PART_CHUNK && !m->is_old && !message_header(m, "Content-Length");
+    const char *value = NULL;
+
+    for (const char *name = NULL; (name = message_next_field(m, name, &value)) != NULL;) {
+        if (is_named(name, "Transfer-Encoding")) {
+            if (!may_be_chunked || strcasecmp(value, "chunked") != 0) {
+                return HTTP_AMBIGUOUS;
+            }
+            may_be_chunked = false;
+        } else if (is_named(name, "Expect") && !m->is_old && m->part != PART_DONE) {
+            if (strcasecmp(value, "100-continue") != 0) {
+                return HTTP_UNKNOWN_EXPECT;
+            }
+            m->expects_continue = true;
+        }
+    }
+    return HTTP_FINE;
+}
+
+/* ---- Lines. Their `size` does not count the LF or CRLF that follows. ---- */
+
+/* It continues no other line, and has no control characters. */
+static bool is_clean(const char *line, size_t size)
+{
+    bool has_control = false;
+
+    for (size_t i = utf8_count_plain((const uint8_t *)line, size); i < size; i++) {
+        has_control |= (uint8_t)line[i] < ' ' && line[i] != '\t';
+    }
+    return !has_control && line[0] != ' ' && line[0] != '\t';
+}
+
+static size_t without_blanks(const char *line, size_t size)
+{
+    while (size > 0 && isblank((uint8_t)line[size - 1])) {
+        size--;
+    }
+    return size;
+}
+
+/* The libraries differ in which of the last numbers below 2^64 they take. */
+static bool is_huge(const char *number, unsigned base)
+{
+    return isxdigit((uint8_t)*number) &&
+           strtoull(number, NULL, (int)base) / base == UINT64_MAX / base;
+}
+
+/* llhttp refuses tabs and bytes above 127 in a path or a query, where curl sends UTF-8 as it is. So
+ * the parser gets a `|` for each, which is valid only there. llhttp also knows RTSP and more
+ * methods. */
+static enum http_problem read_first_line(struct http_message *m, const char *line, size_t size)
+{
+    const http_parser *p = m->parser;
+    const size_t end = without_blanks(line, size);
+    char plain[HTTP_KEY_HEADERS_MAX + 1];
+
+    for (size_t i = 0; i < end; i++) {
+        plain[i] = (char)(line[i] == '\t' || (uint8_t)line[i] > 127 ? '|' : line[i]);
+    }
+    plain[end] = '\r';
+    plain[end + 1] = '\n';
+    const int error = parse_line(m, plain, end);
+    if (error == HPE_INVALID_METHOD || p->method > HTTP_SOURCE) {
+        return memmem(line, size, " HTTP/1.", 8) ? HTTP_UNKNOWN_METHOD : HTTP_MALFORMED;
+    }
+    if (error || p->http_major != 1 || memcmp(line + end - 8, "RTSP", 4) == 0) {
+        return HTTP_MALFORMED;
+    }
+    if (p->method > HTTP_PUT && p->method != HTTP_OPTIONS && p->method != HTTP_TRACE &&
+        p->method != HTTP_PATCH) {
+        return HTTP_UNKNOWN_METHOD;
+    }
+    m->method = http_method_str(p->method);
+    m->is_old = p->http_minor == 0;
+    line += strlen(m->method);
+    memcpy(m->head.data, line + strspn(line, " "), m->fields - 1);
+    split_target(m);
+    return HTTP_FINE;
+}
+
+/* The parser refuses a tab after Content-Length, and a repeat of that header. Neither leaves the
+ * end of the request in doubt, so it does not get them. */
+static enum http_problem read_field(struct http_message *m, const char *line, size_t size)
+{
+    static const char name[] = "Content-Length:";
+    const size_t end = without_blanks(line, size);
+
+    if (end >= sizeof name && strncasecmp(line, name, sizeof name - 1) == 0) {
+        const size_t begin = sizeof name - 1 + strspn(line + sizeof name - 1, " \t");
+        const char *first = message_header(m, "Content-Length");
+
+        if (first && strlen(first) == end - begin &&
+            memcmp(first, line + begin, end - begin) == 0) {
+            return HTTP_FINE;
+        }
+        if (!first && is_huge(line + begin, 10)) {
+            return HTTP_TOO_LARGE;
+        }
+        size = end;
+    }
+    switch (parse_line(m, line, size)) {
+    case HPE_OK:
+        return HTTP_FINE;
+    case HPE_INVALID_CONTENT_LENGTH:
+    case HPE_UNEXPECTED_CONTENT_LENGTH:
+    case HPE_INVALID_TRANSFER_ENCODING:
+        return HTTP_AMBIGUOUS;
+    default:
+        return HTTP_MALFORMED;
+    }
+}
+
+static enum http_problem read_head_line(struct http_message *m, const char *line, size_t size)
+{
+    if (!is_clean(line, size)) {
+        return HTTP_MALFORMED;
+    }
+    if (m->lines == 1) {
+        return read_first_line(m, line, size);
+    }
+    const enum http_problem problem = read_field(m, line, size);
+    return problem || m->part == PART_HEAD ? problem : check_head(m);
+}
+
+/* Only blanks and extensions may follow the size. raftd ignores them, so the parser does not get
+ * them. */
+static bool read_chunk_size(struct http_message *m, const char *line)
+{
+    const size_t digits = strspn(line, "0123456789abcdefABCDEF");
+    const char next = line[digits + strspn(line + digits, " ")];
+
+    return digits > 0 && (next == ';' || next == '\r') && !is_huge(line, 16) &&
+           parse_line(m, line, digits) == HPE_OK;
+}
+
+static bool read_chunk_line(struct http_message *m, const char *line, size_t size)
+{
+    if (line[size] != '\r' || !is_clean(line, size)) {
+        return false;
+    }
+    if (m->part == PART_CHUNK_END) {
+        m->part = PART_CHUNK;
+        return size == 0 && parse_line(m, line, 0) == HPE_OK;
+    }
+    return m->part == PART_CHUNK ? read_chunk_size(m, line)
+                                 : read_field(m, line, size) == HTTP_FINE;
+}
+
+/* Takes nothing if the line is not complete. */
+static enum http_problem read_line(struct http_message *m, struct cursor *in, size_t size_max)
+{
+    const uint8_t *end = memchr(in->data, '\n', in->left);
+    size_t size = end ? (size_t)(end - in->data) + 1 : in->left;
+    bool is_field = m->part == PART_HEAD || m->part == PART_TRAILERS;
+
+    if (size + (is_field ? m->line_bytes : 0) > size_max) {
+        return m->part == PART_HEAD ? HTTP_LONG_HEAD : HTTP_TOO_GREEDY;
+    }
+    if (!end) {
+        return HTTP_FINE;
+    }
+    const char *line = (const char *)cursor_bytes(in, size);
+    m->line_bytes += is_field ? (uint32_t)size : 0;
+    if (is_field && ++m->lines > HTTP_LINES_MAX + 2) { /* with the first line and the empty one */
+        return HTTP_TOO_GREEDY;
+    }
+    size -= size > 1 && line[size - 2] == '\r' ? 2 : 1;
+    if (m->part == PART_HEAD) {
+        return read_head_line(m, line, size);
+    }
+    return read_chunk_line(m, line, size) ? HTTP_FINE : HTTP_TOO_GREEDY;
+}
+
+/* ---- The request ---- */
+
+static enum http_problem read_data(struct http_message *m, struct cursor *in)
+{
+    size_t size = min_u64(m->left, in->left);
+    const char *data = (const char *)cursor_bytes(in, size);
+
+    buf_put(&m->body, data, size);
+    m->left -= size;
+    return parser_run(m->parser, &callbacks, data, size) ? HTTP_MALFORMED : HTTP_FINE;
+}
+
+enum http_problem message_read(struct http_message *m, struct cursor *in, uint32_t body_max)
+{
+    enum http_problem problem = HTTP_FINE;
+
+    for (size_t took = 1; !problem && took > 0 && in->left > 0 && m->part != PART_DONE;) {
+        size_t before = in->left;
+
+        problem = m->left ? read_data(m, in)
+                          : read_line(m, in, body_max ? HTTP_KEY_HEADERS_MAX : HTTP_HEADERS_MAX);
+        took = before - in->left;
+        m->size += took;
+        if (!problem &&
+            (m->left > body_max - m->body.size || m->size > (size_t)body_max + HTTP_FRAMING_MAX)) {
+            problem = HTTP_TOO_LARGE;
+        }
+    }
+    return problem == HTTP_TOO_LARGE && body_max == 0 ? HTTP_NO_BODY : problem;
+}
+
+void message_begin(struct http_message *m)
+{
+    http_parser *p = m->parser ? m->parser : mem_alloc(sizeof *p);
+
+    *m = (struct http_message){.parser = p, .head = m->head, .body = m->body};
+    m->head.size = m->body.size = 0;
+    parser_begin(p, &callbacks);
+    p->data = m;
+}
+
+void message_done(struct http_message *m)
+{
+    mem_free(m->parser);
+    buf_done(&m->head);
+    buf_done(&m->body);
+}

@@ -1,0 +1,49 @@
+/* message.h - reads one request of HTTP/1.0 or 1.1 from bytes that arrive in parts. For this directory
+ * only. It cannot include server.h, whose names the parser's header also has. */
+#ifndef RAFTD_PORTS_HTTP_MESSAGE_H
+#define RAFTD_PORTS_HTTP_MESSAGE_H
+
+#include "base/buf.h"
+#include "ports/http/bounds.h"
+
+enum http_problem {
+    HTTP_FINE,
+    HTTP_MALFORMED,
+    HTTP_AMBIGUOUS,
+    HTTP_UNKNOWN_METHOD,
+    HTTP_UNKNOWN_EXPECT,
+    HTTP_NO_BODY,
+    HTTP_LONG_HEAD, /* from here on, a limit was reached */
+    HTTP_TOO_GREEDY,
+    HTTP_TOO_LARGE,
+    HTTP_TOO_MANY,
+    HTTP_TOO_FAR_AHEAD,
+    HTTP_NO_ROOM,
+    HTTP_TOO_SLOW,
+    HTTP_STOPPING,
+};
+
+struct http_message {
+    void *parser;
+    struct buf head; /* the target, then names and values of headers, each with a NUL */
+    struct buf body;
+    const char *method;           /* static */
+    uint32_t path, query, fields; /* positions in `head` */
+    uint32_t lines, line_bytes;   /* of the head and the trailers */
+    size_t size;                  /* bytes that were read */
+    uint64_t left;                /* bytes of the body or the chunk that come next */
+    enum { PART_HEAD, PART_BODY, PART_CHUNK, PART_CHUNK_END, PART_TRAILERS, PART_DONE } part;
+    bool is_old; /* HTTP/1.0 */
+    bool keeps_alive, has_fragment, expects_continue;
+};
+
+/* Takes a zeroed message or a used one, whose memory is used again. */
+void message_begin(struct http_message *m);
+void message_done(struct http_message *m);
+/* Takes bytes until PART_DONE. It leaves an incomplete line, and what follows the request. */
+enum http_problem message_read(struct http_message *m, struct cursor *in, uint32_t body_max);
+/* The name of the header after `name`, or the first after NULL. NULL: there is none. */
+const char *message_next_field(const struct http_message *m, const char *name, const char **value);
+const char *message_header(const struct http_message *m, const char *name); /* NULL: none */
+
+#endif

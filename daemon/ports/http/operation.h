@@ -1,0 +1,57 @@
+/* operation.h - how both HTTP ports describe the rows of their tables.
+ *
+ * The build makes /v1/openapi.json and lists for the manual of them (openapi/). Each `help` has whole
+ * sentences. */
+#ifndef RAFTD_PORTS_HTTP_OPERATION_H
+#define RAFTD_PORTS_HTTP_OPERATION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define HTTP_DOCUMENT_PATH "/v1/openapi.json"
+
+enum { HTTP_PARAMETERS_MAX = 10, HTTP_OUTCOMES_MAX = 12 };
+
+enum http_place { HTTP_IN_QUERY, HTTP_IN_PATH, HTTP_IN_HEADER };
+enum http_value { HTTP_STRING, HTTP_INTEGER, HTTP_FLAG };
+
+struct http_parameter {
+    const char *name;
+    enum http_value type;
+    const char *help;
+    enum http_place place; /* in the path, it is the last part */
+    bool is_required;
+};
+
+struct http_outcome {
+    int status;
+    /* The forms of the body, with blanks between them: names of schemas (ports/openapi/schema.h),
+     * and media types other than JSON. */
+    const char *forms;
+    const char *help;  /* NULL: that of the port's errors with this status */
+    const char *lines; /* if the body may be a stream: the schemas of its lines */
+};
+
+struct http_operation {
+    const char *verb;
+    char path[32];  /* as people read it: /v1/keys/KEY */
+    const char *id; /* the name of a function in generated clients, so it never changes */
+    const char *help;
+    const char *body; /* what the bytes of the request are; NULL: it has none */
+    bool has_etag;
+    bool is_public; /* needs no credentials, although the port has users */
+    struct http_parameter parameters[HTTP_PARAMETERS_MAX + 1]; /* end at the name NULL */
+    struct http_outcome outcomes[HTTP_OUTCOMES_MAX + 1];       /* end at the status 0 */
+};
+
+struct http_error {
+    int status;
+    const char *code;
+    const char *help;
+};
+
+/* These fill `out` with a row of a table. False: the table has no such row. */
+typedef bool http_operation_at(size_t index, struct http_operation *out);
+typedef bool http_error_at(size_t index, struct http_error *out);
+
+#endif

@@ -1,0 +1,187 @@
+/* A request: its memory, and what it says. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "ports/http/internal.h"
+
+enum { KEPT_MAX = 4 << 10 }; /* bytes in the buffers of a spare request */
+
+struct http_request *request_new(struct http_conn *c)
+{
+    struct http_server *h = c->http;
+    struct http_request *r = h->spare_requests_count ? h->spare_requests[--h->spare_requests_count]
+                                                     : mem_zalloc(sizeof *r);
+
+    r->http = h;
+    r->conn = c;
+    r->headers.size = r->chunk_left = 0;
+    r->is_chunked = false;
+    message_begin(&r->message);
+    return r;
+}
+
+void http_set_backlog(struct http_request *r, size_t size)
+{
+    size = r->conn ? size : 0;
+    r->http->unsent += size - r->backlog;
+    r->backlog = size;
+}
+
+static void destroy(struct http_request *r)
+{
+    message_done(&r->message);
+    buf_done(&r->headers);
+    mem_free(r);
+}
+
+void request_free(struct http_request *r)
+{
+    struct http_server *h = r->http;
+
+    http_set_backlog(r, 0);
+    if (r->conn) {
+        r->conn->request = NULL;
+    }
+    if (h->spare_requests_count < HTTP_SPARES_MAX &&
+        r->message.head.capacity + r->message.body.capacity <= KEPT_MAX) {
+        h->spare_requests[h->spare_requests_count++] = r;
+    } else {
+        destroy(r);
+    }
+}
+
+void requests_free_spare(struct http_server *h)
+{
+    while (h->spare_requests_count > 0) {
+        destroy(h->spare_requests[--h->spare_requests_count]);
+    }
+}
+
+/* ---- Reading ---- */
+
+const char *const http_verbs[] = {
+    [HTTP_GET] = "GET",   [HTTP_HEAD] = "HEAD", [HTTP_OPTIONS] = "OPTIONS",
+    [HTTP_POST] = "POST", [HTTP_PUT] = "PUT",   [HTTP_DELETE] = "DELETE"};
+
+struct http_conn *http_conn_of(const struct http_request *r)
+{
+    return r->conn;
+}
+
+bool http_is_gone(const struct http_request *r)
+{
+    return !r->conn;
+}
+
+bool http_has_ended(const struct http_request *r)
+{
+    return !r->conn || r->conn->has_ended;
+}
+
+enum http_method http_method(const struct http_request *r)
+{
+    return r->method;
+}
+
+bool http_wants_body(const struct http_request *r)
+{
+    return r->method != HTTP_HEAD && r->method != HTTP_OPTIONS;
+}
+
+const char *http_path(const struct http_request *r)
+{
+    return (const char *)r->message.head.data + r->message.path;
+}
+
+const char *http_query(const struct http_request *r)
+{
+    return (const char *)r->message.head.data + r->message.query;
+}
+
+const char *http_header(const struct http_request *r, const char *name)
+{
+    return message_header(&r->message, name);
+}
+
+bool http_header_next(const struct http_request *r, struct http_field *field)
+{
+    field->name = message_next_field(&r->message, field->name, &field->value);
+    return field->name != NULL;
+}
+
+bool http_has_fragment(const struct http_request *r)
+{
+    return r->message.has_fragment;
+}
+
+struct buf *http_body(struct http_request *r)
+{
+    return &r->message.body;
+}
+
+void http_forget_body(struct http_request *r)
+{
+    if (r->message.body.capacity > KEPT_MAX) {
+        buf_done(&r->message.body);
+    }
+}
+
+/* Returns where it ended: before one of `ends`, or at the end of the text. */
+static const char *unescape(const char *text, const char *ends, char plus, struct buf *out)
+{
+    while (!strchr(ends, *text)) {
+        bool is_escape = *text == '%' && isxdigit((uint8_t)text[1]) && isxdigit((uint8_t)text[2]);
+
+        buf_put_u8(out, is_escape ? (uint8_t)strtoul((const char[]){text[1], text[2], 0}, NULL, 16)
+                                  : (uint8_t)(*text == '+' ? plus : *text));
+        text += is_escape ? 3 : 1;
+    }
+    return text;
+}
+
+void http_unescape(const char *text, struct buf *out)
+{
+    (void)unescape(text, "", '+', out);
+}
+
+bool http_query_next(const char **query, struct buf *name, struct buf *value)
+{
+    const char *begin = *query + strspn(*query, "&");
+
+    name->size = value->size = 0;
+    const char *end = unescape(begin, "&=", ' ', name);
+    *query = *end == '=' ? unescape(end + 1, "&", ' ', value) : end;
+    return *begin != 0;
+}
+
+bool http_query_has(const struct http_request *r, const char *name)
+{
+    struct buf found = BUF_INIT, value = BUF_INIT;
+    const char *query = http_query(r);
+    bool has = false;
+
+    while (!has && http_query_next(&query, &found, &value)) {
+        has = strcmp(buf_str(&found), name) == 0;
+    }
+    buf_done(&found);
+    buf_done(&value);
+    return has;
+}
+
+bool http_accepts(const struct http_request *r, const char *type)
+{
+    const char *accept = http_header(r, "Accept");
+    size_t size = strlen(type);
+
+    for (const char *p = accept ? accept : ""; *p; p += strcspn(p, ","), p += *p == ',') {
+        p += strspn(p, " \t");
+        if (strncasecmp(p, type, size) == 0 && strchr(",; \t", p[size])) {
+            size_t length = strcspn(p, ",");
+            return !(length >= 4 && memcmp(p + length - 4, ";q=0", 4) == 0);
+        }
+    }
+    return false;
+}

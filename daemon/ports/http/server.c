@@ -1,0 +1,288 @@
+/* An HTTP server as a whole: its listening sockets, its turn, and its limits for connections. */
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "net/tunnel.h"
+#include "ports/http/internal.h"
+
+#define UNIX_PREFIX "unix:"
+#define PLAIN_TEXT "this port speaks HTTPS: ask https://, and trust the authority of [tls] ca\n"
+#define PLAIN_ANSWER                                                                               \
+    "HTTP/1.1 400 Bad Request\r\nCache-Control: no-store\r\nContent-Type: text/plain; "            \
+    "charset=utf-8\r\nConnection: close\r\n\r\n" PLAIN_TEXT
+
+enum { BACKLOG = 4096 }; /* the clients of a member that has died come all at once */
+enum { SILENCE_MS = HTTP_STALL_MS + 2000 }; /* the kernel waits longer than the sweep does */
+
+_Static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
+               "a listener has space for all addresses, and for the inherited sockets");
+
+/* ---- Listening ---- */
+
+static bool accepted(void *http, int fd, const struct sockaddr *from)
+{
+    traffic_open(http, fd, from->sa_family != AF_UNIX);
+    return true;
+}
+
+static int take_socket(struct http_server *h, const char *address, int fd)
+{
+    int code = listener_add(h->listener, fd);
+
+    if (code) {
+        log_error("http", "cannot listen", LOG_STR("address", address), LOG_ERR(code));
+    }
+    return code ? -RD_ECONFIG : 0;
+}
+
+static int listen_on(struct http_server *h, const char *address, uint32_t position)
+{
+    struct unix_socket_config local = h->config.listen.file;
+    int fds[LISTENER_SOCKETS_MAX];
+    struct host_port where;
+    int code, count;
+
+    if (strncmp(address, UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0) {
+        local.path = address + strlen(UNIX_PREFIX);
+        code = unix_socket_bind(&local, &h->files[position], &fds[0]);
+        count = code == 0;
+    } else {
+        rd_assert(units_parse_host_port(address, &where) == 0); /* the configuration was checked */
+        count = listener_bind(&where, local.option, SILENCE_MS, fds);
+        code = count < 0 ? count : 0;
+    }
+    for (int i = 0; i < count; i++) {
+        int refused = take_socket(h, address, fds[i]);
+        code = code ? code : refused;
+    }
+    return code;
+}
+
+static int listen_on_all(struct http_server *h, const struct http_listen *listen)
+{
+    int code = 0;
+
+    for (uint32_t i = 0; i < listen->count && code == 0; i++) {
+        code = listen_on(h, listen->addresses[i], i);
+    }
+    h->own_sockets = h->listener->count;
+    for (uint32_t i = 0; i < listen->fds_count && code == 0; i++) {
+        (void)evutil_make_socket_nonblocking(listen->fds[i]);
+        (void)socket_tune(listen->fds[i], SILENCE_MS); /* fails for a Unix socket */
+        code = take_socket(h, "inherited socket", listen->fds[i]);
+    }
+    return code;
+}
+
+bool http_server_is_local(const struct http_server *h)
+{
+    return listener_is_local(h->listener);
+}
+
+/* ---- The sweep closes connections that are too slow or too many. A limit for silence would not
+ * do: one byte from time to time defeats it ---- */
+
+/* At once, because its memory or its place is needed. A client within a request learns why, unless
+ * it still sends and fails at the reset before it reads. */
+static void turn_away(struct http_conn *c, enum http_problem why)
+{
+    intake_refuse(c, why);
+    http_conn_close(c);
+}
+
+static bool is_in_the_way(struct http_conn *c)
+{
+    if (!c->behind_since && http_conn_unsent(c) >= HTTP_UNREAD_MAX) {
+        c->behind_since = c->http->now;
+    }
+    return c->behind_since && c->http->now >= c->behind_since + HTTP_CROWDED_MS &&
+           http_server_is_crowded(c->http);
+}
+
+/* The server waits for the client. */
+static bool owes(const struct http_conn *c)
+{
+    return c->phase == CONN_STREAMS || c->phase == CONN_HTTP2 ? http_conn_unsent(c) > 0
+                                                              : c->phase != CONN_WAITS;
+}
+
+/* It has only not closed its side yet. An idle client of gRPC may never do that. */
+static bool has_all(const struct http_conn *c)
+{
+    return c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0;
+}
+
+/* While the server drains, a client gets a moment to complete its request, or to read its answer. */
+static mono_ms patience(const struct http_conn *c)
+{
+    if (!c->http->is_draining) {
+        return c->patience_ms;
+    }
+    if (c->phase != CONN_ASKS) {
+        return has_all(c) ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
+    }
+    return c->is_used && !c->request ? 0 : HTTP_SWEEP_MS;
+}
+
+/* A connection without a time limit leaves the list until it is used again. */
+static void sweep_run(struct http_server *h)
+{
+    for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
+        next = TAILQ_NEXT(c, timed);
+        c->since = c->since ? c->since : h->now;
+        if ((owes(c) && h->now >= c->since + patience(c)) || is_in_the_way(c)) {
+            h->cut_off += c->phase != CONN_ASKS && !has_all(c);
+            turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
+        } else {
+            http_conn_time(c, c->is_ready || (owes(c) && patience(c) != UINT32_MAX));
+        }
+    }
+    h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
+}
+
+bool http_server_is_full(const struct http_server *h)
+{
+    return h->was_full || h->conns_count > h->config.connections_max;
+}
+
+bool http_server_lacks_memory(const struct http_server *h)
+{
+    return h->received > HTTP_MEMORY_MAX || http_server_is_crowded(h);
+}
+
+void http_server_set_limit(struct http_server *h, uint32_t connections_max)
+{
+    h->config.connections_max = connections_max;
+}
+
+void http_server_expect_clients(struct http_server *h, bool expects)
+{
+    h->expects_clients = expects;
+}
+
+/* ---- Life ---- */
+
+int http_server_open(struct event_base *base, const struct http_server_config *config,
+                     struct http_server **out)
+{
+    static struct listener_kind kind = {.room = "http", .backlog = BACKLOG}; /* of both ports */
+    struct http_server *h = mem_zalloc(sizeof *h);
+
+    h->base = base;
+    h->config = *config;
+    h->listener = listener_open(base, &kind, accepted, h);
+    h->sweep_at = UINT64_MAX;
+    TAILQ_INIT(&h->conns);
+    TAILQ_INIT(&h->ready);
+    TAILQ_INIT(&h->timed);
+    TAILQ_INIT(&h->spare.conns);
+    TAILQ_INIT(&h->guests.conns);
+    TAILQ_INIT(&h->guest_sessions.conns);
+    if (config->tls) {
+        h->tunnels = tunnels_new(base, config->tls, PLAIN_ANSWER, config->http2 != NULL);
+    }
+    int code = listen_on_all(h, &config->listen);
+    if (code) {
+        http_server_close(h);
+        return code;
+    }
+    listener_start(h->listener);
+    *out = h;
+    return 0;
+}
+
+void http_server_close(struct http_server *h)
+{
+    if (!h) {
+        return;
+    }
+    listener_free(h->listener);
+    for (size_t i = 0; i < HTTP_LISTEN_MAX; i++) {
+        unix_socket_remove(&h->files[i]);
+    }
+    while (!TAILQ_EMPTY(&h->conns)) {
+        http_conn_close(TAILQ_FIRST(&h->conns));
+    }
+    tunnels_free(h->tunnels);
+    requests_free_spare(h);
+    while (h->spare_bufs_count > 0) {
+        buf_done(&h->spare_bufs[--h->spare_bufs_count]);
+    }
+    mem_free(h);
+}
+
+void http_server_set_tls(struct http_server *h, struct tls_context *tls)
+{
+    if (h->tunnels) {
+        tunnels_set_tls(h->tunnels, tls);
+    }
+}
+
+/* A client whose connection is refused asks another member. One whose connection is reset does not
+ * know what became of its request, so those that wait already are served. On a socket of systemd,
+ * new connections wait for the next process. */
+void http_server_drain(struct http_server *h)
+{
+    h->is_draining = true;
+    for (struct http_conn *c = TAILQ_FIRST(&h->conns); c; c = TAILQ_NEXT(c, link)) {
+        http_conn_time(c, true);
+    }
+    listener_hold(h->listener, true);
+    for (int i = 0; i < h->own_sockets; i++) {
+        listener_accept(h->listener, h->listener->fds[i], BACKLOG + 1);
+        (void)shutdown(h->listener->fds[i], SHUT_RD);
+    }
+}
+
+/* The exit would reset a tunnel that lingers, and destroy the end of its answer. */
+bool http_server_is_drained(const struct http_server *h)
+{
+    return h->conns_count == 0 && tunnels_stats(h->tunnels).leaving == 0;
+}
+
+void http_server_turn(struct http_server *h, mono_ms now)
+{
+    struct http_conn *surplus;
+
+    h->now = now;
+    h->was_full = false;
+    h->turns_needed -= h->turns_needed > 0;
+    h->turn_bytes = 0;
+    http_server_flush(h);
+    if (h->sweep_at == UINT64_MAX || now >= h->sweep_at || h->is_draining) {
+        sweep_run(h);
+    }
+    while ((surplus = places_surplus(h)) != NULL) {
+        turn_away(surplus, HTTP_NO_ROOM);
+    }
+    if (h->tunnels) { /* after the answers, because handshakes take time */
+        tunnels_turn(h->tunnels);
+        http_server_flush(h);
+    }
+}
+
+bool http_server_needs_turns(const struct http_server *h)
+{
+    return h->turns_needed > 0;
+}
+
+mono_ms http_server_due(const struct http_server *h)
+{
+    bool has_work = h->ready_count > 0 || (h->tunnels && tunnels_has_work(h->tunnels));
+    mono_ms latest = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
+
+    return has_work ? h->now : mono_earlier(h->sweep_at, latest);
+}
+
+void http_server_stats(const struct http_server *h, struct http_stats *out)
+{
+    *out = (struct http_stats){.requests = h->requests,
+                               .refused = h->refused,
+                               .cut_off = h->cut_off,
+                               .refused_tls = tunnels_stats(h->tunnels).refused,
+                               .connections = h->conns_count};
+}

@@ -1,0 +1,384 @@
+/* raftd-openapi: prints the OpenAPI document of each port, as the C source behind documents.h.
+ *
+ * In json_pack(), a value with `*` is left out if it is NULL. */
+#include <ctype.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "ports/http/server.h"
+#include "ports/openapi/schema.h"
+
+static void set(json_t *object, const char *key, json_t *value)
+{
+    rd_assert(json_object_set_new(object, key, value) == 0);
+}
+
+static void append(json_t *array, json_t *value)
+{
+    rd_assert(json_array_append_new(array, value) == 0);
+}
+
+/* Adds the members of `more`, and frees it. */
+static json_t *join(json_t *object, json_t *more)
+{
+    rd_assert(json_object_update(object, more) == 0);
+    json_decref(more);
+    return object;
+}
+
+static json_t *unless_empty(json_t *value)
+{
+    if (json_array_size(value) + json_object_size(value) > 0) {
+        return value;
+    }
+    json_decref(value);
+    return NULL;
+}
+
+static json_t *flag(bool is_set)
+{
+    return is_set ? json_true() : NULL;
+}
+
+/* ---- Schemas, in the dialect of OpenAPI 3.0 ---- */
+
+static json_t *reference(const char *section, const char *name)
+{
+    return json_pack("{s:s+++}", "$ref", "#/components/", section, "/", name);
+}
+
+/* Its name in the object `parent`, which is "" at the top. NULL: it is in another object. */
+static const char *name_in(const char *parent, const struct flat_field *f)
+{
+    size_t size = strlen(parent);
+
+    if (size && (strncmp(f->name, parent, size) != 0 || f->name[size] != '.')) {
+        return NULL;
+    }
+    const char *name = f->name + size + (size > 0);
+    return strchr(name, '.') ? NULL : name;
+}
+
+/* NOLINTBEGIN(misc-no-recursion): as deep as the names in the tables have dots */
+static json_t *object_of(const struct fields *all, const char *parent);
+
+static json_t *type_of(const struct fields *all, const struct flat_field *f)
+{
+    static const char *const fixed[] = {
+        [F_INTEGER] = "{\"type\":\"integer\",\"format\":\"int64\"}",
+        [F_STRING] = "{\"type\":\"string\"}",
+        [F_BOOLEAN] = "{\"type\":\"boolean\"}",
+        [F_BYTES] = "{\"type\":\"string\",\"format\":\"byte\"}",
+        [F_KEY] =
+            ("{\"oneOf\":[{\"type\":\"string\"},{\"type\":\"object\",\"required\":[\"key_base64\"],"
+             "\"properties\":{\"key_base64\":{\"type\":\"string\",\"format\":\"byte\","
+             "\"description\":\"A key that is not UTF-8.\"}}}]}"),
+        [F_NAMES] = "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\"}}"};
+    unsigned type = f->type & F_TYPE;
+    char value[SCHEMA_WORD_SIZE];
+
+    if (type == F_OBJECT) { /* $ref allows no description beside it, and allOf no null */
+        rd_assert(!f->of || !(f->type & F_NULL));
+        return f->of ? json_pack("{s:[o]}", "allOf", reference("schemas", f->of))
+                     : object_of(all, f->name);
+    }
+    json_t *values = json_array();
+    for (const char *words = f->of; schema_next_word(&words, value);) {
+        append(values, json_string(value));
+    }
+    return join(json_loads(fixed[type], 0, NULL),
+                json_pack("{s:o*}", "enum", unless_empty(values)));
+}
+
+static json_t *nullable(json_t *type, bool is_nullable)
+{
+    return join(type, json_pack("{s:o*}", "nullable", flag(is_nullable)));
+}
+
+static json_t *list_of(const struct fields *all, const struct flat_field *f)
+{
+    return json_pack("{s:s, s:o}", "type", "array", "items",
+                     (f->type & F_TYPE) == F_OBJECT && f->of
+                         ? reference("schemas", f->of)
+                         : nullable(type_of(all, f), f->type & F_NULL_ITEMS));
+}
+
+static json_t *object_of(const struct fields *all, const char *parent)
+{
+    json_t *required = json_array(), *properties = json_object();
+
+    for (const struct flat_field *f = all->items; f < all->items + all->count; f++) {
+        const char *name = name_in(parent, f);
+
+        if (name && !(f->type & F_ABSENT)) {
+            append(required, json_string(name));
+        }
+        if (name) {
+            json_t *type =
+                nullable(f->type & F_LIST ? list_of(all, f) : type_of(all, f), f->type & F_NULL);
+
+            set(properties, name, join(json_pack("{s:s}", "description", f->help), type));
+        }
+    }
+    return json_pack("{s:s, s:o*, s:o}", "type", "object", "required", unless_empty(required),
+                     "properties", properties);
+}
+/* NOLINTEND(misc-no-recursion) */
+
+static json_t *schemas_of(const struct port *port)
+{
+    const struct schemas used = port_schemas(port);
+    json_t *schemas = json_object();
+    struct fields all;
+
+    for (size_t i = 0; i < used.count; i++) {
+        json_t *schema = json_pack("{s:s}", "description", used.items[i]->help);
+
+        schema_fields(used.items[i], &all);
+        set(schemas, used.items[i]->name,
+            join(join(schema, object_of(&all, "")),
+                 json_pack("{s:o*}", "additionalProperties", flag(all.count == 0))));
+    }
+    return schemas;
+}
+
+/* ---- Bodies ---- */
+
+static void add_plain(json_t *content, const char *type, json_t *help)
+{
+    bool is_text = strncmp(type, "text/", strlen("text/")) == 0;
+
+    set(content, type,
+        json_pack("{s:{s:s, s:s*, s:o*}}", "schema", "type", "string", "format",
+                  is_text ? NULL : "binary", "description", help));
+}
+
+/* Adds nothing if the forms name no schema. */
+static void add_json(json_t *content, const char *type, const char *forms)
+{
+    char form[SCHEMA_WORD_SIZE];
+    json_t *found = json_array();
+
+    while (schema_next_word(&forms, form)) {
+        if (port_schema(form)) {
+            append(found, reference("schemas", form));
+        }
+    }
+    if (json_array_size(found) == 1) {
+        set(content, type, json_pack("{s:O}", "schema", json_array_get(found, 0)));
+    } else if (json_array_size(found) > 1) { /* not oneOf: an answer may fit several open objects */
+        set(content, type, json_pack("{s:{s:O}}", "schema", "anyOf", found));
+    }
+    json_decref(found);
+}
+
+static json_t *content_of(const struct port *port, const struct http_outcome *outcome)
+{
+    char form[SCHEMA_WORD_SIZE];
+    json_t *content = json_object();
+
+    add_json(content, HTTP_TYPE_JSON, outcome->forms);
+    for (const char *forms = outcome->forms; schema_next_word(&forms, form);) {
+        if (!port_schema(form)) {
+            add_plain(content, form, NULL);
+        }
+    }
+    if (outcome->lines) {
+        add_json(content, HTTP_TYPE_NDJSON, outcome->lines);
+        add_plain(content, HTTP_TYPE_EVENTS,
+                  json_sprintf("Server-Sent Events, unless Accept has " HTTP_TYPE_NDJSON
+                               ". The schema of that type describes each of its lines, and the "
+                               "data of each event. %s",
+                               port->events));
+    }
+    return unless_empty(content);
+}
+
+/* Generators take the first type, and text is the easiest one to use. */
+static json_t *request_body(const char *what)
+{
+    json_t *content = json_object();
+
+    add_plain(content, "text/plain", NULL);
+    add_plain(content, "application/octet-stream", NULL);
+    return json_pack("{s:s++, s:o}", "description", "The body is ", what,
+                     ": up to 1 MiB, stored as it is. raftd ignores the Content-Type.", "content",
+                     content);
+}
+
+/* ---- Answers ---- */
+
+static json_t *response(const struct port *port, const struct http_outcome *outcome, bool has_etag)
+{
+    json_t *headers = has_etag ? json_pack("{s:{s:s, s:{s:s}}}", "ETag", "description", port->etag,
+                                           "schema", "type", "string")
+                               : NULL;
+
+    return json_pack("{s:s, s:o*, s:o*}", "description", outcome->help, "headers", headers,
+                     "content", content_of(port, outcome));
+}
+
+static json_t *responses_of(const struct port *port, const struct http_operation *o)
+{
+    json_t *responses = json_object();
+    char shared[32];
+
+    for (const struct http_outcome *outcome = o->outcomes; outcome->status; outcome++) {
+        (void)snprintf(shared, sizeof shared, "Error%d", outcome->status);
+        set(responses, shared + strlen("Error"),
+            outcome->help ? response(port, outcome, o->has_etag && outcome->status < 400)
+                          : reference("responses", shared));
+    }
+    set(responses, "default", reference("responses", "OtherError"));
+    return responses;
+}
+
+static bool has_status(const struct port *port, int status)
+{
+    struct http_operation o;
+
+    for (size_t i = 0; port->operation_at(i, &o); i++) {
+        for (const struct http_outcome *outcome = o.outcomes; outcome->status; outcome++) {
+            if (outcome->status == status) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* One response for each status, with a line for each of its codes. A further line replaces it. */
+static json_t *errors_of(const struct port *port)
+{
+    struct http_outcome outcome = {.forms = port->failure, .help = port->other_errors};
+    json_t *responses = json_pack("{s:o}", "OtherError", response(port, &outcome, false));
+    struct http_error error;
+    struct buf help = BUF_INIT;
+    char name[32];
+
+    for (size_t i = 0; port->error_at && port->error_at(i, &error); i++) {
+        (void)snprintf(name, sizeof name, "Error%d", error.status);
+        help.size = json_object_get(responses, name) ? help.size : 0;
+        buf_printf(&help, "%s- `%s`: %s", help.size ? "\n" : "", error.code, error.help);
+        outcome.help = buf_str(&help);
+        if (has_status(port, error.status)) {
+            set(responses, name, response(port, &outcome, false));
+        }
+    }
+    buf_done(&help);
+    return responses;
+}
+
+/* ---- Operations ---- */
+
+static json_t *parameter(const struct http_parameter *p)
+{
+    static const char *const places[] = {
+        [HTTP_IN_QUERY] = "query", [HTTP_IN_PATH] = "path", [HTTP_IN_HEADER] = "header"};
+    static const char *const schemas[] = {
+        [HTTP_STRING] = "{\"type\":\"string\"}",
+        [HTTP_INTEGER] = "{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0}",
+        [HTTP_FLAG] = "{\"type\":\"boolean\"}"};
+
+    return json_pack("{s:s, s:s, s:s, s:o*, s:o}", "name", p->name, "in", places[p->place],
+                     "description", p->help, "required", flag(p->is_required), "schema",
+                     json_loads(schemas[p->type], 0, NULL));
+}
+
+static json_t *operation(const struct port *port, const struct http_operation *o)
+{
+    const char *more = strstr(o->help, ". ");
+    size_t summary = more ? (size_t)(more - o->help) : strlen(o->help) - 1;
+    json_t *parameters = json_array();
+
+    for (const struct http_parameter *p = o->parameters; p->name; p++) {
+        append(parameters, parameter(p));
+    }
+    return json_pack("{s:s, s:s%, s:s, s:o*, s:o, s:o*, s:o}", "operationId", o->id, "summary",
+                     o->help, summary, "description", o->help, "security",
+                     o->is_public ? json_array() : NULL, "parameters", parameters, "requestBody",
+                     o->body ? request_body(o->body) : NULL, "responses", responses_of(port, o));
+}
+
+static json_t *paths_of(const struct port *port)
+{
+    json_t *paths = json_object();
+    struct http_operation o;
+
+    for (size_t i = 0; port->operation_at(i, &o); i++) {
+        char verb[8] = "";
+
+        for (size_t k = 0; o.verb[k]; k++) {
+            verb[k] = (char)tolower(o.verb[k]);
+        }
+        if (o.parameters->place == HTTP_IN_PATH) {
+            char *last = strrchr(o.path, '/');
+
+            (void)snprintf(last, sizeof o.path - (size_t)(last - o.path), "/{%s}",
+                           o.parameters->name);
+        }
+        if (!json_object_get(paths, o.path)) {
+            set(paths, o.path, json_object());
+        }
+        set(json_object_get(paths, o.path), verb, operation(port, &o));
+    }
+    return paths;
+}
+
+/* ---- The document ---- */
+
+static json_t *security_schemes(void)
+{
+    return json_pack(
+        "{s:{s:s, s:s, s:s}, s:{s:s, s:s, s:s}}", "basic", "type", "http", "scheme", "basic",
+        "description", "The name of a user, and the secret that `raftctl new-user` has printed.",
+        "token", "type", "http", "scheme", "bearer", "description",
+        "The `token` that POST /v3/auth/authenticate returns for a JSON object with `name` and "
+        "`password`. It is valid on every member until the user's secret changes.");
+}
+
+static json_t *document_of(const struct port *port)
+{
+    json_t *info = json_pack("{s:s, s:s, s:s}", "title", port->title, "version", RAFTD_VERSION,
+                             "description", port->help);
+    json_t *servers = json_pack("[{s:s, s:s}]", "url", "/", "description",
+                                "The port that has served this document.");
+    /* `{}` says that a port may have no users. */
+    json_t *security = json_pack(port->has_users ? "[{s:[]}, {s:[]}, {}]" : "[]", "basic", "token");
+    json_t *components =
+        json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses", errors_of(port),
+                  "securitySchemes", port->has_users ? security_schemes() : NULL);
+
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "openapi", "3.0.3", "info", info, "servers",
+                     servers, "security", security, "paths", paths_of(port), "components",
+                     components);
+}
+
+static int put(const char *text, size_t size, void *buf)
+{
+    buf_put(buf, text, size);
+    return 0;
+}
+
+int main(void)
+{
+    (void)puts("#include \"ports/openapi/documents.h\"");
+    for (const struct port *port = ports; port->name; port++) {
+        struct buf json = BUF_INIT;
+        json_t *document = document_of(port);
+
+        rd_assert(json_dump_callback(document, put, &json, JSON_COMPACT) == 0);
+        json_decref(document);
+        buf_put_u8(&json, '\n');
+        (void)printf("static const uint8_t %s[] = {", port->name);
+        for (size_t i = 0; i < json.size; i++) {
+            (void)printf("%s%u,", i % 32 ? "" : "\n", json.data[i]);
+        }
+        (void)printf("};\nconst struct cursor openapi_document_%s = {.data = %s, .left = %zu};\n",
+                     port->name, port->name, json.size);
+        buf_done(&json);
+    }
+    return fflush(stdout) || ferror(stdout);
+}

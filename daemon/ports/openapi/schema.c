@@ -1,0 +1,107 @@
+#include "ports/openapi/schema.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+
+const struct schema *schema_find(const char *name)
+{
+    const struct schema *const tables[] = {data_schemas, node_schemas};
+
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        for (const struct schema *s = tables[i]; s->name; s++) {
+            if (strcmp(s->name, name) == 0) {
+                return s;
+            }
+        }
+    }
+    (void)fprintf(stderr, "there is no schema %s: add it to a table in daemon/ports/openapi\n",
+                  name);
+    exit(1); /* NOLINT(concurrency-mt-unsafe): the program has one thread */
+}
+
+bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE])
+{
+    if (!*words || !**words) {
+        return false;
+    }
+    size_t size = strcspn(*words, " ");
+    (void)snprintf(word, SCHEMA_WORD_SIZE, "%.*s", (int)size, *words);
+    *words += size + strspn(*words + size, " ");
+    return true;
+}
+
+/* ---- Fields ---- */
+
+static struct flat_field *add(struct fields *out, const struct field *f, unsigned type)
+{
+    rd_assert(out->count < SCHEMA_FIELDS_MAX && strlen(f->help) < sizeof out->items->help);
+    struct flat_field *added = &out->items[out->count++];
+
+    *added = (struct flat_field){.type = type, .of = f->of};
+    (void)snprintf(added->name, sizeof added->name, "%s", f->name);
+    (void)snprintf(added->help, sizeof added->help, "%s", f->help);
+    return added;
+}
+
+static void add_bytes(struct fields *out, const struct field *f, unsigned flags)
+{
+    (void)add(out, f, F_STRING | F_ABSENT | flags);
+    struct flat_field *twin = add(out, f, F_BYTES | F_ABSENT);
+
+    (void)snprintf(twin->name, sizeof twin->name, "%s_base64", f->name);
+    (void)snprintf(twin->help, sizeof twin->help, "In place of `%s`, if that is not UTF-8.",
+                   f->name);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the tables nest ALL_OF */
+static void add_fields(struct fields *out, const struct schema *schema, unsigned inherited)
+{
+    for (const struct field *f = schema->fields; f->name; f++) {
+        unsigned type = f->type & F_TYPE, flags = (f->type - type) | inherited;
+
+        if (type == F_ALL_OF) {
+            add_fields(out, schema_find(f->of), flags);
+        } else if (type == F_BYTES) {
+            add_bytes(out, f, flags);
+        } else {
+            (void)add(out, f, type | flags);
+        }
+    }
+}
+
+void schema_fields(const struct schema *schema, struct fields *out)
+{
+    out->count = 0;
+    add_fields(out, schema, 0);
+}
+
+/* ---- Sets ---- */
+
+static void add_once(struct schemas *set, const struct schema *schema)
+{
+    for (size_t i = 0; i < set->count; i++) {
+        if (set->items[i] == schema) {
+            return;
+        }
+    }
+    rd_assert(set->count < SCHEMAS_MAX);
+    set->items[set->count++] = schema;
+}
+
+void schemas_add(struct schemas *set, const struct schema *schema)
+{
+    size_t next = set->count;
+    struct fields fields;
+
+    for (add_once(set, schema); next < set->count; next++) {
+        schema_fields(set->items[next], &fields);
+        for (const struct flat_field *f = fields.items; f < fields.items + fields.count; f++) {
+            if ((f->type & F_TYPE) == F_OBJECT && f->of) {
+                add_once(set, schema_find(f->of));
+            }
+        }
+    }
+}

@@ -1,0 +1,157 @@
+#include "ports/owners/tcp.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+
+struct answer {
+    struct nlmsghdr head;
+    union {
+        struct inet_diag_msg socket;
+        struct nlmsgerr error;
+    };
+    uint8_t attributes[1024];
+};
+
+/* The kernel answers within send(). 0, or -errno. */
+static int exchange(int netlink, const struct tcp_end *end, struct answer *out)
+{
+    const struct {
+        struct nlmsghdr head;
+        struct inet_diag_req_v2 body;
+    } question = {
+        {.nlmsg_len = sizeof question,
+         .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+         .nlmsg_flags = NLM_F_REQUEST},
+        {.sdiag_family = end->family,
+         .sdiag_protocol = IPPROTO_TCP,
+         .idiag_states = UINT32_MAX,
+         .id = end->id},
+    };
+
+    if (send(netlink, &question, sizeof question, 0) < 0) {
+        return -EIO;
+    }
+    ssize_t size = recv(netlink, out, sizeof *out, MSG_DONTWAIT);
+    if (size < (ssize_t)sizeof out->head || out->head.nlmsg_len > (size_t)size) {
+        return -EIO;
+    }
+    if (out->head.nlmsg_type == NLMSG_ERROR && out->error.error < 0) {
+        return out->error.error;
+    }
+    return out->head.nlmsg_type == SOCK_DIAG_BY_FAMILY ? 0 : -EIO;
+}
+
+/* If there is no such connection, the kernel answers with a listener on its port. */
+static int ask(const struct tcp_end *end, struct answer *out)
+{
+    int netlink = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+
+    memset(out, 0, sizeof *out);
+    if (netlink < 0) {
+        return -EIO;
+    }
+    int code = exchange(netlink, end, out);
+    (void)close(netlink);
+    bool is_same = out->socket.id.idiag_sport == end->id.idiag_sport &&
+                   out->socket.id.idiag_dport == end->id.idiag_dport;
+    return code || is_same ? code : -ENOENT;
+}
+
+static uint64_t group_in(const struct answer *answer)
+{
+    const uint8_t *bytes = (const uint8_t *)answer;
+    struct nlattr attribute;
+    uint64_t id = 0;
+
+    for (size_t at = offsetof(struct answer, attributes);
+         at + sizeof attribute + sizeof id <= answer->head.nlmsg_len;
+         at += NLMSG_ALIGN(attribute.nla_len)) {
+        memcpy(&attribute, bytes + at, sizeof attribute);
+        if (attribute.nla_len < sizeof attribute) {
+            break;
+        }
+        if (attribute.nla_type == INET_DIAG_CGROUP_ID) {
+            memcpy(&id, bytes + at + sizeof attribute, sizeof id);
+        }
+    }
+    return id;
+}
+
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+static void put_address(const union address *a, uint16_t *port, uint32_t host[4])
+{
+    if (a->any.sa_family == AF_INET) {
+        *port = a->v4.sin_port;
+        host[0] = a->v4.sin_addr.s_addr;
+    } else {
+        *port = a->v6.sin6_port;
+        memcpy(host, &a->v6.sin6_addr, sizeof a->v6.sin6_addr);
+    }
+}
+
+/* The kernel itself looks for IPv4 if both addresses are mapped. */
+static uint64_t find(const union address *from, const union address *to, struct tcp_end *out)
+{
+    struct answer answer;
+
+    *out = (struct tcp_end){.family = (uint8_t)from->any.sa_family,
+                            .id.idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}};
+    out->id.idiag_if = from->any.sa_family == AF_INET6 ? from->v6.sin6_scope_id : 0;
+    put_address(from, &out->id.idiag_sport, out->id.idiag_src);
+    put_address(to, &out->id.idiag_dport, out->id.idiag_dst);
+    if (ask(out, &answer)) {
+        return 0;
+    }
+    memcpy(out->id.idiag_cookie, answer.socket.id.idiag_cookie, sizeof out->id.idiag_cookie);
+    return group_in(&answer);
+}
+
+uint64_t tcp_find_client(int fd, struct tcp_end *out)
+{
+    union address here = {.v6 = {0}}, there = {.v6 = {0}};
+    socklen_t here_size = sizeof here, there_size = sizeof there;
+
+    if (getsockname(fd, &here.any, &here_size) || getpeername(fd, &there.any, &there_size)) {
+        return 0;
+    }
+    return find(&there, &here, out);
+}
+
+/* A closed socket stays for a while, without an inode. ESTALE: another one has its ports. */
+bool tcp_is_closed(const struct tcp_end *end)
+{
+    struct answer answer;
+    int code = ask(end, &answer);
+
+    return code ? code == -ENOENT || code == -ESTALE : answer.socket.idiag_inode == 0;
+}
+
+/* Asks about a listener of its own. */
+bool tcp_reports_groups(void)
+{
+    union address here = {.v4 = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}}};
+    const union address none = {.v4 = {.sin_family = AF_INET}};
+    socklen_t size = sizeof here.v4;
+    struct tcp_end end;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (fd < 0) {
+        return false;
+    }
+    bool reports = bind(fd, &here.any, size) == 0 && listen(fd, 0) == 0 &&
+                   getsockname(fd, &here.any, &size) == 0 && find(&here, &none, &end) != 0;
+    (void)close(fd);
+    return reports;
+}

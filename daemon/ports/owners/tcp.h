@@ -1,0 +1,21 @@
+/* tcp.h - asks the kernel about the client's end of a local TCP connection (sock_diag(7)). That
+ * needs no privileges. Threads: any. */
+#ifndef RAFTD_PORTS_OWNERS_TCP_H
+#define RAFTD_PORTS_OWNERS_TCP_H
+
+#include <linux/inet_diag.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct tcp_end {
+    uint8_t family;
+    struct inet_diag_sockid id;
+};
+
+/* Returns the id of the control group in which the other end of `fd` was made. 0: it is unknown, or
+ * the client is on another host or in another network namespace. */
+uint64_t tcp_find_client(int fd, struct tcp_end *out);
+bool tcp_is_closed(const struct tcp_end *end); /* no process has it any more. False if unknown */
+bool tcp_reports_groups(void);
+
+#endif

@@ -1,9 +1,0 @@
-/* once.h - the command `once`: one of the hosts runs a program in each period. Threads: one. */
-#ifndef RAFTD_RAFTCTL_SIDECAR_ONCE_H
-#define RAFTD_RAFTCTL_SIDECAR_ONCE_H
-
-#include "raftctl/client/command.h"
-
-run_fn once_run; /* with a command and --every */
-
-#endif

@@ -1,0 +1,455 @@
+#include "supervisor/address/address.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/mono.h"
+#include "base/ttl.h"
+#include "client/output.h"
+#include "supervisor/address/announce.h"
+#include "supervisor/address/host.h"
+#include "supervisor/address/others.h"
+#include "supervisor/address/spelling.h"
+#include "supervisor/lockfile/lock_file.h"
+
+enum {
+    LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */
+    LEFT_MS = 25,      /* between two looks at a copy that a killed holder has left */
+    NO_LINK_MS = 1000, /* a holder outlasts this time without a link */
+    ALL_PUT_MS = 600,  /* more than the time between two puts */
+};
+
+/* ---- The interface ---- */
+
+/* NULL: it works. Until the address is put, the interface may be replaced by one of the same
+ * name. */
+static const char *why_down(struct address *a)
+{
+    struct link link = {0};
+    int code = netlink_link(*a->put_on, a->link.name, &link);
+    const char *state = link.is_up ? "has no carrier" : "is down";
+
+    a->is_moved |= code == 0 && (memcmp(link.mac, a->link.mac, sizeof link.mac) != 0 ||
+                                 link.carrier_changes != a->link.carrier_changes);
+    a->link = code ? a->link : link;
+    if (link.has_carrier) {
+        return NULL;
+    }
+    (void)snprintf(a->why_down, sizeof a->why_down, "the interface %s %s%s", a->link.name,
+                   code ? "is missing: " : state, code ? err_text(code) : "");
+    return a->why_down;
+}
+
+/* After the first success, the interface keeps its name, and the address its prefix length. */
+static int find(struct address *a, struct ctl_error *e)
+{
+    struct cidr whole = a->cidr;
+    struct link link;
+    const int code = host_find(a->interface, &whole, &link, e);
+
+    if (code == 0) {
+        a->cidr = whole;
+        a->link = link;
+        a->interface = a->link.name;
+    }
+    return code;
+}
+
+/* Otherwise its filter has the same places as that of the previous address. */
+static bool has_own_places(const struct address *a)
+{
+    const struct address *p = a->previous;
+
+    return a->filter.handle &&
+           (!p || p->link.index != a->link.index || !cidr_contains(&p->cidr, &a->cidr));
+}
+
+static struct fitness judge(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+    const bool fails = find(a, &r->error) ||
+                       (has_own_places(a) && filter_check(&a->filter, a->link.index, &r->error));
+    const char *why = fails ? r->error.message : why_down(a);
+
+    (void)c;
+    return (struct fitness){why ? FITNESS_UNFIT : FITNESS_FIT, why};
+}
+
+/* ---- Putting and removing ---- */
+
+static int take_off(struct address *a)
+{
+    int code = *a->put_on ? netlink_remove(&a->cidr, *a->put_on) : 0;
+
+    if (*a->put_on && a->cidr.family == AF_INET) { /* it may have the host's own source */
+        netlink_remove_route(&a->cidr, *a->put_on);
+    }
+    if (code == 0 && *a->put_on && a->filter.handle) {
+        filter_remove(&a->filter, *a->put_on);
+    }
+    a->lifetime.put_at = 0;
+    *a->put_on = code ? *a->put_on : 0;
+    return code;
+}
+
+static void tell_neighbours(struct address *a, uint64_t by)
+{
+    bool is_router = a->cidr.family == AF_INET6 && host_ipv6_has(&a->link, "forwarding");
+    int code = announce(a->announcer, &a->cidr, &a->link, is_router, by);
+
+    if (code && code != -ETIME && !a->told_unannounced) {
+        ctl_warn("lock", "cannot announce %s on %s: %s. Clients may find it late",
+                 cidr_text(&a->cidr).text, a->link.name, err_text(code));
+        a->told_unannounced = true;
+    }
+}
+
+/* The first address of its subnet needs more than the others. In doubt, it is the first. */
+static int settle_in(struct address *a)
+{
+    struct survey s = {0};
+    bool has_company =
+        netlink_survey(&a->cidr, a->link.index, &s) == 0 && s.subnet_prefix == a->cidr.prefix;
+    bool is_first = !has_company && !cidr_is_single(&a->source.form);
+
+    a->needs_route = is_first && a->cidr.family == AF_INET6;
+    return is_first && a->cidr.family == AF_INET
+               ? netlink_keep_secondaries(a->link.index)
+               : source_settle(&a->source, &a->cidr, a->link.index);
+}
+
+/* The first request fails if the address is there, which shows whether it has to be announced. */
+static int put(struct address *a, uint64_t ends_at)
+{
+    const struct cidr *c = source_choose(&a->source, &a->cidr, a->link.index);
+    uint64_t now = mono_now_ms(), by = lifetime_put_by(&a->lifetime, ends_at);
+    uint32_t index = a->link.index, seconds = a->lifetime.seconds;
+
+    *a->put_on = index;
+    int code = netlink_put(c, a->label, index, seconds, false, by);
+    bool is_new = code == 0;
+    if (code == -EEXIST) {
+        code = netlink_put(c, a->label, index, seconds, true, by);
+    }
+    if (code == 0 && mono_now_ms() >= by + LIFETIME_PUT_MS) { /* the lifetime may end too late */
+        (void)take_off(a);
+        return -ETIME;
+    }
+    if (code == 0 && is_new) {
+        a->is_repaired |= a->was_put && a->source.is_missing;
+        a->was_put = true;
+        code = settle_in(a);
+    }
+    if (code == 0) {
+        code = a->needs_route ? netlink_put_route(c, c, index, seconds)
+                              : source_route(&a->source, &a->cidr, index);
+    }
+    if (code == 0 && lifetime_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
+        a->is_moved = false;
+        tell_neighbours(a, by);
+    }
+    return code;
+}
+
+/* Each time, because an interface may be new, or another program may have removed the filter. */
+static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e)
+{
+    *a->put_on = a->link.index;
+    if (a->filter.times && filter_attach(&a->filter, a->link.index, !a->lifetime.put_at, e)) {
+        return e->code;
+    }
+    const int code = put(a, ends_at);
+    if (code) {
+        (void)ctl_fail(e, -RD_EINVALID, "cannot add %s to %s: %s", cidr_text(&a->cidr).text,
+                       a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
+    }
+    return code;
+}
+
+/* ---- The address ---- */
+
+static void renew(struct resource *r, struct scene *c)
+{
+    const struct deadline *d = &c->supervisor->tenure.deadline;
+    struct address *a = r->self;
+
+    if (a->filter.times) {
+        a->lifetime.margin_ms = deadline_margin_ms(d);
+        filter_set(&a->filter, deadline_kill_at(d), lifetime_gone_by(&a->lifetime, d->ends_at));
+    }
+}
+
+static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
+{
+    struct survey s = {0};
+
+    if (why_down(a)) {
+        return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
+    }
+    const int code = netlink_survey(&a->cidr, a->link.index, &s);
+    if (code) {
+        return ctl_fail(e, -RD_EINVALID, "cannot list the addresses of this host: %s",
+                        err_text(code));
+    }
+    if (s.found_on) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "the lock is given up: this host has %s already. Use one lock for each "
+                       "address, and do not configure it in another way",
+                       cidr_text(&a->cidr).text);
+        return -EEXIST;
+    }
+    return put_filtered(a, ends_at, e);
+}
+
+/* Another host may succeed, and this one at its next start. */
+static void try_to_start(struct address *a, const struct scene *c)
+{
+    struct resource *r = &a->resource;
+    const int code = put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error);
+
+    if (code == -EEXIST && mono_now_ms() < a->waits_until) {
+        r->due = ctl_deadline(LEFT_MS);
+        return;
+    }
+    a->waits_until = 0;
+    if (code) {
+        resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
+        r->report.trouble.ending = ENDING_DIED;
+        return;
+    }
+    if (!c->inv->rest[0]) {
+        ctl_note(c->ctl, "raftctl: lock: holding %s/%u on %s%s", cidr_text(&a->cidr).text,
+                 a->cidr.prefix, a->link.name,
+                 a->source.form.prefix == a->cidr.prefix
+                     ? ""
+                     : ", as /32, so that it is not the source of this host's connections");
+    }
+    (void)resource_report(r, EVENT_UP);
+}
+
+/* Only with a filter can the address outlast the lease of the previous holder on this host. */
+static void start(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+
+    a->gone_at = a->down_since = a->retry_at = 0;
+    a->was_put = a->is_repaired = false;
+    a->waits_until = a->filter.times ? ctl_deadline(lifetime_linger_ms(&a->lifetime)) : 0;
+    renew(r, c);
+    try_to_start(a, c);
+}
+
+static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl_error *e)
+{
+    const char *why = why_down(a);
+    const int code = why ? ctl_fail(e, -RD_EINVALID, "%s", why) : put_filtered(a, ends_at, e);
+
+    if (code == 0 || code == -ETIME) {
+        a->down_since = code ? a->down_since : 0;
+        return 0;
+    }
+    a->down_since = a->down_since ? a->down_since : now;
+    a->retry_at = now + LOOK_MS;
+    return now < a->down_since + NO_LINK_MS ? 0 : code;
+}
+
+/* The address stays while the program stops, unless the next holder may be starting. */
+static void keep(struct address *a, const struct tenure *t, uint64_t now)
+{
+    struct resource *r = &a->resource;
+    uint64_t ends_at = t->is_replaced ? 0 : t->deadline.ends_at;
+    enum lifetime_step step = lifetime_step(&a->lifetime, ends_at, now);
+
+    if (step == LIFETIME_REMOVE || t->is_replaced) {
+        (void)take_off(a);
+    } else if (step == LIFETIME_PUT && now >= a->retry_at && refresh(a, ends_at, now, &r->error)) {
+        (void)resource_report_error(r, EVENT_FAILED);
+    }
+    r->due = mono_earlier(mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at),
+                          a->filter.times ? lifetime_removal(&a->lifetime, ends_at) : UINT64_MAX);
+}
+
+/* If the removal fails, the kernel's has to be awaited. */
+static void make_sure_it_is_gone(struct address *a, uint64_t now)
+{
+    const int code = take_off(a);
+
+    a->not_removed = a->not_removed ? a->not_removed : code;
+    a->resource.due = now + LOOK_MS;
+    if (code && now < a->gone_at) {
+        return;
+    }
+    *a->put_on = 0;
+    if (a->not_removed) {
+        ctl_warn("lock", "could not remove %s from %s at once, so the release has waited: %s",
+                 cidr_text(&a->cidr).text, a->link.name, err_text(a->not_removed));
+    }
+    (void)resource_report(&a->resource, EVENT_DOWN);
+}
+
+/* The other addresses may be missing, too. Each has had a put before --notify runs. */
+static void tell_repair(struct address *a, struct scene *c)
+{
+    ctl_warn("lock",
+             "%s was gone from %s, and is added again. Routes that depended on it are lost%s",
+             cidr_text(&a->cidr).text, a->link.name,
+             c->inv->set[OPT_NOTIFY] ? ", so --notify runs again" : "");
+    a->is_repaired = false;
+    c->renotify_at = ctl_deadline(c->inv->addresses.count > 1 ? ALL_PUT_MS : 0);
+}
+
+static void turn(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+
+    if (a->gone_at) {
+        make_sure_it_is_gone(a, mono_now_ms());
+    } else if (a->waits_until) {
+        try_to_start(a, c);
+    } else {
+        keep(a, &c->supervisor->tenure, mono_now_ms());
+    }
+    if (a->is_repaired) {
+        tell_repair(a, c);
+    }
+}
+
+static void stop(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+
+    (void)c;
+    a->not_removed = 0;
+    a->gone_at = mono_after(mono_now_ms(), lifetime_linger_ms(&a->lifetime));
+    make_sure_it_is_gone(a, mono_now_ms());
+}
+
+/* ---- The options ---- */
+
+static int parse(struct address *a, const char *text, struct ctl_error *e)
+{
+    struct spelling s;
+
+    if (spelling_read(text, &s, e)) {
+        return e->code;
+    }
+    a->cidr = s.cidr;
+    memcpy(a->label, s.label, sizeof a->label);
+    if (s.interface[0]) {
+        memcpy(a->link.name, s.interface, sizeof a->link.name);
+        a->interface = a->link.name;
+    }
+    return 0;
+}
+
+static bool is_twice(const struct address *a, const struct address *b)
+{
+    return cidr_is_same(&a->cidr, &b->cidr) &&
+           !(cidr_is_link_local(&a->cidr) && a->interface && b->interface &&
+             strcmp(a->interface, b->interface) != 0);
+}
+
+static int open_sockets(struct addresses *all, struct address *a, struct ctl_error *e)
+{
+    int *shared = &all->announcers[a->cidr.family == AF_INET6];
+
+    a->announcer = *shared = *shared < 0 ? host_open(&a->cidr, a->filter.handle, e) : *shared;
+    if (a->announcer < 0) {
+        return a->announcer;
+    }
+    const int code = a->filter.handle ? filter_load(&a->filter, e) : 0;
+    return code || !has_own_places(a) ? code : filter_try(&a->filter, a->link.index, e);
+}
+
+/* The unit may have rights that this process lacks. */
+static int check_filter(struct address *a, struct ctl_error *e)
+{
+    const int code = a->previous ? 0 : filter_load(&a->filter, e);
+
+    if (code == -RD_EPERMISSION) {
+        ctl_warn("lock", "%s", e->message);
+    } else if (code) {
+        return code;
+    }
+    return filter_check(&a->filter, a->link.index, e);
+}
+
+/* A trouble of the network may pass, so only --dry-run refuses it. */
+static int open_one(struct addresses *all, struct address *a, const struct invocation *inv,
+                    bool is_short, struct ctl_error *e)
+{
+    int code = parse(a, inv->addresses.text[a - all->items], e);
+
+    for (const struct address *other = all->items; code == 0 && other < a; other++) {
+        if (is_twice(a, other)) {
+            return ctl_fail(e, -RD_EINVALID, "--address: %s is given twice",
+                            cidr_text(&a->cidr).text);
+        }
+    }
+    code = code ? code : find(a, e);
+    if (is_short || inv->set[OPT_CLEAN_UP]) { /* its record has the TTL as raftd has raised it */
+        filter_init(&a->filter, &a->cidr);
+    }
+    if (inv->set[OPT_CLEAN_UP]) {
+        *a->put_on = code ? 0 : a->link.index;
+        return 0;
+    }
+    a->is_borrowed = inv->set[OPT_DRY_RUN] && code == -RD_ENOT_READY &&
+                     host_has_borrowed(a->interface, &a->cidr, &a->link);
+    code = a->is_borrowed ? 0 : code;
+    if (inv->set[OPT_DRY_RUN] && is_short && code == 0) {
+        return check_filter(a, e);
+    }
+    if (inv->set[OPT_DRY_RUN] || (code && code != -RD_ENOT_READY)) {
+        return code;
+    }
+    return open_sockets(all, a, e);
+}
+
+bool addresses_are_probed(const struct invocation *inv)
+{
+    return !inv->set[OPT_FORCE] && !inv->set[OPT_ATTACH]; /* A8 */
+}
+
+int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t ttl_ms,
+                   struct ctl_error *e)
+{
+    static const struct resource_kind kind = {
+        .judge = judge, .start = start, .turn = turn, .renew = renew, .stop = stop};
+
+    if (!inv->addresses.count) {
+        return 0;
+    }
+    if (ttl_is_short(ttl_ms) && inv->set[OPT_FORCE]) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "--force does not work with a TTL below 3s, because a new holder then has "
+                       "to look for the previous one. Leave it out, or use --ttl 3s or more");
+        return lock_file_blame(inv, inv->line[OPT_FORCE], e);
+    }
+    uint32_t *shared = mmap(NULL, OPTION_VALUES_MAX * sizeof *shared, PROT_READ | PROT_WRITE,
+                            MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (shared == MAP_FAILED) {
+        (void)ctl_fail(e, -RD_EINVALID, "--address: %s", err_text(-ENOMEM));
+        return host_refuse(-ENOMEM, e);
+    }
+    all->probe = (struct resource){.kind = &others_probe, .self = all};
+    all->announcers[0] = all->announcers[1] = -1;
+    for (all->count = 0; all->count < inv->addresses.count; all->count++) {
+        struct address *a = &all->items[all->count];
+
+        *a = (struct address){.resource = {.kind = &kind, .self = a},
+                              .lifetime = lifetime_of(ttl_ms),
+                              .interface = inv->text[OPT_INTERFACE],
+                              .previous = all->count ? a - 1 : NULL,
+                              .put_on = &shared[all->count]};
+        a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
+        if (open_one(all, a, inv, ttl_is_short(ttl_ms), e)) {
+            return lock_file_blame(inv, inv->addresses.line[all->count], e);
+        }
+    }
+    const bool probes =
+        addresses_are_probed(inv) && !inv->set[OPT_DRY_RUN] && !inv->set[OPT_CLEAN_UP];
+    return probes && others_open(all, e) ? lock_file_blame(inv, inv->addresses.line[0], e) : 0;
+}

@@ -1,0 +1,32 @@
+/* cidr.h - an IPv4 or IPv6 address with the length of its prefix. Pure. Threads: any. */
+#ifndef RAFTD_SUPERVISOR_ADDRESS_CIDR_H
+#define RAFTD_SUPERVISOR_ADDRESS_CIDR_H
+
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cidr {
+    uint8_t family;
+    uint8_t prefix; /* in bits; 0: not given */
+    uint8_t bytes[16];
+};
+
+struct cidr_text {
+    char text[INET6_ADDRSTRLEN];
+};
+
+/* "10.0.0.1", "10.0.0.1/24", "fd00::1/64", "[fd00::1]/64". False: it is none of these. */
+bool cidr_parse(const char *text, struct cidr *out);
+struct cidr_text cidr_text(const struct cidr *c); /* without the prefix */
+
+uint8_t cidr_size(const struct cidr *c);                       /* of the address, in bytes */
+struct cidr cidr_alone(const struct cidr *c);                  /* with the longest prefix */
+bool cidr_is_single(const struct cidr *c);                     /* its subnet has no other address */
+bool cidr_is_same(const struct cidr *a, const struct cidr *b); /* whatever their prefixes are */
+bool cidr_is_link_local(const struct cidr *c); /* IPv6: each interface can have its own copy */
+bool cidr_contains(const struct cidr *subnet, const struct cidr *c);
+/* False for a multicast or broadcast address, that of the subnet itself, and the like. */
+bool cidr_is_for_host(const struct cidr *c);
+
+#endif

@@ -1,0 +1,34 @@
+/* filter.h - a BPF program on tc's egress hook, with which the kernel silences an address at a deadline.
+ *
+ * It drops IP, ARP and neighbour discovery from the address, but only between two times. So it needs no
+ * process, and does nothing if it is forgotten. Linux answers for an address on each interface, so each
+ * one gets the filter. If an interface in another subnet cannot take it, a second program on the ingress
+ * of each interface drops the packets to the address. The functions return 0 or the error. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_ADDRESS_FILTER_H
+#define RAFTD_SUPERVISOR_ADDRESS_FILTER_H
+
+#include "client/error.h"
+#include "supervisor/address/cidr.h"
+
+struct filter {
+    struct cidr address;
+    int programs[2];          /* by enum direction */
+    uint32_t handle;          /* the same in each process, for one address */
+    volatile uint64_t *times; /* NULL: it is not loaded */
+};
+
+/* Enough for filter_check() and filter_remove(). */
+void filter_init(struct filter *f, const struct cidr *c);
+int filter_load(struct filter *f, struct ctl_error *e);
+/* Would filter_attach() find a place on each interface? It changes nothing, and needs no rights. */
+int filter_check(const struct filter *f, uint32_t own, struct ctl_error *e);
+/* Attaches and removes a copy, which also shows a missing module. */
+int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e);
+/* On mono_now_ms()'s clock. */
+void filter_set(const struct filter *f, uint64_t from, uint64_t until);
+/* To each interface that lacks it. `own` is that of the address. `replaces`: also a filter that an earlier
+ * process has left. */
+int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ctl_error *e);
+void filter_remove(const struct filter *f, uint32_t own);
+
+#endif

@@ -1,0 +1,227 @@
+#include "supervisor/address/others.h"
+
+#include <stdio.h>
+
+#include "base/human.h"
+#include "client/output.h"
+#include "supervisor/address/host.h"
+#include "supervisor/address/probe.h"
+
+enum {
+    ROUND_MS = 125,  /* outside the line and on a holder: the least time for the answers */
+    PROBE_MS = 5000, /* between two probes of a holder */
+    WARN_MS = 60000, /* between two warnings about another host */
+};
+
+struct mac_text {
+    char text[3 * ETH_ALEN];
+};
+
+static struct mac_text speaker_of(const struct address *a)
+{
+    const uint8_t *m = a->hearing.speaker.bytes;
+    struct mac_text out;
+
+    (void)snprintf(out.text, sizeof out.text, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2],
+                   m[3], m[4], m[5]);
+    return out;
+}
+
+int others_open(struct addresses *all, struct ctl_error *e)
+{
+    struct cidr list[OPTION_VALUES_MAX];
+
+    for (uint32_t i = 0; i < all->count; i++) {
+        list[i] = all->items[i].cidr;
+    }
+    all->prober = all->announcers[0] < 0 ? probe_open() : all->announcers[0];
+    const int code = all->prober < 0 ? all->prober : probe_select(all->prober, list, all->count);
+    if (code) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "cannot look for other hosts with %s: %s. Allow packet sockets "
+                       "(AF_PACKET), or add --force",
+                       cidr_text(&all->items[0].cidr).text, err_text(code));
+        return host_refuse(code, e);
+    }
+    return 0;
+}
+
+/* ---- Rounds ---- */
+
+static void note_answer(void *addresses, const struct probe_answer *answer)
+{
+    struct addresses *all = addresses;
+
+    for (struct address *a = all->items; a < all->items + all->count; a++) {
+        if (a->link.index == answer->index && cidr_is_same(&a->cidr, &answer->address)) {
+            hearing_note(&a->hearing, answer->sound, answer->from);
+        }
+    }
+}
+
+static void forget_answers(struct addresses *all)
+{
+    probe_take(all->prober, note_answer, all);
+    for (struct address *a = all->items; a < all->items + all->count; a++) {
+        a->hearing = (struct hearing){0};
+    }
+}
+
+/* A holder does not ping: the other host would ask for its MAC, and so announce the address. */
+static void begin_round(struct addresses *all)
+{
+    uint32_t index = all->items[0].link.index;
+
+    for (const struct address *a = all->items; a < all->items + all->count; a++) {
+        index = a->link.index == index ? index : 0;
+    }
+    probe_listen(all->prober, index);
+    for (struct address *a = all->items; a < all->items + all->count; a++) {
+        a->hearing.pings &= !a->lifetime.put_at;
+        if (a->link.has_neighbours) {
+            probe_send(all->prober, &a->cidr, &a->link, &a->hearing);
+        }
+    }
+}
+
+struct finding {
+    enum heard heard;              /* the worst of all addresses */
+    const struct address *address; /* NULL with HEARD_NO_HOST */
+};
+
+static struct finding end_round(struct addresses *all)
+{
+    struct finding worst = {HEARD_NO_HOST, NULL};
+
+    probe_take(all->prober, note_answer, all);
+    for (struct address *a = all->items; a < all->items + all->count; a++) {
+        a->hearing.has_own &= !a->lifetime.put_at;
+        const enum heard heard = hearing_end_round(&a->hearing);
+
+        worst = heard > worst.heard ? (struct finding){heard, a} : worst;
+    }
+    return worst;
+}
+
+/* ---- The resource ---- */
+
+static void report_taken(struct addresses *all, const struct address *a)
+{
+    (void)ctl_fail(&all->probe.error, -RD_ENOT_READY,
+                   "another host (MAC %s) has %s on the network of %s. "
+                   "Remove the address there, or give all hosts one lock name for it. If that MAC "
+                   "is an ARP proxy, add --force",
+                   speaker_of(a).text, cidr_text(&a->cidr).text, a->link.name);
+    struct trouble *trouble = resource_report_error(&all->probe, EVENT_FAILED);
+    trouble->may_pass = true;
+    trouble->ending = ENDING_ADDRESS_TAKEN;
+    vacancy_shun(&all->vacancy, mono_now_ms());
+}
+
+static struct fitness judge(struct resource *r, struct scene *c)
+{
+    struct addresses *all = r->self;
+    const uint64_t now = mono_now_ms();
+    const bool is_due = now >= all->probe_at;
+
+    (void)c;
+    if (!vacancy_is_shunned(&all->vacancy, is_due && end_round(all).address, now)) {
+        return (struct fitness){.verdict = FITNESS_FIT};
+    }
+    if (is_due) {
+        begin_round(all);
+        all->probe_at = ctl_deadline(ROUND_MS);
+    }
+    return (struct fitness){FITNESS_UNFIT, r->error.message};
+}
+
+static void start(struct resource *r, struct scene *c)
+{
+    const struct tenure *t = &c->supervisor->tenure;
+    struct addresses *all = r->self;
+
+    forget_answers(all);
+    all->vacancy = vacancy_begin(t->has_waited, t->deadline.is_short, mono_now_ms());
+    all->told_answered = false;
+    all->probe_at = all->warn_at = 0;
+    all->watch_at = all->vacancy.began + VACANCY_DOUBT_MS;
+    for (const struct address *a = all->items; a < all->items + all->count; a++) {
+        r->due = a->link.has_neighbours ? 0 : r->due;
+    }
+    if (r->due) {
+        (void)resource_report(r, EVENT_UP);
+    }
+}
+
+static void vet(struct addresses *all, const struct scene *c)
+{
+    struct resource *r = &all->probe;
+    const struct finding found = end_round(all);
+    const struct address *a = found.address;
+    const enum vacancy_step step = vacancy_step(&all->vacancy, a != NULL, mono_now_ms());
+
+    r->due = UINT64_MAX;
+    if (a && step == VACANCY_TAKEN) {
+        report_taken(all, a);
+    } else if (a && found.heard == HEARD_HOST && !all->told_answered) {
+        ctl_note(c->ctl,
+                 "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
+                 speaker_of(a).text, cidr_text(&a->cidr).text,
+                 human_duration_text(VACANCY_DOUBT_MS).text);
+        all->told_answered = true;
+    }
+    if (step == VACANCY_PROBE) {
+        begin_round(all);
+        r->due = all->vacancy.due =
+            ctl_deadline(all->vacancy.pause_ms); /* the send may have been late */
+    } else if (step == VACANCY_FREE) {
+        (void)resource_report(r, EVENT_UP);
+    }
+}
+
+/* The puts make turns frequent enough. An answer before a probe may be from the previous holder. */
+static void watch(struct addresses *all, uint64_t now)
+{
+    struct finding found = {HEARD_NO_HOST, NULL};
+
+    if (all->probe_at && now >= all->probe_at) {
+        found = end_round(all);
+        all->probe_at = 0;
+    }
+    if (found.address && found.heard == HEARD_HOST && now >= all->warn_at) {
+        ctl_warn("lock",
+                 "another host (MAC %s) has %s, too, so clients may reach the wrong one. Remove "
+                 "the address there",
+                 speaker_of(found.address).text, cidr_text(&found.address->cidr).text);
+        all->warn_at = now + WARN_MS;
+    }
+    if (now >= all->watch_at) {
+        forget_answers(all);
+        all->watch_at = now + PROBE_MS;
+    } else if (found.heard != HEARD_UNCLEAR) {
+        return;
+    }
+    begin_round(all);
+    all->probe_at = ctl_deadline(ROUND_MS);
+}
+
+static void turn(struct resource *r, struct scene *c)
+{
+    struct addresses *all = r->self;
+    const uint64_t now = mono_now_ms();
+
+    if (now >= r->due) {
+        vet(all, c);
+    } else if (all->items[0].lifetime.put_at) {
+        watch(all, now);
+    }
+}
+
+static void stop(struct resource *r, struct scene *c)
+{
+    (void)c;
+    (void)resource_report(r, EVENT_DOWN);
+}
+
+const struct resource_kind others_probe = {
+    .judge = judge, .start = start, .turn = turn, .stop = stop};

@@ -1,0 +1,35 @@
+/* probe.h - asks whether another host has an address: by an ARP probe (RFC 5227), or a neighbour
+ * solicitation without a source address (RFC 4862). Neither changes a neighbour's cache.
+ *
+ * One packet socket serves all addresses of a lock, because each one delays the end of the process by
+ * milliseconds. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_ADDRESS_PROBE_H
+#define RAFTD_SUPERVISOR_ADDRESS_PROBE_H
+
+#include <netinet/if_ether.h>
+
+#include "client/options.h"
+#include "supervisor/address/netlink.h"
+#include "supervisor/rules/hearing.h"
+
+struct probe_answer {
+    struct cidr address;
+    uint32_t index; /* of the interface */
+    enum sound sound;
+    struct mac from;
+};
+
+/* The request for an IPv4 address. An announcement is the same with the address as its sender. */
+struct ether_arp probe_arp(const struct cidr *c, const struct link *link);
+
+int probe_open(void); /* a socket that receives nothing yet, or -errno */
+/* The socket will receive only the packets about these addresses. 0 or -errno. */
+int probe_select(int fd, const struct cidr *addresses, uint32_t count);
+/* Before each round. `index` is an interface, or 0 for all. */
+void probe_listen(int fd, uint32_t index);
+/* One round. A probe that cannot be sent is like one that is lost. */
+void probe_send(int fd, const struct cidr *c, const struct link *link, const struct hearing *h);
+/* Gives each answer to `take`, and never waits. */
+void probe_take(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg);
+
+#endif

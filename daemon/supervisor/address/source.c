@@ -1,0 +1,53 @@
+#include "supervisor/address/source.h"
+
+#include "base/minmax.h"
+#include "supervisor/address/netlink.h"
+
+/* If the survey fails, the form stays. */
+const struct cidr *source_choose(struct source *s, const struct cidr *c, uint32_t index)
+{
+    struct survey found = {0};
+
+    s->is_missing = true;
+    if (c->family == AF_INET && netlink_survey(c, index, &found) == 0) {
+        s->has_company = cidr_contains(&found.own, c) || cidr_contains(c, &found.own);
+        s->own = s->has_company ? found.own : s->own;
+        s->is_primary = found.is_primary;
+        s->is_missing = !found.found_on;
+        const bool is_second = found.subnet_prefix == c->prefix && !s->is_primary;
+        s->form = s->own.family && !is_second ? cidr_alone(c) : *c;
+    } else if (!s->form.family) {
+        s->form = *c;
+    }
+    return &s->form;
+}
+
+int source_settle(const struct source *s, const struct cidr *c, uint32_t index)
+{
+    const struct cidr alone = cidr_alone(c);
+
+    if (s->form.prefix == c->prefix) {
+        return s->own.family && !cidr_is_single(c) ? netlink_remove_form(&alone, index) : 0;
+    }
+    const int code = s->is_primary ? netlink_keep_secondaries(index) : 0;
+    return code ? code : netlink_remove_form(c, index);
+}
+
+/* While the host has no address of its own, the route lets it answer clients. It is at least as wide
+ * as the lost subnet, whose route then wins as soon as it is back. */
+int source_route(struct source *s, const struct cidr *c, uint32_t index)
+{
+    struct cidr wanted = *c, old = *c;
+
+    if (s->form.prefix == c->prefix || (s->has_company && s->own.prefix <= c->prefix)) {
+        wanted.prefix = 0;
+    } else if (!s->has_company) {
+        wanted.prefix = (uint8_t)min_u64(c->prefix, s->own.prefix);
+    }
+    old.prefix = s->route_prefix;
+    if (old.prefix && old.prefix != wanted.prefix) {
+        netlink_remove_route(&old, index);
+    }
+    s->route_prefix = wanted.prefix;
+    return wanted.prefix ? netlink_put_route(&wanted, s->has_company ? &s->own : c, index, 0) : 0;
+}

@@ -1,0 +1,19 @@
+/* spelling.h - reads the value of --address. Pure. Threads: any.
+ *
+ * IP[/BITS][%INTERFACE], or IP%INTERFACE/BITS as in RFC 4007. `dev INTERFACE` and `label LABEL` may
+ * follow, as in ip(8) and keepalived. The interface eth0:1 is eth0 with that label. */
+#ifndef RAFTD_SUPERVISOR_ADDRESS_SPELLING_H
+#define RAFTD_SUPERVISOR_ADDRESS_SPELLING_H
+
+#include "client/error.h"
+#include "supervisor/address/netlink.h"
+
+struct spelling {
+    struct cidr cidr;
+    char interface[IFNAMSIZ], label[IFNAMSIZ]; /* "": not given */
+};
+
+/* 0, or the error. */
+int spelling_read(const char *text, struct spelling *out, struct ctl_error *e);
+
+#endif

@@ -1,0 +1,58 @@
+#include "supervisor/address/timely.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/mono.h"
+
+static volatile struct msghdr pending;
+
+static void spoil(int number)
+{
+    (void)number;
+    pending.msg_iov = NULL;
+}
+
+/* Not sendmsg(), which may copy the header: musl does. */
+static int send_before(int fd, timer_t timer, uint64_t deadline)
+{
+    const struct itimerspec at = {.it_value = {.tv_sec = (time_t)(deadline / 1000),
+                                               .tv_nsec = (long)(deadline % 1000) * 1000000}};
+
+    if (timer_settime(timer, TIMER_ABSTIME, &at, NULL)) {
+        return -errno;
+    }
+    if (mono_now_ms() >= deadline) {
+        return -ETIME;
+    }
+    if (syscall(SYS_sendmsg, fd, &pending, MSG_DONTWAIT) >= 0) {
+        return 0;
+    }
+    return pending.msg_iov ? -errno : -ETIME;
+}
+
+/* The program inherits the action and the mask, so both are put back. */
+int timely_send(int fd, const struct msghdr *message, uint64_t deadline)
+{
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGRTMIN};
+    struct sigaction action;
+    sigset_t one, mask;
+    timer_t timer;
+
+    if (timer_create(CLOCK_BOOTTIME, &event, &timer)) {
+        return -errno;
+    }
+    (void)sigemptyset(&one);
+    (void)sigaddset(&one, SIGRTMIN);
+    (void)sigaction(SIGRTMIN, &(struct sigaction){.sa_handler = spoil}, &action);
+    (void)pthread_sigmask(SIG_UNBLOCK, &one, &mask);
+    pending = *message;
+    int code = send_before(fd, timer, deadline);
+    (void)timer_delete(timer);
+    pending = (struct msghdr){0};
+    (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    (void)sigaction(SIGRTMIN, &action, NULL);
+    return code;
+}

@@ -1,0 +1,16 @@
+/* timely.h - sends a message before a deadline, or not at all.
+ *
+ * A look at the clock is not enough, because the process may be stopped or frozen between that look
+ * and the system call. So a timer sends a signal at the deadline. Its handler runs before the next
+ * instruction of a process that continues, and makes the arguments of the call invalid. Only a call
+ * that has begun in time can take effect. Threads: one, the only one of the process. */
+#ifndef RAFTD_SUPERVISOR_ADDRESS_TIMELY_H
+#define RAFTD_SUPERVISOR_ADDRESS_TIMELY_H
+
+#include <stdint.h>
+#include <sys/socket.h>
+
+/* `deadline` is on mono_now_ms()'s clock. It never waits. 0, -ETIME: nothing was sent, or -errno. */
+int timely_send(int fd, const struct msghdr *message, uint64_t deadline);
+
+#endif

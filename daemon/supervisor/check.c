@@ -1,0 +1,327 @@
+#include "supervisor/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "supervisor/lockfile/lock_file.h"
+#include "supervisor/program.h"
+
+enum {
+    END_MS = 2000,   /* for the checker to kill the last check */
+    FIRST_MS = 500,  /* a standby enters the line after this time, even without a result */
+    AGAIN_MS = 1000, /* between two starts of a standby's checker */
+};
+
+static const char has_died[] = "the process exec-check, which runs the check, has died";
+
+/* The checker exists before the program, so the job does not count it as one of its processes. */
+static int start_checker(struct check *c, const struct scene *scene)
+{
+    c->task.ctl = scene->ctl;
+    c->task.how = &scene->how;
+    c->started_at = mono_now_ms();
+    const int code = aide_start(&c->checker, checker_run, &c->task);
+    if (code) {
+        return ctl_fail(&c->resource.error, -RD_EINVALID, "cannot start the check: %s",
+                        err_text(code));
+    }
+    c->resource.fds[0] = c->checker.socket;
+    return 0;
+}
+
+/* True: it has ended. */
+static bool await_end(struct check *c)
+{
+    struct checker_report ignored;
+    int code;
+
+    while ((code = aide_next(&c->checker, &ignored, sizeof ignored)) > 0) {
+    }
+    if (code < 0 || mono_now_ms() >= c->resource.due) {
+        aide_end(&c->checker);
+        c->resource.fds[0] = -1;
+    }
+    return !c->checker.pid;
+}
+
+static void dismiss(struct check *c)
+{
+    aide_dismiss(&c->checker);
+    c->resource.fds[0] = c->checker.pid ? c->checker.socket : -1;
+}
+
+/* The results of an outdated checker do not count. It ends before the next one starts. */
+static bool is_ending(struct check *c)
+{
+    c->is_outdated = c->is_outdated && !await_end(c);
+    return c->is_outdated;
+}
+
+static void stop(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    (void)scene;
+    dismiss(c);
+    r->due = ctl_deadline(c->checker.pid ? END_MS : 0);
+}
+
+/* ---- Of a holder ---- */
+
+/* A check that is new to a service that runs does not make it `starting` again. */
+static void begin_checks(struct check *c, const struct scene *scene)
+{
+    struct resource *r = &c->resource;
+
+    c->is_due = false;
+    c->told = 0;
+    if (!c->task.script) {
+        c->task.began = 0;
+        c->task.has_passed = false;
+        (void)resource_report(r, EVENT_UP);
+    } else if (program_set_environment(scene, &r->error) || start_checker(c, scene)) {
+        resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
+    } else if (!scene->supervisor->tenure.runs) {
+        resource_report(r, EVENT_UP)->is_starting = !c->task.has_passed;
+    }
+}
+
+static void start(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    c->task.began = 0;
+    c->task.has_passed = c->is_outdated = false;
+    begin_checks(c, scene);
+}
+
+/* raftctl follows the checker's plan, so that a reload gives no new time for the start. */
+static void tell_start(struct check *c, const struct scene *scene)
+{
+    if (!c->task.began || (c->restarts != scene->restarts && c->task.has_passed)) {
+        c->task.began = mono_now_ms();
+        c->task.has_passed = false;
+    }
+    c->started_at = c->told ? c->started_at : mono_now_ms();
+    c->restarts = scene->restarts;
+    c->told = 1 + scene->restarts;
+    aide_send(&c->checker, &scene->job.group, sizeof scene->job.group);
+}
+
+static void end_checks(struct check *c)
+{
+    aide_dismiss(&c->checker);
+    c->resource.fds[0] = -1;
+}
+
+/* A check could disturb the operator's work, so none runs in a pause. */
+static void follow_pause(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+    const pid_t none = 0;
+
+    (void)scene;
+    if (!c->task.script) {
+        (void)resource_report(r, EVENT_UP);
+    } else if (r->fds[0] >= 0 && !c->is_outdated) {
+        aide_send(&c->checker, &none, sizeof none);
+    }
+    c->told = c->task.began = 0;
+    c->task.has_passed = false;
+}
+
+static void take_report(struct check *c, const struct scene *scene)
+{
+    struct resource *r = &c->resource;
+    struct checker_report report;
+
+    if (scene->job.group && c->told != 1 + scene->restarts &&
+        !scene->supervisor->tenure.is_paused && !scene->units_resume) {
+        tell_start(c, scene);
+    }
+    const int code = aide_next(&c->checker, &report, sizeof report);
+    if (code > 0 && (!c->told || report.began < c->started_at)) { /* from before a pause */
+        return;
+    }
+    if (code > 0 && report.news == CHECKER_PASSED) {
+        c->task.has_passed = true;
+        (void)resource_report(r, EVENT_UP);
+    } else if (code) {
+        const bool ails = code > 0 && report.news == CHECKER_AILS;
+
+        (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s", code > 0 ? report.why : has_died);
+        struct trouble *trouble = resource_report_error(r, ails ? EVENT_AILS : EVENT_FAILED);
+        trouble->is_routine = true;
+        trouble->ending = ENDING_CHECK_FAILED;
+        if (ails) {
+            r->report.began = report.began;
+        } else {
+            end_checks(c);
+        }
+    }
+}
+
+/* A program that was told to end may fail its check, and must still get its time to stop. */
+static void turn(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    if (r->due != UINT64_MAX) {
+        if (await_end(c)) {
+            (void)resource_report(r, EVENT_DOWN);
+        }
+        return;
+    }
+    if (scene->job.is_ending) {
+        end_checks(c);
+        return;
+    }
+    if (c->is_due && !is_ending(c) && scene->supervisor->phase < PHASE_STOPPING) {
+        begin_checks(c, scene);
+    }
+    if (r->fds[0] >= 0 && !c->is_due && !r->has_report) {
+        take_report(c, scene);
+    }
+}
+
+/* ---- Of a standby ---- */
+
+static void fail_standby(struct check *c, const char *why)
+{
+    c->last = (struct checker_report){.news = CHECKER_AILS, .began = c->started_at};
+    (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
+}
+
+static void follow_checker(struct check *c, const struct scene *scene)
+{
+    int code = 0;
+
+    if (!c->checker.pid && (c->is_due || mono_now_ms() >= c->started_at + AGAIN_MS)) {
+        c->is_due = false;
+        if (start_checker(c, scene)) {
+            fail_standby(c, c->resource.error.message);
+        }
+    }
+    while (c->checker.pid && (code = aide_next(&c->checker, &c->last, sizeof c->last)) > 0) {
+    }
+    if (code < 0) {
+        (void)await_end(c);
+        fail_standby(c, has_died);
+    }
+}
+
+/* After a reload, the last result counts until the new checker has one. */
+static struct fitness judge(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    if (!is_ending(c) && c->task.script) {
+        follow_checker(c, scene);
+    }
+    if (!c->task.script) {
+        c->last = (struct checker_report){0};
+        return (struct fitness){.verdict = FITNESS_FIT};
+    }
+    const struct fitness result =
+        resource_fitness(c->last.began && c->last.news == CHECKER_PASSED, c->last.why);
+    const bool is_unknown = result.verdict == FITNESS_UNKNOWN;
+
+    if (c->task.mode == CHECKER_OF_READINESS) {
+        return result;
+    }
+    if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {
+        return result;
+    }
+    scene->fitness.doubt = is_unknown ? "the check has not ended yet" : result.why;
+    /* A check that only a holder can pass may still pass for a moment on the previous one. */
+    scene->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
+    return (struct fitness){.verdict = FITNESS_FIT};
+}
+
+static void start_standby(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    (void)scene;
+    dismiss(c);
+    c->last = (struct checker_report){0};
+    c->started_at = 0;
+    (void)resource_report(r, EVENT_UP);
+}
+
+static void turn_standby(struct resource *r, struct scene *scene)
+{
+    (void)scene;
+    if (await_end(r->self) && r->due != UINT64_MAX) {
+        (void)resource_report(r, EVENT_DOWN);
+    }
+}
+
+/* ---- The options ---- */
+
+/* A program or a unit runs only on the holder, so no standby could pass its check. */
+static const char *script_of(enum checker_mode mode, const struct invocation *inv)
+{
+    if (mode == CHECKER_OF_STANDBY && (inv->rest[0] || inv->units.count)) {
+        return NULL;
+    }
+    return inv->text[mode == CHECKER_OF_READINESS ? OPT_READY : OPT_CHECK];
+}
+
+static void reload(struct resource *r, struct scene *scene)
+{
+    static struct check next; /* large */
+    struct check *c = r->self;
+    const char *script = c->task.script ? c->task.script : "";
+
+    (void)check_open(&next, c->task.mode, scene->inv, &next.resource.error); /* it was checked */
+    const bool is_same = strcmp(script, next.task.script ? next.task.script : "") == 0 &&
+                         memcmp(&c->task.rules, &next.task.rules, sizeof next.task.rules) == 0;
+    c->task.script = next.task.script;
+    c->task.rules = next.task.rules;
+    if (!is_same) {
+        c->is_due = true;
+        c->is_outdated = c->checker.pid != 0;
+        aide_dismiss(&c->checker);
+    }
+}
+
+int check_open(struct check *c, enum checker_mode mode, const struct invocation *inv,
+               struct ctl_error *e)
+{
+    static const struct resource_kind of_holder = {
+        .start = start, .turn = turn, .pause = follow_pause, .stop = stop, .reload = reload};
+    static const struct resource_kind of_standby = {.judge = judge,
+                                                    .start = start_standby,
+                                                    .turn = turn_standby,
+                                                    .stop = stop,
+                                                    .reload = reload};
+    const struct {
+        uint64_t *value;
+        enum option_id id;
+        enum option_id other_user; /* than --check */
+    } settings[] = {{&c->task.rules.interval_ms, OPT_CHECK_INTERVAL, OPT_READY},
+                    {&c->task.rules.timeout_ms, OPT_CHECK_TIMEOUT, OPT_READY},
+                    {&c->task.rules.failures, OPT_CHECK_FAILURES, OPT_CHECK},
+                    {&c->task.rules.start_ms, OPT_CHECK_START, OPT_UNIT}};
+
+    *c = (struct check){.resource = {.kind = mode == CHECKER_OF_HOLDER ? &of_holder : &of_standby,
+                                     .self = c,
+                                     .traits.is_watched = mode == CHECKER_OF_HOLDER},
+                        .task = {.name = inv->command->name,
+                                 .script = script_of(mode, inv),
+                                 .mode = mode,
+                                 .keeps_daemons = !inv->rest[0] && !inv->units.count,
+                                 .rules = check_rules_default}};
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        enum option_id id = settings[i].id;
+
+        if (inv->set[id] && !inv->set[OPT_CHECK] && !inv->set[settings[i].other_user]) {
+            (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a check. Add --check CMD",
+                           ctl_options[id].name);
+            return lock_file_blame(inv, inv->line[id], e);
+        }
+        *settings[i].value = options_number(inv, id, *settings[i].value);
+    }
+    return 0;
+}

@@ -1,0 +1,26 @@
+/* check.h - the resources of --check and --ready (process/checker.h). That of a holder fails when its
+ * check does. The other two only say whether a standby is fit. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_CHECK_H
+#define RAFTD_SUPERVISOR_CHECK_H
+
+#include "supervisor/process/aide.h"
+#include "supervisor/process/checker.h"
+#include "supervisor/process/resource.h"
+
+struct check {
+    struct resource resource; /* it has the socket while reports matter */
+    struct checker_task task;
+    struct aide checker;
+    uint64_t told; /* the checker knows of so many starts of the program; 0: it rests */
+    struct checker_report last; /* of a standby; `began` is 0 before the first */
+    mono_ms started_at;         /* the checker, or the checks of a holder */
+    uint64_t restarts;          /* of the scene, when a checker was last told */
+    bool is_due;                /* a reload has changed the task, and no checker has it yet */
+    bool is_outdated;           /* the checker has the task from before a reload, and is ending */
+};
+
+/* Reads the options. Without a script, it is idle until a reload. 0, or -RD_EUSAGE. */
+int check_open(struct check *c, enum checker_mode mode, const struct invocation *inv,
+               struct ctl_error *e);
+
+#endif

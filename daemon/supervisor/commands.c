@@ -1,0 +1,472 @@
+#include "supervisor/commands.h"
+
+#include <limits.h>
+#include <string.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/crc.h"
+#include "base/minmax.h"
+#include "base/units.h"
+#include "client/lock_name.h"
+#include "client/output.h"
+#include "core/state/notes.h"
+#include "supervisor/check.h"
+#include "supervisor/doubts.h"
+#include "supervisor/dry_run.h"
+#include "supervisor/lockfile/lock_file.h"
+#include "supervisor/loop.h"
+#include "supervisor/reload_socket.h"
+#include "supervisor/route.h"
+#include "supervisor/units/units.h"
+
+enum {
+    GRACE_MS_DEFAULT = 2000,
+    GRACE_MS_OF_UNITS = 90000,
+    TTL_MS_DEFAULT = 10000,
+    PREFER_MS = 30000,
+    NOTE_MS = 500, /* for the result of a standby's check to reach the holder */
+};
+
+/* A wait of 0 is one try, for which raftd has its usual time. */
+static struct loop_plan plan_of(const struct ctl *ctl, const struct invocation *inv,
+                                const struct claim_kind *kind, uint64_t wait_ms)
+{
+    const uint64_t grace_ms = inv->units.count ? GRACE_MS_OF_UNITS : GRACE_MS_DEFAULT;
+
+    return (struct loop_plan){.ctl = ctl,
+                              .inv = inv,
+                              .settings = {.kind = kind,
+                                           .ttl_ms = options_number(inv, OPT_TTL, TTL_MS_DEFAULT),
+                                           .grace_ms = options_number(inv, OPT_GRACE, grace_ms),
+                                           .wait_ms = wait_ms ? wait_ms : ctl->timeout_ms,
+                                           .tries_once = wait_ms == 0}};
+}
+
+static int result_of(int code, struct ctl_error *e)
+{
+    if (code < 0 && e->status == 0) {
+        e->status = SUPERVISOR_FAILED;
+    }
+    return code < 0 ? e->code : code;
+}
+
+/* Such as for a socket path that is too long: the usage would not help. */
+static int without_usage(int code, struct ctl_error *e)
+{
+    e->code = code == -RD_EUSAGE ? -RD_EINVALID : e->code;
+    return code;
+}
+
+/* The program would only ask a daemon for the work, which then outlasts the claim. */
+static void warn_of_remote_control(const struct invocation *inv)
+{
+    static const struct {
+        const char *program, *safe_way;
+    } remotes[] = {
+        {"systemctl", "Name the unit"},
+        {"docker", "Run the container with Podman in a unit, with --cgroups=split, and name that"},
+        {"podman", "Run it in a unit, with --cgroups=split, and name that"}};
+    char *const *argv = inv->rest;
+    const bool is_shell = argv[0] && argv[1] && argv[2] && strcmp(argv[1], "-c") == 0;
+
+    for (size_t i = 0; argv[0] && i < sizeof remotes / sizeof remotes[0]; i++) {
+        const char *name = remotes[i].program, *found = is_shell ? strstr(argv[2], name) : NULL;
+
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): that of string.h keeps nothing */
+        if (strcmp(basename(argv[0]), name) == 0 || (found && found[strlen(name)] == ' ')) {
+            ctl_warn(
+                inv->command->name,
+                "raftctl cannot stop what %s starts, so two hosts may run it at once. %s with "
+                "unit = in a file for raftd-lock@.service: see raftctl(1), SERVICES UNDER A LOCK",
+                name, remotes[i].safe_way);
+        }
+    }
+}
+
+int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct loop_plan plan =
+        plan_of(ctl, inv, &claim_of_leadership, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+    struct check check;
+    int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
+
+    if (code == 0) {
+        warn_of_remote_control(inv);
+        doubts_warn_at_start(inv);
+        loop_plan_add(&plan, inv->set[OPT_CHECK] ? &check.resource : NULL);
+        code = loop_run(&plan, e);
+    }
+    return result_of(without_usage(code, e), e);
+}
+
+struct blob *lock_value(const struct invocation *inv, const char *value)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+
+    (void)gethostname(host, sizeof host);
+    if (inv->set[OPT_VALUE]) {
+        value = inv->text[OPT_VALUE];
+    } else if (!value) {
+        value = host;
+    }
+    return blob_copy(value, strlen(value));
+}
+
+/* Takes over the reference of the value. */
+static int supervise_lock(struct loop_plan *plan, struct ctl_error *e)
+{
+    int code = lock_name_read(plan->inv->args[0], &plan->contestant.name, e);
+    if (code == 0 && !plan->inv->set[OPT_DRY_RUN]) {
+        code = without_usage(loop_run(plan, e), e);
+    }
+    blob_unref(plan->contestant.name);
+    blob_unref(plan->contestant.value);
+    return code;
+}
+
+int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
+             struct ctl_error *e)
+{
+    struct ctl quiet = *ctl;
+    struct loop_plan plan = plan_of(&quiet, inv, &claim_of_lock, 0);
+
+    quiet.quiet = true;
+    loop_plan_add(&plan, record);
+    plan.contestant.value = lock_value(inv, NULL);
+    return result_of(supervise_lock(&plan, e), e);
+}
+
+/* ---- lock ---- */
+
+struct holding {                  /* all that `lock` may have */
+    struct invocation given, inv; /* without the file, and with it */
+    struct ctl ctl;
+    struct loop_plan plan;
+    struct reload reload;
+    struct service service;
+    struct check ready, standby, check;
+    struct addresses addresses;
+    struct units units;
+    struct route route;
+};
+
+/* Aides and guardians overwrite their command lines, and raftctl may hold the lock again. */
+static void copy_texts(const char **texts, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        texts[i] = texts[i] ? mem_strdup(texts[i]) : NULL;
+    }
+}
+
+static int check_options(const struct invocation *inv, struct ctl_error *e)
+{
+    const enum option_id idle = inv->set[OPT_FORCE] ? OPT_FORCE : OPT_INTERFACE;
+
+    if (inv->set[idle] && !inv->addresses.count) {
+        (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without an address. Add --address IP",
+                       ctl_options[idle].name);
+        return lock_file_blame(inv, inv->line[idle], e);
+    }
+    if (inv->set[OPT_FORCE_UNMOUNT] && !inv->units.count) {
+        (void)ctl_fail(e, -RD_EUSAGE, "--force-unmount has no effect without a unit. Add --unit");
+        return lock_file_blame(inv, inv->line[OPT_FORCE_UNMOUNT], e);
+    }
+    if (inv->set[OPT_NOTIFY_TIMEOUT] && !inv->set[OPT_NOTIFY]) {
+        (void)ctl_fail(e, -RD_EUSAGE, "--notify-timeout has no effect without --notify. Add that");
+        return lock_file_blame(inv, inv->line[OPT_NOTIFY_TIMEOUT], e);
+    }
+    if (uplink_fill_preferred(inv, &(struct admin_request){0}, e)) {
+        return lock_file_blame(inv, inv->line[OPT_PREFER], e);
+    }
+    if (inv->units.count && inv->rest[0]) {
+        return ctl_fail(e, -RD_EUSAGE, "--unit takes the place of CMD. Put %s into a unit, too",
+                        inv->rest[0]);
+    }
+    if (!inv->rest[0] && !inv->addresses.count && !inv->units.count && !inv->set[OPT_NOTIFY] &&
+        !inv->set[OPT_ATTACH]) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s has nothing to hold. Add a line such as address = 10.0.0.100/24 or "
+                        "unit = nginx.service",
+                        inv->text[OPT_LOCK_FILE]);
+    }
+    return route_check_options(inv, e);
+}
+
+/* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. */
+static uint64_t setup_of(const struct holding *h)
+{
+    uint64_t sum = h->inv.set[OPT_ATTACH] ? hash64(2, "attach", strlen("attach")) : 0;
+
+    for (uint32_t i = 0; i < h->addresses.count; i++) {
+        sum += hash64(0, h->addresses.items[i].cidr.bytes, cidr_size(&h->addresses.items[i].cidr));
+    }
+    for (uint32_t i = 0; i < h->inv.units.count; i++) {
+        const char *name = h->inv.units.text[i], *suffix = strstr(name, ".service");
+
+        sum += hash64(1, name, suffix ? (size_t)(suffix - name) : strlen(name));
+    }
+    return sum;
+}
+
+static int open_checks(struct holding *h, struct ctl_error *e)
+{
+    int code = check_open(&h->ready, CHECKER_OF_READINESS, &h->inv, e);
+
+    code = code ? code : check_open(&h->standby, CHECKER_OF_STANDBY, &h->inv, e);
+    return without_usage(code ? code : check_open(&h->check, CHECKER_OF_HOLDER, &h->inv, e), e);
+}
+
+static struct loop_plan plan_of_lock(const struct holding *h)
+{
+    return plan_of(&h->ctl, &h->inv, &claim_of_lock,
+                   options_number(&h->inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+}
+
+static int open_resources(struct holding *h, struct ctl_error *e)
+{
+    const struct invocation *inv = &h->inv;
+    const struct loop_plan *plan = &h->plan;
+
+    h->plan = plan_of_lock(h);
+    int code = open_checks(h, e);
+    code = code ? code : addresses_open(&h->addresses, inv, plan->settings.ttl_ms, e);
+    if (code == 0 && inv->units.count) {
+        code = units_open(&h->units, inv, h->service.dir, plan->settings.grace_ms, e);
+    }
+    if (code == 0 && inv->set[OPT_ATTACH]) {
+        route_open(&h->route, inv);
+    }
+    return code;
+}
+
+/* A reload may add the script. */
+static struct resource *resource_of(struct check *c, const struct loop_plan *plan)
+{
+    return c->task.script || plan->reload ? &c->resource : NULL;
+}
+
+/* The order is that of docs/design/supervisor.md. */
+static void add_resources(struct holding *h, struct loop_plan *plan)
+{
+    const struct invocation *inv = &h->inv;
+
+    loop_plan_add(plan, resource_of(&h->ready, plan));
+    loop_plan_add(plan, resource_of(&h->standby, plan));
+    loop_plan_add(plan,
+                  h->addresses.count && addresses_are_probed(inv) ? &h->addresses.probe : NULL);
+    loop_plan_add(plan, resource_of(&h->check, plan));
+    for (uint32_t i = 0; i < h->addresses.count; i++) {
+        loop_plan_add(plan, &h->addresses.items[i].resource);
+    }
+    loop_plan_add(plan, inv->units.count ? &h->units.resource : NULL);
+    loop_plan_add(plan, inv->set[OPT_ATTACH] ? &h->route.resource : NULL);
+}
+
+static uint64_t doubt_ms_of(const struct invocation *inv)
+{
+    static struct check standby; /* large */
+    const struct check_rules *rules = &standby.task.rules;
+
+    (void)check_open(&standby, CHECKER_OF_STANDBY, inv, &standby.resource.error);
+    return standby.task.script ? max_u64(rules->interval_ms + rules->timeout_ms + NOTE_MS,
+                                         options_number(inv, OPT_CHECK_START, 0))
+                               : 0;
+}
+
+/* The part of the plan that a reload can change. The same value keeps its blob. */
+static void tune(void *holding)
+{
+    struct holding *h = holding;
+    const struct invocation *inv = &h->inv;
+    const bool is_service = inv->set[OPT_LOCK_FILE] || h->service.dir;
+    struct contestant_facts *facts = &h->plan.contestant;
+    struct blob *old = facts->value;
+    struct blob *value =
+        lock_value(inv, h->addresses.count ? cidr_text(&h->addresses.items[0].cidr).text : NULL);
+    const bool is_same =
+        old && old->size == value->size && memcmp(old->data, value->data, old->size) == 0;
+
+    facts->value = is_same ? old : value;
+    blob_unref(is_same ? value : old);
+    facts->note_flags =
+        NOTE_ABILITIES | (is_service ? NOTE_SERVICE : 0U) |
+        (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? NOTE_STARTS : 0U);
+    h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
+    h->plan.settings.doubt_ms = doubt_ms_of(inv);
+    h->plan.settings.stays = is_service && !inv->rest[0];
+}
+
+static int contend(struct holding *h, struct ctl_error *e)
+{
+    h->ctl.socket = h->inv.set[OPT_SOCKET] ? h->inv.text[OPT_SOCKET] : h->ctl.socket;
+    h->plan.service = &h->service;
+    tune(h);
+    if (h->plan.reload) {
+        reload_listen(&h->reload);
+    }
+    systemd_ready(&h->service.systemd);
+    const int code = supervise_lock(&h->plan, e);
+    return h->plan.reload ? reload_finish(&h->reload, code, e) : code;
+}
+
+static int hold(struct holding *h, struct ctl_error *e)
+{
+    const struct invocation *inv = &h->inv;
+    struct loop_plan *plan = &h->plan;
+
+    plan->reload = h->reload.service ? &h->reload : NULL;
+    add_resources(h, plan);
+    plan->settings.prefer_ms = PREFER_MS;
+    plan->settings.follows_start = inv->set[OPT_ATTACH];
+    plan->contestant.setup = setup_of(h);
+    if (inv->set[OPT_CLEAN_UP]) {
+        (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->left.lease);
+        plan->left.revision = inv->number[OPT_FENCE];
+    }
+    warn_of_remote_control(inv);
+    return contend(h, e);
+}
+
+/* ---- The file ---- */
+
+static bool has_long_socket(const struct invocation *inv)
+{
+    return inv->set[OPT_SOCKET] &&
+           strlen(inv->text[OPT_SOCKET]) >= sizeof((struct sockaddr_un){0}).sun_path;
+}
+
+static int read_options(struct holding *h, struct ctl_error *e)
+{
+    struct invocation *inv = &h->inv;
+
+    *inv = h->given;
+    if (inv->set[OPT_LOCK_FILE] && lock_file_read(inv->text[OPT_LOCK_FILE], inv, e)) {
+        return e->code;
+    }
+    if (h->reload.service && has_long_socket(inv)) {
+        (void)ctl_fail(e, -RD_EINVALID, "the path of the socket is too long: %s",
+                       inv->text[OPT_SOCKET]);
+        return lock_file_blame(inv, inv->line[OPT_SOCKET], e);
+    }
+    return check_options(inv, e);
+}
+
+static void find_doubts(struct holding *h, bool is_for_systemd)
+{
+    struct invocation *inv = &h->inv;
+
+    for (uint32_t i = 0; i < h->addresses.count; i++) {
+        if (h->addresses.items[i].is_borrowed) {
+            lock_file_doubt(inv, OPT_FLOATING, inv->addresses.line[i],
+                            "this host has the address already, so it stays outside the queue. "
+                            "Stop and disable keepalived, or whatever else has added it");
+        }
+    }
+    doubts_find(inv, is_for_systemd);
+}
+
+/* For the reader (reader.h), in a process of its own. */
+static const struct invocation *try_file(void *holding, bool is_asked, struct ctl_error *e)
+{
+    struct holding *h = holding;
+    const struct invocation running = h->inv;
+
+    if (read_options(h, e) || open_checks(h, e)) {
+        return NULL;
+    }
+    /* The same TTL, with or without its line, is no change. */
+    if (plan_of_lock(h).settings.ttl_ms == h->plan.settings.ttl_ms) {
+        h->inv.set[OPT_TTL] = running.set[OPT_TTL];
+        h->inv.text[OPT_TTL] = running.text[OPT_TTL];
+        h->inv.number[OPT_TTL] = running.number[OPT_TTL];
+    }
+    h->inv.set[OPT_DRY_RUN] = is_asked;
+    if (h->reload.mistake[0] || reload_list_changes(&running, &h->inv, KEY_FIXED, NULL)) {
+        e->code = open_resources(h, e);
+    }
+    if (is_asked && e->code == 0) {
+        find_doubts(h, false);
+        (void)doubts_ask_raftd(&h->ctl, &h->inv);
+    }
+    return &h->inv;
+}
+
+/* Of the file, it uses only the socket. */
+static int stay_outside(struct holding *h, struct ctl_error *e)
+{
+    const char *socket = has_long_socket(&h->inv) ? NULL : h->inv.text[OPT_SOCKET];
+
+    h->inv = (struct invocation){
+        .command = h->given.command, .args = {h->given.args[0]}, .rest = h->given.rest};
+    h->ctl.socket = socket && socket[0] ? socket : h->ctl.socket;
+    h->addresses.count = 0;
+    h->plan = plan_of_lock(h);
+    h->plan.reload = &h->reload;
+    loop_plan_add(&h->plan, &h->reload.refusal);
+    return contend(h, e);
+}
+
+/* ---- The command ---- */
+
+static int clean_up(struct holding *h, struct ctl_error *e)
+{
+    if (!h->service.dir) {
+        return ctl_fail(e, -RD_EUSAGE, "--clean-up is only for ExecStopPost= of raftd-lock@%s",
+                        h->inv.args[0]);
+    }
+    int code = 0;
+    if (service_read_record(&h->service, &h->inv)) {
+        code = open_resources(h, e);
+        code = code ? code : hold(h, e);
+    }
+    reload_socket_remove(h->service.dir);
+    gate_remove(h->service.dir, "record");
+    return code;
+}
+
+static int try_out(struct holding *h, struct ctl_error *e)
+{
+    const int code = hold(h, e);
+
+    return code ? code
+                : dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions,
+                                 e);
+}
+
+int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)
+{
+    static struct holding h; /* large, and it keeps the copies */
+    struct invocation *inv = &h.inv;
+
+    if (given->set[OPT_RELOAD]) {
+        return result_of(reload_ask(ctl, given, e), e);
+    }
+    *inv = *given;
+    h.ctl = *ctl;
+    copy_texts(inv->args, 1);
+    copy_texts(inv->text, OPT_COUNT);
+    copy_texts(inv->addresses.text, inv->addresses.count);
+    copy_texts(inv->units.text, inv->units.count);
+    h.given = *inv;
+    reload_remember_start(&h.reload);
+    service_open(&h.service, inv, &h.addresses);
+    if (inv->set[OPT_CLEAN_UP]) {
+        return result_of(clean_up(&h, e), e);
+    }
+    if (h.service.dir && inv->set[OPT_LOCK_FILE]) {
+        reload_open(&h.reload, &h.service, inv, &(struct reload_owner){try_file, tune, &h});
+    }
+    int code = read_options(&h, e);
+    code = code ? code : open_resources(&h, e);
+    if (code == 0 && inv->set[OPT_DRY_RUN]) {
+        find_doubts(&h, inv->set[OPT_LOCK_FILE] && !inv->rest[0]);
+        code = try_out(&h, e);
+    } else if (code == 0) {
+        doubts_warn_at_start(inv);
+        code = hold(&h, e);
+    } else if (h.reload.service && reload_has_failed_before(&h.reload, e)) {
+        code = stay_outside(&h, e);
+    }
+    return result_of(code, e);
+}

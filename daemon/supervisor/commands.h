@@ -1,0 +1,20 @@
+/* commands.h - `exec` and `lock`: their options become a plan for the loop. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_COMMANDS_H
+#define RAFTD_SUPERVISOR_COMMANDS_H
+
+#include "supervisor/process/resource.h"
+
+#define CHECK_OPTIONS                                                                              \
+    OPT_CHECK, OPT_CHECK_INTERVAL, OPT_CHECK_TIMEOUT, OPT_CHECK_FAILURES, OPT_CHECK_START
+#define ATTACH_OPTIONS OPT_ATTACH, OPT_ATTACH_INTERVAL, OPT_ATTACH_TIMEOUT
+
+run_fn exec_run, lock_run;
+
+/* A new blob with --value, or else with `value`. If that is NULL, it has the name of this host. */
+struct blob *lock_value(const struct invocation *inv, const char *value);
+
+/* For `once`: as `raftctl -q lock --wait-timeout 0`, with one more resource before the program. */
+int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
+             struct ctl_error *e);
+
+#endif

@@ -1,0 +1,10 @@
+/* details.h - what `raftctl help` says about the commands that run other programs. */
+#ifndef RAFTD_SUPERVISOR_DETAILS_H
+#define RAFTD_SUPERVISOR_DETAILS_H
+
+#include "client/command.h"
+
+extern const char exec_details[], follow_details[], lock_details[], once_details[];
+extern const struct term exec_statuses[], follow_states[], lock_statuses[], once_statuses[];
+
+#endif

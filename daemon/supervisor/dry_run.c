@@ -1,0 +1,125 @@
+#include "supervisor/dry_run.h"
+
+#include <string.h>
+
+#include "client/answer.h"
+#include "client/output.h"
+#include "supervisor/doubts.h"
+#include "supervisor/lockfile/script_text.h"
+
+static json_t *json_of_names(const char *list)
+{
+    json_t *names = json_array();
+
+    for (size_t size; (size = strcspn(list, " ")); list += size + (list[size] == ' ')) {
+        (void)json_array_append_new(names, json_stringn(list, size));
+    }
+    return names;
+}
+
+/* A script is shown as the shell gets it. */
+static json_t *json_of_key(enum option_id id, const char *text, uint32_t line)
+{
+    static struct ctl_error printable; /* large */
+    struct buf value = BUF_INIT;
+
+    if (ctl_options[id].script) {
+        (void)script_put_command(text, ctl_options[id].script == SCRIPT_WITH_ARGUMENTS, &value);
+    } else {
+        buf_put_str(&value, text);
+    }
+    (void)ctl_fail(&printable, 0, "%s", buf_str(&value));
+    buf_done(&value);
+    return json_pack("{ssssso?}", "key", ctl_options[id].name, "value", printable.message, "line",
+                     line ? json_integer(line) : NULL);
+}
+
+static json_t *json_of_keys(struct invocation *inv)
+{
+    json_t *keys = json_array();
+
+    for (enum option_id id = 0; id < OPT_COUNT; id++) {
+        const struct option_values *values = options_values(inv, id);
+        const char *text;
+
+        for (uint32_t i = 0; ctl_options[id].key && (text = options_text(inv, id, i)); i++) {
+            (void)json_array_append_new(
+                keys, json_of_key(id, text, values ? values->line[i] : inv->line[id]));
+        }
+        if (ctl_options[id].key && inv->text[id] && !inv->set[id]) {
+            (void)json_array_append_new(keys, json_of_key(id, "no", inv->line[id]));
+        }
+    }
+    return keys;
+}
+
+static void say_keys(const char *path, const json_t *keys)
+{
+    struct buf text = BUF_INIT;
+
+    buf_printf(&text, "%s is read as:\n", path);
+    ANSWER_FOREACH (key, keys) {
+        const unsigned line = (unsigned)answer_number(key, "line", 0);
+
+        if (line) {
+            buf_printf(&text, "  line %-3u ", line);
+        } else {
+            buf_put_str(&text, "  option   ");
+        }
+        buf_printf(&text, "%s = %s\n", answer_text(key, "key"), answer_text(key, "value"));
+    }
+    ctl_say(&text);
+}
+
+static int say_json(const struct invocation *inv, json_t *keys, const char *companions,
+                    struct ctl_error *e)
+{
+    json_t *warnings = json_array();
+
+    for (uint32_t i = 0; i < inv->doubts_count; i++) {
+        (void)json_array_append_new(warnings, json_string(inv->doubts[i]));
+    }
+    return ctl_print_json(json_pack("{sbsisiso*sOso}", "valid", 1, "addresses",
+                                    (int)inv->addresses.count, "units", (int)inv->units.count,
+                                    "companions", companions[0] ? json_of_names(companions) : NULL,
+                                    "keys", keys, "warnings", warnings),
+                          e);
+}
+
+static int say_verdict(const struct invocation *inv, const char *companions, struct ctl_error *e)
+{
+    const uint32_t addresses = inv->addresses.count, units = inv->units.count;
+    struct buf text = BUF_INIT;
+
+    buf_printf(&text, "%s is valid",
+               inv->set[OPT_LOCK_FILE] ? inv->text[OPT_LOCK_FILE] : "the command line");
+    if (inv->doubts_count) {
+        buf_printf(&text, ", but may not work as it is written (%u warning%s)", inv->doubts_count,
+                   inv->doubts_count == 1 ? "" : "s");
+    }
+    buf_printf(&text, ": %u address%s, %u unit%s\n", addresses, addresses == 1 ? "" : "es", units,
+               units == 1 ? "" : "s");
+    if (companions[0]) {
+        buf_printf(&text, "These units also run only on the holder: %s\n", companions);
+    }
+    return ctl_print(&text, e);
+}
+
+int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *companions,
+                   struct ctl_error *e)
+{
+    json_t *keys = json_of_keys(inv);
+
+    if (inv->set[OPT_LOCK_FILE] && !ctl->json && !ctl->quiet) {
+        say_keys(inv->text[OPT_LOCK_FILE], keys);
+    }
+    if (!doubts_ask_raftd(ctl, inv)) {
+        ctl_note(ctl, "prefer = %s is not checked, because raftd at %s has not named its members",
+                 inv->text[OPT_PREFER], ctl->socket);
+    }
+    doubts_warn(inv);
+    const int code =
+        ctl->json ? say_json(inv, keys, companions, e) : say_verdict(inv, companions, e);
+    json_decref(keys);
+    return code;
+}

@@ -1,0 +1,250 @@
+#include "supervisor/lockfile/lock_file.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/typed.h"
+#include "client/command.h"
+#include "config/config.h"
+#include "supervisor/lockfile/foreign_keys.h"
+
+#define EXAMPLE                                                                                    \
+    "\n  address = 10.0.0.101/24\n  unit = var-lib-redis.mount\n  unit = redis-server.service\n  " \
+    "check = redis-cli -e ping"
+#define SEPARATORS ", \t\xc2\xa0"
+
+enum { LINKS_MAX = 40 };
+
+/* ---- The permissions of the file ---- */
+
+static int fail_to_read(const char *path, int error, struct ctl_error *e)
+{
+    if (error != ENOENT) {
+        return ctl_fail(e, -RD_EINVALID, "cannot read %s: %s", path, err_text(-error));
+    }
+    (void)ctl_fail(e, -RD_EINVALID, "%s does not exist. Create it, with lines such as:", path);
+    const size_t used = strlen(e->message);
+    (void)snprintf(e->message + used, sizeof e->message - used, EXAMPLE);
+    return e->code;
+}
+
+/* In a directory with the sticky bit, such as /tmp, other users cannot replace a file. */
+static int check_rights(const char *path, const char *part, const struct stat *st,
+                        struct ctl_error *e)
+{
+    const bool is_own = st->st_uid == 0 || st->st_uid == geteuid();
+    const bool is_sticky = S_ISDIR(st->st_mode) && st->st_mode & S_ISVTX;
+
+    if (is_own && (S_ISLNK(st->st_mode) || is_sticky || !(st->st_mode & (S_IWGRP | S_IWOTH)))) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EPERMISSION,
+                    "another user can change %s, and so run commands as this user. %s: %s '%s'",
+                    path, S_ISDIR(st->st_mode) ? "Move it to another directory, or run" : "Run",
+                    is_own ? "chmod go-w" : "chown -h root", part);
+}
+
+/* Checks each name from the root down. After a link, it begins again with the link's target. */
+static int check_path(const char *path, struct ctl_error *e)
+{
+    char whole[3 * PATH_MAX], part[sizeof whole], target[PATH_MAX] = "";
+    struct stat st;
+
+    if (stat(path, &st) || access(path, R_OK) || (*path != '/' && !getcwd(target, sizeof target))) {
+        return fail_to_read(path, errno, e);
+    }
+    if (!S_ISREG(st.st_mode)) {
+        return ctl_fail(e, -RD_EINVALID, "%s is not a regular file. Name one", path);
+    }
+    (void)snprintf(whole, sizeof whole, "%s%s%s", target, *target ? "/" : "", path);
+    for (size_t start = 0, end = 1, links = 0; start < end;) {
+        (void)snprintf(part, sizeof part, "%.*s", (int)end, whole);
+        if (lstat(part, &st) ? fail_to_read(path, errno, e) : check_rights(path, part, &st, e)) {
+            return e->code;
+        }
+        const ssize_t size = readlink(part, target, sizeof target);
+        if (size > 0) {
+            const int n = snprintf(part, sizeof part, "%.*s%.*s%s", *target == '/' ? 0 : (int)start,
+                                   whole, (int)size, target, whole + end);
+            if (++links > LINKS_MAX || n >= (int)sizeof part) {
+                return fail_to_read(path, ELOOP, e);
+            }
+            memcpy(whole, part, sizeof whole);
+            end = 0;
+        }
+        start = end + strspn(whole + end, "/");
+        end = start + strcspn(whole + start, "/");
+    }
+    return 0;
+}
+
+/* ---- Values ---- */
+
+struct reading {
+    enum option_id ids[OPT_COUNT]; /* of the keys */
+    struct invocation *inv;
+    struct invocation overridden; /* by the command line: these values are only checked */
+    struct ctl_error error;
+    uint32_t continued; /* the first line that ends with a backslash */
+};
+
+/* The block is never freed, and stays reachable. */
+static void *keep_block(void *block)
+{
+    static void **kept;
+    static uint32_t count, capacity;
+
+    kept = (void **)mem_grow((void *)kept, count, &capacity, sizeof *kept);
+    return kept[count++] = block;
+}
+
+static char *keep(const char *text)
+{
+    return keep_block(mem_strdup(text));
+}
+
+/* The shell reads the quotes and comments of a script. Only quotes around all of it are removed,
+ * unless the shell needs them for the path of a program. */
+static char *read_script(const char *typed)
+{
+    char *copy = keep(typed);
+    char *inner = typed_read(copy, TYPED_TEXT, NULL);
+    const char *after = typed + (inner - copy) + strlen(inner);
+    const bool is_wrapped =
+        inner > copy && !strchr(inner, *typed) && after[strcspn(after, "#;")] != ';';
+    const bool is_path = *inner == '$' || access(inner, F_OK) == 0;
+
+    return !*inner || (is_wrapped && !is_path) ? inner : keep(typed);
+}
+
+/* `dev NAME` and `label NAME` belong to the address before them. Returns the next item, or NULL. */
+static char *join_names(struct buf *address, char **rest)
+{
+    char *word = strtok_r(NULL, SEPARATORS, rest);
+
+    while (word && (strcmp(word, "dev") == 0 || strcmp(word, "label") == 0)) {
+        char *name = strtok_r(NULL, SEPARATORS, rest);
+
+        buf_printf(address, " %s %s", word, name ? typed_read(name, TYPED_WORD, NULL) : "");
+        word = strtok_r(NULL, SEPARATORS, rest);
+    }
+    return word;
+}
+
+static int take_list(struct invocation *inv, enum option_id id, char *list, uint32_t line,
+                     struct ctl_error *e)
+{
+    char *rest;
+    char *item = strtok_r(list, SEPARATORS, &rest);
+    int code;
+
+    do {
+        struct buf text = BUF_INIT;
+
+        buf_put_str(&text, item ? typed_read(item, TYPED_WORD, NULL) : "");
+        item = id == OPT_FLOATING ? join_names(&text, &rest) : strtok_r(NULL, SEPARATORS, &rest);
+        code = options_take(inv, id, keep(buf_str(&text)), line, e);
+        buf_done(&text);
+    } while (code == 0 && item);
+    return code;
+}
+
+static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t line)
+{
+    struct reading *r = arg;
+    const enum option_id id = r->ids[key];
+    struct invocation *inv = r->inv->text[id] && !r->inv->line[id] ? &r->overridden : r->inv;
+    const unsigned how = id == OPT_VALUE || id == OPT_SOCKET ? TYPED_TEXT : TYPED_WORD;
+    struct buf doubt = BUF_INIT;
+    char *text = ctl_options[id].script ? read_script(typed_skip_blanks(typed))
+                                        : typed_read(keep(typed), how, &doubt);
+    int code;
+
+    if (!r->continued && *typed && typed[strlen(typed) - 1] == '\\') {
+        r->continued = line;
+    }
+    if (!doubt.size && id == OPT_PREFER && strpbrk(text, "\"',")) {
+        buf_printf(&doubt, "is read as the one name %s. Name one member, without quotes", text);
+    }
+    if (doubt.size && inv == r->inv) {
+        lock_file_doubt(inv, id, line, buf_str(&doubt));
+    }
+    buf_done(&doubt);
+    if (options_values(inv, id)) {
+        code = take_list(inv, id, text, line, &r->error);
+    } else if (inv->line[id]) {
+        code = ctl_fail(&r->error, -RD_EUSAGE,
+                        "%s is set twice, first on line %u; delete one of the two lines%s",
+                        ctl_options[id].name, inv->line[id],
+                        ctl_options[id].script == SCRIPT_PLAIN ? ", or join them with &&" : "");
+    } else {
+        code = options_take(inv, id, text, line, &r->error);
+    }
+    return code ? r->error.message + strspn(r->error.message, "-") : NULL; /* a key has no -- */
+}
+
+static int read_keys(const char *path, struct invocation *inv, struct ctl_error *e)
+{
+    struct reading r = {.ids = {OPT_SOCKET}, .inv = inv};
+    const char *names[OPT_COUNT] = {ctl_options[OPT_SOCKET].name};
+    struct buf errors = BUF_INIT;
+    uint32_t count = 1;
+
+    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
+        if (*o != OPT_LOCK_FILE && *o != OPT_DRY_RUN && *o != OPT_CLEAN_UP && *o != OPT_RELOAD) {
+            r.ids[count] = *o;
+            names[count++] = ctl_options[*o].name;
+        }
+    }
+    config_read_keys(path, &(struct config_keys){"lock", names, take_key, &r, foreign_key_advice},
+                     &errors);
+    const int first = (int)strcspn(buf_str(&errors), "\n");
+    const int code = first ? ctl_fail(e, -RD_EINVALID, "%.*s", first, buf_str(&errors)) : 0;
+    if (code && r.continued) {
+        (void)ctl_fail(e, code, "%s. The \\ at the end of line %u does not continue that line",
+                       e->message, r.continued);
+    }
+    buf_done(&errors);
+    return code;
+}
+
+int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e)
+{
+    inv->text[OPT_LOCK_FILE] = keep(path);
+    if (check_path(path, e) || read_keys(path, inv, e)) {
+        e->status = inv->command->usage_status;
+        return e->code;
+    }
+    return 0;
+}
+
+int lock_file_blame(const struct invocation *inv, uint32_t line, struct ctl_error *e)
+{
+    struct ctl_error placed;
+
+    if (line) {
+        (void)ctl_fail(&placed, e->code, "%s:%u: %s", inv->text[OPT_LOCK_FILE], line, e->message);
+        memcpy(e->message, placed.message, sizeof e->message);
+    }
+    return e->code;
+}
+
+void lock_file_doubt(struct invocation *inv, enum option_id id, uint32_t line, const char *text)
+{
+    struct ctl_error doubt;
+    const size_t size = inv->doubts_count * sizeof *inv->doubts;
+    const char **doubts = (const char **)keep_block(mem_zalloc(size + sizeof *doubts));
+
+    (void)ctl_fail(&doubt, 0, "%s%s: %s", line ? "" : "--", ctl_options[id].name, text);
+    (void)lock_file_blame(inv, line, &doubt);
+    if (size) {
+        memcpy((void *)doubts, (const void *)inv->doubts, size);
+    }
+    doubts[inv->doubts_count++] = keep(doubt.message);
+    inv->doubts = doubts;
+}

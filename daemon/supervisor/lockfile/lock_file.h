@@ -1,0 +1,19 @@
+/* lock_file.h - the file of `lock --config`. Each key is a long option of the command, or `socket`.
+ *
+ * Threads: one. Ownership: the texts stay valid until the process ends. */
+#ifndef RAFTD_SUPERVISOR_LOCKFILE_LOCK_FILE_H
+#define RAFTD_SUPERVISOR_LOCKFILE_LOCK_FILE_H
+
+#include "client/options.h"
+
+/* Adds the options that `inv` does not have yet. 0, or a negative code and the first mistake, with
+ * the command's status for a bad command line. The message for a missing file has several lines. */
+int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e);
+
+/* Puts "FILE:LINE: " before the message, unless `line` is 0. Returns e->code. */
+int lock_file_blame(const struct invocation *inv, uint32_t line, struct ctl_error *e);
+
+/* Adds "FILE:LINE: KEY: text" to the warnings in inv->doubts. `line` 0: the command line. */
+void lock_file_doubt(struct invocation *inv, enum option_id id, uint32_t line, const char *text);
+
+#endif

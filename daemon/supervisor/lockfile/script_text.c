@@ -1,0 +1,99 @@
+#include "supervisor/lockfile/script_text.h"
+
+#include <string.h>
+
+#define OPERATORS ";&|()<>\n"
+
+/* After the $( or ${ at `at`, with all that is inside. */
+static const char *after_brackets(const char *at)
+{
+    const char open = at[1], close = open == '(' ? ')' : '}';
+    int depth = 0;
+
+    for (at++; *at; at++) {
+        const char *quote = *at == '\'' || *at == '"' ? strchr(at + 1, *at) : NULL;
+
+        at = quote ? quote : at + (*at == '\\' && at[1]);
+        depth += (*at == open) - (*at == close);
+        if (depth == 0) {
+            return at + 1;
+        }
+    }
+    return at;
+}
+
+static bool is_web_character(const char *at)
+{
+    return strncmp(at, "\xc2\xa0", 2) == 0 ||
+           (strncmp(at, "\xe2\x80", 2) == 0 && at[2] && strchr("\x8b\x93\x98\x99\x9c\x9d", at[2]));
+}
+
+static const char *read_plain(const char *at, struct script_word *w)
+{
+    for (char quote = 0; *at && (quote || !strchr(" \t" OPERATORS, *at));) {
+        if (*at == '\\' && quote != '\'' && at[1]) {
+            buf_put(&w->value, at + 1, 1);
+            at += 2;
+        } else if (quote != '\'' && *at == '$' && (at[1] == '(' || at[1] == '{')) {
+            w->is_expanded = true;
+            at = after_brackets(at);
+        } else if (quote ? *at == quote : strchr("\"'`", *at) != NULL) {
+            w->is_expanded |= *at == '`';
+            quote = (char)(quote ^ *at++);
+        } else {
+            w->is_expanded |= strchr(quote == '\'' ? "" : quote ? "$`" : "$*?~", *at) != NULL;
+            w->has_web_character |= !quote && is_web_character(at);
+            buf_put(&w->value, at++, 1);
+        }
+    }
+    return at;
+}
+
+bool script_next_word(const char *at, struct script_word *w)
+{
+    static const char *const pairs[] = {"&&", "||", ">>", ">&", "<&", "&>", "<<", ">|"};
+
+    at += strspn(at, " \t");
+    if (*at == '#') {
+        at += strcspn(at, "\n");
+    }
+    if (!*at) {
+        return false;
+    }
+    w->value.size = 0;
+    *w = (struct script_word){
+        .start = at, .end = at + 1, .is_operator = strchr(OPERATORS, *at), .value = w->value};
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        w->end += strncmp(at, pairs[i], 2) == 0;
+    }
+    if (w->is_operator) {
+        buf_put(&w->value, at, (size_t)(w->end - at));
+    } else {
+        w->end = read_plain(at, w);
+    }
+    return true;
+}
+
+static bool names_arguments(const char *script, const char *end)
+{
+    for (const char *at = strchr(script, '$'); at && at < end; at = strchr(at + 1, '$')) {
+        const char name = at[1 + (at[1] == '{')];
+
+        if (name && strchr("123@*", name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool script_put_command(const char *script, bool has_arguments, struct buf *out)
+{
+    struct script_word w = {.end = script};
+
+    while (script_next_word(w.end, &w)) {
+    }
+    const bool appends = has_arguments && w.start && !names_arguments(script, w.end);
+    buf_printf(out, "%.*s%s", (int)(w.end - script), script, appends ? " \"$@\"" : "");
+    buf_done(&w.value);
+    return appends;
+}

@@ -1,0 +1,24 @@
+/* script_text.h - the words of a line that /bin/sh is going to run. Threads: any. */
+#ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_TEXT_H
+#define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_TEXT_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+struct script_word {
+    const char *start, *end; /* as it is written */
+    bool is_operator;        /* such as && or > */
+    bool is_expanded;        /* only the shell knows its value, as with $HOME or * */
+    bool has_web_character;  /* a no-break space, a curly quote or a dash, outside of quotes */
+    struct buf value;        /* without quotes. The caller frees it */
+};
+
+/* Reads the word at or after `at`. False: only blanks or a comment are left. */
+bool script_next_word(const char *at, struct script_word *w);
+
+/* Appends the script without the comment at its end. With `has_arguments`, it also appends "$@",
+ * as keepalived does, unless the script names its arguments. Returns whether it has done so. */
+bool script_put_command(const char *script, bool has_arguments, struct buf *out);
+
+#endif

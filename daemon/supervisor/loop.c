@@ -1,0 +1,375 @@
+#include "supervisor/loop.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/minmax.h"
+#include "client/client.h"
+#include "client/output.h"
+#include "supervisor/notifier.h"
+#include "supervisor/program.h"
+
+enum {
+    POLL_MS_MAX = 60000,
+    FITNESS_MS = 250, /* between two calls of `judge` */
+};
+
+struct loop {
+    struct loop_plan plan;
+    const struct loop_plan *callers; /* a reload changes it */
+    struct supervisor supervisor;
+    struct scene scene;
+    struct uplink link;
+    struct program last;
+    struct notifier notifier;
+    struct ctl ctl;
+    /* Copies, because the keeper and the guardian overwrite their command lines. */
+    char program[PATH_MAX], socket[PATH_MAX];
+    mono_ms fitness_at;
+    bool is_busy; /* something has happened in this turn, so another one follows at once */
+};
+
+/* ---- Effects ---- */
+
+/* If it cannot be started, the TTL applies. */
+static void guard_place(struct scene *c)
+{
+    guard_end(&c->stand_in);
+    if (c->supervisor->guarded) {
+        (void)guard_start(&c->how, &(struct guard_times){0}, 0, &c->stand_in);
+    }
+}
+
+static void reset(struct resource *r)
+{
+    r->fds[0] = r->fds[1] = -1;
+    r->due = UINT64_MAX;
+}
+
+/* NULL: it is down. */
+static struct resource *live(const struct loop *l, uint32_t number)
+{
+    return l->supervisor.tenure.resources[number] == RESOURCE_DOWN ? NULL
+                                                                   : l->plan.resources[number];
+}
+
+static void tell_all(struct loop *l, enum effect_type type)
+{
+    for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
+        struct resource *r = live(l, i);
+
+        if (r && type == EFFECT_DEADLINE && r->kind->renew) {
+            r->kind->renew(r, &l->scene);
+        } else if (r && type == EFFECT_PAUSE && r->kind->pause) {
+            r->kind->pause(r, &l->scene);
+        }
+    }
+}
+
+static void carry_out(struct loop *l, const struct effect *effect,
+                      const struct supervisor_effects *all)
+{
+    struct resource *r = l->plan.resources[effect->resource];
+
+    switch (effect->type) {
+    case EFFECT_CONNECT:
+        uplink_open(&l->link);
+        break;
+    case EFFECT_DISCONNECT:
+        uplink_close(&l->link);
+        break;
+    case EFFECT_SEND:
+        uplink_send(&l->link, &effect->query);
+        break;
+    case EFFECT_GUARD:
+        guard_place(&l->scene);
+        break;
+    case EFFECT_START:
+        reset(r);
+        r->kind->start(r, &l->scene);
+        break;
+    case EFFECT_STOP:
+        r->kind->stop(r, &l->scene);
+        break;
+    case EFFECT_DEADLINE:
+    case EFFECT_PAUSE:
+        tell_all(l, effect->type);
+        break;
+    case EFFECT_NOTE:
+        ctl_note(&l->ctl, "raftctl: %s: %s", l->plan.inv->command->name, all->note);
+        break;
+    case EFFECT_WARNING:
+        ctl_warn(l->plan.inv->command->name, "%s", all->warning);
+        break;
+    }
+}
+
+/* ---- Events ---- */
+
+static void tell(struct loop *l, const struct supervisor_event *event)
+{
+    struct supervisor_effects effects;
+
+    if (l->supervisor.phase == PHASE_DONE) {
+        return;
+    }
+    const enum phase before = l->supervisor.phase;
+    supervisor_step(&l->supervisor, mono_now_ms(), event, &effects);
+    l->is_busy |= effects.count || l->supervisor.phase != before ||
+                  (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
+    if (l->supervisor.phase == PHASE_OUTSIDE && before != PHASE_OUTSIDE) {
+        program_forget(&l->last, &l->scene);
+    }
+    if (l->plan.service) {
+        service_follow(l->plan.service, &l->scene);
+    }
+    for (uint32_t i = 0; i < effects.count; i++) {
+        carry_out(l, &effects.items[i], &effects);
+    }
+    notifier_follow(&l->notifier, &l->scene);
+}
+
+/* The first reason counts. Each resource is asked, so that it reads its descriptors. */
+static void look_at_fitness(struct loop *l)
+{
+    struct supervisor_event *event = &l->scene.fitness;
+
+    l->fitness_at = UINT64_MAX;
+    if (l->supervisor.phase > PHASE_WAITING) {
+        return;
+    }
+    *event = (struct supervisor_event){.type = EVENT_FITNESS, .fitness.verdict = FITNESS_FIT};
+    for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
+        struct resource *r = l->plan.resources[i];
+
+        if (!r->kind->judge) {
+            continue;
+        }
+        const struct fitness fitness = r->kind->judge(r, &l->scene);
+        if (fitness.verdict > event->fitness.verdict) {
+            event->fitness = fitness;
+        }
+        l->fitness_at = ctl_deadline(FITNESS_MS);
+    }
+    tell(l, event);
+}
+
+static void turn_resources(struct loop *l)
+{
+    for (uint32_t i = SUPERVISOR_RESOURCES_MAX; i-- > 0;) {
+        struct resource *r = live(l, i);
+
+        if (r && !r->has_report && r->kind->turn) {
+            r->kind->turn(r, &l->scene);
+        }
+        if (r && r->has_report) {
+            struct supervisor_event report = r->report;
+
+            r->has_report = false;
+            report.resource = i;
+            if (report.type == EVENT_DOWN) {
+                reset(r);
+            }
+            tell(l, &report);
+        }
+    }
+}
+
+static void apply_reload(struct loop *l)
+{
+    const struct loop_plan *next = l->callers;
+    const struct new_settings settings = {.grace_ms = next->settings.grace_ms,
+                                          .doubt_ms = next->settings.doubt_ms,
+                                          .has_new_value =
+                                              next->contestant.value != l->link.lock.value};
+
+    l->link.lock = next->contestant;
+    l->link.told_preferred = false;
+    l->plan.service->is_outdated = true;
+    notifier_reload(&l->notifier);
+    tell(l, &(struct supervisor_event){.type = EVENT_RELOAD, .reload = settings});
+    for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
+        struct resource *r = l->plan.resources[i];
+
+        if (r->kind->reload) {
+            r->kind->reload(r, &l->scene);
+        }
+    }
+}
+
+static void mind_file(struct loop *l)
+{
+    const enum reload_order order =
+        l->plan.reload ? reload_turn(l->plan.reload, &l->scene) : RELOAD_NOTHING;
+
+    if (order == RELOAD_APPLY) {
+        apply_reload(l);
+    } else if (order == RELOAD_LEAVE) {
+        tell(l, &(struct supervisor_event){.type = EVENT_SIGNAL});
+    }
+}
+
+/* Later the program gets them, or they stay pending. */
+static int signals_fd(const struct loop *l)
+{
+    const struct supervisor *s = &l->supervisor;
+
+    return s->phase < PHASE_STOPPING && !supervisor_has_program(s) ? l->scene.relay.fd : -1;
+}
+
+/* The program comes before the link: if it has ended by itself, a loss no longer matters. */
+static void take_turn(struct loop *l)
+{
+    struct supervisor_event event = {.type = EVENT_SIGNAL};
+
+    event.signal = signals_fd(l) < 0 ? 0 : relay_next_ending(&l->scene.relay);
+    if (event.signal) {
+        tell(l, &event);
+    }
+    mind_file(l);
+    look_at_fitness(l);
+    turn_resources(l);
+    while (uplink_next(&l->link, &event)) {
+        tell(l, &event);
+    }
+    tell(l, &(struct supervisor_event){.type = EVENT_TIMER});
+}
+
+static void doze(const struct loop *l)
+{
+    struct pollfd p[3 + RELOAD_FDS + 2 * SUPERVISOR_RESOURCES_MAX] = {
+        {.fd = signals_fd(l), .events = POLLIN},
+        {.fd = client_fd(l->scene.client), .events = POLLIN},
+        {.fd = l->notifier.is_outdated ? l->notifier.aide.socket : -1, .events = POLLIN}};
+    mono_ms until = mono_earlier(supervisor_due(&l->supervisor), l->fitness_at);
+    nfds_t count = 3;
+
+    if (l->plan.reload) {
+        until = mono_earlier(until, reload_poll(l->plan.reload, p + count));
+        count += RELOAD_FDS;
+    }
+    for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
+        const struct resource *r =
+            l->supervisor.phase <= PHASE_WAITING ? l->plan.resources[i] : live(l, i);
+
+        if (r) {
+            p[count++] = (struct pollfd){.fd = r->fds[0], .events = POLLIN};
+            p[count++] = (struct pollfd){.fd = r->fds[1], .events = POLLIN};
+            until = mono_earlier(until, r->due);
+        }
+    }
+    const mono_ms now = mono_now_ms();
+    (void)poll(p, count, until > now ? (int)min_u64(until - now, POLL_MS_MAX) : 0);
+}
+
+static void run(struct loop *l)
+{
+    for (l->is_busy = true; l->supervisor.phase != PHASE_DONE; take_turn(l)) {
+        if (!l->is_busy) {
+            doze(l);
+        }
+        l->is_busy = false;
+    }
+}
+
+/* In a guardian, which has closed all descriptors, or for --clean-up. */
+static void orphaned(void *loop)
+{
+    struct loop *l = loop;
+
+    l->scene.client = NULL;
+    notifier_take_over(&l->notifier);
+    l->plan.reload = NULL;
+    l->plan.service = NULL; /* ExecStopPost= still needs the record if this process is killed */
+    for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
+        reset(l->plan.resources[i]);
+    }
+    tell(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.left});
+    run(l);
+}
+
+/* ---- From the plan to the exit status ---- */
+
+void loop_plan_add(struct loop_plan *plan, struct resource *r)
+{
+    if (r) {
+        rd_assert(plan->settings.resources_count < SUPERVISOR_RESOURCES_MAX);
+        plan->settings.resources[plan->settings.resources_count] = r->traits;
+        reset(r);
+        r->number = plan->settings.resources_count;
+        plan->resources[plan->settings.resources_count++] = r;
+    }
+}
+
+/* The arguments of raftctl are one after the other in memory. */
+static struct spawn spawn_of(struct loop *l)
+{
+    char *const *last = l->plan.inv->rest - 1;
+
+    while (last[1]) {
+        last++;
+    }
+    return (struct spawn){.mask = l->scene.relay.mask,
+                          .title = program_invocation_name,
+                          .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
+                          .orphaned = l->plan.contestant.name ? orphaned : NULL,
+                          .arg = l};
+}
+
+static void prepare(struct loop *l, const struct loop_plan *plan)
+{
+    const char *program = plan->inv->rest[0];
+
+    *l = (struct loop){.plan = *plan, .callers = plan, .ctl = *plan->ctl};
+    l->scene = (struct scene){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
+    l->link = (struct uplink){.scene = &l->scene, .lock = plan->contestant};
+    (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
+    (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
+    l->plan.settings.program = program ? l->program : NULL;
+    l->plan.settings.socket = l->ctl.socket = l->socket;
+    notifier_open(&l->notifier);
+}
+
+static int result_of(const struct outcome *o, struct ctl_error *e)
+{
+    if (!o->code) {
+        return o->status;
+    }
+    (void)ctl_fail(e, o->code, "%s", o->message);
+    e->status = o->status;
+    e->leader = o->leader;
+    e->is_routine = o->is_routine;
+    return e->code;
+}
+
+int loop_run(const struct loop_plan *plan, struct ctl_error *e)
+{
+    static struct loop l;                      /* large */
+    const char *around = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
+
+    prepare(&l, plan);
+    int code = program_open(&l.last, &l.scene, &l.plan.settings.absent, e);
+    if (code) {
+        return code;
+    }
+    char *copy = mem_strdup(around ? around : "");
+    l.scene.around = copy;
+    l.scene.how = spawn_of(&l);
+    loop_plan_add(&l.plan, &l.last.resource);
+    supervisor_init(&l.supervisor, &l.plan.settings, mono_now_ms());
+    if (plan->left.lease) {
+        orphaned(&l);
+    } else {
+        run(&l);
+    }
+    mem_free(copy);
+    notifier_finish(&l.notifier);
+    program_close(&l.last, &l.scene);
+    return result_of(&l.supervisor.outcome, e);
+}

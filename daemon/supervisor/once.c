@@ -1,0 +1,232 @@
+/* raftd decides whether the job is due (core/native/once.c). raftctl asks without the lock first,
+ * so the other hosts do not wait for the runner. It never waits in the lock's line, because the
+ * start of a run would not wake it there. */
+#include "supervisor/once.h"
+
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/human.h"
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/lock_name.h"
+#include "client/output.h"
+#include "supervisor/commands.h"
+#include "supervisor/record.h"
+#include "supervisor/uplink.h"
+
+enum {
+    PAUSE_MS_MIN = 10, /* between two questions while the lock is held */
+    PAUSE_MS_MAX = 1000,
+    WAIT_MS_MIN = 30000, /* outlasts the lease of a dead holder, however short the period is */
+    SLOW_MS = 2000,
+    RECORD_MS_MIN = 250, /* for a faster host to record its start */
+    RECORD_MS_MAX = 2000,
+};
+
+struct once {
+    struct record record;
+    struct ctl *ctl;
+    const struct invocation *inv;
+    /* A host that was faster has recorded its start by then; 0: no try of the lock yet. */
+    mono_ms recorded_by;
+    bool has_warned; /* of another period */
+};
+
+/* Asks until raftd answers, or until --timeout has passed. NULL: see the error. */
+static json_t *ask_if_due(struct once *o, struct ctl_error *e)
+{
+    for (const mono_ms deadline = ctl_deadline(o->ctl->timeout_ms);;) {
+        struct admin_request request = record_request(&o->record, "begin-run", deadline);
+        json_t *answer = command_ask_json(o->ctl, o->inv->command, &request, e);
+
+        client_close(&o->ctl->client);
+        if (answer || !uplink_may_pass(e->code) || ctl_deadline(RETRY_MS) >= deadline) {
+            return answer;
+        }
+        (void)poll(NULL, 0, RETRY_MS);
+    }
+}
+
+/* The time that it takes shows how slow the cluster is. */
+static int try_lock(struct once *o, struct ctl_error *e)
+{
+    const mono_ms began = mono_now_ms();
+    sigset_t mask;
+
+    (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
+    int code = lock_try(o->ctl, o->inv, &o->record.resource, e);
+    o->recorded_by =
+        ctl_deadline(min_u64(RECORD_MS_MIN + 4 * (mono_now_ms() - began), RECORD_MS_MAX));
+    if (!o->record.has_begun) {
+        (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    }
+    return code;
+}
+
+/* ---- Until the job has run, here or elsewhere ---- */
+
+enum step { FINISHED, ASKS_AGAIN, WAITS_FOR_RUN, WAITS_FOR_LOCK, FAILED_FOR_NOW };
+
+static void warn_of_clock(const struct once *o, const json_t *last)
+{
+    const uint64_t then = answer_number(last, "began_ms", 0), now = o->record.run.fired_ms;
+
+    ctl_warn("once",
+             "this host's clock is %s %s the last run, which was on member %u. The job runs here "
+             "only if no host runs it for a whole period: correct the clock that is wrong",
+             human_duration_text(now > then ? now - then : then - now).text,
+             now > then ? "after" : "before", (unsigned)answer_number(last, "member", 0));
+}
+
+/* Months and fixed periods end on different days, and each host judges by its own. */
+static void warn_of_period(struct once *o, const json_t *last)
+{
+    if (last && !o->has_warned && o->record.run.monthly != !answer_number(last, "every_ms", 0)) {
+        ctl_warn("once",
+                 "the last run, on member %u, had another --every than %s. If the hosts differ, "
+                 "the job can run twice in a month: give all the same --every",
+                 (unsigned)answer_number(last, "member", 0), o->inv->text[OPT_EVERY]);
+        o->has_warned = true;
+    }
+}
+
+static enum step take_lock(struct once *o, int *result, struct ctl_error *e)
+{
+    *result = try_lock(o, e);
+    if (o->record.has_begun) {
+        return FINISHED;
+    }
+    if (*result == 0 || e->status == SUPERVISOR_WAITED) { /* another client was faster */
+        return *result ? WAITS_FOR_LOCK : ASKS_AGAIN;
+    }
+    const bool is_lost = *result == -RD_ESTALE_FENCE || *result == -RD_ENO_LEASE;
+    return uplink_may_pass(*result) || is_lost ? FAILED_FOR_NOW : FINISHED;
+}
+
+/* The first try does not depend on `held`, so that a lock around this command is noticed. */
+static enum step take_step(struct once *o, int *result, struct ctl_error *e)
+{
+    json_t *answer = ask_if_due(o, e);
+    const bool is_due = answer_is(answer, "verdict", "due"),
+               waits = answer_is(answer, "verdict", "wait");
+    const bool is_held = answer_says(answer, "held");
+
+    *result = answer ? 0 : e->code;
+    if (*result == -RD_EINVALID && strstr(e->message, "every_ms is required")) { /* 0.3.0 */
+        (void)ctl_fail(e, e->code,
+                       "this host's raftd is older than 0.4.0, and does not know "
+                       "--every month: upgrade and restart it. The job is left to the other hosts");
+    }
+    warn_of_period(o, json_object_get(answer, "last"));
+    if (answer_is(answer, "verdict", "other_clock")) {
+        warn_of_clock(o, json_object_get(answer, "last"));
+    }
+    if (answer_is(answer, "verdict", "drained") && isatty(STDERR_FILENO)) {
+        ctl_note(o->ctl, "raftctl: once: this member is drained, so the job is left to the others");
+    }
+    json_decref(answer);
+    if (is_due) {
+        return is_held && o->recorded_by ? WAITS_FOR_LOCK : take_lock(o, result, e);
+    }
+    return waits ? WAITS_FOR_RUN : FINISHED;
+}
+
+static int waited_enough(const struct once *o, struct ctl_error *e)
+{
+    (void)ctl_fail(e, -RD_ETIMEOUT,
+                   "the job is due, but an earlier run or another client still holds its lock "
+                   "after %s: see raftctl holder %s",
+                   human_duration_text(mono_now_ms() - o->record.fired_at).text, o->inv->args[0]);
+    e->status = SUPERVISOR_WAITED;
+    return e->code;
+}
+
+/* After a period, the next timers take over. */
+static uint64_t longest_wait(const struct once *o)
+{
+    const uint64_t limit = o->record.run.monthly ? 28 * UINT64_C(86400000)
+                                                 : max_u64(o->record.run.every_ms, WAIT_MS_MIN);
+
+    return min_u64(options_number(o->inv, OPT_WAIT_TIMEOUT, limit), limit);
+}
+
+static int run_if_due(struct once *o, struct ctl_error *e)
+{
+    const mono_ms waits_until = o->record.fired_at + longest_wait(o);
+    mono_ms tells_at = isatty(STDERR_FILENO) ? o->record.fired_at + SLOW_MS : UINT64_MAX;
+    mono_ms fails_at = 0;
+    int result;
+
+    for (struct retry retry = {0};;) {
+        const enum step step = take_step(o, &result, e);
+        const mono_ms now = mono_now_ms(), lock_until = mono_later(waits_until, o->recorded_by);
+
+        if (step != FAILED_FOR_NOW) {
+            fails_at = 0;
+        } else if (!fails_at) {
+            fails_at = now + o->ctl->timeout_ms;
+        }
+        if (step == FINISHED || (fails_at && now >= fails_at) ||
+            (step == WAITS_FOR_RUN && now >= waits_until)) {
+            return result;
+        }
+        if (step == WAITS_FOR_LOCK && now >= lock_until) {
+            return waited_enough(o, e);
+        }
+        if (now >= tells_at && !fails_at) {
+            ctl_note(o->ctl, "raftctl: once: waiting until the holder of the lock has finished");
+            tells_at = UINT64_MAX;
+        }
+        const mono_ms next = retry_later(&retry, now, PAUSE_MS_MIN, PAUSE_MS_MAX);
+        (void)poll(NULL, 0,
+                   (int)((now < lock_until ? mono_earlier(next, lock_until) : next) - now));
+    }
+}
+
+/* ---- The command ---- */
+
+/* A host without the program leaves the period to the others. It asks raftd once to record that. */
+static int look_for(struct once *o, const char *program, struct ctl_error *e)
+{
+    const int error = spawn_look(program);
+
+    if (!error) {
+        return 0;
+    }
+    struct admin_request request =
+        record_request(&o->record, "begin-run", ctl_deadline(o->ctl->timeout_ms));
+    request.run.not_started = true;
+    request.run.status = (uint32_t)spawn_status(error);
+    request.value = lock_value(o->inv, NULL);
+    json_decref(command_ask_json(o->ctl, o->inv->command, &request, &(struct ctl_error){0}));
+    blob_unref(request.value);
+    (void)ctl_fail(e, spawn_status(error) == SPAWN_NOT_FOUND ? -RD_ENOT_FOUND : -RD_EINVALID,
+                   "cannot run %s: %s. The job is left to the other hosts", program,
+                   err_text(-error));
+    e->status = spawn_status(error);
+    return e->code;
+}
+
+int once_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct once o = {.ctl = ctl, .inv = inv};
+    struct blob *name = NULL;
+    const char *given = ctl->socket;
+    char *socket = mem_strdup(given); /* spawn_rename() overwrites the command line */
+    ctl->socket = socket;
+    int code = lock_name_read(inv->args[0], &name, e);
+    record_init(&o.record, ctl, inv, name);
+    code = code ? code : look_for(&o, inv->rest[0], e);
+    code = code ? code : run_if_due(&o, e);
+    ctl->socket = given;
+    mem_free(socket);
+    blob_unref(name);
+    if (code < 0 && !e->status) {
+        e->status = SUPERVISOR_FAILED;
+    }
+    return code;
+}

@@ -1,0 +1,81 @@
+#include "supervisor/process/aide.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* SIGCONT comes when raftctl dies, as for the guardian. */
+static bool settle_down(int socket)
+{
+    sigset_t all;
+
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
+    (void)setsid();
+    (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
+    (void)dup2(socket, AIDE_SOCKET);
+    (void)fcntl(AIDE_SOCKET, F_SETFD, FD_CLOEXEC);
+    spawn_close_from(AIDE_SOCKET + 1);
+    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    return dup2(null, STDIN_FILENO) >= 0 && dup2(null, STDOUT_FILENO) >= 0;
+}
+
+int aide_start(struct aide *a, void (*run)(void *arg), void *arg)
+{
+    int ends[2] = {-1, -1};
+    const pid_t pid =
+        socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork() : -1;
+    const int error = errno;
+
+    if (pid == 0) {
+        if (settle_down(ends[1])) {
+            run(arg);
+        }
+        _exit(0);
+    }
+    (void)close(ends[1]);
+    if (pid < 0) {
+        (void)close(ends[0]);
+        return -error;
+    }
+    *a = (struct aide){.pid = pid, .socket = ends[0]};
+    return 0;
+}
+
+void aide_send(const struct aide *a, const void *message, size_t size)
+{
+    (void)send(a->socket, message, size, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+int aide_next(const struct aide *a, void *message, size_t size)
+{
+    const ssize_t n = a->pid ? recv(a->socket, message, size, MSG_DONTWAIT) : 0;
+
+    if (n > 0) {
+        return 1;
+    }
+    return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
+}
+
+void aide_dismiss(const struct aide *a)
+{
+    if (a->pid) {
+        (void)shutdown(a->socket, SHUT_WR);
+        (void)kill(a->pid, SIGCONT);
+    }
+}
+
+/* On a terminal it may be a child of the front (relay.h). The front never reaps it, so its id is
+ * valid there, too. */
+void aide_end(struct aide *a)
+{
+    if (a->pid) {
+        (void)kill(a->pid, SIGKILL);
+        (void)waitpid(a->pid, NULL, 0);
+        (void)close(a->socket);
+        a->pid = 0;
+    }
+}

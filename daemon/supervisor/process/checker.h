@@ -1,0 +1,46 @@
+/* checker.h - the aide `exec-check`, which runs the command of --check or --ready again and again.
+ *
+ *      raftctl ──(the program's pid; reports)── exec-check ── sh -c CMD
+ *
+ * The checker is the subreaper of all processes of a check, and kills them when the check ends,
+ * except those that may stay (leftovers.h). Threads: one. */
+#ifndef RAFTD_SUPERVISOR_PROCESS_CHECKER_H
+#define RAFTD_SUPERVISOR_PROCESS_CHECKER_H
+
+#include "client/ctl.h"
+#include "supervisor/process/spawn.h"
+#include "supervisor/rules/check_plan.h"
+
+enum checker_mode {
+    /* The checks begin when a pid_t arrives. Each further one says that the program restarts. After
+     * CHECKER_FAILED, and after a pid of 0, the checks rest until the next pid, and begin anew. */
+    CHECKER_OF_HOLDER,
+    /* These two report the first two results, and each change. */
+    CHECKER_OF_STANDBY,
+    CHECKER_OF_READINESS,
+};
+
+struct checker_task { /* all borrowed */
+    const struct ctl *ctl;
+    const struct spawn *how;
+    const char *name; /* of raftctl's command */
+    const char *script;
+    enum checker_mode mode;
+    struct check_rules rules;
+    uint64_t began; /* these two continue the plan of an earlier checker; 0: there was none */
+    bool has_passed;
+    bool keeps_daemons; /* the lock guards no process */
+};
+
+enum checker_news { CHECKER_PASSED, CHECKER_AILS, CHECKER_FAILED };
+
+struct checker_report {
+    enum checker_news news;
+    uint64_t began; /* the check */
+    bool is_first;  /* result of a standby's checker */
+    char why[512];  /* it has not passed, as part of a sentence */
+};
+
+void checker_run(void *task); /* for aide_start() */
+
+#endif

@@ -1,0 +1,242 @@
+#include "supervisor/process/family.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int family_open(struct family *f)
+{
+    f->count = f->spared_count = 0;
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0) {
+        return -errno;
+    }
+    /* Opened in advance, because no descriptor may be left when it is needed. */
+    f->fd = open(FAMILY_LIST, O_RDONLY | O_CLOEXEC);
+    return f->fd < 0 ? -errno : 0;
+}
+
+void family_close(struct family *f)
+{
+    (void)close(f->fd);
+}
+
+static bool is_among(const pid_t *pids, uint32_t count, pid_t pid)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (pids[i] == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add(struct family *f, pid_t pid)
+{
+    if (is_among(f->spared, f->spared_count, pid)) {
+        return;
+    }
+    if (f->count == FAMILY_MAX) {
+        f->more = true;
+        return;
+    }
+    f->pids[f->count++] = pid;
+}
+
+/* Read a list of children: numbers, each with a blank behind it. */
+static void add_listed(struct family *f, int fd)
+{
+    char text[4096];
+    pid_t pid = 0;
+    ssize_t n;
+
+    while ((n = read(fd, text, sizeof text)) > 0 || (n < 0 && errno == EINTR)) {
+        for (ssize_t i = 0; i < n; i++) {
+            if (text[i] >= '0' && text[i] <= '9') {
+                pid = pid * 10 + (text[i] - '0');
+            } else if (pid) {
+                add(f, pid);
+                pid = 0;
+            }
+        }
+    }
+}
+
+/* No child leaves the list meanwhile, because only this process reaps them. */
+static void look(struct family *f)
+{
+    f->count = 0;
+    f->more = false;
+    (void)lseek(f->fd, 0, SEEK_SET);
+    add_listed(f, f->fd);
+}
+
+void family_spare(struct family *f)
+{
+    look(f);
+    memcpy(f->spared, f->pids, f->count * sizeof f->pids[0]);
+    f->spared_count = f->count;
+}
+
+/* ---- Descendants. `process` is a directory of /proc, which stays bound to its process ---- */
+
+/* Each thread has its own list. */
+static void add_children(struct family *f, int process)
+{
+    struct dirent64 entries[16];
+    char path[sizeof entries[0].d_name + sizeof "/children"];
+    int threads = openat(process, "task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    ssize_t n;
+
+    while ((n = getdents64(threads, entries, sizeof entries)) > 0) {
+        for (ssize_t at = 0; at < n;) {
+            const struct dirent64 *entry = (const void *)((const char *)entries + at);
+            (void)snprintf(path, sizeof path, "%s/children", entry->d_name);
+            int list = path[0] == '.' ? -1 : openat(threads, path, O_RDONLY | O_CLOEXEC);
+            if (list >= 0) {
+                add_listed(f, list);
+                (void)close(list);
+            }
+            at += entry->d_reclen;
+        }
+    }
+    (void)close(threads);
+}
+
+/* 0: unknown. The line is "PID (NAME) STATE PARENT ...", and NAME may contain anything. */
+static pid_t parent_of(int process)
+{
+    char line[128] = "";
+    int fd = openat(process, "stat", O_RDONLY | O_CLOEXEC);
+
+    (void)!read(fd, line, sizeof line - 1);
+    (void)close(fd);
+    const char *end = strrchr(line, ')');
+    return end && strlen(end) > strlen(") S ") ? (pid_t)strtol(end + strlen(") S "), NULL, 10) : 0;
+}
+
+/* -1: the process has ended, or its id belongs to a stranger now. */
+static int open_descendant(const struct family *f, uint32_t i)
+{
+    char path[32];
+
+    (void)snprintf(path, sizeof path, "/proc/%d", f->pids[i]);
+    int process = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    pid_t parent = parent_of(process);
+    if (parent != getpid() && !is_among(f->pids, i, parent)) {
+        (void)close(process);
+        return -1;
+    }
+    return process;
+}
+
+/* Parents come first, so that they start no more processes. Their children are listed before the
+ * signal, which may end the parent. Own children get it even if /proc hides them. */
+static void signal_each(struct family *f, int number, pid_t group, bool inside)
+{
+    look(f);
+    const uint32_t children = f->count;
+    for (uint32_t i = 0; i < f->count; i++) {
+        bool is_meant = (getpgid(f->pids[i]) == group) == inside;
+        int process = open_descendant(f, i);
+        if (process >= 0) {
+            add_children(f, process);
+        }
+        if (is_meant) {
+            (void)(i < children ? kill(f->pids[i], number)
+                                : syscall(SYS_pidfd_send_signal, process, number, NULL, 0));
+        }
+        (void)close(process);
+    }
+}
+
+void family_signal(struct family *f, int number, pid_t except)
+{
+    signal_each(f, number, except ? except : -1, false);
+}
+
+void family_signal_group(struct family *f, int number, pid_t group)
+{
+    signal_each(f, number, group, true);
+}
+
+/* ---- Control groups ---- */
+
+/* The line is "0::PATH", and is the last one. */
+static bool read_cgroup(int directory, const char *file, char *path, size_t size)
+{
+    char text[4 * PATH_MAX] = "\n";
+    int fd = openat(directory, file, O_RDONLY | O_CLOEXEC);
+    ssize_t n = read(fd, text + 1, sizeof text - 2);
+    const char *line = strstr(text, "\n0::");
+
+    (void)close(fd);
+    if (!line || text[n] != '\n') {
+        return false;
+    }
+    line += strlen("\n0::");
+    return (size_t)snprintf(path, size, "%.*s", (int)strcspn(line, "\n"), line) < size;
+}
+
+bool family_cgroup(char *path, size_t size)
+{
+    return read_cgroup(AT_FDCWD, "/proc/self/cgroup", path, size) && strcmp(path, "/") != 0;
+}
+
+static bool is_below(const char *path, const char *cgroup)
+{
+    size_t size = strlen(cgroup);
+
+    return strncmp(path, cgroup, size) == 0 && (path[size] == 0 || path[size] == '/');
+}
+
+/* /proc may hide a process of another user, which then still exists for kill(). */
+bool family_is_within(struct family *f, const char *cgroup)
+{
+    char path[PATH_MAX];
+    bool is_within = family_cgroup(path, sizeof path) && is_below(path, cgroup);
+
+    look(f);
+    for (uint32_t i = 0; is_within && i < f->count; i++) {
+        int process = open_descendant(f, i);
+
+        if (read_cgroup(process, "cgroup", path, sizeof path)) {
+            is_within = is_below(path, cgroup);
+            add_children(f, process);
+        } else {
+            is_within = kill(f->pids[i], 0) != 0 && errno == ESRCH;
+        }
+        (void)close(process);
+    }
+    return is_within && !f->more;
+}
+
+/* ---- Reaping ---- */
+
+uint32_t family_reap(struct family *f, pid_t kept)
+{
+    uint32_t left;
+    bool buried;
+
+    do { /* the children of a reaped process may have been inherited after look() */
+        left = 0;
+        buried = false;
+        look(f);
+        for (uint32_t i = 0; i < f->count; i++) {
+            if (f->pids[i] != kept) {
+                pid_t ended = waitpid(f->pids[i], NULL, WNOHANG);
+                left += ended == 0;
+                buried = buried || ended > 0;
+            }
+        }
+    } while (buried);
+    return left + f->more;
+}

@@ -1,0 +1,498 @@
+#include "supervisor/process/guard.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/mono.h"
+#include "supervisor/process/family.h"
+#include "supervisor/process/pin.h"
+#include "supervisor/process/relay.h"
+
+/* Between two SIGKILLs, because a process may have forked before the first. */
+enum { SWEEP_MS = 5 };
+
+#define GUARDIAN_NAME "exec-guard"
+
+enum order_kind { ORDER_RENEW, ORDER_STOP, ORDER_SIGNAL, ORDER_GRACE };
+
+struct order {
+    enum order_kind kind;
+    int number;
+    bool to_group;
+    struct guard_times times;
+    uint64_t grace_ms;
+};
+
+/* ---- raftctl's side ---- */
+
+static void send_order(const struct guard *g, const struct order *o)
+{
+    (void)send(g->fd, o, sizeof *o, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+void guard_renew(const struct guard *g, const struct guard_times *times)
+{
+    send_order(g, &(struct order){.kind = ORDER_RENEW, .times = *times});
+}
+
+void guard_set_grace(const struct guard *g, uint64_t grace_ms)
+{
+    send_order(g, &(struct order){.kind = ORDER_GRACE, .grace_ms = grace_ms});
+}
+
+void guard_stop(const struct guard *g)
+{
+    send_order(g, &(struct order){.kind = ORDER_STOP});
+}
+
+void guard_signal(const struct guard *g, int number, bool to_group)
+{
+    send_order(g, &(struct order){.kind = ORDER_SIGNAL, .number = number, .to_group = to_group});
+}
+
+int guard_next(const struct guard *g, struct guard_report *out)
+{
+    ssize_t n;
+
+    /* If the guardian ended without reading an order, ECONNRESET comes once, before its reports. */
+    do {
+        n = recv(g->fd, out, sizeof *out, MSG_DONTWAIT);
+    } while (n < 0 && (errno == EINTR || errno == ECONNRESET));
+    if (n == (ssize_t)sizeof *out) {
+        return 1;
+    }
+    return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
+}
+
+void guard_end(struct guard *g)
+{
+    if (g->pid) {
+        (void)kill(g->pid, SIGKILL); /* first, or it would take the closed socket for a death */
+        while (waitpid(g->pid, NULL, 0) < 0 && errno == EINTR) {
+        }
+        (void)close(g->fd);
+        g->pid = 0;
+    }
+}
+
+/* ---- The guardian ---- */
+
+struct guardian {
+    int orders;   /* the socket */
+    int timer;    /* a timerfd */
+    int children; /* a signalfd for SIGCHLD */
+    int fuse[2];  /* see lay_fuse(); zeros: there is none */
+    pid_t leader; /* the program, and its group if it has one */
+    pid_t raftctls_group;
+    int raftctls_nice;
+    uint64_t grace_ms;
+    struct guard_times times;
+    uint64_t stopped_at; /* SIGTERM was sent; 0: not yet */
+    bool alone;          /* raftctl has ended */
+    bool killing;        /* SIGKILL was sent */
+    bool ended;          /* the program itself has ended, and is not reaped */
+    int status;          /* its exit status, if it has ended */
+    bool has_watchdog;
+    timer_t watchdog; /* see start_watchdog() */
+    struct family family;
+};
+
+static void report(const struct guardian *g, enum guard_news news, int value)
+{
+    struct guard_report r = {.news = news, .value = value};
+
+    (void)send(g->orders, &r, sizeof r, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+static _Noreturn void give_up(const struct guardian *g, int error)
+{
+    report(g, GUARD_FAILED, error);
+    _exit(1);
+}
+
+static struct itimerspec once_at(uint64_t at)
+{
+    return (struct itimerspec){
+        .it_value = {.tv_sec = (time_t)(at / 1000), .tv_nsec = (long)(at % 1000) * 1000000 + 1}};
+}
+
+static void set_watchdog(const struct guardian *g)
+{
+    const struct itimerspec t = g->times.die_at ? once_at(g->times.die_at) : (struct itimerspec){0};
+
+    if (g->has_watchdog) {
+        (void)timer_settime(g->watchdog, TIMER_ABSTIME, &t, NULL);
+    }
+}
+
+/* SIGKILL also ends a guardian that waits for a page, and its end kills the program (lay_fuse()).
+ * This is only the second choice, because a dead guardian cannot kill the processes outside the
+ * group. */
+static void start_watchdog(struct guardian *g)
+{
+    struct sigevent death = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
+
+    g->has_watchdog = timer_create(CLOCK_BOOTTIME, &death, &g->watchdog) == 0;
+    set_watchdog(g);
+}
+
+static void end_watchdog(struct guardian *g)
+{
+    if (g->has_watchdog) {
+        (void)timer_delete(g->watchdog);
+        g->has_watchdog = false;
+    }
+}
+
+/* Processes outside its own group get the signal one by one. SIGCONT, because a stopped process
+ * does not handle SIGTERM. */
+static void terminate(struct guardian *g, uint64_t now)
+{
+    static const int signals[] = {SIGTERM, SIGCONT};
+
+    g->stopped_at = now;
+    for (size_t i = 0; g->leader && i < sizeof signals / sizeof signals[0]; i++) {
+        (void)kill(-g->leader, signals[i]);
+        family_signal(&g->family, signals[i], g->leader);
+    }
+}
+
+static void kill_all(struct guardian *g)
+{
+    (void)kill(-g->leader, SIGKILL);
+    family_signal(&g->family, SIGKILL, 0);
+    if (!g->killing) {
+        g->killing = true;
+        end_watchdog(g);
+        report(g, GUARD_KILLING, 0);
+    }
+}
+
+static uint64_t kill_due(const struct guardian *g)
+{
+    uint64_t after_grace = g->stopped_at ? g->stopped_at + g->grace_ms : UINT64_MAX;
+
+    if (g->alone) {
+        return 0;
+    }
+    return mono_earlier(after_grace, g->times.kill_at);
+}
+
+static void signal_group(struct guardian *g, pid_t group, int number)
+{
+    if (group == g->leader) {
+        (void)kill(-group, number);
+    } else {
+        family_signal_group(&g->family, number, group);
+    }
+}
+
+/* A signal to raftctl's group does not reach the guardian. If the guardian has it, too, it was sent
+ * to a list of processes, as by kill $(pidof raftctl), and the program lacks it. */
+static void pass_on(struct guardian *g, const struct order *o)
+{
+    const struct relay_rule *rule = relay_rule(o->number);
+    pid_t group = getpgid(g->leader);
+
+    if (!relay_take(o->number) && o->to_group && group == g->raftctls_group) {
+        return;
+    }
+    signal_group(g, group, rule->first);
+    if (rule->then) {
+        signal_group(g, group, rule->then);
+    }
+}
+
+static void take_order(struct guardian *g, const struct order *o, uint64_t now)
+{
+    switch (o->kind) {
+    case ORDER_RENEW:
+        g->times = o->times;
+        set_watchdog(g);
+        break;
+    case ORDER_STOP:
+        if (!g->stopped_at) {
+            terminate(g, now);
+        }
+        break;
+    case ORDER_GRACE:
+        g->grace_ms = o->grace_ms;
+        break;
+    case ORDER_SIGNAL:
+        pass_on(g, o);
+        break;
+    }
+}
+
+static void take_orders(struct guardian *g, uint64_t now)
+{
+    struct order o;
+
+    while (!g->alone) {
+        ssize_t n = recv(g->orders, &o, sizeof o, MSG_DONTWAIT);
+        if (n == (ssize_t)sizeof o) {
+            take_order(g, &o, now);
+        } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
+            g->alone = true;
+        } else if (errno == EAGAIN) {
+            return;
+        }
+    }
+}
+
+/* Look without reaping it, see guard.h. */
+static void look_at_command(struct guardian *g)
+{
+    siginfo_t i = {0};
+
+    if (!g->ended && waitid(P_PID, (id_t)g->leader, &i, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+        i.si_pid) {
+        g->ended = true;
+        g->status = i.si_code == CLD_EXITED ? i.si_status : 128 + i.si_status;
+        report(g, GUARD_ENDED, i.si_code == CLD_EXITED ? 0 : i.si_status);
+    }
+}
+
+/* False: no process of the program is left. */
+static bool act(struct guardian *g, uint64_t now)
+{
+    bool ended_before = g->ended;
+
+    look_at_command(g);
+    if (g->ended && !ended_before) { /* end the processes that it left behind */
+        terminate(g, g->stopped_at ? g->stopped_at : now);
+    } else if (!g->stopped_at && now >= g->times.term_at) {
+        report(g, GUARD_SILENCE, 0);
+        terminate(g, now);
+    }
+    if (now >= kill_due(g)) {
+        kill_all(g);
+    }
+    return family_reap(&g->family, g->leader) > 0 || !g->ended;
+}
+
+/* A timer is used because the timeout of poll() does not count the time in which the machine was
+ * suspended. */
+static void sleep_until(struct guardian *g, uint64_t at)
+{
+    const struct itimerspec t = once_at(at);
+    struct pollfd p[] = {{.fd = g->timer, .events = POLLIN},
+                         {.fd = g->children, .events = POLLIN},
+                         {.fd = g->alone ? -1 : g->orders, .events = POLLIN}};
+    struct signalfd_siginfo ignored;
+
+    (void)timerfd_settime(g->timer, TFD_TIMER_ABSTIME, &t, NULL);
+    (void)poll(p, sizeof p / sizeof p[0], -1);
+    while (read(g->children, &ignored, sizeof ignored) > 0) {
+    }
+}
+
+static uint64_t next_due(const struct guardian *g)
+{
+    if (g->killing) {
+        return mono_now_ms() + SWEEP_MS;
+    }
+    uint64_t due = kill_due(g);
+    return !g->stopped_at && g->times.term_at < due ? g->times.term_at : due;
+}
+
+/* The guardian gets SIGCONT when raftctl dies, because it may have been stopped together with it
+ * and now has work to do. */
+static void settle_down(struct guardian *g, pid_t parent)
+{
+    sigset_t all;
+
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
+    (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
+    g->alone = getppid() != parent;
+    (void)sigemptyset(&all);
+    (void)sigaddset(&all, SIGCHLD);
+    g->raftctls_group = getpgrp();
+    g->children = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    g->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+    int code = family_open(&g->family);
+    if (g->children < 0 || g->timer < 0 || code) {
+        give_up(g, code ? -code : errno);
+    }
+}
+
+/* Close the descriptors of raftctl and of the program, so that the readers of its pipes see the end
+ * of its output. */
+static void close_others(const struct guardian *g)
+{
+    const int own[] = {g->orders, g->timer, g->children, g->family.fd, g->fuse[0], g->fuse[1]};
+    const size_t count = sizeof own / sizeof own[0];
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int fd = STDIN_FILENO, last = 0;
+
+    for (; fd <= STDERR_FILENO; fd++) {
+        (void)dup2(null, fd);
+    }
+    for (size_t i = 0; i < count; i++) {
+        last = own[i] > last ? own[i] : last;
+    }
+    for (; fd <= last; fd++) {
+        size_t i = 0;
+
+        while (i < count && own[i] != fd) {
+            i++;
+        }
+        if (i == count) {
+            (void)close(fd);
+        }
+    }
+    spawn_close_from(fd);
+}
+
+/* The kernel kills the program's group when the guardian ends, even if no other process is left. It
+ * closes one of these sockets first, and then sends the signal of the other one (fcntl(2)). */
+static void lay_fuse(struct guardian *g, pid_t group)
+{
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->fuse) != 0) {
+        return;
+    }
+    for (int i = 0; i < 2; i++) {
+        (void)fcntl(g->fuse[i], F_SETOWN, -group);
+        (void)fcntl(g->fuse[i], F_SETSIG, SIGKILL);
+        (void)fcntl(g->fuse[i], F_SETFL, O_ASYNC);
+    }
+}
+
+/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. The guardian needs it,
+ * too, and takes it after the fork of the program. */
+static void become_guardian(const struct guardian *g, const struct spawn *command)
+{
+    spawn_rename(command, GUARDIAN_NAME);
+    (void)setpriority(PRIO_PROCESS, 0, g->raftctls_nice);
+}
+
+/* The program runs only after the guardian has left raftctl's group. On a terminal the guardian
+ * also leaves the session: else the kernel would take it for a shell that can continue the group,
+ * and ^Z would stop a program that no shell controls. */
+static void start_command(struct guardian *g, const struct spawn *command)
+{
+    pid_t self = getpid();
+    int gate;
+    pid_t pid = relay_fork(&gate);
+
+    if (pid < 0) {
+        give_up(g, -pid);
+    }
+    if (pid == 0) {
+        int error = spawn_exec(command, self, g->times.term_at);
+        report(g, error == ETIME ? GUARD_LATE : GUARD_NOT_RUN, error);
+        _exit(spawn_status(error));
+    }
+    if (command->terminal) {
+        (void)setsid();
+    } else {
+        (void)setpgid(pid, pid);
+        (void)setpgid(0, 0);
+        lay_fuse(g, pid);
+    }
+    g->leader = pid;
+    become_guardian(g, command);
+    report(g, GUARD_STARTED, pid);
+    (void)close(gate);
+    close_others(g);
+}
+
+static void guard_command(struct guardian *g, const struct spawn *command)
+{
+    if (!pin_memory()) {
+        start_watchdog(g);
+    }
+    start_command(g, command);
+    take_orders(g, mono_now_ms());
+    while (act(g, mono_now_ms())) {
+        sleep_until(g, next_due(g));
+        take_orders(g, mono_now_ms());
+    }
+    end_watchdog(g);
+    report(g, GUARD_GONE, g->status);
+}
+
+static void guard_others(struct guardian *g, const struct spawn *command)
+{
+    (void)pin_memory();
+    for (;; sleep_until(g, next_due(g))) {
+        take_orders(g, mono_now_ms());
+        g->killing |= mono_now_ms() >= kill_due(g);
+        if (g->killing && !command->enforce(command->arg) && g->alone) {
+            return;
+        }
+    }
+}
+
+/* Orders no longer matter. */
+static void outlive_raftctl(const struct guardian *g)
+{
+    struct order o;
+    ssize_t n;
+
+    do {
+        n = recv(g->orders, &o, sizeof o, 0);
+    } while (n > 0 || (n < 0 && errno == EINTR));
+}
+
+static _Noreturn void guardian_run(struct guardian *g, const struct spawn *command, pid_t parent)
+{
+    settle_down(g, parent);
+    if (command->argv && !g->alone) {
+        guard_command(g, command);
+    } else {
+        become_guardian(g, command);
+        close_others(g);
+    }
+    if (command->enforce) {
+        guard_others(g, command);
+    }
+    if (command->orphaned) {
+        outlive_raftctl(g);
+        command->orphaned(command->arg);
+    }
+    _exit(0);
+}
+
+int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,
+                struct guard *out)
+{
+    static struct guardian g; /* only the guardian writes it */
+    const int own_nice = getpriority(PRIO_PROCESS, 0);
+    pid_t self = getpid();
+    int ends[2], gate;
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+        return -errno;
+    }
+    pid_t pid = relay_fork(&gate);
+    if (pid == 0) {
+        (void)close(ends[0]);
+        g.orders = ends[1];
+        g.times = *times;
+        g.grace_ms = grace_ms;
+        g.raftctls_nice = own_nice;
+        guardian_run(&g, command, self);
+    }
+    (void)close(ends[1]);
+    if (pid < 0) {
+        (void)close(ends[0]);
+        return pid;
+    }
+    if (!command->argv) {
+        (void)setpgid(pid, pid);
+    }
+    (void)close(gate);
+    *out = (struct guard){.pid = pid, .fd = ends[0]};
+    return 0;
+}

@@ -1,0 +1,86 @@
+/* guard.h - the guardian: a small process between raftctl and the program that `exec` runs. It
+ * ensures that no process of the program runs after the deadline, whatever happens to raftctl.
+ *
+ *      raftctl ──(orders, reports)── guardian ── the program
+ *
+ * The program leads a process group of its own, except on a terminal (spawn.h). The guardian shares
+ * its group with neither, so a signal to a group does not stop or kill it.
+ *
+ * The guardian sends SIGTERM and then SIGKILL at the times in raftctl's last order. If raftctl has
+ * ended, it sends SIGKILL at once. It is the subreaper of all processes that the program starts, so
+ * it also finds those that left the group, and reports GUARD_GONE only when none is left.
+ *
+ * After that report the guardian stays until guard_end(). If raftctl dies before that, the guardian
+ * calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does only this,
+ * or calls `enforce` where it would send SIGKILL.
+ *
+ * The guardian never reaps the program itself. When the guardian has ended, raftctl inherits the
+ * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
+ * the group at any time.
+ *
+ * If the guardian dies, the kernel kills the program and its own group.
+ *
+ * A kill must not wait for a disk. So a guardian with a program or with `enforce` locks its memory,
+ * and until the kill it uses only what pin.h lists. If the guardian of a program cannot lock its
+ * memory, the kernel kills it at die_at, unless it has sent SIGKILL by then.
+ *
+ * Limits: processes outside the program's own group are signalled one by one. The guardian cannot
+ * kill processes that run as another user (sudo).
+ *
+ * Threads: one. Times are on mono_now_ms()'s clock. */
+#ifndef RAFTD_SUPERVISOR_PROCESS_GUARD_H
+#define RAFTD_SUPERVISOR_PROCESS_GUARD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "supervisor/process/spawn.h"
+
+struct guard_times { /* valid until others are sent */
+    uint64_t term_at;
+    uint64_t kill_at;
+    uint64_t die_at; /* after kill_at, and before the claim ends; 0: never */
+};
+
+enum guard_news {
+    GUARD_FAILED,  /* value: errno. The program was not started, and the guardian has ended */
+    GUARD_STARTED, /* value: the program's process. It may not have called exec yet */
+    GUARD_LATE,    /* the deadline passed before the exec: the program was not run */
+    GUARD_NOT_RUN, /* value: errno of the exec */
+    GUARD_SILENCE, /* term_at passed, and the guardian ends the program */
+    GUARD_KILLING, /* SIGKILL was sent */
+    GUARD_ENDED,   /* the program itself has ended. value: by this signal, or 0 */
+    GUARD_GONE,    /* value: exit status, or 128 + signal. No process of the program is left */
+};
+
+struct guard_report {
+    enum guard_news news;
+    int value;
+};
+
+struct guard {
+    pid_t pid; /* of the guardian, a child of raftctl; 0: none */
+    int fd;    /* readable: guard_next() has a report */
+};
+
+/* Start the guardian, which starts the program. 0, or -errno. */
+int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,
+                struct guard *out);
+
+/* Kill and reap the guardian. Only if no process of the program is left. */
+void guard_end(struct guard *g);
+
+/* Orders. They never fail: a guardian that cannot take one has ended, or hangs and is killed later
+ * (job.h). */
+void guard_renew(const struct guard *g, const struct guard_times *times);
+void guard_set_grace(const struct guard *g, uint64_t grace_ms); /* before guard_stop() */
+void guard_stop(const struct guard *g); /* SIGTERM now, SIGKILL after the grace or at kill_at */
+/* Pass on a signal of relay_next() to the program's processes in its group. `to_group`: it seems to
+ * have been sent to raftctl's whole group. */
+void guard_signal(const struct guard *g, int number, bool to_group);
+
+/* 1: a report; 0: none at the moment; -EPIPE: the guardian has ended, and no report is left. */
+int guard_next(const struct guard *g, struct guard_report *out);
+
+#endif

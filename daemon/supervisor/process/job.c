@@ -1,0 +1,148 @@
+#include "supervisor/process/job.h"
+
+#include <signal.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "base/mono.h"
+
+enum { SWEEP_MS = 5 };
+
+/* Half of the margin before the end of the claim. If the guardian has not used SIGKILL by then,
+ * raftctl does. */
+static uint64_t backstop(const struct deadline *d, uint64_t kill_at)
+{
+    return kill_at + deadline_margin_ms(d) / 2;
+}
+
+static struct guard_times times_of(const struct deadline *d)
+{
+    const uint64_t kill_at = deadline_kill_at(d);
+
+    return (struct guard_times){
+        .term_at = deadline_term_at(d), .kill_at = kill_at, .die_at = backstop(d, kill_at)};
+}
+
+int job_start(struct job *j, const struct spawn *command, const struct deadline *d)
+{
+    struct guard_times times = times_of(d);
+    int code = family_open(&j->family);
+
+    if (code == 0) {
+        /* Without a program, raftctl would inherit only the daemons of checks and of --notify. */
+        j->is_idle = !command->argv[0];
+        (void)prctl(PR_SET_CHILD_SUBREAPER, !j->is_idle, 0, 0, 0);
+        family_spare(&j->family);
+        j->kill_by = times.die_at;
+        code = guard_start(command, &times, d->grace_ms, &j->guard);
+    }
+    return code;
+}
+
+void job_renew(struct job *j, const struct deadline *d)
+{
+    struct guard_times times = times_of(d);
+
+    j->kill_by = mono_earlier(times.die_at, j->stop_by ? j->stop_by : UINT64_MAX);
+    guard_renew(&j->guard, &times);
+}
+
+void job_stop(struct job *j, const struct deadline *d, uint64_t now)
+{
+    j->is_ending = true;
+    j->stop_by = backstop(d, now + d->grace_ms);
+    j->kill_by = mono_earlier(j->kill_by, j->stop_by);
+    guard_set_grace(&j->guard, d->grace_ms);
+    guard_stop(&j->guard);
+}
+
+void job_signal(struct job *j, int number, bool to_group)
+{
+    j->is_ending = j->is_ending || number == SIGTERM;
+    guard_signal(&j->guard, number, to_group);
+}
+
+static void take_report(struct job *j, const struct guard_report *r)
+{
+    switch (r->news) {
+    case GUARD_FAILED:
+        j->failure = r->value;
+        j->gone = true;
+        break;
+    case GUARD_STARTED:
+        j->group = r->value;
+        break;
+    case GUARD_LATE:
+        j->late = true;
+        break;
+    case GUARD_NOT_RUN:
+        j->not_run = r->value;
+        break;
+    case GUARD_SILENCE:
+        j->silent = true;
+        break;
+    case GUARD_KILLING:
+        j->killing = true;
+        break;
+    case GUARD_ENDED:
+        j->signal = r->value;
+        j->is_ending = j->has_ended = true;
+        break;
+    case GUARD_GONE:
+        j->status = r->value;
+        j->gone = true;
+        break;
+    }
+}
+
+/* The guardian ended too early, and raftctl has inherited all processes. The group is killed only
+ * once: afterwards it can get no new process, and its id may be reused when the program is
+ * reaped. */
+static void kill_all(struct job *j)
+{
+    if (!j->forsaken && j->group && !j->is_idle) {
+        (void)kill(-j->group, SIGKILL);
+    }
+    j->forsaken = true;
+    family_signal(&j->family, SIGKILL, 0);
+    j->gone = family_reap(&j->family, 0) == 0;
+}
+
+void job_turn(struct job *j, uint64_t now)
+{
+    struct guard_report r;
+    int code = 0;
+
+    while (!j->forsaken && !j->gone && (code = guard_next(&j->guard, &r)) > 0) {
+        take_report(j, &r);
+    }
+    if (!j->gone && (code < 0 || j->forsaken)) {
+        j->silent |= !j->forsaken && now >= j->kill_by; /* the guardian's timer has killed it */
+        kill_all(j);
+    } else if (!j->gone && now >= j->kill_by) {
+        j->silent = true; /* the guardian is stopped or gets no CPU time, so it cannot report */
+        (void)kill(j->guard.pid, SIGKILL);
+    }
+}
+
+/* kill_all() has reaped a guardian that failed, so its id may belong to another process. */
+void job_end(struct job *j)
+{
+    if (j->forsaken) {
+        (void)close(j->guard.fd);
+    } else {
+        guard_end(&j->guard);
+    }
+    (void)family_reap(&j->family, 0);
+    family_close(&j->family);
+}
+
+int job_fd(const struct job *j)
+{
+    return j->forsaken ? -1 : j->guard.fd;
+}
+
+uint64_t job_due(const struct job *j, uint64_t now)
+{
+    return j->forsaken || now >= j->kill_by ? now + SWEEP_MS : j->kill_by;
+}

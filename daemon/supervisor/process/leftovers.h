@@ -1,0 +1,36 @@
+/* leftovers.h - the processes that a check leaves behind. Scripts for keepalived often start the
+ * service if it is down, so such a process may have to keep running. It is then spared (family.h).
+ * Threads: one. */
+#ifndef RAFTD_SUPERVISOR_PROCESS_LEFTOVERS_H
+#define RAFTD_SUPERVISOR_PROCESS_LEFTOVERS_H
+
+#include "supervisor/process/family.h"
+#include "supervisor/process/spawn.h"
+
+enum leftover_fate {
+    LEFTOVER_KEPT,
+    LEFTOVER_GUARDED,  /* the lock has a program or a unit, and this might be a copy of it */
+    LEFTOVER_SUBSHELL, /* a part of the script, such as its own timer */
+    LEFTOVER_SURPLUS,  /* earlier checks have left too many with its name */
+    LEFTOVER_FATES,
+};
+
+struct leftover_name {
+    char text[16];
+};
+
+struct leftovers { /* one process of each fate; "": there is none */
+    struct leftover_name names[LEFTOVER_FATES];
+};
+
+/* Spare those that may stay. The caller kills the others. `shell` leads the check's process group,
+ * and is not reaped yet. If it has not ended, only the daemons that have left it count. */
+struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, bool may_stay);
+
+/* Discard what they write to this pipe, also after the caller's end. SIGPIPE would end them. */
+void leftovers_drain(struct family *f, const struct spawn *how, int output);
+
+/* Reap all children that have ended, except `shell`. For `ps -C`, a zombie still runs. */
+void leftovers_reap(struct family *f, pid_t shell);
+
+#endif

@@ -1,0 +1,150 @@
+#include "supervisor/process/pin.h"
+
+#include <errno.h>
+#include <gnu/libc-version.h>
+#include <link.h>
+#include <stdint.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/check.h"
+
+enum { RANGES_MAX = 32 }; /* three files have about four segments each */
+
+struct ranges {
+    struct range {
+        uintptr_t start, end;
+    } items[RANGES_MAX];
+    size_t count;
+};
+
+/* Code of other libraries in a static raftctl, see pin.ld. Both are NULL in any other raftctl. */
+extern const char pin_gap_start[] __attribute__((weak)), pin_gap_end[] __attribute__((weak));
+
+static uintptr_t page_size(void)
+{
+    return (uintptr_t)getpagesize();
+}
+
+static char *page_of(uintptr_t address)
+{
+    return (char *)(address & ~(page_size() - 1)); /* NOLINT(performance-no-int-to-ptr) */
+}
+
+__attribute__((no_sanitize("address"))) static void touch(uintptr_t address)
+{
+    (void)*(volatile const char *)page_of(address);
+}
+
+/* ---- What is locked ---- */
+
+static void add(struct ranges *r, uintptr_t start, uintptr_t end)
+{
+    rd_assert(r->count < RANGES_MAX);
+    r->items[r->count++] = (struct range){(uintptr_t)page_of(start), end};
+}
+
+static void add_segment(struct ranges *r, uintptr_t start, uintptr_t end)
+{
+    const uintptr_t gap = (uintptr_t)pin_gap_start;
+
+    if (start <= gap && gap < end) {
+        add(r, start, gap);
+        start = (uintptr_t)pin_gap_end;
+    }
+    add(r, start, end);
+}
+
+static bool is_needed(const struct dl_phdr_info *object)
+{
+    const uintptr_t in_raftctl = (uintptr_t)is_needed, in_libc = (uintptr_t)gnu_get_libc_version();
+
+    for (size_t i = 0; i < object->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        const uintptr_t start = object->dlpi_addr + segment->p_vaddr, size = segment->p_memsz;
+
+        if (segment->p_type == PT_LOAD && (in_raftctl - start < size || in_libc - start < size)) {
+            return true;
+        }
+    }
+    return object->dlpi_addr == _r_debug.r_ldbase; /* libc reads variables of the loader */
+}
+
+static int add_object(struct dl_phdr_info *object, size_t size, void *ranges)
+{
+    const size_t count = is_needed(object) ? object->dlpi_phnum : 0;
+
+    (void)size;
+    for (size_t i = 0; i < count; i++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        const uintptr_t start = object->dlpi_addr + segment->p_vaddr;
+
+        if (segment->p_type == PT_LOAD) {
+            add_segment(ranges, start, start + segment->p_memsz);
+        }
+    }
+    return 0;
+}
+
+/* The lowest page of the stack stays unlocked. Otherwise the stack could grow only within
+ * RLIMIT_MEMLOCK. The bytes of AT_RANDOM are above all frames. */
+static void add_stack(struct ranges *r)
+{
+    const uintptr_t start = (uintptr_t)__builtin_frame_address(0) - PIN_STACK_BYTES;
+
+    touch(start - page_size());
+    add(r, start, getauxval(AT_RANDOM));
+}
+
+/* ---- Locking ---- */
+
+/* mlock() would copy each writable page that is shared with the parent. A read does not. */
+static bool lock_range(const struct range *range)
+{
+    if (mlock2(page_of(range->start), range->end - range->start, MLOCK_ONFAULT) != 0) {
+        return false;
+    }
+    for (uintptr_t at = range->start; at < range->end; at += page_size()) {
+        touch(at);
+    }
+    return true;
+}
+
+/* libc's variables are next to errno, and its record of the thread is next to the thread pointer.
+ * Their sizes are private, but below a page. A neighbouring page may not be mapped, so its error
+ * does not count. */
+static bool lock_around(uintptr_t address)
+{
+    (void)mlock(page_of(address - page_size()), 1);
+    (void)mlock(page_of(address + page_size()), 1);
+    return mlock(page_of(address), 1) == 0;
+}
+
+static bool lock_all(const struct ranges *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        if (!lock_range(&r->items[i])) {
+            return false;
+        }
+    }
+    return lock_around((uintptr_t)&errno) && lock_around((uintptr_t)__builtin_thread_pointer());
+}
+
+bool pin_memory(void)
+{
+    /* a fork keeps them, because the search reads pages that are not locked */
+    static struct ranges ranges;
+    struct rlimit limit = {0};
+
+    if (!ranges.count) {
+        (void)dl_iterate_phdr(add_object, &ranges);
+        add_stack(&ranges);
+    }
+    (void)getrlimit(RLIMIT_MEMLOCK, &limit);
+    (void)setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){limit.rlim_max, limit.rlim_max});
+    const bool is_locked = lock_all(&ranges);
+    (void)setrlimit(RLIMIT_MEMLOCK, &limit); /* the program inherits it */
+    return is_locked;
+}

@@ -1,0 +1,281 @@
+#include "supervisor/program.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/client.h"
+#include "supervisor/process/pin.h"
+
+enum { LOOK_MS_MIN = 10, LOOK_MS_MAX = 2000 }; /* between two looks at the control groups */
+
+/* ---- The start ---- */
+
+static int set_text(const char *name, const char *text)
+{
+    return setenv(name, text, 1); /* NOLINT(concurrency-mt-unsafe): one thread */
+}
+
+static int set_number(const char *name, uint64_t value)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof text, "%" PRIu64, value);
+    return set_text(name, text);
+}
+
+/* A raftctl inside the program finds the lock in RAFTD_HELD, and does not wait for it. */
+static int set_lock(const struct scene *c)
+{
+    const struct tenure *t = &c->supervisor->tenure;
+    struct buf held = BUF_INIT;
+    char lease[24];
+
+    if (!t->lease) {                   /* exec within lock: the fence is a term again */
+        return unsetenv("RAFTD_LOCK"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+    (void)snprintf(lease, sizeof lease, "%" PRIx64, t->lease);
+    buf_printf(&held, "%s%s:%" PRIu64 ",", c->around, t->cluster_id, t->deadline.fence);
+    const int code = set_text("RAFTD_LOCK", c->inv->args[0]) || set_text("RAFTD_LEASE", lease) ||
+                     set_text("RAFTD_HELD", buf_str(&held));
+    buf_done(&held);
+    return code;
+}
+
+int program_set_environment(const struct scene *c, struct ctl_error *e)
+{
+    const struct tenure *t = &c->supervisor->tenure;
+
+    if (set_lock(c) || set_number("RAFTD_FENCE", t->deadline.fence) ||
+        set_number("RAFTD_TERM", t->term) || set_number("RAFTD_NODE_ID", t->node) ||
+        set_text("RAFTD_CLUSTER_ID", t->cluster_id)) {
+        return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s",
+                        supervisor_program_name(c->supervisor), err_text(-errno));
+    }
+    return 0;
+}
+
+static int take_terminal(struct program *p, struct scene *c)
+{
+    p->has_run = true;
+    p->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    p->was_in_foreground = tcgetpgrp(p->terminal) == getpgrp();
+    relay_widen(&c->relay);
+    return p->terminal >= 0 ? relay_split(&c->relay, client_fd(c->client)) : 0;
+}
+
+static int launch(struct program *p, struct scene *c, struct ctl_error *e)
+{
+    struct spawn command = c->how;
+
+    guard_end(&c->stand_in); /* it would not wait for the end of the program */
+    command.argv = c->inv->rest;
+    p->is_absent = command.argv[0] && spawn_look(command.argv[0]);
+    int code = p->has_run ? 0 : take_terminal(p, c);
+    command.terminal = p->terminal >= 0;
+    code = code ? code : job_start(&c->job, &command, &c->supervisor->tenure.deadline);
+    if (code) {
+        return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s",
+                        supervisor_program_name(c->supervisor), err_text(code));
+    }
+    if (command.terminal) {
+        spawn_rename(&command, "exec-keeper");
+        (void)pin_memory(); /* this process is a fork */
+    }
+    return 0;
+}
+
+static void start(struct resource *r, struct scene *c)
+{
+    struct program *p = r->self;
+
+    if (program_set_environment(c, &r->error) || launch(p, c, &r->error)) {
+        resource_report_error(r, EVENT_DOWN)->status = SUPERVISOR_LOST;
+    }
+    (void)retry_later(&p->look, mono_now_ms(), LOOK_MS_MIN, LOOK_MS_MAX);
+    r->fds[1] = c->relay.fd;
+}
+
+/* ---- How it has ended ---- */
+
+static int not_run(const char *name, int error, struct ctl_error *e)
+{
+    int status = spawn_status(error);
+    int code = status == SPAWN_NOT_FOUND ? -RD_ENOT_FOUND : -RD_EINVALID;
+
+    (void)ctl_fail(e, error == EACCES ? -RD_EPERMISSION : code, "cannot run %s: %s", name,
+                   err_text(-error));
+    e->status = status;
+    return e->code;
+}
+
+static int judge(const struct job *j, const char *name, struct ctl_error *e)
+{
+    if (j->failure) {
+        return ctl_fail(e, -RD_EINVALID, "the guardian of %s cannot work: %s", name,
+                        err_text(-j->failure));
+    }
+    if (j->forsaken) {
+        return ctl_fail(e, -RD_EINVALID, "the guardian of %s was killed, so it was killed, too",
+                        name);
+    }
+    e->status = j->status;
+    return j->not_run ? not_run(name, j->not_run, e) : 0;
+}
+
+/* A signal that raftctl has got, too, was meant to end the program. */
+static enum ending ending_of(const struct scene *c)
+{
+    const struct job *j = &c->job;
+
+    if (relay_has_got(&c->relay, SIGTERM)) {
+        return ENDING_STOPPED;
+    }
+    bool was_meant = relay_has_got(&c->relay, j->signal ? j->signal : SIGINT);
+    bool has_failed = j->forsaken || j->not_run || (j->status != 0 && !was_meant);
+    return has_failed ? ENDING_DIED : ENDING_RELEASED;
+}
+
+static void report_end(struct resource *r, const struct scene *c)
+{
+    r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
+    r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
+    resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
+    r->report.was_killed = c->job.killing || c->job.forsaken;
+}
+
+/* ---- While it runs ---- */
+
+/* raftd takes an empty control group for the end of the program. That is wrong if a process has
+ * left the group, as with su or systemd-run --scope. Programs usually move at their start, so the
+ * first looks come quickly. */
+static bool has_escaped(struct program *p, struct scene *c, mono_ms now)
+{
+    if (now < p->look.at) {
+        return false;
+    }
+    const bool is_within = c->cgroup[0] && family_is_within(&c->job.family, c->cgroup);
+    p->look.at = is_within ? retry_later(&p->look, now, LOOK_MS_MIN, LOOK_MS_MAX) : UINT64_MAX;
+    return c->cgroup[0] && !is_within;
+}
+
+static bool report_once(struct program *p, enum event_type type, bool is_true)
+{
+    if (!is_true || p->reported & 1U << type) {
+        return false;
+    }
+    p->reported |= 1U << type;
+    (void)resource_report(&p->resource, type);
+    return true;
+}
+
+/* The guardian reports the process before its exec, so a program that is missing is looked for
+ * here. */
+static void turn(struct resource *r, struct scene *c)
+{
+    struct program *p = r->self;
+    struct job *j = &c->job;
+    int number;
+
+    while ((number = relay_next(&c->relay)) != 0) {
+        job_signal(j, number, p->terminal >= 0 && relay_take(number));
+    }
+    job_turn(j, mono_now_ms());
+    if (report_once(p, EVENT_EXPIRED, j->silent || j->late)) {
+        r->report.trouble.text = j->silent ? NULL : "the lease ended before it was started";
+    } else if (j->gone) {
+        report_end(r, c);
+    } else if (report_once(p, EVENT_UP, j->group)) {
+        r->report.is_starting = p->is_absent || j->is_ending;
+    } else if (!report_once(p, EVENT_ENDS, j->has_ended)) {
+        (void)report_once(p, EVENT_ESCAPED, has_escaped(p, c, mono_now_ms()));
+    }
+    r->fds[0] = job_fd(j);
+    r->due = mono_earlier(job_due(j, mono_now_ms()), p->look.at);
+}
+
+static void renew(struct resource *r, struct scene *c)
+{
+    (void)r;
+    job_renew(&c->job, &c->supervisor->tenure.deadline);
+}
+
+static void stop(struct resource *r, struct scene *c)
+{
+    if (!r->has_report) { /* or it could not be started */
+        job_stop(&c->job, &c->supervisor->tenure.deadline, mono_now_ms());
+    }
+}
+
+/* ---- Before and after the supervisor's work ---- */
+
+int program_open(struct program *p, struct scene *c, const char **absent, struct ctl_error *e)
+{
+    static const struct resource_kind kind = {
+        .start = start, .turn = turn, .renew = renew, .stop = stop};
+    const char *name = c->inv->rest[0];
+    const int error = name ? spawn_look(name) : 0;
+
+    *p = (struct program){.resource = {.kind = &kind, .self = p}};
+    *absent = error ? err_text(-error) : NULL;
+    if (error && (!name[0] || error == ENAMETOOLONG)) { /* no file can have this name */
+        return not_run(name, error, e);
+    }
+    if (access(FAMILY_LIST, F_OK) != 0) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "cannot watch the processes of a program: " FAMILY_LIST
+                        ": %s. Mount /proc, and use a kernel with CONFIG_PROC_CHILDREN",
+                        err_text(-errno));
+    }
+    /* raftctl kills if the guardian fails, and a guardian finds its code in memory */
+    (void)pin_memory();
+    const int code = relay_open(&c->relay);
+    if (code) {
+        (void)ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));
+        e->status = SUPERVISOR_LOST;
+    }
+    return code ? e->code : 0;
+}
+
+/* A program such as a shell gives the terminal to another group, and cannot return it if it is
+ * killed. */
+static void take_terminal_back(const struct program *p)
+{
+    pid_t group = p->was_in_foreground ? tcgetpgrp(p->terminal) : -1;
+
+    if (group > 0 && kill(-group, 0) != 0 && errno == ESRCH) {
+        (void)tcsetpgrp(p->terminal, getpgrp());
+    }
+}
+
+void program_forget(struct program *p, struct scene *c)
+{
+    if (c->job.gone) {
+        job_end(&c->job);
+        (void)unsetenv("RAFTD_FENCE"); /* NOLINT(concurrency-mt-unsafe): one thread */
+        (void)unsetenv("RAFTD_LEASE"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+    memset(&c->job, 0, sizeof c->job);
+    p->reported = 0;
+    p->look = (struct retry){0};
+}
+
+void program_close(const struct program *p, struct scene *c)
+{
+    const struct outcome *o = &c->supervisor->outcome;
+
+    guard_end(&c->stand_in);
+    if (c->job.gone) {
+        job_end(&c->job);
+        take_terminal_back(p);
+    }
+    (void)close(c->relay.fd);
+    if (o->signal) {
+        relay_end_by(o->signal);
+    }
+    relay_end_if_interrupted(&c->relay, o->status);
+}

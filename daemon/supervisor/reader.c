@@ -1,0 +1,142 @@
+/* A message is a struct reading, and for each value its option_id, its text and a zero. */
+#include "supervisor/reader.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/crc.h"
+#include "base/mem.h"
+#include "supervisor/units/gate.h"
+
+enum { LOOK_MS = 1000, FILE_BYTES_MAX = 1024 * 1024 };
+
+uint64_t reader_stamp(const char *path)
+{
+    struct buf text = BUF_INIT;
+    struct stat st = {0};
+    int code = stat(path, &st) ? -errno : 0;
+
+    if (code == 0 && S_ISREG(st.st_mode) && st.st_size <= FILE_BYTES_MAX) {
+        code = gate_get(*path == '/' ? "" : ".", path, &text);
+    }
+    const uint64_t stamp = hash64((uint64_t)-code, buf_str(&text), text.size);
+    buf_done(&text);
+    return hash64_mix(stamp, st.st_mode & (S_IWGRP | S_IWOTH));
+}
+
+/* The example for a missing file has several lines. */
+void reader_put_why(const struct ctl_error *e, char *why)
+{
+    const char *example = strstr(e->message, ", with lines such as:\n");
+
+    (void)snprintf(why, READER_WHY_SIZE, "%.*s",
+                   example ? (int)(example - e->message) : READER_WHY_SIZE - 1, e->message);
+}
+
+/* ---- In the aide ---- */
+
+static void report(const struct reading *r, const struct invocation *inv)
+{
+    struct buf message = BUF_INIT;
+
+    buf_put(&message, r, sizeof *r);
+    for (enum option_id id = 0; inv && id < OPT_COUNT; id++) {
+        const char *text;
+
+        for (uint32_t i = 0; ctl_options[id].key && (text = options_text(inv, id, i)); i++) {
+            buf_put_u8(&message, (uint8_t)id);
+            buf_put(&message, text, strlen(text) + 1);
+        }
+    }
+    (void)send(AIDE_SOCKET, message.data, message.size, MSG_NOSIGNAL);
+    buf_done(&message);
+}
+
+static void try_file(const struct reader_task *t, struct reading *r)
+{
+    static struct ctl_error e; /* large */
+    const pid_t pid = fork();
+    int status = 1;
+
+    if (pid == 0) {
+        const struct invocation *inv = t->try_file(t->arg, r->number != 0, &e);
+
+        r->has_options = inv != NULL;
+        if (e.code) {
+            reader_put_why(&e, r->why);
+        }
+        for (uint32_t i = 0; inv && i < inv->doubts_count; i++) {
+            const size_t used = strlen(r->warnings);
+
+            (void)snprintf(r->warnings + used, sizeof r->warnings - used, ". Warning: %s",
+                           inv->doubts[i]);
+        }
+        report(r, inv);
+        _exit(0);
+    }
+    if (pid < 0 || waitpid(pid, &status, 0) < 0 || status) {
+        (void)snprintf(r->why, sizeof r->why, "the process that reads %s has failed", t->path);
+        report(r, NULL);
+    }
+}
+
+void reader_run(void *task)
+{
+    const struct reader_task *t = task;
+    struct reading r = {0};
+
+    spawn_rename(t->how, "exec-file");
+    for (uint64_t last = 0;; last = r.stamp) {
+        struct pollfd asked = {.fd = AIDE_SOCKET, .events = POLLIN};
+
+        r = (struct reading){0};
+        if (poll(&asked, 1, LOOK_MS) > 0 && recv(AIDE_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
+            return;
+        }
+        r.stamp = reader_stamp(t->path);
+        if (r.number || t->tries_always) {
+            try_file(t, &r);
+        } else if (r.stamp != last) {
+            report(&r, NULL);
+        }
+    }
+}
+
+/* ---- In raftctl ---- */
+
+void reader_ask(const struct aide *a, uint64_t number)
+{
+    aide_send(a, &number, sizeof number);
+    (void)kill(a->pid, SIGCONT);
+}
+
+int reader_next(const struct aide *a, struct reading *out, struct invocation *inv,
+                struct buf *memory)
+{
+    static struct ctl_error ignored; /* the values were checked */
+    const ssize_t size = recv(a->socket, NULL, 0, MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC);
+
+    if (size < (ssize_t)sizeof *out) {
+        return size < 0 && errno == EAGAIN ? 0 : -EPIPE;
+    }
+    char *message = mem_zalloc((size_t)size);
+    (void)aide_next(a, message, (size_t)size);
+    memcpy(out, message, sizeof *out);
+    buf_done(memory);
+    buf_put(memory, message + sizeof *out, (size_t)size - sizeof *out);
+    mem_free(message);
+    *inv = (struct invocation){0};
+    for (size_t at = 0; at < memory->size;) {
+        const char *text = (const char *)memory->data + at + 1;
+
+        (void)options_take(inv, (enum option_id)memory->data[at], text, 0, &ignored);
+        at += strlen(text) + 2;
+    }
+    return 1;
+}

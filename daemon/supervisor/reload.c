@@ -1,0 +1,337 @@
+#include "supervisor/reload.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/crc.h"
+#include "base/fd.h"
+#include "base/mem.h"
+#include "client/output.h"
+#include "supervisor/reload_socket.h"
+#include "supervisor/units/gate.h"
+
+enum {
+    AGAIN_MS = 1000,    /* between two starts of a reader */
+    REPEATED_MS = 5000, /* a start within this time after a failed one is systemd's own */
+    END_MS = 2000,      /* for the aides, before raftctl starts again */
+    LOOK_MS = 5,
+};
+
+#define FAILED_START "failed-start"
+
+uint32_t reload_list_changes(const struct invocation *a, const struct invocation *b,
+                             enum option_key kind, struct buf *names)
+{
+    uint32_t count = 0;
+
+    for (enum option_id id = 0; id < OPT_COUNT; id++) {
+        if (ctl_options[id].key == kind && options_differ(a, b, id)) {
+            if (names) {
+                buf_printf(names, "%s%s", count ? ", " : "", ctl_options[id].name);
+            }
+            count++;
+        }
+    }
+    return count;
+}
+
+/* ---- The start ---- */
+
+void reload_remember_start(struct reload *r)
+{
+    size_t count = 0;
+
+    while (environ[count]) {
+        count++;
+    }
+    r->environment = (char **)mem_zalloc((count + 1) * sizeof *environ);
+    memcpy((void *)r->environment, (const void *)environ, count * sizeof *environ);
+    (void)pthread_sigmask(SIG_BLOCK, NULL, &r->mask);
+}
+
+/* Each start kills what an earlier holder has left, and this stands in for those starts. */
+static struct fitness refuse(struct resource *resource, struct scene *c)
+{
+    const struct reload *r = resource->self;
+
+    (void)c;
+    (void)gate_kill(r->service->dir);
+    return (struct fitness){FITNESS_UNFIT, r->mistake};
+}
+
+void reload_open(struct reload *r, struct service *service, struct invocation *inv,
+                 const struct reload_owner *owner)
+{
+    static const struct resource_kind never_fit = {.judge = refuse};
+
+    r->service = service;
+    r->inv = inv;
+    r->owner = *owner;
+    r->path = inv->text[OPT_LOCK_FILE];
+    r->listener = r->client = -1;
+    r->applied = r->seen = reader_stamp(r->path);
+    r->refusal = (struct resource){.kind = &never_fit, .self = r};
+}
+
+/* Without the note in the runtime directory, each start fails. */
+bool reload_has_failed_before(struct reload *r, const struct ctl_error *e)
+{
+    const uint64_t now = mono_now_ms(), hash = hash64(0, e->message, strlen(e->message));
+    struct buf old = BUF_INIT, note = BUF_INIT;
+
+    (void)gate_get(r->service->dir, FAILED_START, &old);
+    struct cursor at = cursor_over(old.data, old.size);
+    const bool is_repeated = cursor_u64(&at) == hash && now - cursor_u64(&at) < REPEATED_MS;
+    if (is_repeated) {
+        reader_put_why(e, r->mistake);
+    } else {
+        reload_socket_remove(r->service->dir);
+        buf_put_u64(&note, hash);
+        buf_put_u64(&note, now);
+        (void)gate_put(r->service->dir, FAILED_START, &note);
+    }
+    buf_done(&old);
+    buf_done(&note);
+    return is_repeated;
+}
+
+void reload_listen(struct reload *r)
+{
+    const int code = reload_socket_listen(r->service->dir);
+
+    gate_remove(r->service->dir, FAILED_START);
+    r->listener = code < 0 ? -1 : code;
+    if (code < 0) {
+        ctl_warn("lock", "cannot make a socket in %s: %s. A reload will fail", r->service->dir,
+                 err_text(code));
+    }
+}
+
+/* ---- A reload ---- */
+
+/* Takes over `text`. False: the client has just given up. */
+static bool answer(struct reload *r, enum reload_answer result, struct buf *text)
+{
+    ctl_warn("lock", "%s", buf_str(text));
+    const bool is_heard = r->client < 0 || reload_socket_answer(r->client, result, buf_str(text));
+    (void)snprintf(r->service->remark, sizeof r->service->remark, "%s",
+                   result == RELOAD_FAILED && !r->mistake[0] ? buf_str(text) : "");
+    r->client = -1;
+    buf_done(text);
+    return is_heard;
+}
+
+/* The client has reported a failure. */
+static enum reload_order drop(struct reload *r)
+{
+    (void)snprintf(r->service->remark, sizeof r->service->remark,
+                   "the last reload is dropped, because its command has given up: reload again");
+    ctl_warn("lock", "%s", r->service->remark);
+    return RELOAD_NOTHING;
+}
+
+static void fail(struct reload *r, const struct reading *news, const struct invocation *next,
+                 bool is_outside)
+{
+    struct buf text = BUF_INIT, names = BUF_INIT;
+
+    buf_put_str(&text, "the reload has changed nothing: ");
+    if (news->has_options && !is_outside && reload_list_changes(r->inv, next, KEY_FIXED, &names)) {
+        buf_printf(&text,
+                   "a change of %s needs systemctl restart raftd-lock@%s, which moves the lock if "
+                   "this host holds it",
+                   buf_str(&names), r->inv->args[0]);
+        buf_done(&names);
+        if (reload_list_changes(r->inv, next, KEY_LIVE, &names)) {
+            buf_printf(&text, ". The change of %s waits for that, too", buf_str(&names));
+        }
+        buf_put_str(&text, news->why[0] ? ". First mend this: " : "");
+    }
+    buf_put_str(&text, news->why);
+    buf_done(&names);
+    (void)answer(r, RELOAD_FAILED, &text);
+}
+
+static void take_live_keys(struct invocation *inv, struct invocation *next)
+{
+    for (enum option_id id = 0; id < OPT_COUNT; id++) {
+        if (ctl_options[id].key == KEY_LIVE) {
+            inv->set[id] = next->set[id];
+            inv->text[id] = next->text[id];
+            inv->number[id] = next->number[id];
+            if (options_values(inv, id)) {
+                *options_values(inv, id) = *options_values(next, id);
+            }
+        }
+    }
+}
+
+static enum reload_order apply(struct reload *r, const struct reading *news,
+                               struct invocation *next, struct buf *texts)
+{
+    struct buf text = BUF_INIT, names = BUF_INIT;
+    const bool has_changes = reload_list_changes(r->inv, next, KEY_LIVE, &names) > 0;
+
+    buf_printf(&text, "reloaded %s: %s%s", r->path, has_changes ? "changed " : "no key has changed",
+               buf_str(&names));
+    buf_put_str(&text, news->warnings);
+    buf_done(&names);
+    if (!answer(r, RELOAD_DONE, &text)) {
+        return drop(r);
+    }
+    r->applied = r->seen;
+    if (has_changes) {
+        take_live_keys(r->inv, next);
+        buf_done(&r->older_texts);
+        r->older_texts = r->texts;
+        r->texts = *texts;
+        *texts = (struct buf)BUF_INIT;
+        r->owner.tune(r->owner.arg);
+    }
+    return has_changes ? RELOAD_APPLY : RELOAD_NOTHING;
+}
+
+static enum reload_order leave(struct reload *r, const struct reading *news)
+{
+    struct buf text = BUF_INIT;
+
+    reload_socket_suspend(r->service->dir);
+    buf_printf(&text, "this host is outside the queue, so raftctl starts again with all of %s",
+               r->path);
+    buf_put_str(&text, news->warnings);
+    if (!answer(r, RELOAD_STARTS, &text) && !r->mistake[0]) { /* a mended file needs no reload */
+        reload_socket_resume(r->service->dir);
+        return drop(r);
+    }
+    r->starts_again = true;
+    return RELOAD_LEAVE;
+}
+
+static enum reload_order take_reading(struct reload *r, const struct scene *c,
+                                      const struct reading *news, struct invocation *next,
+                                      struct buf *texts)
+{
+    const bool is_asked = r->client >= 0 && news->number == r->number;
+    const bool is_outside = c->supervisor->phase == PHASE_OUTSIDE;
+
+    if (news->stamp != r->seen && !r->mistake[0]) {
+        (void)snprintf(r->service->remark, sizeof r->service->remark,
+                       "%s has changed since it was read: run systemctl reload raftd-lock@%s",
+                       r->path, r->inv->args[0]);
+        if (news->stamp == r->applied) {
+            r->service->remark[0] = 0;
+        }
+    }
+    r->seen = news->stamp;
+    if (r->mistake[0] && news->why[0]) {
+        memcpy(r->mistake, news->why, sizeof r->mistake);
+    } else if (r->mistake[0] && is_outside) {
+        return leave(r, news);
+    }
+    if (!is_asked) {
+        return RELOAD_NOTHING;
+    }
+    const bool needs_start =
+        r->mistake[0] || (news->has_options && reload_list_changes(r->inv, next, KEY_FIXED, NULL));
+    if (news->why[0] || (needs_start && !is_outside)) {
+        fail(r, news, next, is_outside);
+        return RELOAD_NOTHING;
+    }
+    return needs_start ? leave(r, news) : apply(r, news, next, texts);
+}
+
+/* ---- Each turn ---- */
+
+static void start_reader(struct reload *r, const struct scene *c)
+{
+    struct reader_task task = {.how = &c->how,
+                               .path = r->path,
+                               .try_file = r->owner.try_file,
+                               .arg = r->owner.arg,
+                               .tries_always = r->mistake[0] != 0};
+
+    r->reader_at = ctl_deadline(AGAIN_MS);
+    if (aide_start(&r->reader, reader_run, &task) == 0 && r->client >= 0) {
+        reader_ask(&r->reader, r->number);
+    }
+}
+
+/* One at a time. A client that has left has reported a failure, so its reload is dropped. */
+static void mind_client(struct reload *r)
+{
+    if (r->client >= 0 && poll(&(struct pollfd){.fd = r->client}, 1, 0) > 0) {
+        (void)close(r->client);
+        r->client = -1;
+    }
+    if (r->client < 0 && r->listener >= 0) {
+        r->client = accept4(r->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        r->number += r->client >= 0;
+        if (r->client >= 0 && r->reader.pid) {
+            reader_ask(&r->reader, r->number);
+        }
+    }
+}
+
+mono_ms reload_poll(const struct reload *r, struct pollfd *p)
+{
+    const bool has_client = r->client >= 0;
+
+    p[0] = (struct pollfd){.fd = has_client ? r->client : r->listener,
+                           .events = has_client ? 0 : POLLIN};
+    p[1] = (struct pollfd){.fd = r->reader.pid ? r->reader.socket : -1, .events = POLLIN};
+    if (r->starts_again) {
+        p[0].fd = p[1].fd = -1;
+    }
+    return r->reader.pid ? UINT64_MAX : r->reader_at;
+}
+
+enum reload_order reload_turn(struct reload *r, const struct scene *c)
+{
+    static struct invocation next; /* large */
+    enum reload_order order = RELOAD_NOTHING;
+    struct buf texts = BUF_INIT;
+    struct reading news;
+
+    if (r->starts_again) {
+        return order;
+    }
+    mind_client(r);
+    if (!r->reader.pid && mono_now_ms() >= r->reader_at) {
+        start_reader(r, c);
+    }
+    const int code = r->reader.pid ? reader_next(&r->reader, &news, &next, &texts) : 0;
+    if (code > 0) {
+        order = take_reading(r, c, &news, &next, &texts);
+    } else if (code < 0) {
+        aide_end(&r->reader);
+    }
+    buf_done(&texts);
+    return order;
+}
+
+/* ---- The end ---- */
+
+/* The aides end when their sockets are closed. A signal that has come meanwhile ends raftctl. */
+int reload_finish(struct reload *r, int code, struct ctl_error *e)
+{
+    const mono_ms until = ctl_deadline(END_MS);
+    char *const *argv = r->inv->rest; /* the NULL at the end of the command line */
+
+    if (!r->starts_again) {
+        return code;
+    }
+    spawn_close_from(STDERR_FILENO + 1);
+    for (pid_t pid; (pid = waitpid(-1, NULL, WNOHANG)) >= 0 && mono_now_ms() < until;) {
+        (void)poll(NULL, 0, pid ? 0 : LOOK_MS);
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &r->mask, NULL);
+    while (*argv != program_invocation_name) {
+        argv--;
+    }
+    (void)execvpe(argv[0], argv, r->environment);
+    return ctl_fail(e, -RD_EINVALID, "cannot run %s again: %s", argv[0], err_text(-errno));
+}

@@ -1,0 +1,186 @@
+#include "supervisor/reload_socket.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/fd.h"
+#include "base/human.h"
+#include "base/mono.h"
+#include "client/output.h"
+#include "supervisor/units/gate.h"
+
+enum {
+    ANSWER_MS = 30000, /* the reader may wait for systemd */
+    LOOK_MS = 10,
+    BACKLOG = 16,
+    ANSWER_SIZE = 2048,
+};
+
+#define RELOAD_SOCKET "reload"
+#define SUSPENDED "reload.suspended"
+
+/* The name of a lock may be too long for an address, so that has a descriptor of the directory. */
+static int open_socket(const char *dir, bool listens)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const struct sockaddr *as_any = (const void *)&address;
+    const int parent = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int fd =
+        parent < 0 ? -1 : socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+    (void)snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/" RELOAD_SOCKET,
+                   parent);
+    const bool has_failed =
+        fd < 0 || (listens ? bind(fd, as_any, sizeof address) || chmod(address.sun_path, 0600) ||
+                                 listen(fd, BACKLOG)
+                           : connect(fd, as_any, sizeof address));
+    const int code = has_failed ? -errno : fd;
+    fd_close(parent);
+    fd_close(has_failed ? fd : -1);
+    return code;
+}
+
+int reload_socket_listen(const char *dir)
+{
+    gate_remove(dir, RELOAD_SOCKET);
+    const int fd = open_socket(dir, true);
+    gate_remove(dir, SUSPENDED);
+    return fd;
+}
+
+void reload_socket_suspend(const char *dir)
+{
+    (void)rename(gate_path_of(dir, RELOAD_SOCKET).text, gate_path_of(dir, SUSPENDED).text);
+}
+
+void reload_socket_resume(const char *dir)
+{
+    (void)rename(gate_path_of(dir, SUSPENDED).text, gate_path_of(dir, RELOAD_SOCKET).text);
+}
+
+void reload_socket_remove(const char *dir)
+{
+    gate_remove(dir, RELOAD_SOCKET);
+    gate_remove(dir, SUSPENDED);
+}
+
+bool reload_socket_answer(int client, enum reload_answer answer, const char *text)
+{
+    struct buf message = BUF_INIT;
+
+    buf_printf(&message, "%c%s", answer, text);
+    const bool is_sent = send(client, message.data, message.size, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
+    (void)close(client);
+    buf_done(&message);
+    return is_sent;
+}
+
+/* ---- lock --reload ---- */
+
+static int refuse_options(const struct invocation *inv, struct ctl_error *e)
+{
+    for (enum option_id id = OPT_GLOBALS; id < OPT_COUNT; id++) {
+        if (inv->set[id] && id != OPT_RELOAD) {
+            return ctl_fail(e, -RD_EUSAGE, "--reload applies only the unit's file. Leave out --%s",
+                            ctl_options[id].name);
+        }
+    }
+    return inv->rest[0] ? ctl_fail(e, -RD_EUSAGE, "--reload runs no command. Leave it out") : 0;
+}
+
+static int fail_to_connect(const char *name, int code, struct ctl_error *e)
+{
+    if (code == -EACCES) {
+        return ctl_fail(e, -RD_EPERMISSION, "only root may reload raftd-lock@%s", name);
+    }
+    return ctl_fail(e, -RD_ENOT_READY,
+                    "no raftctl of raftd-lock@%s takes a reload (%s), so nothing has changed. One "
+                    "from before an upgrade, or with a command, needs systemctl restart "
+                    "raftd-lock@%s. That moves the lock if this host holds it",
+                    name, err_text(code), name);
+}
+
+/* After the shutdown, an answer has either arrived or can no longer be sent. */
+static int await_answer(int fd, uint64_t timeout_ms, char *answer, struct ctl_error *e)
+{
+    const bool is_late =
+        poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)timeout_ms) <= 0;
+
+    (void)shutdown(fd, SHUT_RD);
+    if (recv(fd, answer, ANSWER_SIZE - 1, 0) > 0) {
+        return 0;
+    }
+    if (is_late) {
+        return ctl_fail(e, -RD_ETIMEOUT,
+                        "the running raftctl has not read the file within %s. See whether the "
+                        "disk hangs or the unit is frozen, and reload again",
+                        human_duration_text(timeout_ms).text);
+    }
+    return ctl_fail(e, -RD_ENOT_READY,
+                    "the running raftctl has ended. Its next start reads the file");
+}
+
+static bool exists(const char *dir, const char *name)
+{
+    return access(gate_path_of(dir, name).text, F_OK) == 0;
+}
+
+static int await_start(const char *dir, uint64_t timeout_ms, struct ctl_error *e)
+{
+    for (const mono_ms until = ctl_deadline(timeout_ms);
+         exists(dir, SUSPENDED) && mono_now_ms() < until;) {
+        (void)poll(NULL, 0, LOOK_MS);
+    }
+    return exists(dir, RELOAD_SOCKET)
+               ? 0
+               : ctl_fail(e, -RD_ENOT_READY, "raftctl has not started again. See the journal");
+}
+
+static int ask(const char *dir, const char *name, uint64_t timeout_ms, char *answer,
+               struct ctl_error *e)
+{
+    const int fd = open_socket(dir, false);
+    const int code =
+        fd < 0 ? fail_to_connect(name, fd, e) : await_answer(fd, timeout_ms, answer, e);
+
+    fd_close(fd);
+    return code;
+}
+
+/* The running raftctl has written its answer to the journal, so ExecReload= does not repeat it. */
+int reload_ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const bool is_of_unit = getenv("RUNTIME_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe) */
+    const uint64_t timeout_ms = options_number(inv, OPT_TIMEOUT, ANSWER_MS);
+    char answer[ANSWER_SIZE] = "";
+    struct gate_path dir;
+
+    if (refuse_options(inv, e)) {
+        return e->code;
+    }
+    (void)snprintf(dir.text, sizeof dir.text, GATE_RUNTIME "%s", inv->args[0]);
+    int code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
+    if (code == -RD_ENOT_READY) { /* it may have noticed by itself that its file is mended */
+        (void)await_start(dir.text, timeout_ms, e);
+        code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
+    }
+    if (code == 0 && answer[0] == RELOAD_STARTS) {
+        code = await_start(dir.text, timeout_ms, e);
+    }
+    if (code == 0 && answer[0] == RELOAD_FAILED) {
+        return is_of_unit ? inv->command->usage_status
+                          : ctl_fail(e, -RD_EINVALID, "%s", answer + 1);
+    }
+    if (code || is_of_unit) {
+        return code;
+    }
+    return ctl->json ? ctl_print_json(json_pack("{sbss}", "reloaded", 1, "message", answer + 1), e)
+                     : ctl_printf(e, "%s\n", answer + 1);
+}

@@ -1,0 +1,26 @@
+/* reload_socket.h - how `lock --reload` reaches the raftctl of raftd-lock@NAME.
+ *
+ * A connection to the socket in the runtime directory is the request. The answer is one message:
+ * a letter, and a sentence. After an upgrade, the two ends differ in their version. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_RELOAD_SOCKET_H
+#define RAFTD_SUPERVISOR_RELOAD_SOCKET_H
+
+#include "client/command.h"
+
+enum reload_answer {
+    RELOAD_DONE = 'D',
+    RELOAD_FAILED = 'F',
+    RELOAD_STARTS = 'S', /* raftctl starts again, and the client waits for that */
+};
+
+int reload_socket_listen(const char *dir); /* the socket, or -errno */
+/* Clients wait until it listens again, is resumed, or is removed. */
+void reload_socket_suspend(const char *dir);
+void reload_socket_resume(const char *dir);
+void reload_socket_remove(const char *dir);
+/* It closes `client`. False: the client has given up, and will not see the answer. */
+bool reload_socket_answer(int client, enum reload_answer answer, const char *text);
+
+run_fn reload_ask;
+
+#endif

@@ -1,0 +1,313 @@
+#include "supervisor/route.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/human.h"
+#include "base/ttl.h"
+#include "client/output.h"
+#include "supervisor/lockfile/lock_file.h"
+#include "supervisor/lockfile/script_text.h"
+
+enum { END_MS = 2000 }; /* for the caller to kill a call */
+
+#define ELSEWHERE "the provider routes the address elsewhere"
+
+/* ---- Calls ---- */
+
+static void take(struct route *r, const struct scene *c, const struct caller_report *report)
+{
+    const struct attach *a = &r->attach;
+    const bool is_move = a->call == ATTACH_MOVE;
+    char *why = is_move ? r->unmoved : r->unheard;
+    const bool had_failed = why[0] != 0;
+
+    attach_take(&r->attach, report->answer, mono_now_ms());
+    why[0] = 0;
+    if (report->why[0]) {
+        (void)snprintf(why, ROUTE_WHY_SIZE, "--attach %s: %s",
+                       is_move ? "cannot move the address" : "gets no answer", report->why);
+    }
+    /* A standby without the address leaves the line, and the supervisor says why. */
+    if (why[0] && !had_failed && (a->holds || a->is_here)) {
+        ctl_warn("lock", "%s%s", why, a->is_here ? ". The address was last routed here" : "");
+    } else if (!why[0] && had_failed && !is_move) {
+        ctl_note(c->ctl, "raftctl: lock: --attach gets answers again");
+    }
+}
+
+/* As aide_next(), for the end of a call. */
+static int next_report(struct route *r, struct caller_report *report)
+{
+    int code;
+
+    do {
+        code = aide_next(&r->caller, report, sizeof *report);
+        r->group = code > 0 ? report->group : r->group;
+    } while (code > 0 && report->group);
+    return code;
+}
+
+/* The children of a script must not outlive their aide (A6). */
+static void end_caller(struct route *r)
+{
+    if (r->group) {
+        (void)kill(-r->group, SIGKILL);
+    }
+    r->group = 0;
+    aide_end(&r->caller);
+}
+
+static void lose_caller(struct route *r, const struct scene *c, const char *what)
+{
+    struct caller_report report = {0};
+
+    end_caller(r);
+    if (r->attach.call) {
+        (void)snprintf(report.why, sizeof report.why, "the process exec-attach %s", what);
+        take(r, c, &report);
+    }
+}
+
+static void read_reports(struct route *r, const struct scene *c)
+{
+    struct caller_report report;
+    int code;
+
+    while ((code = next_report(r, &report)) > 0) {
+        if (r->attach.call && report.number == r->order.number) {
+            take(r, c, &report);
+        }
+    }
+    if (code < 0) {
+        lose_caller(r, c, "has died");
+    } else if (r->attach.call && mono_now_ms() >= r->overdue_at) {
+        lose_caller(r, c, "does not answer");
+    }
+}
+
+static int start_caller(struct route *r, const struct scene *c)
+{
+    struct buf command = BUF_INIT;
+
+    (void)script_put_command(c->inv->text[OPT_ATTACH], true, &command);
+    struct caller_task task = {.how = &c->how, .command = buf_str(&command)};
+    const int code = aide_start(&r->caller, caller_run, &task);
+    buf_done(&command);
+    return code;
+}
+
+static void send_order(struct route *r, const struct scene *c)
+{
+    const struct deadline *d = &c->supervisor->tenure.deadline;
+
+    r->order.claim_until = r->order.call == ATTACH_MOVE ? deadline_kill_at(d) : UINT64_MAX;
+    aide_send(&r->caller, &r->order, sizeof r->order);
+}
+
+static void order(struct route *r, const struct scene *c, enum attach_call call)
+{
+    r->order = (struct caller_order){
+        .number = r->order.number + 1, .call = call, .limit_ms = attach_call_ms(&r->attach)};
+    r->overdue_at = ctl_deadline(r->order.limit_ms + END_MS);
+    if (!r->caller.pid && start_caller(r, c)) {
+        lose_caller(r, c, "cannot be started");
+    } else {
+        send_order(r, c);
+    }
+}
+
+static enum attach_verdict advance(struct route *r, const struct scene *c)
+{
+    const struct tenure *t = &c->supervisor->tenure;
+    const bool has_claim = t->deadline.fence && !t->deadline.lost;
+    const struct attach_facts facts = {.claim_until =
+                                           has_claim ? deadline_term_at(&t->deadline) : 0,
+                                       .is_paused = t->is_paused,
+                                       .is_served_elsewhere = t->is_served_elsewhere};
+
+    read_reports(r, c);
+    const enum attach_call call = attach_step(&r->attach, &facts, mono_now_ms());
+    if (call) {
+        order(r, c, call);
+    }
+    route_memo_follow(&r->memo, &c->how, r->attach.is_here);
+    r->resource.fds[0] = r->caller.pid ? r->caller.socket : -1;
+    r->resource.due =
+        mono_earlier(attach_due(&r->attach), r->attach.call ? r->overdue_at : UINT64_MAX);
+    return attach_judge(&r->attach, mono_now_ms());
+}
+
+/* ---- Of a standby ---- */
+
+static struct fitness judge(struct resource *resource, struct scene *c)
+{
+    struct route *r = resource->self;
+
+    return resource_fitness(advance(r, c) == ATTACH_FIT, r->unheard);
+}
+
+/* ---- Of a holder ---- */
+
+static const char *why_away(const struct route *r)
+{
+    return r->unheard[0] ? r->unheard : r->unmoved[0] ? r->unmoved : ELSEWHERE;
+}
+
+static void tell(struct route *r, const struct scene *c, bool is_away)
+{
+    if (is_away && !r->missed_at) {
+        r->missed_at = mono_now_ms();
+        ctl_note(c->ctl, "raftctl: lock: " ELSEWHERE ", so it is moved");
+    } else if (!is_away && r->missed_at) {
+        ctl_note(c->ctl, "raftctl: lock: the provider routes the address to this host, after %s",
+                 human_duration_text(mono_now_ms() - r->missed_at).text);
+        r->missed_at = 0;
+        r->unmoved[0] = 0;
+    }
+}
+
+/* The supervisor keeps only one reason, which a pause or the units may have cleared. */
+static void follow(struct route *r, const struct scene *c, bool is_first)
+{
+    const enum attach_verdict verdict = advance(r, c);
+    const bool is_away = verdict != ATTACH_ARRIVED;
+    const char *ailment = is_away ? why_away(r) : "";
+
+    tell(r, c, is_away);
+    if (verdict == ATTACH_FAILED) {
+        (void)ctl_fail(&r->resource.error, -RD_ENOT_READY,
+                       "the address did not arrive within %s: %s",
+                       human_duration_text(r->attach.rules.timeout_ms).text, ailment);
+        struct trouble *trouble = resource_report_error(&r->resource, EVENT_FAILED);
+        trouble->is_routine = trouble->may_pass = true;
+        trouble->ending = ENDING_CHECK_FAILED;
+    } else if (is_first || strcmp(ailment, r->ailment) != 0 ||
+               (is_away && !c->supervisor->tenure.ailment[0])) {
+        struct supervisor_event *up = resource_report(&r->resource, EVENT_UP);
+
+        (void)snprintf(r->ailment, sizeof r->ailment, "%s", ailment);
+        up->is_starting = is_away;
+        up->is_told = true;
+        up->trouble.text = r->ailment;
+    }
+}
+
+static void start(struct resource *resource, struct scene *c)
+{
+    struct route *r = resource->self;
+
+    read_reports(r, c);
+    attach_hold(&r->attach, mono_now_ms());
+    r->missed_at = 0;
+    r->unmoved[0] = 0;
+    follow(r, c, true);
+}
+
+static void renew(struct resource *resource, struct scene *c)
+{
+    struct route *r = resource->self;
+
+    if (r->attach.call == ATTACH_MOVE) {
+        send_order(r, c);
+    }
+}
+
+/* A6. The calls end when the stop begins, and not only after the program's grace. */
+static void dismiss(struct route *r)
+{
+    if (r->attach.holds) {
+        attach_release(&r->attach, mono_now_ms());
+        aide_dismiss(&r->caller);
+        r->resource.due = ctl_deadline(END_MS);
+    }
+}
+
+static void await_end(struct route *r)
+{
+    struct caller_report ignored;
+    int code;
+
+    while ((code = next_report(r, &ignored)) > 0) {
+    }
+    if (code < 0 || mono_now_ms() >= r->resource.due) {
+        end_caller(r);
+        r->resource.fds[0] = -1;
+        r->resource.due = UINT64_MAX;
+    }
+}
+
+static void turn(struct resource *resource, struct scene *c)
+{
+    struct route *r = resource->self;
+    const struct supervisor *s = c->supervisor;
+
+    if (s->phase < PHASE_STOPPING && r->attach.holds && !c->job.is_ending) {
+        follow(r, c, false);
+        return;
+    }
+    dismiss(r);
+    await_end(r);
+    if (!r->caller.pid && s->tenure.resources[resource->number] == RESOURCE_STOPPING) {
+        (void)resource_report(resource, EVENT_DOWN);
+    }
+}
+
+static void stop(struct resource *resource, struct scene *c)
+{
+    (void)c;
+    dismiss(resource->self);
+}
+
+/* ---- The options ---- */
+
+static struct attach_rules rules_of(const struct invocation *inv)
+{
+    return (struct attach_rules){
+        .interval_ms = options_number(inv, OPT_ATTACH_INTERVAL, attach_rules_default.interval_ms),
+        .timeout_ms = options_number(inv, OPT_ATTACH_TIMEOUT, attach_rules_default.timeout_ms)};
+}
+
+static void reload(struct resource *resource, struct scene *c)
+{
+    struct route *r = resource->self;
+    const struct attach_rules rules = rules_of(c->inv);
+
+    attach_retune(&r->attach, &rules, mono_now_ms());
+}
+
+int route_check_options(const struct invocation *inv, struct ctl_error *e)
+{
+    const enum option_id idle =
+        inv->set[OPT_ATTACH_INTERVAL] ? OPT_ATTACH_INTERVAL : OPT_ATTACH_TIMEOUT;
+
+    if (inv->set[idle] && !inv->set[OPT_ATTACH]) {
+        (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a script. Add --attach SCRIPT",
+                       ctl_options[idle].name);
+        return lock_file_blame(inv, inv->line[idle], e);
+    }
+    if (inv->set[OPT_ATTACH] && inv->addresses.count && inv->set[OPT_TTL] &&
+        ttl_is_short(inv->number[OPT_TTL])) { /* A8 */
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "--attach with --address does not work with a TTL below 3s, because a new "
+                       "holder then has to look for the previous one. Use --ttl 3s or more");
+        return lock_file_blame(inv, inv->line[OPT_TTL], e);
+    }
+    return 0;
+}
+
+void route_open(struct route *r, const struct invocation *inv)
+{
+    static const struct resource_kind kind = {.judge = judge,
+                                              .start = start,
+                                              .turn = turn,
+                                              .renew = renew,
+                                              .stop = stop,
+                                              .reload = reload};
+    const struct attach_rules rules = rules_of(inv);
+
+    *r = (struct route){.resource = {.kind = &kind, .self = r}};
+    route_memo_open(&r->memo, inv);
+    attach_init(&r->attach, &rules, r->memo.is_here);
+}

@@ -1,0 +1,115 @@
+#include "supervisor/route_memo.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/crc.h"
+#include "base/fd.h"
+#include "client/output.h"
+#include "supervisor/units/gate.h"
+
+#define PARENT "/raftd-lock/"
+#define NAME "attached"
+
+/* An answer says nothing about another address, or about a host with a copy of this disk. */
+static uint64_t subject_of(const struct invocation *inv)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+
+    (void)gethostname(host, sizeof host);
+    uint64_t sum = hash64(0, host, strlen(host));
+    sum += hash64(1, inv->text[OPT_ATTACH], strlen(inv->text[OPT_ATTACH]));
+    for (uint32_t i = 0; i < inv->addresses.count; i++) {
+        sum += hash64(2, inv->addresses.text[i], strlen(inv->addresses.text[i]));
+    }
+    return sum;
+}
+
+/* Another unit's directory belongs to its program. */
+void route_memo_open(struct route_memo *m, const struct invocation *inv)
+{
+    const char *dir = getenv("STATE_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    const char *parent = dir ? strstr(dir, PARENT) : NULL;
+    struct buf stored = BUF_INIT;
+
+    *m = (struct route_memo){0};
+    if (parent && strcmp(parent + strlen(PARENT), inv->args[0]) == 0) {
+        m->dir = dir;
+        (void)snprintf(m->text, sizeof m->text, "here %016" PRIx64 "\n", subject_of(inv));
+        m->is_here = gate_get(dir, NAME, &stored) == 0 && strcmp(buf_str(&stored), m->text) == 0;
+    }
+    buf_done(&stored);
+}
+
+static void make_dir(const char *dir)
+{
+    char parent[PATH_MAX];
+
+    (void)snprintf(parent, sizeof parent, "%s", dir);
+    (void)mkdir(dirname(parent), 0755); /* NOLINT(concurrency-mt-unsafe): one thread */
+    (void)mkdir(dir, 0755);
+}
+
+/* A removal also works on a full disk. */
+static int store(const struct route_memo *m, bool is_here)
+{
+    struct buf text = BUF_INIT;
+
+    if (!is_here) {
+        gate_remove(m->dir, NAME);
+        return fd_sync_dir(AT_FDCWD, m->dir);
+    }
+    make_dir(m->dir);
+    buf_put_str(&text, m->text);
+    const int code = gate_put(m->dir, NAME, &text);
+    buf_done(&text);
+    return code;
+}
+
+/* It begins with the present answer, which also removes a file about another subject. */
+static void run(void *memo)
+{
+    const struct route_memo *m = memo;
+    bool is_here = m->is_here;
+
+    spawn_rename(m->how, "exec-memo");
+    do {
+        while (recv(AIDE_SOCKET, &is_here, sizeof is_here, MSG_DONTWAIT) > 0) {
+        }
+        const int code = store(m, is_here);
+        if (code && is_here) {
+            ctl_warn("lock",
+                     "cannot write %s/" NAME ": %s. After a restart, this host needs an answer of "
+                     "--attach to take the lock",
+                     m->dir, err_text(code));
+        }
+    } while (recv(AIDE_SOCKET, &is_here, sizeof is_here, 0) > 0);
+}
+
+void route_memo_follow(struct route_memo *m, const struct spawn *how, bool is_here)
+{
+    char none;
+
+    if (!m->dir || (m->how && m->is_here == is_here)) {
+        return;
+    }
+    m->how = how;
+    m->is_here = is_here;
+    if (aide_next(&m->writer, &none, sizeof none) == 0) {
+        aide_send(&m->writer, &is_here, sizeof is_here);
+        return;
+    }
+    aide_end(&m->writer);
+    const int code = aide_start(&m->writer, run, m);
+    if (code) {
+        ctl_warn("lock", "cannot store the answer of --attach: %s", err_text(code));
+    }
+}

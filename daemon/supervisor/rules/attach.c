@@ -1,0 +1,140 @@
+#include "supervisor/rules/attach.h"
+
+#include "base/check.h"
+
+enum { PAUSE_MS_MIN = 1000 };
+
+const struct attach_rules attach_rules_default = {.interval_ms = 30000, .timeout_ms = 60000};
+
+void attach_init(struct attach *a, const struct attach_rules *rules, bool is_here)
+{
+    *a = (struct attach){.rules = *rules, .is_here = is_here};
+}
+
+/* A shorter timeout must not fail a holder for time that has passed under the longer one. */
+void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms now)
+{
+    if (rules->timeout_ms < a->rules.timeout_ms) {
+        a->away_since = now;
+    }
+    a->rules = *rules;
+    a->ask.at = mono_earlier(a->ask.at, now + rules->interval_ms);
+}
+
+uint64_t attach_call_ms(const struct attach *a)
+{
+    return a->rules.timeout_ms / 3;
+}
+
+static void ask_later(struct attach *a, mono_ms now)
+{
+    (void)retry_later(&a->ask, now, PAUSE_MS_MIN, a->rules.interval_ms);
+}
+
+void attach_hold(struct attach *a, mono_ms now)
+{
+    a->holds = true;
+    a->call = ATTACH_NO_CALL;
+    a->ask = a->move = (struct retry){.at = now};
+    a->is_move_next = !a->is_here;
+    a->away_since = now;
+}
+
+/* The next holder is about to move the address, so the last answer is soon checked again. */
+void attach_release(struct attach *a, mono_ms now)
+{
+    a->holds = a->is_move_next = false;
+    a->call = ATTACH_NO_CALL;
+    a->ask.last_ms = 0;
+    ask_later(a, now);
+}
+
+enum attach_call attach_step(struct attach *a, const struct attach_facts *facts, mono_ms now)
+{
+    if (a->facts.is_paused && !facts->is_paused) {
+        a->away_since = now;
+    }
+    a->facts = *facts;
+    if (!a->holds && facts->is_served_elsewhere) { /* A7 */
+        a->is_here = false;
+    }
+    if (a->call || now < a->ask.at) {
+        return ATTACH_NO_CALL;
+    }
+    a->call = a->is_move_next && now < facts->claim_until ? ATTACH_MOVE : ATTACH_WHERE; /* A6 */
+    a->is_move_next = false;
+    return a->call;
+}
+
+/* A3. Only an answer leads to the next `move`, so an API that is down does not lengthen its pause.
+ * The arrival is noticed at most an eighth later than it is possible. */
+static void await_arrival(struct attach *a, mono_ms now)
+{
+    const uint64_t pause_ms = max_u64((now - a->away_since) / 8, PAUSE_MS_MIN);
+
+    a->ask = (struct retry){.at = now + min_u64(pause_ms, a->rules.interval_ms)};
+    if (a->is_heard) {
+        a->is_move_next = now >= a->move.at;
+        a->ask.at = mono_earlier(a->ask.at, a->move.at);
+    }
+}
+
+static void take_where(struct attach *a, enum attach_answer answer, mono_ms now)
+{
+    const bool was_here = a->is_here, was_heard = a->is_heard;
+
+    a->has_asked = true;
+    a->is_heard = answer != ATTACH_NO_ANSWER;
+    a->is_here = a->is_heard ? answer == ATTACH_HERE : was_here; /* A2 */
+    if (was_here) {
+        a->away_since = now;
+    }
+    if (a->is_heard != was_heard) {
+        a->ask.last_ms = 0;
+    }
+    if (a->holds && !a->is_here) {
+        await_arrival(a, now);
+    } else if (!a->is_heard || a->holds || (was_here && a->is_here)) { /* A1, A4 */
+        ask_later(a, now);
+    } else {
+        a->ask.at = now + a->rules.interval_ms;
+    }
+    if (was_here && now >= a->move.at + a->rules.interval_ms) {
+        a->move.last_ms = 0;
+    }
+}
+
+void attach_take(struct attach *a, enum attach_answer answer, mono_ms now)
+{
+    rd_assert(a->call);
+    if (a->call == ATTACH_WHERE) {
+        take_where(a, answer, now);
+    } else {
+        (void)retry_later(&a->move, now, PAUSE_MS_MIN, max_u64(attach_call_ms(a), PAUSE_MS_MIN));
+    }
+    a->call = ATTACH_NO_CALL;
+}
+
+/* A5 */
+static mono_ms fails_at(const struct attach *a)
+{
+    const bool is_timed = a->holds && !a->is_here && !a->facts.is_paused;
+
+    return is_timed ? a->away_since + a->rules.timeout_ms : UINT64_MAX;
+}
+
+enum attach_verdict attach_judge(const struct attach *a, mono_ms now)
+{
+    if (a->holds) {
+        return a->is_here ? ATTACH_ARRIVED : now < fails_at(a) ? ATTACH_AWAY : ATTACH_FAILED;
+    }
+    if (a->is_heard || a->is_here) { /* A1, A2 */
+        return ATTACH_FIT;
+    }
+    return a->has_asked ? ATTACH_UNFIT : ATTACH_UNKNOWN;
+}
+
+mono_ms attach_due(const struct attach *a)
+{
+    return mono_earlier(a->call ? UINT64_MAX : a->ask.at, fails_at(a));
+}

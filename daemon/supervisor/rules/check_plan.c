@@ -1,0 +1,48 @@
+#include "supervisor/rules/check_plan.h"
+
+#include "base/minmax.h"
+
+enum { PAUSE_MS_MIN = 10 };
+
+/* A program that freezes just after a check has failed 8 s later. */
+const struct check_rules check_rules_default = {
+    .interval_ms = 2000, .timeout_ms = 2000, .start_ms = 60000, .failures = 3};
+
+void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now)
+{
+    *p = (struct check_plan){.rules = *rules, .began = now, .last_at = now};
+}
+
+static bool is_starting(const struct check_plan *p)
+{
+    return !p->has_passed && p->last_at - p->began < p->rules.start_ms;
+}
+
+/* The first success is noticed at most a quarter later than it is possible. */
+uint64_t check_plan_next_at(const struct check_plan *p)
+{
+    uint64_t quarter = (p->last_at - p->began) / 4;
+    uint64_t early = max_u64(quarter, PAUSE_MS_MIN);
+    uint64_t interval = p->rules.interval_ms;
+
+    return p->last_at + (is_starting(p) && early < interval ? early : interval);
+}
+
+uint64_t check_plan_run(struct check_plan *p, uint64_t now)
+{
+    p->last_at = now;
+    return now + p->rules.timeout_ms;
+}
+
+enum check_verdict check_plan_judge(struct check_plan *p, bool has_passed)
+{
+    if (has_passed) {
+        p->has_passed = true;
+        p->failures = 0;
+        return CHECK_GOOD;
+    }
+    if (is_starting(p)) {
+        return CHECK_EXCUSED;
+    }
+    return ++p->failures < p->rules.failures ? CHECK_SUSPECT : CHECK_FAILED;
+}

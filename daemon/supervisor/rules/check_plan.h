@@ -1,0 +1,41 @@
+/* check_plan.h - when a program is checked, and what a result means.
+ *
+ * Checks do not overlap. The interval counts from the start of one to the start of the next. While the
+ * program starts, failures do not count and checks are more frequent, because a step-down waits for
+ * the first success. The start ends with that success, or after the start period.
+ *
+ * Pure: all times are arguments. Threads: one. Ownership: plain data. */
+#ifndef RAFTD_SUPERVISOR_RULES_CHECK_PLAN_H
+#define RAFTD_SUPERVISOR_RULES_CHECK_PLAN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct check_rules {
+    uint64_t interval_ms, timeout_ms, start_ms;
+    uint64_t failures; /* in a row, after which the program has failed */
+};
+extern const struct check_rules check_rules_default;
+
+struct check_plan {
+    struct check_rules rules;
+    uint64_t began;    /* the program */
+    uint64_t last_at;  /* the start of the last check, or of the program */
+    uint64_t failures; /* in a row that count */
+    bool has_passed;
+};
+
+enum check_verdict {
+    CHECK_GOOD,
+    CHECK_EXCUSED, /* it failed while the program starts */
+    CHECK_SUSPECT,
+    CHECK_FAILED,
+};
+
+void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now);
+uint64_t check_plan_next_at(const struct check_plan *p);
+/* A check starts. Returns when it has to be killed. */
+uint64_t check_plan_run(struct check_plan *p, uint64_t now);
+enum check_verdict check_plan_judge(struct check_plan *p, bool has_passed);
+
+#endif

@@ -1,0 +1,130 @@
+#include "supervisor/rules/deadline.h"
+
+#include "base/minmax.h"
+#include "base/mono.h"
+#include "base/ttl.h"
+
+void deadline_init(struct deadline *d, uint64_t grace_ms)
+{
+    *d = (struct deadline){.grace_ms = grace_ms, .ask_at = UINT64_MAX};
+}
+
+uint64_t deadline_due(const struct deadline *d)
+{
+    return d->open || d->lost ? UINT64_MAX : d->ask_at;
+}
+
+void deadline_wake(struct deadline *d)
+{
+    d->ask_at = 0;
+}
+
+void deadline_ask_by(struct deadline *d, uint64_t at)
+{
+    d->ask_at = mono_earlier(at, d->ask_at);
+}
+
+void deadline_asked(struct deadline *d, uint64_t now)
+{
+    d->open = true;
+    d->asked_at = now;
+    d->ask_at = UINT64_MAX; /* deadline_wake() from now on asks for a newer answer */
+}
+
+void deadline_lose(struct deadline *d)
+{
+    d->lost = true;
+}
+
+void deadline_skip_answer(struct deadline *d)
+{
+    d->open = false;
+    deadline_wake(d);
+}
+
+void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now)
+{
+    uint64_t at = d->asked_at + ttl_pace_ms(remaining_ms, d->is_short);
+    uint64_t earliest = now + DEADLINE_PACE_MS;
+
+    deadline_ask_by(d, mono_later(at, earliest));
+}
+
+/* An earlier claim stays valid if the new one ends before it. */
+static void extend(struct deadline *d, uint64_t remaining_ms)
+{
+    uint64_t ends_at = d->asked_at + remaining_ms;
+
+    d->longest_ms = max_u64(remaining_ms, d->longest_ms);
+    d->ends_at = mono_later(ends_at, d->ends_at);
+}
+
+static enum deadline_verdict begin(struct deadline *d, const struct deadline_answer *a,
+                                   uint64_t now)
+{
+    d->longest_ms = d->ends_at = 0;
+    extend(d, a->remaining_ms);
+    deadline_keep_alive(d, a->remaining_ms, now);
+    if (now >= deadline_term_at(d)) { /* the program would get SIGTERM as soon as it runs */
+        return DEADLINE_NONE;
+    }
+    if (now + d->least_ms > d->ends_at) {
+        return DEADLINE_NONE;
+    }
+    d->fence = a->fence;
+    return DEADLINE_BEGINS;
+}
+
+enum deadline_verdict deadline_answered(struct deadline *d, const struct deadline_answer *a,
+                                        uint64_t now)
+{
+    bool leads = a->is_leader && a->fence != 0;
+
+    d->open = false;
+    if (d->lost) {
+        return DEADLINE_LOST;
+    }
+    if (d->fence == 0) {
+        return leads ? begin(d, a, now) : DEADLINE_NONE;
+    }
+    if (!leads || a->fence != d->fence) {
+        d->lost = true;
+        return DEADLINE_LOST;
+    }
+    extend(d, a->remaining_ms);
+    deadline_keep_alive(d, a->remaining_ms, now);
+    return DEADLINE_GOES_ON;
+}
+
+static uint64_t before(uint64_t at, uint64_t ms)
+{
+    return at > ms ? at - ms : 0;
+}
+
+uint64_t deadline_margin_ms(const struct deadline *d)
+{
+    uint64_t tenth = d->longest_ms / 10;
+
+    return max_u64(tenth, DEADLINE_MARGIN_MIN_MS);
+}
+
+uint64_t deadline_kill_at(const struct deadline *d)
+{
+    return before(d->ends_at, deadline_margin_ms(d));
+}
+
+/* Only a small part of the claim is used to stop, although many programs need longer: the rest is
+ * the time in which raftd has to answer. */
+uint64_t deadline_term_at(const struct deadline *d)
+{
+    uint64_t pace_ms = ttl_pace_ms(d->longest_ms, d->is_short);
+
+    return before(deadline_kill_at(d), min_u64(pace_ms, d->grace_ms));
+}
+
+uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now)
+{
+    uint64_t open_ms = d->open ? now - d->asked_at : 0;
+
+    return open_ms >= ttl_pace_ms(d->longest_ms, d->is_short) ? open_ms : 0;
+}

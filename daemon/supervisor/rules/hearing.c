@@ -1,0 +1,36 @@
+#include "supervisor/rules/hearing.h"
+
+#include <string.h>
+
+void hearing_note(struct hearing *h, enum sound sound, struct mac from)
+{
+    if (sound == SOUND_OWN) {
+        h->has_own = true;
+    } else if (sound == SOUND_PROOF) {
+        h->has_proof = true;
+        h->speaker = from;
+    } else {
+        h->has_second |= (h->asks_one || h->answers) && memcmp(&from, &h->asked, sizeof from) != 0;
+        h->answers++;
+        h->asked = from;
+        h->speaker = h->has_proof ? h->speaker : from;
+    }
+}
+
+/* A number that the table does not explain counts as a host, so a lost answer only delays. */
+enum heard hearing_end_round(struct hearing *h)
+{
+    const struct hearing was = *h;
+    const bool is_table =
+        was.asks_one && !was.has_second && (was.answers == 1 || was.answers == 2 + HEARING_DECOYS);
+
+    *h = (struct hearing){.asked = was.asked,
+                          .speaker = was.speaker,
+                          .asks_one = was.asks_one || was.answers,
+                          .pings = was.pings || is_table || was.has_own};
+    if (was.has_proof || (was.asks_one && was.answers && !is_table)) {
+        return HEARD_HOST;
+    }
+    return (was.answers && !was.asks_one) || (was.has_own && !was.pings) ? HEARD_UNCLEAR
+                                                                         : HEARD_NO_HOST;
+}

@@ -1,0 +1,47 @@
+/* hearing.h - decides whether the answers to one round of probes come from a host, or from the table
+ * of a switch, which still names the previous holder.
+ *
+ * The first round is one broadcast. After an answer, each round also has one probe to the MAC in that
+ * answer, and HEARING_DECOYS probes to a MAC that no other host has. So the answers number:
+ *
+ *                                      the address is unused      a host has it
+ *      a plain switch                           0                       2
+ *      it answers broadcasts                    1                     2 or 3
+ *      it answers all probes                    5                     6 or 7
+ *
+ * A table may also keep the probes from a host. So once a table has answered, each round has a ping.
+ *
+ * Pure. Threads: one. Ownership: plain data. */
+#ifndef RAFTD_SUPERVISOR_RULES_HEARING_H
+#define RAFTD_SUPERVISOR_RULES_HEARING_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { HEARING_DECOYS = 3 };
+
+struct mac {
+    uint8_t bytes[6];
+};
+
+enum sound {
+    SOUND_ANSWER, /* to a probe */
+    SOUND_OWN,    /* the same, with a MAC of this host */
+    SOUND_PROOF,  /* a packet that only a host with the address sends */
+};
+
+enum heard { HEARD_NO_HOST, HEARD_UNCLEAR, HEARD_HOST };
+
+struct hearing {        /* all zeros: new */
+    struct mac asked;   /* from the last answer */
+    struct mac speaker; /* for messages */
+    bool asks_one;      /* the round has the probe to `asked`, and the decoys */
+    bool pings;         /* it has the ping */
+    uint32_t answers;   /* in this round, as are the next three */
+    bool has_own, has_proof, has_second;
+};
+
+void hearing_note(struct hearing *h, enum sound sound, struct mac from);
+enum heard hearing_end_round(struct hearing *h);
+
+#endif

@@ -1,0 +1,108 @@
+/* The claim of `exec`. `hold` asks for it, `watch` is the stream, and `release` tells raftd that the
+ * program has stopped. The claim ends with its link. */
+#include <inttypes.h>
+
+#include "base/err.h"
+#include "supervisor/rules/step.h"
+
+enum {
+    ANSWER_MS = 10000, /* for a question that is open when the release begins */
+    RELEASE_MS = 500,  /* for the answer to `release` */
+};
+
+/* `hold` comes first. Then raftd also treats claims in the stream as held until `release`. */
+static void ask(const struct step *x)
+{
+    step_send(x, (struct query){.type = QUERY_HOLD});
+    if (!x->s->has_stream) {
+        step_send(x, (struct query){.type = QUERY_WATCH});
+        x->s->has_stream = true;
+    }
+}
+
+static void take_news(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+
+    x->s->leader = a->leader;
+    x->s->is_taken = a->is_taken;
+    STEP_PRINT(x->s->where, "%s", a->where);
+    if (x->t->deadline.fence || a->holds) {
+        deadline_wake(&x->t->deadline);
+    }
+}
+
+static enum deadline_verdict take_claim(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+    const enum deadline_verdict verdict = step_take_claim(x);
+
+    if (verdict == DEADLINE_LOST && a->holds) {
+        STEP_PRINT(x->s->where, "this node leads with fence %" PRIu64 " now", a->fence);
+    } else if (verdict == DEADLINE_LOST && a->where) {
+        STEP_PRINT(x->s->where, "this node: %s", a->where);
+    }
+    return verdict;
+}
+
+/* raftd is stopping and renews no claim. The link stays open for the release. */
+static enum deadline_verdict take_refusal(const struct step *x)
+{
+    STEP_PRINT(x->s->where, "%s", x->in->trouble.text);
+    deadline_skip_answer(&x->t->deadline);
+    deadline_lose(&x->t->deadline);
+    return DEADLINE_LOST;
+}
+
+static bool take(const struct step *x, enum deadline_verdict *out)
+{
+    const struct answer *a = &x->in->answer;
+    const bool is_refused = x->in->trouble.code != 0;
+
+    if (a->to == QUERY_WATCH && a->where) {
+        take_news(x);
+    } else if (a->to == QUERY_HOLD && is_refused && x->t->deadline.fence) {
+        *out = take_refusal(x);
+        return true;
+    } else if (a->to == QUERY_HOLD && !is_refused && x->t->deadline.open) {
+        *out = take_claim(x);
+    }
+    return !is_refused;
+}
+
+/* First waits for an answer that is still open, at most until the claim expires: after that raftd
+ * does not wait for this client either. */
+static bool release(const struct step *x)
+{
+    struct tenure *t = x->t;
+    const bool is_answer = x->in->type == EVENT_ANSWER;
+
+    if (x->s->link != LINK_OPEN || !t->deadline.fence || x->in->type == EVENT_LINK_DOWN ||
+        (is_answer && x->in->answer.to == QUERY_RELEASE)) {
+        return true;
+    }
+    if (!t->release_by) {
+        t->release_by = mono_earlier(t->deadline.ends_at, x->now + ANSWER_MS);
+    }
+    if (is_answer && x->in->answer.to == QUERY_HOLD) {
+        deadline_skip_answer(&t->deadline);
+    }
+    if (!t->deadline.open && !t->has_sent_release) {
+        step_send(x, (struct query){.type = QUERY_RELEASE});
+        t->release_by = x->now + RELEASE_MS;
+    }
+    return x->in->type == EVENT_TIMER && x->now >= t->release_by;
+}
+
+const struct claim_kind claim_of_leadership = {
+    .ask = ask,
+    .take = take,
+    .release = release,
+    .lost_code = -RD_ENOT_LEADER,
+    .retry_ms_max = 1000,
+    .what = "leadership",
+    .holds = "this node leads",
+    .lacks = "this node does not lead",
+    .silence = "raftd has not answered",
+    .diagnosis = "",
+};

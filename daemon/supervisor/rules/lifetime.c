@@ -1,0 +1,83 @@
+#include "supervisor/rules/lifetime.h"
+
+#include "base/minmax.h"
+#include "base/mono.h"
+
+enum {
+    LONG_TTL_MS = 5000,
+    PUTS_PER_LIFETIME = 4,
+    LAST_PUT_MS = 50, /* before lifetime_put_by() */
+    /* An announcement may be lost, so it is repeated, with twice the pause each time. */
+    ANNOUNCE_MS_MIN = 50,
+    ANNOUNCE_MS_MAX = 10000,
+};
+
+/* A longer lifetime outlasts a longer stall of raftctl, and delays the next holder after a kill. */
+struct lifetime lifetime_of(uint64_t ttl_ms)
+{
+    return (struct lifetime){.seconds = ttl_ms < LONG_TTL_MS ? 1 : LIFETIME_SECONDS_MAX};
+}
+
+static uint64_t length_ms(const struct lifetime *l)
+{
+    return 1000ULL * l->seconds;
+}
+
+uint32_t lifetime_linger_ms(const struct lifetime *l)
+{
+    return (uint32_t)length_ms(l) + LIFETIME_LATE_MS;
+}
+
+uint64_t lifetime_put_by(const struct lifetime *l, uint64_t ends_at)
+{
+    return mono_left(l->margin_ms ? 2 * l->margin_ms : lifetime_linger_ms(l), ends_at);
+}
+
+uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at)
+{
+    return mono_later(lifetime_put_by(l, ends_at), l->put_at) + lifetime_linger_ms(l);
+}
+
+/* If no renewal comes, one last put uses the rest of the lease. */
+static uint64_t next_put(const struct lifetime *l, uint64_t ends_at, uint64_t now)
+{
+    uint64_t put_by = lifetime_put_by(l, ends_at), last = mono_left(LAST_PUT_MS, put_by);
+    uint64_t at = mono_earlier(l->put_at + length_ms(l) / PUTS_PER_LIFETIME, l->announce_at);
+
+    if (now >= put_by || l->put_at >= last) {
+        return UINT64_MAX;
+    }
+    return l->put_at ? mono_earlier(at, last) : now;
+}
+
+/* raftctl does not leave this to the kernel, whose timer stands still while the machine sleeps. */
+uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at)
+{
+    const uint64_t silent_at = l->margin_ms ? mono_left(l->margin_ms, ends_at) : UINT64_MAX;
+
+    return l->put_at ? mono_earlier(l->put_at + length_ms(l), silent_at) : UINT64_MAX;
+}
+
+enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uint64_t now)
+{
+    if (now >= next_put(l, ends_at, now)) {
+        return LIFETIME_PUT;
+    }
+    return now >= lifetime_removal(l, ends_at) ? LIFETIME_REMOVE : LIFETIME_WAIT;
+}
+
+uint64_t lifetime_due(const struct lifetime *l, uint64_t ends_at, uint64_t now)
+{
+    return mono_earlier(next_put(l, ends_at, now), lifetime_removal(l, ends_at));
+}
+
+bool lifetime_put(struct lifetime *l, bool is_new, uint64_t now)
+{
+    l->put_at = now;
+    if (!is_new && now < l->announce_at) {
+        return false;
+    }
+    l->announce_ms = is_new ? ANNOUNCE_MS_MIN : min_u64(2 * l->announce_ms, ANNOUNCE_MS_MAX);
+    l->announce_at = now + l->announce_ms;
+    return true;
+}

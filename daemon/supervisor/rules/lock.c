@@ -1,0 +1,306 @@
+/* The claim of `lock` and `once`. It gets a lease, enters the line, and then asks `hold-lock`,
+ * which renews the lease. The lease is known before the key exists, so each request can be repeated
+ * on a new link. `watch-holder` is the stream. Outside the line, it asks `note-lock` instead. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/human.h"
+#include "base/minmax.h"
+#include "supervisor/rules/standing.h"
+
+enum {
+    RELEASE_MS = 3000,     /* outlasts an election or a restart of raftd */
+    LEAVE_MS = 1000,       /* instead, if the lock is not held */
+    ORPHAN_MS_MAX = 60000, /* of the guardian's attempts, however long the TTL is */
+    NOTE_MS = 1000,        /* at most, between two questions outside the line */
+    START_MS = 250,        /* between two questions of a standby with `follows_start` */
+    REPLACED_MS = 100,     /* from SIGTERM to SIGKILL if the next holder may be starting */
+};
+
+/* ---- Questions ---- */
+
+static struct query next_question(const struct step *x)
+{
+    const struct supervisor_settings *settings = &x->s->settings;
+    struct query q = {.type = x->t->lease ? QUERY_ENTER_LOCK : QUERY_ADD_LEASE,
+                      .lease = x->t->lease,
+                      .ttl_ms = x->t->lease ? 0 : settings->ttl_ms,
+                      .runs = x->t->runs && step_is_all_ready(x->t),
+                      .stops = x->s->phase == PHASE_STOPPING && supervisor_has_program(x->s),
+                      .has_paused = x->t->is_paused && x->s->phase == PHASE_ACTIVE,
+                      .names_group = !x->t->has_escaped,
+                      .is_doubtful = x->s->doubt[0] && !x->t->runs,
+                      .is_proven = x->s->is_proven,
+                      .is_stuck = x->t->stuck[0] != 0};
+
+    q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;
+    q.why = q.is_stuck ? x->t->stuck : q.is_doubtful ? x->s->doubt : x->t->ailment;
+    if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
+        q.type = QUERY_NOTE_LOCK;
+        q.why = x->s->unfit;
+    }
+    for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
+        q.names_group = q.names_group && !settings->resources[i].outlasts_group;
+        q.linger_ms = (uint32_t)max_u64(q.linger_ms, settings->resources[i].linger_ms);
+    }
+    return q;
+}
+
+static void ask(const struct step *x)
+{
+    if (x->s->has_stream && !x->t->lease) { /* the stream is about a lease that is gone */
+        step_disconnect(x);
+        step_connect(x);
+        return;
+    }
+    if (!x->s->has_stream && x->t->value == VALUE_IS_SENT) { /* its answer may be lost */
+        x->t->value = VALUE_IS_NEW;
+    }
+    step_send(x, next_question(x));
+    if (x->t->entered && !x->s->has_stream) {
+        step_send(x, (struct query){.type = QUERY_WATCH_HOLDER, .lease = x->t->lease});
+        x->s->has_stream = true;
+    }
+}
+
+/* ---- Answers. Each returns the verdict ---- */
+
+static enum deadline_verdict take_lease(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+    uint64_t *ttl_ms = &x->s->settings.ttl_ms;
+
+    if (a->ttl_ms >= *ttl_ms + 1000) { /* not only to a whole second */
+        STEP_NOTE(
+            x,
+            "the TTL is %s instead of %s, so that the lock outlasts an election. For a shorter "
+            "one, lower election_timeout in [raft] on all members to a quarter of it",
+            human_duration_text(a->ttl_ms).text, human_duration_text(*ttl_ms).text);
+    }
+    x->t->lease = a->lease;
+    *ttl_ms = a->ttl_ms ? a->ttl_ms : *ttl_ms;
+    deadline_skip_answer(&x->t->deadline);
+    return DEADLINE_NONE;
+}
+
+static enum deadline_verdict take_entry(const struct step *x)
+{
+    standing_take_orders(x);
+    x->t->entered = x->s->is_drained ? 0 : x->in->answer.revision;
+    x->t->fit_since = x->now;
+    deadline_skip_answer(&x->t->deadline);
+    return DEADLINE_NONE;
+}
+
+/* The note is only for people, so a refusal does not matter. raftd 0.3.0 does not know the
+ * request. */
+static enum deadline_verdict take_note(const struct step *x)
+{
+    const int refusal = x->in->trouble.code;
+
+    if (!refusal || refusal == -RD_EINVALID) {
+        standing_take_orders(x);
+    }
+    x->t->deadline.open = false;
+    deadline_ask_by(&x->t->deadline, x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS));
+    return DEADLINE_NONE;
+}
+
+static enum deadline_verdict take_move(const struct step *x)
+{
+    if (x->in->trouble.code) {
+        STEP_NOTE(x, "the lock does not move to this member: %s", x->in->trouble.text);
+    }
+    return DEADLINE_NONE;
+}
+
+/* Beside the renewals, because a cluster with full disks renews, but refuses a put. */
+static void mind_value(const struct step *x)
+{
+    struct query q = next_question(x);
+
+    if (x->t->value == VALUE_IS_NEW && x->s->phase < PHASE_STOPPING && !x->t->deadline.lost &&
+        !x->t->is_asked && !x->s->is_drained) {
+        q.type = QUERY_SET_VALUE;
+        step_send(x, q);
+        x->t->value = VALUE_IS_SENT;
+    }
+}
+
+/* After the put, raftd takes a holder for starting until its next renewal. */
+static enum deadline_verdict take_value(const struct step *x)
+{
+    struct tenure *t = x->t;
+
+    if (x->in->trouble.code || x->in->answer.is_drained) {
+        if (x->in->trouble.code && !t->told_value) {
+            STEP_WARN(x, "the new value is not stored yet: %s", x->in->trouble.text);
+        }
+        t->told_value = true;
+        t->value = VALUE_IS_NEW;
+        return DEADLINE_NONE;
+    }
+    t->told_value = false;
+    t->value = t->value == VALUE_IS_SENT ? VALUE_IS_SET : t->value;
+    t->entered = t->entered ? x->in->answer.revision : 0;
+    deadline_wake(&t->deadline);
+    return DEADLINE_NONE;
+}
+
+/* A contestant begins again at the end of the line. It tries its lease first, because a transfer
+ * that passes it removes only its key. */
+static enum deadline_verdict take_loss(const struct step *x, const char *why)
+{
+    struct tenure *t = x->t;
+
+    STEP_PRINT(x->s->where, "%s", why);
+    deadline_skip_answer(&t->deadline);
+    if (t->deadline.fence) {
+        deadline_lose(&t->deadline);
+        return DEADLINE_LOST;
+    }
+    t->lease = t->entered ? t->lease : 0;
+    t->entered = 0;
+    x->s->has_to_wait = false;
+    return DEADLINE_NONE;
+}
+
+static enum deadline_verdict take_claim(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+    struct tenure *t = x->t;
+
+    if (t->deadline.fence && a->cluster_id && strcmp(a->cluster_id, t->cluster_id) != 0) {
+        return take_loss(x, "raftd is in another cluster now"); /* a backup has the lease, too */
+    }
+    if (x->s->phase < PHASE_STOPPING) {
+        t->deadline.grace_ms = x->s->settings.grace_ms;
+    }
+    const enum deadline_verdict verdict = step_take_claim(x);
+    if (t->runs && a->holds && a->is_awaited && !t->is_awaited) {
+        deadline_wake(&t->deadline);
+    }
+    t->is_asked = a->holds && a->is_asked;
+    t->is_awaited = a->holds && a->is_awaited;
+    t->is_served_elsewhere = !a->holds && a->is_served_elsewhere;
+    x->s->is_taken = !a->holds;
+    deadline_keep_alive(&t->deadline, a->remaining_ms, x->now);
+    if (x->s->settings.follows_start && !a->holds && a->is_awaited) { /* the stream is silent */
+        deadline_ask_by(&t->deadline, x->now + START_MS);
+    }
+    STEP_PRINT(x->s->where, "%s", a->where);
+    standing_take_answer(x);
+    mind_value(x);
+    return verdict;
+}
+
+/* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait
+ * for the next renewal: until then no change of the holder would be noticed. */
+static enum deadline_verdict take_news(const struct step *x)
+{
+    x->s->has_stream = x->in->answer.has_more;
+    deadline_ask_by(&x->t->deadline, x->s->has_stream ? 0 : x->now + RETRY_MS);
+    return DEADLINE_NONE;
+}
+
+static bool take(const struct step *x, enum deadline_verdict *out)
+{
+    static enum deadline_verdict (*const takers[])(const struct step *) = {
+        [QUERY_ADD_LEASE] = take_lease, [QUERY_ENTER_LOCK] = take_entry,
+        [QUERY_HOLD_LOCK] = take_claim, [QUERY_WATCH_HOLDER] = take_news,
+        [QUERY_NOTE_LOCK] = take_note,  [QUERY_MOVE_LOCK] = take_move,
+        [QUERY_SET_VALUE] = take_value};
+    const enum query_type to = x->in->answer.to;
+    const struct trouble *refusal = &x->in->trouble;
+    struct deadline *d = &x->t->deadline;
+
+    if (!refusal->code || to == QUERY_WATCH_HOLDER || to == QUERY_MOVE_LOCK ||
+        to == QUERY_SET_VALUE || (to == QUERY_NOTE_LOCK && refusal->code != -RD_ENO_LEASE)) {
+        *out = takers[to](x);
+    } else if (refusal->code == -RD_ENO_LEASE) {
+        *out = take_loss(x, refusal->text);
+    } else {
+        return false;
+    }
+    if (*out == DEADLINE_LOST && !x->in->answer.is_evicted) {
+        x->t->is_replaced = true;
+        d->ends_at = mono_earlier(d->ends_at, x->now + REPLACED_MS + deadline_margin_ms(d));
+    }
+    return true;
+}
+
+/* ---- The release ---- */
+
+static uint64_t patience_ms(const struct step *x)
+{
+    if (x->t->is_orphan) {
+        return min_u64(x->s->settings.ttl_ms, ORPHAN_MS_MAX);
+    }
+    return x->t->deadline.fence && !x->t->deadline.lost ? RELEASE_MS : LEAVE_MS;
+}
+
+static bool give_up(const struct step *x, const char *why)
+{
+    if (x->t->entered && !x->t->deadline.lost) {
+        STEP_WARN(x, "the next holder may have to wait until lease %" PRIx64 " expires: %s",
+                  x->t->lease, why);
+    }
+    return true;
+}
+
+/* A guardian may come long after the lease has ended. So it names the key, which a later lease with
+ * the same id does not have. */
+static bool send_release(const struct step *x)
+{
+    struct tenure *t = x->t;
+
+    if (x->now >= t->release_by) {
+        STEP_PRINT(x->s->missing, "raftd at %s did not answer in time", x->s->settings.socket);
+        return give_up(x, x->s->missing);
+    }
+    if (x->s->link == LINK_CLOSED && x->now >= x->s->retry.at) {
+        step_connect(x);
+    } else if (x->s->link == LINK_OPEN && !t->has_sent_release) {
+        step_send(x, (struct query){.type = QUERY_REMOVE_LEASE,
+                                    .lease = t->lease,
+                                    .only_entry = t->is_orphan ? t->entered : 0,
+                                    .ending = t->ending});
+    }
+    return false;
+}
+
+static bool release(const struct step *x)
+{
+    const struct trouble *trouble = &x->in->trouble;
+    const bool is_answer = x->in->type == EVENT_ANSWER && x->in->answer.to == QUERY_REMOVE_LEASE;
+
+    if (!x->t->release_by) {
+        x->t->release_by = x->now + patience_ms(x);
+        x->s->retry.at = x->now;
+        return !x->t->lease || send_release(x);
+    }
+    if (!is_answer && x->in->type != EVENT_LINK_DOWN) {
+        return send_release(x);
+    }
+    if (!trouble->code || trouble->code == -RD_ENO_LEASE) {
+        return true;
+    }
+    step_disconnect(x);
+    const mono_ms next = retry_later(&x->s->retry, x->now, RETRY_MS, RETRY_MS);
+    return (!trouble->may_pass || next >= x->t->release_by) && give_up(x, trouble->text);
+}
+
+const struct claim_kind claim_of_lock = {
+    .ask = ask,
+    .take = take,
+    .release = release,
+    .outlasts_link = true,
+    .lost_code = -RD_ENO_LEASE,
+    .retry_ms_max = RETRY_MS,
+    .what = "the lock",
+    .holds = "the lock is acquired",
+    .lacks = "the lock is not acquired",
+    .silence = "no answer has come; raftctl status shows whether there is a leader",
+    .diagnosis = ", so it has no quorum or hangs",
+};

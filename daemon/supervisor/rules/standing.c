@@ -1,0 +1,151 @@
+#include "supervisor/rules/standing.h"
+
+#include <string.h>
+
+#include "base/minmax.h"
+#include "supervisor/rules/words.h"
+
+enum {
+    PAUSE_MS_MIN = 1000,
+    PAUSE_MS_MAX =
+        60000, /* a holder that has run for this long begins with the first pause again */
+    PREFER_DOUBLINGS_MAX = 7,
+    LAST_RESORT_MS = 250, /* between two questions of a holder that would give way */
+};
+
+void standing_take_orders(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+
+    x->s->is_drained = a->is_drained;
+    x->s->is_paused_here = a->is_paused_here;
+    STEP_PRINT(x->s->paused, "%s", a->pause ? a->pause : "");
+}
+
+bool standing_is_paused_elsewhere(const struct supervisor *s)
+{
+    return s->paused[0] && !s->is_paused_here;
+}
+
+const char *standing_why_drained(const struct supervisor *s)
+{
+    return standing_is_paused_elsewhere(s) ? s->paused
+                                           : "this member is drained. raftctl undrain ends that";
+}
+
+static void take_proof(const struct step *x, bool is_proof)
+{
+    if (is_proof && !x->s->is_proven) {
+        x->s->is_proven = true;
+        deadline_wake(&x->t->deadline);
+    }
+}
+
+/* raftd is told at once when the result of the check changes. */
+static void take_doubt(const struct step *x)
+{
+    struct supervisor *s = x->s;
+    const char *doubt = x->in->doubt ? x->in->doubt : "";
+
+    take_proof(x, x->in->has_passed);
+    if (strncmp(doubt, s->doubt, sizeof s->doubt - 1) != 0) {
+        STEP_PRINT(s->doubt, "%s", doubt);
+        s->told_doubt &= doubt[0] != 0;
+        x->t->fit_since = x->now;
+        deadline_wake(&x->t->deadline);
+    }
+}
+
+struct fitness standing_take_fitness(const struct step *x)
+{
+    struct supervisor *s = x->s;
+
+    take_doubt(x);
+    s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
+    if (s->is_drained) {
+        return (struct fitness){FITNESS_UNFIT, standing_why_drained(s)};
+    }
+    if (x->in->fitness.verdict != FITNESS_UNFIT && s->pause.at) {
+        return (struct fitness){FITNESS_UNFIT, s->unfit};
+    }
+    return x->in->fitness;
+}
+
+/* It asks again after the same time, because raftd may refuse. */
+static void mind_preference(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+    const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
+    struct tenure *t = x->t;
+
+    if (!a->is_preferred || a->holds || a->is_asked || x->s->doubt[0] ||
+        x->s->phase != PHASE_WAITING) {
+        return;
+    }
+    if (x->now >= t->fit_since + wait_ms) {
+        STEP_NOTE(x, "this member is preferred, so it asks for the lock");
+        step_send(x, (struct query){.type = QUERY_MOVE_LOCK, .lease = t->lease, .fence = a->fence});
+        t->fit_since = x->now;
+    }
+    deadline_ask_by(&t->deadline, t->fit_since + wait_ms);
+}
+
+void standing_take_answer(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+    struct tenure *t = x->t;
+
+    standing_take_orders(x);
+    if (!a->is_outdone) {
+        t->outdone_at = 0;
+    } else if (!t->outdone_at || !t->started) {
+        t->outdone_at = x->now;
+    }
+    if (a->holds && x->s->doubt[0] && !t->runs) {
+        deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
+    }
+    /* If the lock was free, even the first result of the check is a proof. */
+    take_proof(x, a->holds && !t->has_waited && x->s->settings.doubt_ms && !x->s->doubt[0]);
+    mind_preference(x);
+}
+
+/* The other host may pass only because this one serves the address, so the check has to begin
+ * later. If this host has passed, too, the other one's result may also be from the time of the
+ * previous holder. */
+bool standing_is_outdone(const struct step *x, mono_ms began)
+{
+    const uint64_t trust_ms = x->s->doubt[0] ? 0 : x->s->settings.doubt_ms;
+
+    return x->s->settings.doubt_ms && x->t->outdone_at && began >= x->t->outdone_at + trust_ms;
+}
+
+void standing_step_outside(const struct step *x, const char *why)
+{
+    STEP_PRINT(x->s->unfit, "%s", why);
+    words_tell_unfit(x);
+    deadline_wake(&x->t->deadline);
+    x->t->returns = x->s->phase != PHASE_OUTSIDE;
+}
+
+void standing_fail(const struct step *x, const char *why)
+{
+    if (x->t->runs && x->now >= x->t->ran_at + PAUSE_MS_MAX) {
+        x->s->pause.last_ms = 0;
+    }
+    x->t->has_failed = true;
+    standing_step_outside(x, why);
+}
+
+void standing_return(const struct step *x)
+{
+    struct supervisor *s = x->s;
+
+    if (x->t->has_failed) {
+        (void)retry_later(&s->pause, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
+    } else if (s->outcome.code && !s->unfit[0]) {
+        STEP_NOTE(x, "%s", s->outcome.message);
+    }
+    s->told_waiting &= !x->t->started;
+    s->began = supervisor_has_program(s) ? x->now : s->began;
+    s->outcome = (struct outcome){0};
+}

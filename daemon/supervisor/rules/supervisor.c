@@ -1,0 +1,583 @@
+/* The phases. A step first takes its event, and then does what the phase needs. */
+#include "supervisor/rules/supervisor.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/minmax.h"
+#include "base/ttl.h"
+#include "supervisor/rules/standing.h"
+#include "supervisor/rules/words.h"
+
+enum { PREPARE_MS = 250 }; /* for a resource that needs its linger time of the claim to start */
+
+#define BIT(number) (1U << (unsigned)(number))
+
+static void enter(const struct step *x, enum phase next)
+{
+    static const unsigned edges[PHASE_DONE + 1] = {
+        [PHASE_OUTSIDE] = BIT(PHASE_WAITING) | BIT(PHASE_STOPPING),
+        [PHASE_WAITING] = BIT(PHASE_STARTING) | BIT(PHASE_STOPPING),
+        [PHASE_STARTING] = BIT(PHASE_ACTIVE) | BIT(PHASE_STOPPING),
+        [PHASE_ACTIVE] = BIT(PHASE_STOPPING),
+        [PHASE_STOPPING] = BIT(PHASE_RELEASING),
+        [PHASE_RELEASING] = BIT(PHASE_OUTSIDE) | BIT(PHASE_DONE),
+    };
+
+    rd_assert(edges[x->s->phase] & BIT(next));
+    x->s->phase = next;
+}
+
+static void begin_tenure(struct supervisor *s)
+{
+    s->tenure = (struct tenure){0};
+    s->has_to_wait = s->is_taken = s->told_missing = false;
+    s->missing[0] = 0;
+    s->retry = (struct retry){0};
+    deadline_init(&s->tenure.deadline, s->settings.grace_ms);
+    s->tenure.deadline.is_short = s->is_short;
+    for (uint32_t i = 0; !s->is_short && i < s->settings.resources_count; i++) {
+        const uint64_t linger_ms = s->settings.resources[i].linger_ms;
+        uint64_t *least_ms = &s->tenure.deadline.least_ms;
+
+        *least_ms = max_u64(*least_ms, linger_ms ? linger_ms + PREPARE_MS : 0);
+    }
+}
+
+void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now)
+{
+    rd_assert(settings->resources_count - 1 < SUPERVISOR_RESOURCES_MAX);
+    *s = (struct supervisor){.settings = *settings, .began = now};
+    s->is_short = settings->kind == &claim_of_lock && ttl_is_short(settings->ttl_ms);
+    begin_tenure(s);
+}
+
+/* ---- Ways into PHASE_STOPPING. The first reason counts ---- */
+
+static bool is_stopped(const struct supervisor *s)
+{
+    return s->phase >= PHASE_STOPPING;
+}
+
+static bool is_program(const struct step *x)
+{
+    return x->in->resource == x->s->settings.resources_count - 1;
+}
+
+/* True: the caller has to give the reason. A program whose children still end can be stopped,
+ * too. */
+static bool stop(const struct step *x)
+{
+    const bool has_program = x->t->resources[x->s->settings.resources_count - 1] != RESOURCE_DOWN;
+    const bool is_first = has_program ? !x->t->stopped_at : !is_stopped(x->s);
+
+    if (is_first && has_program) {
+        x->t->stopped_at = x->now;
+        x->t->ending = ENDING_STOPPED;
+    }
+    if (!is_stopped(x->s)) {
+        enter(x, PHASE_STOPPING);
+    }
+    return is_first;
+}
+
+/* Nothing is renewed any more. `why` is as for words_end_claim(). */
+static void lose(const struct step *x, const char *why)
+{
+    deadline_lose(&x->t->deadline);
+    if (stop(x)) {
+        words_end_claim(x, FATE_LOST, why);
+    }
+}
+
+/* It returns at once, to the end of the line. */
+static void give_way(const struct step *x, const char *why)
+{
+    if (stop(x)) {
+        STEP_NOTE(x, "giving way to a host whose check passes: %s", why);
+        x->t->ending = ENDING_CHECK_FAILED;
+        x->t->returns = true;
+    }
+}
+
+/* ---- Events of the process ---- */
+
+/* For a holder without CMD, a signal is the ordinary end, also during its start. */
+static void on_signal(const struct step *x)
+{
+    rd_assert(!supervisor_has_program(x->s));
+    (void)stop(x);
+    x->t->returns = false;
+    if (x->t->started && !x->s->settings.program) {
+        return;
+    }
+    x->s->outcome.signal = x->in->signal;
+    x->s->outcome.status = 128 + x->in->signal;
+}
+
+/* The copy may be older than the start of a resource, so each one that can be left is stopped
+ * (S4). */
+static void on_orphaned(const struct step *x)
+{
+    struct tenure *t = x->t;
+
+    t->lease = t->lease ? t->lease : x->in->answer.lease;
+    t->entered = t->entered ? t->entered : x->in->answer.revision;
+    t->started = x->s->settings.resources_count;
+    for (uint32_t i = 0; i < t->started; i++) {
+        const struct resource_traits *traits = &x->s->settings.resources[i];
+
+        t->resources[i] = traits->linger_ms || traits->outlasts_group ? RESOURCE_UP : RESOURCE_DOWN;
+    }
+    step_disconnect(x);
+    deadline_lose(&t->deadline);
+    (void)stop(x);
+    t->is_orphan = true;
+    t->returns = x->s->settings.stays = false;
+    t->ending = ENDING_DIED;
+}
+
+static void on_fitness(const struct step *x)
+{
+    rd_assert(x->s->phase <= PHASE_WAITING);
+    const struct fitness fitness = standing_take_fitness(x);
+
+    if (fitness.verdict == FITNESS_UNFIT &&
+        strncmp(fitness.why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
+        standing_step_outside(x, fitness.why);
+        if (x->s->phase == PHASE_WAITING) {
+            (void)stop(x);
+        }
+    } else if (fitness.verdict == FITNESS_FIT && x->s->phase == PHASE_OUTSIDE) {
+        x->s->unfit[0] = x->s->where[0] = 0;
+        deadline_wake(&x->t->deadline);
+        enter(x, PHASE_WAITING);
+    }
+}
+
+/* A longer grace makes SIGTERM earlier, which could end a claim while raftd is away. So the
+ * deadline gets it with the next answer. The next question has the new note. */
+static void on_reload(const struct step *x)
+{
+    const struct new_settings *next = &x->in->reload;
+
+    x->s->settings.grace_ms = next->grace_ms;
+    x->s->settings.doubt_ms = next->doubt_ms;
+    x->s->is_proven &= next->doubt_ms != 0;
+    x->t->value = next->has_new_value && x->t->lease ? VALUE_IS_NEW : x->t->value;
+    deadline_wake(&x->t->deadline);
+}
+
+static mono_ms wait_ends_at(const struct supervisor *s)
+{
+    return s->settings.wait_ms == UINT64_MAX ? UINT64_MAX : s->began + s->settings.wait_ms;
+}
+
+static void mind_wait(const struct step *x)
+{
+    const struct supervisor *s = x->s;
+    const bool has_tried =
+        s->settings.tries_once && (s->unfit[0] || (words_is_refused(s) && s->is_taken));
+
+    if (!has_tried) {
+        words_tell_waiting(x);
+    }
+    if ((has_tried || x->now >= wait_ends_at(s)) && stop(x)) {
+        words_waited_enough(x);
+    }
+}
+
+/* The enforcers do not depend on this timer. During a stop, only they mind the deadline: a late
+ * renewal still gives the program more of its grace. */
+static void on_timer(const struct step *x)
+{
+    if (x->s->phase <= PHASE_WAITING) {
+        mind_wait(x);
+    } else if (!is_stopped(x->s) && x->now >= deadline_term_at(&x->t->deadline)) {
+        lose(x, NULL);
+    }
+}
+
+/* ---- Events of the link. In PHASE_RELEASING, only the claim's `release` reads its
+ * troubles ---- */
+
+static void on_link_up(const struct step *x)
+{
+    rd_assert(x->s->link == LINK_OPENING);
+    x->s->link = LINK_OPEN;
+}
+
+static void on_link_down(const struct step *x)
+{
+    struct supervisor *s = x->s;
+    const struct trouble *trouble = &x->in->trouble;
+
+    if (s->phase == PHASE_RELEASING) {
+        return;
+    }
+    step_disconnect(x);
+    (void)retry_later(&s->retry, x->now, RETRY_MS, s->settings.kind->retry_ms_max);
+    STEP_PRINT(s->missing, "%s", trouble->text);
+    if (!trouble->may_pass && !supervisor_has_program(s) && stop(x)) {
+        words_fail(x, trouble);
+    }
+    if (x->t->deadline.fence && !(trouble->may_pass && s->settings.kind->outlasts_link)) {
+        lose(x, trouble->text);
+    }
+}
+
+static void take_verdict(const struct step *x, enum deadline_verdict verdict, bool is_shorter)
+{
+    if (verdict == DEADLINE_GOES_ON || is_shorter) {
+        (void)step_effect(x, EFFECT_DEADLINE);
+    }
+    if (verdict == DEADLINE_BEGINS) {
+        enter(x, PHASE_STARTING);
+    } else if (verdict == DEADLINE_LOST) {
+        lose(x, x->s->where);
+    }
+    if (x->t->deadline.fence && x->t->is_asked && stop(x)) {
+        words_end_claim(x, FATE_MOVED, "its holder was asked to step down");
+    }
+}
+
+static void mind_standing(const struct step *x)
+{
+    const struct supervisor *s = x->s;
+
+    if (s->is_drained && s->phase != PHASE_OUTSIDE && stop(x)) {
+        if (!supervisor_has_program(s)) {
+            standing_step_outside(x, standing_why_drained(s));
+        } else if (standing_is_paused_elsewhere(s)) {
+            words_end_claim(x, FATE_PAUSED, s->paused);
+        } else {
+            words_end_claim(x, FATE_MOVED, "its member is drained");
+        }
+    } else if (s->doubt[0] && !x->t->started && standing_is_outdone(x, x->now)) {
+        give_way(x, s->doubt);
+    }
+}
+
+/* A holder that is stopping finishes its stop. raftd is told at once, because the command waits. */
+static void mind_pause(const struct step *x)
+{
+    const struct supervisor *s = x->s;
+    struct tenure *t = x->t;
+
+    if (!t->deadline.fence || is_stopped(s) || t->is_paused == s->is_paused_here) {
+        return;
+    }
+    t->is_paused = s->is_paused_here;
+    t->runs &= t->is_paused;
+    t->ailment[0] = 0;
+    for (uint32_t i = 0; i < t->started; i++) {
+        if (s->settings.resources[i].is_watched) {
+            t->unready[i] = !t->is_paused;
+        }
+    }
+    (void)step_effect(x, EFFECT_PAUSE);
+    if (supervisor_has_program(s)) { /* otherwise this step may have the note of the start */
+        STEP_NOTE(x, "%s", t->is_paused ? s->paused : "the pause has ended");
+    }
+    deadline_wake(&t->deadline);
+}
+
+static void on_answer(const struct step *x)
+{
+    struct supervisor *s = x->s;
+    const struct deadline before = x->t->deadline;
+    enum deadline_verdict verdict = DEADLINE_NONE;
+
+    rd_assert(s->link == LINK_OPEN);
+    if (s->phase == PHASE_RELEASING) {
+        return;
+    }
+    if (!s->settings.kind->take(x, &verdict)) {
+        on_link_down(x);
+        return;
+    }
+    if (s->where[0]) {
+        s->missing[0] = 0;
+        s->told_missing = false;
+        s->retry.last_ms = 0;
+    }
+    take_verdict(x, verdict,
+                 before.fence && !before.lost && x->t->deadline.ends_at < before.ends_at);
+    mind_standing(x);
+    mind_pause(x);
+}
+
+/* ---- Events of resources ---- */
+
+/* raftd is told at once, so that no view says `held` for a service that is down. */
+static void take_ailment(const struct step *x, const char *why)
+{
+    if (!why[0] && x->t->ailing != x->in->resource) {
+        return;
+    }
+    x->t->ailing = x->in->resource;
+    if (strncmp(why, x->t->ailment, sizeof x->t->ailment - 1) != 0) {
+        STEP_PRINT(x->t->ailment, "%s", why);
+        /* Without the program, this step has the note of the start. */
+        if (supervisor_has_program(x->s) && !x->in->is_told) {
+            STEP_NOTE(x, "%s", why[0] ? why : "the units run");
+        }
+        deadline_wake(&x->t->deadline);
+    }
+}
+
+static void on_up(const struct step *x)
+{
+    enum resource_state *state = &x->t->resources[x->in->resource];
+    const bool was_ready = step_is_all_ready(x->t);
+
+    *state = *state == RESOURCE_STARTING ? RESOURCE_UP : *state;
+    if (x->t->is_paused && x->s->settings.resources[x->in->resource].is_watched) {
+        return;
+    }
+    x->t->unready[x->in->resource] = x->in->is_starting;
+    if (x->in->trouble.text) {
+        take_ailment(x, x->in->trouble.text);
+        /* another one may have had the reason */
+        if (x->t->runs && !was_ready && step_is_all_ready(x->t)) {
+            deadline_wake(&x->t->deadline);
+        }
+    }
+}
+
+/* The renewals continue, so the program has its whole grace. */
+static void on_failed(const struct step *x)
+{
+    const struct trouble *trouble = &x->in->trouble;
+    struct outcome *o = &x->s->outcome;
+
+    if (!stop(x)) {
+        return;
+    }
+    if (x->s->settings.stays || (!supervisor_has_program(x->s) && trouble->may_pass)) {
+        standing_fail(x, trouble->text);
+    } else if (!supervisor_has_program(x->s)) {
+        words_fail(x, trouble);
+    } else {
+        words_end_claim(x, FATE_GIVEN_UP, trouble->text);
+        o->code = trouble->is_routine ? trouble->code : o->code;
+        o->is_routine = trouble->is_routine;
+    }
+    x->t->ending = trouble->ending ? trouble->ending : x->t->ending;
+}
+
+static void on_ails(const struct step *x)
+{
+    if (!x->t->runs && standing_is_outdone(x, x->in->began)) {
+        give_way(x, x->in->trouble.text);
+    }
+}
+
+/* It stays in PHASE_STOPPING, and so the lock stays here (S3, S4). */
+static void on_stuck(const struct step *x)
+{
+    STEP_PRINT(x->t->stuck, "%s", x->in->trouble.text);
+    STEP_WARN(x, "stuck: %s. %s", x->t->stuck,
+              x->t->deadline.lost ? "The lock is lost, so another host may run beside it"
+                                  : "The lock stays here until that ends, or until raftctl evict");
+    deadline_wake(&x->t->deadline);
+}
+
+static void on_ends(const struct step *x)
+{
+    if (!is_stopped(x->s)) {
+        enter(x, PHASE_STOPPING);
+    }
+}
+
+static void on_expired(const struct step *x)
+{
+    lose(x, x->in->trouble.text);
+}
+
+/* The next renewal names no group, and is sent at once (S5). */
+static void on_escaped(const struct step *x)
+{
+    x->t->has_escaped = true;
+    deadline_wake(&x->t->deadline);
+}
+
+static void on_down(const struct step *x)
+{
+    struct tenure *t = x->t;
+
+    t->resources[x->in->resource] = RESOURCE_DOWN;
+    if (is_program(x) && !t->is_orphan) {
+        words_program_is_down(x);
+        t->ending = t->stopped_at ? t->ending : x->in->trouble.ending;
+    }
+    if (x->in->is_recorded && t->ending == ENDING_DIED) {
+        t->ending = ENDING_RELEASED;
+    }
+    on_ends(x);
+}
+
+/* ---- What each phase does after an event ---- */
+
+/* S3: this goes on while resources start and stop. Outside the line, the lease keeps the reason. */
+static bool renews(const struct supervisor *s)
+{
+    if (s->phase == PHASE_OUTSIDE) {
+        return s->unfit[0] && !s->settings.tries_once;
+    }
+    return s->phase < PHASE_RELEASING && !s->tenure.deadline.lost;
+}
+
+static mono_ms talk_at(const struct supervisor *s)
+{
+    if (!renews(s) || s->link == LINK_OPENING) {
+        return UINT64_MAX;
+    }
+    return s->link == LINK_OPEN ? deadline_due(&s->tenure.deadline) : s->retry.at;
+}
+
+static void talk(const struct step *x)
+{
+    if (x->now < talk_at(x->s) || (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
+                                   x->now >= wait_ends_at(x->s))) {
+        return;
+    }
+    if (x->s->link == LINK_CLOSED) {
+        step_connect(x);
+    } else {
+        deadline_asked(&x->t->deadline, x->now); /* S1 */
+        x->s->settings.kind->ask(x);
+    }
+}
+
+/* S2. A resource that lingers has to be gone or silent before the claim ends. */
+static bool has_time_for(const struct step *x, const struct resource_traits *traits)
+{
+    const struct deadline *d = &x->t->deadline;
+    const uint64_t linger_ms = d->is_short ? 2 * deadline_margin_ms(d) : traits->linger_ms;
+    const uint64_t needs_ms = traits->linger_ms ? linger_ms + PREPARE_MS / 2 : 0;
+
+    return x->now < deadline_term_at(d) && x->now + needs_ms <= d->ends_at;
+}
+
+static void start_next(const struct step *x)
+{
+    struct tenure *t = x->t;
+
+    if (t->started && t->resources[t->started - 1] != RESOURCE_UP) {
+        return;
+    }
+    if (supervisor_has_program(x->s)) {
+        enter(x, PHASE_ACTIVE);
+        deadline_ask_by(&t->deadline, t->is_paused ? 0 : UINT64_MAX);
+    } else if (has_time_for(x, &x->s->settings.resources[t->started])) {
+        rd_assert(t->deadline.fence && !t->deadline.lost && x->now < t->deadline.ends_at); /* S2 */
+        const uint32_t next = t->started++;
+
+        if (supervisor_has_program(x->s)) {
+            words_tell_start(x);
+        }
+        t->resources[next] = RESOURCE_STARTING;
+        step_effect(x, EFFECT_START)->resource = next;
+    }
+}
+
+/* raftd hears of it if a step-down waits for that. */
+static void notice_readiness(const struct step *x)
+{
+    if (!x->t->runs && step_is_all_ready(x->t)) {
+        x->t->runs = true;
+        x->t->ran_at = x->now;
+        deadline_ask_by(&x->t->deadline, x->t->is_awaited ? 0 : UINT64_MAX);
+    }
+}
+
+static void stop_next(const struct step *x)
+{
+    uint32_t left = x->t->started;
+
+    while (left && x->t->resources[left - 1] == RESOURCE_DOWN) {
+        left--;
+    }
+    if (!left) { /* S4 */
+        enter(x, PHASE_RELEASING);
+    } else if (x->t->resources[left - 1] != RESOURCE_STOPPING) {
+        x->t->resources[left - 1] = RESOURCE_STOPPING;
+        step_effect(x, EFFECT_STOP)->resource = left - 1;
+    }
+}
+
+static void release(const struct step *x)
+{
+    if (!x->s->settings.kind->release(x)) {
+        return;
+    }
+    step_disconnect(x);
+    x->t->returns |= x->s->settings.stays && x->s->outcome.status == SUPERVISOR_LOST;
+    enter(x, x->t->returns ? PHASE_OUTSIDE : PHASE_DONE);
+    if (x->t->returns) {
+        standing_return(x);
+        begin_tenure(x->s);
+    }
+}
+
+/* A dead contestant would block the line when its turn comes. So each place has a guardian. */
+static void guard_place(const struct step *x)
+{
+    if (x->s->phase <= PHASE_WAITING && x->s->guarded != x->t->entered) {
+        x->s->guarded = x->t->entered;
+        (void)step_effect(x, EFFECT_GUARD);
+    }
+}
+
+void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_event *in,
+                     struct supervisor_effects *out)
+{
+    static void (*const takers[])(const struct step *) = {
+        [EVENT_TIMER] = on_timer,       [EVENT_SIGNAL] = on_signal,
+        [EVENT_ORPHANED] = on_orphaned, [EVENT_FITNESS] = on_fitness,
+        [EVENT_LINK_UP] = on_link_up,   [EVENT_LINK_DOWN] = on_link_down,
+        [EVENT_ANSWER] = on_answer,     [EVENT_UP] = on_up,
+        [EVENT_FAILED] = on_failed,     [EVENT_ENDS] = on_ends,
+        [EVENT_EXPIRED] = on_expired,   [EVENT_ESCAPED] = on_escaped,
+        [EVENT_AILS] = on_ails,         [EVENT_STUCK] = on_stuck,
+        [EVENT_DOWN] = on_down,         [EVENT_RELOAD] = on_reload};
+    static void (*const duties[PHASE_DONE])(const struct step *) = {[PHASE_STARTING] = start_next,
+                                                                    [PHASE_ACTIVE] =
+                                                                        notice_readiness,
+                                                                    [PHASE_STOPPING] = stop_next,
+                                                                    [PHASE_RELEASING] = release};
+    const struct step x = {.s = s, .t = &s->tenure, .now = now, .in = in, .out = out};
+
+    rd_assert(s->phase != PHASE_DONE);
+    rd_assert(in->type < EVENT_UP || s->tenure.resources[in->resource] != RESOURCE_DOWN);
+    out->count = 0;
+    takers[in->type](&x);
+    for (enum phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
+        if (s->phase == phase) { /* it may lead into a later one */
+            duties[phase](&x);
+        }
+    }
+    talk(&x);
+    guard_place(&x);
+    rd_assert(!renews(s) || s->link != LINK_OPEN ||
+              now < deadline_due(&s->tenure.deadline)); /* S3 */
+}
+
+mono_ms supervisor_due(const struct supervisor *s)
+{
+    const mono_ms talks_at = talk_at(s);
+
+    if (s->phase <= PHASE_WAITING) {
+        const mono_ms tells_at = s->told ? UINT64_MAX : s->began + WORDS_SLOW_MS;
+        const mono_ms returns_at = s->pause.at ? s->pause.at : UINT64_MAX;
+
+        return mono_earlier(mono_earlier(talks_at, returns_at),
+                            mono_earlier(tells_at, wait_ends_at(s)));
+    }
+    if (s->phase == PHASE_RELEASING) {
+        return mono_earlier(s->tenure.release_by,
+                            s->link == LINK_CLOSED ? s->retry.at : UINT64_MAX);
+    }
+    return is_stopped(s) ? talks_at : mono_earlier(talks_at, deadline_term_at(&s->tenure.deadline));
+}

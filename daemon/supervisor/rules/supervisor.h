@@ -1,0 +1,166 @@
+/* supervisor.h - decides when the resources of `raftctl exec`, `lock` and `once` are up.
+ *
+ * They are up only under a *claim*: the leadership of the local node, or a lock. They start in
+ * their order, and stop in reverse. The last one is the program. docs/design/supervisor.md has the
+ * phases and the rules S1 to S5.
+ *
+ * Pure: events in, effects out, and the time is an argument. Threads: one. Ownership: plain data,
+ * so a guardian can continue with a copy. The texts of the settings are borrowed. */
+#ifndef RAFTD_SUPERVISOR_RULES_SUPERVISOR_H
+#define RAFTD_SUPERVISOR_RULES_SUPERVISOR_H
+
+#include <stddef.h>
+
+#include "supervisor/rules/deadline.h"
+#include "supervisor/rules/events.h"
+#include "supervisor/rules/retry.h"
+
+enum { /* exit statuses, see raftctl(1) */
+       SUPERVISOR_LOST = 75,
+       SUPERVISOR_WAITED = 124,
+       SUPERVISOR_FAILED = 125,
+};
+
+enum { SUPERVISOR_RESOURCES_MAX = 72 };
+
+enum phase {
+    PHASE_OUTSIDE,   /* this host could not hold the resources, or that is not known yet */
+    PHASE_WAITING,   /* for the claim */
+    PHASE_STARTING,  /* one resource after the other */
+    PHASE_ACTIVE,    /* all are up */
+    PHASE_STOPPING,  /* one resource after the other */
+    PHASE_RELEASING, /* all are down, and raftd is told */
+    PHASE_DONE,      /* `outcome` is final */
+};
+
+enum resource_state { RESOURCE_DOWN, RESOURCE_STARTING, RESOURCE_UP, RESOURCE_STOPPING };
+
+struct resource_traits { /* what ends it if raftctl is dead */
+    uint32_t linger_ms;  /* the kernel does, so long after the last process; 0: it ends with them.
+                          * With a short TTL, it also does at deadline_kill_at() */
+    bool outlasts_group; /* an empty control group proves nothing about it */
+    /* A pause ends the watch over it. Afterwards it is not ready until its next EVENT_UP */
+    bool is_watched;
+};
+
+struct claim_kind;
+extern const struct claim_kind claim_of_leadership, claim_of_lock;
+
+struct supervisor_settings {
+    const struct claim_kind *kind;
+    uint64_t ttl_ms; /* of a lock */
+    uint64_t grace_ms;
+    uint64_t wait_ms;   /* for the claim; UINT64_MAX: no limit */
+    bool tries_once;    /* the wait also ends when another client has the claim */
+    bool stays;         /* instead of an exit with 75, it returns to the line */
+    bool follows_start; /* a standby soon learns that the holder is no longer starting */
+    uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
+    uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
+    struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
+    uint32_t resources_count;
+    const char *program, *socket; /* for messages */
+    const char *absent;           /* why the program cannot be run now; NULL: it can */
+};
+
+struct tenure { /* all that belongs to one place in the line, and so to one fence */
+    struct deadline deadline;
+    uint64_t lease;   /* 0: none yet */
+    uint64_t entered; /* the revision at which its key was written; 0: not yet */
+    uint64_t term;    /* these three are from the last answer */
+    uint32_t node;
+    char cluster_id[64];
+    bool is_asked, is_awaited; /* as in struct answer */
+    bool is_served_elsewhere;  /* the same */
+    bool is_paused;     /* the lock is tied to this member, and the operator runs the service */
+    bool has_waited;    /* behind another holder */
+    bool is_replaced;   /* the lock is lost, and the next holder may be starting */
+    mono_ms fit_since;  /* in the line, and with the present result of the check */
+    mono_ms outdone_at; /* since then, and since its start, a better one waits; 0: none does */
+
+    enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value; /* of the key, after a reload */
+    bool told_value;                                          /* raftd has refused it */
+
+    enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
+    uint32_t started;                       /* the number of resources that were told to start */
+    bool unready[SUPERVISOR_RESOURCES_MAX]; /* it is up, and starts or restarts */
+    char ailment[256];                      /* why one of them does; "": no reason is known */
+    uint32_t ailing;                        /* the number of that one */
+    bool runs;                              /* all were ready, */
+    mono_ms ran_at;                         /* at this time */
+    char stuck[256];                        /* see EVENT_STUCK; "": it is not */
+    bool has_escaped;                       /* one has left the control group */
+    bool is_orphan;                         /* see EVENT_ORPHANED */
+    bool returns;                           /* to PHASE_OUTSIDE, after the release */
+    bool has_failed;                        /* and it pauses there */
+    mono_ms stopped_at; /* when the program was stopped against its will; 0: it was not */
+    enum ending ending;
+    mono_ms release_by;
+    bool has_sent_release; /* on this link */
+};
+
+struct outcome {
+    int code;   /* negative: an error with a message; 0: the program has ended by itself */
+    int status; /* the exit status */
+    int signal; /* raftctl has to end by this signal; 0: none */
+    uint32_t leader;
+    bool is_routine;
+    char message[SUPERVISOR_TEXT_SIZE];
+};
+
+struct supervisor { /* read only, outside this directory */
+    struct supervisor_settings settings;
+    enum phase phase;
+    struct tenure tenure;
+    struct outcome outcome;
+    mono_ms began;
+    bool is_short;    /* the lock's TTL was, before raftd raised it */
+    uint64_t guarded; /* the entry that the last EFFECT_GUARD was for */
+
+    enum { LINK_CLOSED, LINK_OPENING, LINK_OPEN } link;
+    bool has_stream;
+    struct retry retry;
+
+    /* What is known about the wait */
+    bool has_to_wait; /* raftd has answered no */
+    bool is_taken;    /* its last answer named another holder, or another node as the leader */
+    uint32_t leader;  /* 0: none is known */
+    char where[1024]; /* raftd's reason, as part of a sentence; "": none yet */
+    char missing[SUPERVISOR_TEXT_SIZE];                /* why raftd does not answer; "": it does */
+    bool told_missing, told_waiting, told_doubt, told; /* by a note; the last: by any */
+
+    /* Its standing (standing.h) */
+    char unfit[1024]; /* why this host stays outside; "": it does not */
+    char doubt[256];  /* as in the last EVENT_FITNESS; "": none */
+    bool is_proven;   /* its check has passed while it waited */
+    bool is_drained;
+    char paused[640]; /* as `pause` of the last answer; "": none */
+    bool is_paused_here;
+    struct retry pause; /* after a failure; `at` is 0 when it is over */
+};
+
+void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now);
+
+/* Not in PHASE_DONE. `out` is overwritten. */
+void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_event *in,
+                     struct supervisor_effects *out);
+
+/* When EVENT_TIMER is needed. It also has to follow each group of other events. */
+mono_ms supervisor_due(const struct supervisor *s);
+
+/* As keepalived calls it: MASTER, BACKUP or FAULT. NULL: it is changing. */
+const char *supervisor_role(const struct supervisor *s);
+/* One line for people: whether this host holds or waits, and why. */
+void supervisor_describe(const struct supervisor *s, char *text, size_t size);
+
+static inline const char *supervisor_program_name(const struct supervisor *s)
+{
+    return s->settings.program ? s->settings.program : "The holder";
+}
+
+/* Was the last resource told to start? From then on, the claim is never sought again. */
+static inline bool supervisor_has_program(const struct supervisor *s)
+{
+    return s->tenure.started == s->settings.resources_count;
+}
+
+#endif

@@ -1,0 +1,212 @@
+/* A step first takes its event, then does what the phase needs, and then looks if that is due. */
+#include "supervisor/rules/units/agenda.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "supervisor/rules/units/turn.h"
+
+enum {
+    SURVEY_MS = 30000,
+
+    TICK_MS = 250, /* for the limits of a holder */
+};
+
+void agenda_init(struct agenda *a, const struct agenda_settings *settings, bool has_leftovers)
+{
+    a->settings = *settings;
+    a->last.news = AGENDA_UNFIT;
+    a->team.is_open = has_leftovers;
+    a->phase = has_leftovers ? AGENDA_IS_STOPPING : AGENDA_STANDS_BY; /* U8: it kills at once */
+}
+
+void agenda_configure(struct agenda *a, const struct agenda_settings *settings)
+{
+    a->settings = *settings;
+}
+
+/* ---- Events ---- */
+
+/* If the gate has not opened since the last proof, that proof still holds. */
+static void on_order(const struct turn *x)
+{
+    const enum agenda_order order = x->in->order;
+
+    rd_assert(order != AGENDA_WAIT);
+    x->a->last = (struct agenda_report){.news = AGENDA_UNFIT};
+    if (order == AGENDA_START) {
+        hold_begin(x);
+    } else if (x->t->is_open || !team_is_at_rest(x->t)) {
+        stop_begin(x, order == AGENDA_KILL ? 0 : UINT64_MAX, true);
+    } else {
+        turn_do(x, CHORE_SEAL);
+        turn_do(x, CHORE_FORGET);
+        x->a->survey.listed = 0;
+        (void)turn_report(x, AGENDA_DOWN, "%s", "");
+        turn_enter(x, AGENDA_STANDS_BY);
+    }
+}
+
+static void on_looked(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    if (!a->is_looking) {
+        return;
+    }
+    const struct slot *missing = x->in->has_failed ? NULL : team_read(x->t, x->in->text);
+    a->is_looking = false;
+    a->silence[0] = 0;
+    if (!x->in->has_failed) {
+        a->look_ms[1] = a->look_ms[0];
+        a->look_ms[0] = x->now - a->asked_at;
+    }
+    (void)retry_later(&a->look, x->now,
+                      a->phase == AGENDA_STANDS_BY ? turn_pause_ms(a) : LOOK_MS_MIN,
+                      a->phase == AGENDA_IS_STOPPING ? LOOK_MS : turn_pause_ms(a));
+    if (missing) {
+        STEP_PRINT(a->silence, "systemctl show says nothing about %s", missing->name);
+    } else if (x->in->has_failed) {
+        turn_explain(x, "show", a->silence);
+    } else {
+        a->has_read = true;
+        a->seen_at = a->asked_at;
+        a->rounds = team_is_complete(x->t) ? 0 : a->rounds + 1;
+    }
+}
+
+static void on_acted(const struct turn *x)
+{
+    const enum chore_type action = x->a->action;
+
+    x->a->action = CHORE_NONE;
+    if (action == CHORE_NONE) { /* it was given up */
+        return;
+    }
+    if (action <= CHORE_RELOAD) {
+        survey_take(x, action);
+    } else if (x->a->phase == AGENDA_HOLDS) {
+        hold_take(x, action);
+    } else {
+        stop_take(x, action);
+    }
+}
+
+static void on_reloaded(const struct turn *x)
+{
+    survey_renew(x, true);
+}
+
+/* raftctl may be frozen. The guardian kills the services, but cannot stop a mount (U5). */
+static void on_sealed(const struct turn *x)
+{
+    rd_assert(agenda_is_open(x->a));
+    (void)turn_report(x, AGENDA_FAILED, AGENDA_KILLED "%s",
+                      x->in->text[0] ? x->in->text : AGENDA_TOO_LATE);
+    stop_begin(x, 0, true);
+}
+
+static void on_timer(const struct turn *x)
+{
+    if (x->now >= x->a->survey.at + SURVEY_MS && x->a->phase != AGENDA_IS_STOPPING &&
+        !x->a->is_looking) {
+        survey_renew(x, false);
+    }
+}
+
+/* ---- Looks ---- */
+
+/* While systemd starts or stops a unit, a look would only slow it down. */
+static mono_ms look_at(const struct agenda *a)
+{
+    if (a->is_looking) {
+        return UINT64_MAX;
+    }
+    if (a->action > CHORE_RELOAD) {
+        return mono_later(a->look.at, a->asked_at + turn_pause_ms(a));
+    }
+    const bool goes_on = !a->silence[0] && a->is_fresh && a->rounds < ROUNDS_MAX;
+    return goes_on && !team_is_complete(&a->team) ? 0 : a->look.at;
+}
+
+/* A question about a unit that is not loaded costs systemd milliseconds. So a companion that only
+ * rests or runs is left to the survey, and to its control group. */
+static bool matters(const struct agenda *a, const struct slot *s)
+{
+    if (a->phase == AGENDA_IS_STOPPING || s->may_run || s->is_passing) {
+        return true;
+    }
+    const bool shows_in_its_group = unit_is_daemon(&s->unit) || unit_is_job(&s->unit);
+    return s->has_stirred ||
+           (a->phase == AGENDA_HOLDS && (!shows_in_its_group || hold_watches(&a->team, s)));
+}
+
+static void look(const struct turn *x)
+{
+    if (x->now < look_at(x->a)) {
+        return;
+    }
+    TEAM_EACH (x->t, s) {
+        s->is_asked = s->is_wanted || team_is_named(x->t, s) || (s->is_guarded && matters(x->a, s));
+    }
+    x->a->is_looking = true;
+    x->a->asked_at = x->now;
+    turn_do(x, CHORE_LOOK);
+}
+
+void agenda_step(struct agenda *a, mono_ms now, const struct agenda_event *in,
+                 struct agenda_chores *out)
+{
+    static void (*const takers[])(const struct turn *) = {
+        [AGENDA_TIMER] = on_timer,   [AGENDA_ORDERED] = on_order,     [AGENDA_LOOKED] = on_looked,
+        [AGENDA_ACTED] = on_acted,   [AGENDA_RELOADED] = on_reloaded, [AGENDA_SEALED] = on_sealed,
+        [AGENDA_PAUSED] = hold_pause};
+    static void (*const works[])(const struct turn *) = {[AGENDA_STANDS_BY] = standby_work,
+                                                         [AGENDA_HOLDS] = hold_work,
+                                                         [AGENDA_IS_STOPPING] = stop_work};
+    const struct turn x = {.a = a, .t = &a->team, .now = now, .in = in, .out = out};
+    const enum agenda_phase phase = a->phase;
+
+    out->count = 0;
+    a->has_news = a->has_read;
+    a->is_fresh |= a->has_read;
+    a->has_read = false;
+    TEAM_EACH (x.t, s) {
+        s->has_stirred |= s->had_processes != s->unit.has_processes;
+    }
+    if (in->sight) {
+        installation_follow(&a->installation, in->sight, now);
+    }
+    takers[in->type](&x);
+    if (a->has_read) { /* the owner has yet to look at the groups that systemd has named */
+        return;
+    }
+    if (a->phase == phase) { /* otherwise a timer follows, after the report */
+        works[phase](&x);
+    }
+    if (a->phase == phase || !out->count) {
+        look(&x);
+    }
+    TEAM_EACH (x.t, s) {
+        s->had_processes = s->unit.has_processes;
+    }
+}
+
+mono_ms agenda_due(const struct agenda *a, mono_ms now)
+{
+    if (a->phase == AGENDA_IS_STOPPING) {
+        return mono_earlier(look_at(a), stop_due(a, now));
+    }
+    return mono_earlier(look_at(a), a->phase == AGENDA_HOLDS ? now + TICK_MS : UINT64_MAX);
+}
+
+struct fitness agenda_fitness(const struct agenda_report *last, mono_ms now)
+{
+    if (last->news == AGENDA_UNFIT && last->why[0]) {
+        return (struct fitness){FITNESS_UNFIT, last->why};
+    }
+    if (now >= last->until) {
+        return (struct fitness){FITNESS_UNFIT, AGENDA_NO_ANSWER};
+    }
+    return (struct fitness){.verdict = last->news == AGENDA_FIT ? FITNESS_FIT : FITNESS_UNKNOWN};
+}

@@ -1,0 +1,289 @@
+/* With the lock: the start, and whether the units work (U3, U9, U12 to U14). */
+#include <string.h>
+
+#include "base/human.h"
+#include "supervisor/rules/units/order.h"
+#include "supervisor/rules/units/turn.h"
+
+enum { ATTEMPTS_MAX = 5 };
+
+void hold_begin(const struct turn *x)
+{
+    turn_enter(x, AGENDA_HOLDS);
+    x->a->hold = (struct agenda_hold){.is_paused = x->in->is_paused};
+    x->t->is_open = false;
+    TEAM_EACH (x->t, s) {
+        s->is_started = false;
+    }
+}
+
+/* After a pause all begins anew, except that the gate is open already, and that a job has run. A
+ * failure from before the pause stands. */
+void hold_pause(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    if (a->phase != AGENDA_HOLDS || a->hold.has_failed) {
+        return;
+    }
+    a->last = (struct agenda_report){.news = AGENDA_UNFIT};
+    a->hold.is_paused = x->in->is_paused;
+    if (a->hold.is_paused) {
+        return;
+    }
+    a->hold = (struct agenda_hold){0};
+    a->began = x->now;
+    TEAM_EACH (x->t, s) {
+        s->is_started &= unit_is_job(&s->unit);
+    }
+    survey_renew(x, false);
+    turn_outdate(x);
+}
+
+#define FAIL(x, ...) ((x)->a->hold.has_failed = true, turn_report(x, AGENDA_FAILED, __VA_ARGS__))
+
+/* ---- The start ---- */
+
+/* systemctl has lost systemd, as in a daemon-reexec. The job goes on. */
+static bool is_cut_off(const char *output)
+{
+    static const char *const signs[] = {"Connection ", " connection ", " connect to ",
+                                        "not connected", "disconnected"};
+
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
+        if (strstr(output, signs[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A companion may fail, as it may at a boot. */
+static void take_start(const struct turn *x)
+{
+    struct agenda_hold *h = &x->a->hold;
+    const bool is_repeated =
+        x->in->has_failed && is_cut_off(x->in->text) && ++h->attempts < ATTEMPTS_MAX;
+    const bool is_awaited = h->has_reset && !h->is_paused; /* it is not from before a pause */
+    char why[UNIT_WHY_SIZE];
+
+    h->attempts = is_repeated ? h->attempts : 0;
+    turn_explain(x, "start", why);
+    TEAM_EACH (x->t, s) {
+        s->is_started |= s->is_picked && !is_repeated && is_awaited;
+        s->may_run |= s->is_picked;
+        if (s->is_picked && x->in->has_failed && !is_repeated && team_is_named(x->t, s) &&
+            is_awaited) {
+            (void)FAIL(x, "%s", why);
+        }
+    }
+    turn_outdate(x);
+}
+
+void hold_take(const struct turn *x, enum chore_type action)
+{
+    if (action == CHORE_START || action == CHORE_LAUNCH) {
+        take_start(x);
+    } else if (action != CHORE_RESET && x->in->has_failed) {
+        (void)FAIL(x, "%s", x->in->text);
+    }
+}
+
+/* A unit may have reached its limit of starts. */
+static void reset_failed(const struct turn *x)
+{
+    bool has_any = false;
+
+    TEAM_EACH (x->t, s) {
+        s->is_picked = s->is_guarded && unit_has_failed(&s->unit);
+        has_any |= s->is_picked;
+        life_begin(&s->life, &s->unit);
+    }
+    x->a->hold.has_reset = true;
+    if (has_any) {
+        turn_act(x, CHORE_RESET);
+    }
+}
+
+/* The gate opens only after systemd has answered, because a systemd that hangs could not prove a
+ * stop. True: all units were started. */
+static bool start_next(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    survey_list_groups(x);
+    if (a->action ||
+        (!a->is_fresh && (!a->team.is_open || !a->hold.has_reset || a->hold.attempts))) {
+        return false;
+    }
+    if (!a->hold.has_reset) {
+        reset_failed(x);
+    }
+    if (!a->action && !a->team.is_open) {
+        a->team.is_open = true;
+        turn_act(x, CHORE_OPEN);
+    }
+    const struct slot *first =
+        a->action || a->hold.is_up || a->hold.is_paused ? NULL : order_pick_start(x->t);
+    char why[UNIT_WHY_SIZE];
+    if (first && !unit_is_active(&first->unit) &&
+        installation_forbids(&a->installation, x->now, why)) {
+        FAIL(x, "%s", why)->was_stopped = true;
+        return false;
+    }
+    if (first) {
+        const bool is_awaited = team_is_named(x->t, first) || unit_is(&first->unit, ".socket") ||
+                                unit_is(&first->unit, ".automount");
+
+        TEAM_EACH (x->t, s) {
+            s->may_run |= s->is_picked;
+        }
+        turn_act(x, is_awaited ? CHORE_START : CHORE_LAUNCH);
+    }
+    return !a->action;
+}
+
+static void mind_start_time(const struct turn *x)
+{
+    const struct agenda *a = x->a;
+    const uint64_t limit_ms = a->settings.start_ms;
+    const struct slot *late = x->t->slots;
+
+    while (late->is_started && team_is_named(x->t, late + 1)) {
+        late++;
+    }
+    if (!a->team.is_open && x->now >= a->began + turn_patience_ms(a)) {
+        (void)FAIL(x, "%s", a->silence[0] ? a->silence : AGENDA_NO_ANSWER);
+    } else if (!a->hold.is_up && !a->hold.is_paused && limit_ms && x->now >= a->began + limit_ms) {
+        (void)FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,
+                   human_duration_text(limit_ms).text);
+    }
+}
+
+/* ---- Whether they work ---- */
+
+/* A unit without a process of its own, such as postgresql.service, works only if its parts do: the
+ * services that end with it, and that it starts or that are enabled as PartOf= it. */
+static bool is_part(const struct team *t, const struct slot *s)
+{
+    TEAM_EACH (t, whole) {
+        const unsigned relations = team_relation(t, s, whole);
+        const bool is_started = team_relation(t, whole, s) & RELATION_STARTS ||
+                                (s->is_started && !(relations & RELATION_STARTS));
+
+        if (team_is_named(t, whole) && unit_is_set_up(&whole->unit) && whole->is_started &&
+            is_started && relations & RELATION_ENDS_WITH) {
+            return unit_is_daemon(&s->unit);
+        }
+    }
+    return false;
+}
+
+bool hold_watches(const struct team *t, const struct slot *companion)
+{
+    return is_part(t, companion) || team_is_triggered(t, companion, "");
+}
+
+/* A client of a socket or an automount notices no difference. */
+static bool is_on_demand(const struct team *t, const struct slot *s)
+{
+    TEAM_EACH (t, trigger) {
+        const struct unit *u = &trigger->unit;
+
+        if (trigger->is_guarded && team_relation(t, trigger, s) & RELATION_TRIGGERS &&
+            unit_is_active(u) &&
+            (team_is_named(t, trigger) || unit_is(u, ".socket") || unit_is(u, ".automount"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A job may fail, and runs again at its next time. */
+static bool is_watched(const struct turn *x, const struct slot *s)
+{
+    const struct team *t = x->t;
+
+    if (!s->is_guarded || s->is_passing || unit_is_job(&s->unit) ||
+        team_is_triggered(t, s, ".timer")) {
+        return false;
+    }
+    if (team_is_named(t, s)) { /* with RestartMode=direct, its start outlasts a crash */
+        return s->is_started || (s->is_picked && x->a->action == CHORE_START && !s->may_run &&
+                                 !unit_is_down(&s->unit));
+    }
+    return x->a->hold.is_up ? hold_watches(t, s) : is_part(t, s);
+}
+
+/* A false condition ends a start with success, so only the state tells. */
+static struct life_verdict judge(const struct turn *x)
+{
+    struct life_verdict worst = {0}, verdict;
+    bool restarts = false;
+
+    TEAM_EACH (x->t, s) {
+        const struct life_rules rules = {.start_ms = x->a->settings.start_ms,
+                                         .stop_ms = x->a->settings.grace_ms,
+                                         .seen_at = x->a->seen_at,
+                                         .is_on_demand = is_on_demand(x->t, s),
+                                         .is_optional = !team_is_named(x->t, s)};
+
+        if (!is_watched(x, s)) {
+            continue;
+        }
+        life_judge(&s->life, &s->unit, &rules, x->now, &verdict);
+        restarts |= verdict.restarts;
+        worst = verdict.news > worst.news ? verdict : worst;
+        if (s->had_processes != s->unit.has_processes) {
+            turn_hurry(x);
+        }
+    }
+    worst.restarts = restarts;
+    return worst;
+}
+
+static void report(const struct turn *x, const struct life_verdict *v, bool is_started)
+{
+    struct agenda_hold *h = &x->a->hold;
+
+    if (v->news == LIFE_WAS_STOPPED) {
+        installation_note_stop(&x->a->installation);
+    }
+    if (v->news > LIFE_AILS) {
+        FAIL(x, "%s", v->why)->was_stopped = v->news == LIFE_WAS_STOPPED;
+    } else if (h->is_up || is_started) {
+        turn_report(x, AGENDA_UP, "%s", v->why)->restarts = v->restarts && h->is_up;
+        if (v->restarts && h->is_up && x->a->has_news && !turn_has(x, CHORE_REPORT)) {
+            turn_do(x, CHORE_REPORT);
+        }
+        h->is_up = true;
+    }
+}
+
+/* A systemd that does not answer is no failure while the services have processes: they may well
+ * work, and could not be stopped. */
+void hold_work(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    if (!a->hold.has_failed) {
+        mind_start_time(x);
+    }
+    if (a->hold.has_failed) {
+        return;
+    }
+    const bool is_started = start_next(x);
+    if (a->hold.is_paused) {
+        if (a->team.is_open && a->action != CHORE_OPEN) {
+            turn_report(x, AGENDA_UP, "%s", "")->is_paused = a->hold.is_up = true;
+        }
+    } else if (!a->hold.has_failed &&
+               (a->hold.is_up || (a->is_fresh && a->team.is_open && a->hold.has_reset))) {
+        const struct life_verdict verdict = judge(x);
+
+        report(x, &verdict, is_started);
+    }
+    if (a->hold.is_up && !a->hold.has_failed) {
+        (void)survey_tend(x);
+    }
+}

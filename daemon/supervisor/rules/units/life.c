@@ -1,0 +1,167 @@
+#include "supervisor/rules/units/life.h"
+
+#include <string.h>
+
+#include "base/human.h"
+#include "base/minmax.h"
+#include "supervisor/rules/step.h"
+
+enum {
+    EMPTY_MS = 500,      /* for systemd to notice that an active service has no process */
+    LASTS_MS = 5000,     /* after a crash, a run counts as good from this age */
+    PATIENCE_MS = 20000, /* for systemd's restarts to give such a run */
+    CRASHES_MAX = 3,
+    FORGIVEN_MS = 60000, /* a run of this length forgives earlier crashes */
+};
+
+static enum life_state state_of(const struct unit *u)
+{
+    if (unit_awaits_restart(u)) {
+        return LIFE_WAITS;
+    }
+    if (!unit_is_active(u)) {
+        const bool stops = strcmp(u->active, "deactivating") == 0;
+
+        return unit_is_down(u) ? LIFE_DOWN : stops ? LIFE_STOPS : LIFE_STARTS;
+    }
+    if (unit_is_daemon(u) && !u->has_processes) {
+        return LIFE_EMPTY;
+    }
+    return strstr(u->freezer, "frozen") ? LIFE_FROZEN : LIFE_RUNS;
+}
+
+/* Some programs exit with 0 after a while, so that systemd starts them afresh. */
+static void count_end(struct life *l, const struct unit *u, mono_ms now)
+{
+    const bool is_crash = strcmp(u->result, "success") != 0;
+
+    l->ended_at = l->ended_at ? l->ended_at : now;
+    l->is_suspect = is_crash || !l->has_lasted;
+    l->has_lasted = false;
+    l->crashed_at = l->crashes ? l->crashed_at : now;
+    l->crashes += is_crash;
+    STEP_PRINT(l->result, "%s%s%s", is_crash ? " (" : "", is_crash ? u->result : "",
+               is_crash ? ")" : "");
+}
+
+static void count_run(struct life *l, mono_ms seen_at)
+{
+    l->has_lasted = seen_at >= l->since + LASTS_MS;
+    l->ended_at = l->has_lasted || !l->is_suspect ? 0 : l->ended_at;
+    l->has_worked |= !l->ended_at;
+    l->crashes = seen_at >= l->since + FORGIVEN_MS ? 0 : l->crashes;
+}
+
+/* True: it has ended since the last report, and systemd restarts it or has done so. A restart by
+ * hand sets the number of restarts to 0. */
+static bool follow(struct life *l, const struct unit *u, mono_ms seen_at, mono_ms now)
+{
+    const enum life_state state = state_of(u);
+    const bool is_new = state != l->state || strcmp(l->invocation, u->invocation) != 0;
+    const bool was_missed =
+        l->state != LIFE_WAITS && u->restarts[0] > '0' && strcmp(l->restarts, u->restarts) != 0;
+    const bool has_ended = state == LIFE_WAITS ? is_new : was_missed;
+
+    if (has_ended) {
+        count_end(l, u, now);
+    }
+    l->state = state;
+    l->since = is_new ? now : l->since;
+    memcpy(l->invocation, u->invocation, sizeof l->invocation);
+    memcpy(l->restarts, u->restarts, sizeof l->restarts);
+    if (state == LIFE_RUNS) {
+        count_run(l, seen_at);
+    }
+    return has_ended;
+}
+
+void life_begin(struct life *l, const struct unit *u)
+{
+    *l = (struct life){0};
+    if (unit_is_active(u)) {
+        memcpy(l->restarts, u->restarts, sizeof l->restarts);
+    }
+}
+
+#define SAY(out, what, ...) ((out)->news = (what), STEP_PRINT((out)->why, __VA_ARGS__))
+
+static void judge_down(struct life *l, const struct unit *u, const struct life_rules *rules,
+                       struct life_verdict *out)
+{
+    const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
+
+    if (unit_has_failed(u) || (!l->has_worked && !may_idle && !rules->is_optional)) {
+        SAY(out, LIFE_HAS_FAILED, "%s is %s (%s): see systemctl status %s", u->id, u->active,
+            u->result, u->id);
+    } else if (l->has_worked && !rules->is_on_demand) {
+        SAY(out, LIFE_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id, u->id);
+    }
+    l->ended_at = 0;
+}
+
+/* A run that is under way always gets its chance. */
+static void judge_restarts(const struct life *l, const struct unit *u,
+                           const struct life_rules *rules, mono_ms now, struct life_verdict *out)
+{
+    const uint64_t patience_ms = max_u64(PATIENCE_MS, rules->start_ms);
+    const mono_ms since = l->crashes >= CRASHES_MAX ? l->crashed_at : l->ended_at;
+
+    if (now >= since + patience_ms) {
+        SAY(out, LIFE_HAS_FAILED, "%s has not stayed up for %s%s: see systemctl status %s", u->id,
+            human_duration_text(now - since).text, l->result, u->id);
+    }
+}
+
+static void judge_time(const struct life *l, const struct unit *u, const struct life_rules *rules,
+                       mono_ms now, struct life_verdict *out)
+{
+    const uint64_t age_ms = now - l->since;
+
+    if (l->state == LIFE_STARTS && rules->start_ms && age_ms >= rules->start_ms) {
+        SAY(out, LIFE_HAS_FAILED, "%s has not started within %s (see --check-start)", u->id,
+            human_duration_text(rules->start_ms).text);
+    } else if (l->state == LIFE_STOPS && age_ms >= max_u64(rules->stop_ms, PATIENCE_MS)) {
+        SAY(out, LIFE_HAS_FAILED, "%s has been stopping for %s (see --grace)", u->id,
+            human_duration_text(age_ms).text);
+    } else if (l->state == LIFE_EMPTY && rules->seen_at >= l->since + EMPTY_MS) {
+        SAY(out, LIFE_HAS_FAILED, "%s is active, but has no process that could be killed", u->id);
+    } else if (l->state == LIFE_EMPTY && !rules->is_on_demand && age_ms >= PATIENCE_MS) {
+        SAY(out, LIFE_HAS_FAILED, "%s has no process, and systemd does not answer", u->id);
+    }
+}
+
+/* systemd usually says within milliseconds why a service has no process. */
+static bool is_excused(const struct life *l, const struct life_rules *rules, mono_ms now)
+{
+    if (rules->is_on_demand) {
+        return l->state != LIFE_FROZEN;
+    }
+    return l->state == LIFE_EMPTY && l->has_worked && now < l->since + EMPTY_MS / 2;
+}
+
+void life_judge(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
+                struct life_verdict *out)
+{
+    static const char *const troubles[LIFE_DOWN + 1] = {[LIFE_STARTS] = "is starting",
+                                                        [LIFE_STOPS] = "is stopping",
+                                                        [LIFE_EMPTY] = "has no process",
+                                                        [LIFE_FROZEN] = "is frozen"};
+    const bool is_other = l->invocation[0] && strcmp(l->invocation, u->invocation) != 0;
+    const bool has_ended = follow(l, u, rules->seen_at, now);
+
+    *out = (struct life_verdict){
+        .restarts = !rules->is_on_demand &&
+                    (is_other ||
+                     (l->state != LIFE_RUNS && l->state != LIFE_DOWN && l->state != LIFE_FROZEN))};
+    if (l->state == LIFE_DOWN) {
+        judge_down(l, u, rules, out);
+    } else if (l->ended_at) {
+        SAY(out, LIFE_AILS, "%s has ended%s, and systemd restarts it", u->id, l->result);
+    } else if (troubles[l->state] && !is_excused(l, rules, now)) {
+        SAY(out, LIFE_AILS, "%s %s", u->id, troubles[l->state]);
+    }
+    if (l->ended_at && (has_ended || l->state == LIFE_WAITS)) {
+        judge_restarts(l, u, rules, now, out);
+    }
+    judge_time(l, u, rules, now, out);
+}

@@ -1,0 +1,200 @@
+#include "supervisor/rules/units/order.h"
+
+#include <string.h>
+
+#include "supervisor/rules/step.h"
+
+#define BIT(number) (1U << (unsigned)(number))
+
+/* ---- For systemd's own starts and stops. The bit after the named units is for raftd-lock@ ---- */
+
+static bool lists(const char *list, const char *name)
+{
+    for (const char *at = strstr(list, name); at; at = strstr(at + 1, name)) {
+        const char end = at[strlen(name)];
+
+        if ((at == list || at[-1] == ' ' || at[-1] == '\n') && (!end || end == '\n')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The list lacks a unit that is not loaded and has only its own Before=. */
+static bool is_listed(const struct unit *u, const char *list)
+{
+    for (struct unit_relation relation = {0}; unit_next_relation(u, &relation);) {
+        if (relation.from & RELATION_AFTER && lists(list, relation.other)) {
+            return true;
+        }
+    }
+    return lists(list, u->id);
+}
+
+void order_read(struct team *t, struct slot *s, const char *list)
+{
+    char own[UNIT_PATH_SIZE];
+
+    STEP_PRINT(own, "raftd-lock@%s.service", t->host.lock);
+    if (!list) { /* what was known is better than no order */
+        s->earlier = s->is_ordered ? s->earlier : ~0U;
+        s->is_ordered = false;
+        return;
+    }
+    s->is_ordered = true;
+    s->earlier = lists(list, own) ? BIT(t->named) : 0;
+    for (uint32_t i = 0; i < t->named; i++) {
+        s->earlier |= is_listed(&t->slots[i].unit, list) ? BIT(i) : 0;
+    }
+}
+
+/* Adds the order, unless it would make a circle. `earlier` is transitive. */
+static bool put_after(uint32_t *earlier, uint32_t count, uint32_t second, uint32_t first)
+{
+    if (earlier[first] & BIT(second)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (i == second || earlier[i] & BIT(second)) {
+            earlier[i] |= earlier[first] | BIT(first);
+        }
+    }
+    return true;
+}
+
+/* A unit comes after all earlier ones, because systemd orders only units that both have a job. If
+ * that is not possible, raftd-lock@ stops first at a shutdown, and raftctl keeps the order. */
+void order_plan(struct team *t)
+{
+    uint32_t earlier[TEAM_NAMED_MAX] = {0};
+    bool is_whole = true, follows_lock = false;
+
+    for (uint32_t i = 0; i < t->named; i++) {
+        earlier[i] = t->slots[i].earlier;
+        follows_lock |= (earlier[i] & BIT(t->named)) != 0;
+    }
+    for (uint32_t i = 0; i < t->named; i++) {
+        struct slot *s = &t->slots[i];
+
+        s->after = 0;
+        for (uint32_t first = 0; first < i; first++) {
+            s->after |= put_after(earlier, t->named, i, first) ? BIT(first) : 0;
+        }
+        is_whole &= s->after == BIT(i) - 1;
+    }
+    t->precedes_lock = !is_whole && !follows_lock;
+}
+
+bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE])
+{
+    for (uint32_t i = 0; team_is_named(t, s) && !t->precedes_lock && t->slots + i < s; i++) {
+        const char *first = t->slots[i].unit.id;
+
+        if (!(s->after & BIT(i)) && t->slots[i].is_ordered && strcmp(first, s->unit.id) != 0) {
+            step_print(why, UNIT_WHY_SIZE,
+                       "systemd orders %s after %s, so a shutdown does not keep the order of the "
+                       "file. Swap the two lines, or change the units",
+                       first, s->unit.id);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Starts ---- */
+
+/* It would run if it had no gate, as an enabled unit does. A target has a job during the boot. */
+static bool is_enabled(const struct team *t, const struct slot *s)
+{
+    TEAM_EACH (t, other) {
+        if (other->is_read && !other->is_guarded && team_relation(t, other, s) & RELATION_STARTS &&
+            (unit_is_active(&other->unit) || other->unit.job[0])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* 0: raftctl does not start it. systemd refuses a socket whose service runs already. */
+static uint32_t start_rank(const struct team *t, const struct slot *s)
+{
+    const struct unit *u = &s->unit;
+
+    if (!s->is_guarded || s->is_started) {
+        return 0;
+    }
+    if (team_is_named(t, s)) {
+        const bool is_job = unit_is_job(u) || team_is_triggered(t, s, ".timer");
+
+        return is_job ? 0 : 2 + (uint32_t)(s - t->slots);
+    }
+    if (!is_enabled(t, s)) {
+        return 0;
+    }
+    return unit_is(u, ".socket") || unit_is(u, ".automount") ? 1 : 2 + TEAM_NAMED_MAX;
+}
+
+struct slot *order_pick_start(struct team *t)
+{
+    struct slot *first = NULL;
+
+    TEAM_EACH (t, s) {
+        if (start_rank(t, s) && (!first || start_rank(t, s) < start_rank(t, first))) {
+            first = s;
+        }
+    }
+    TEAM_EACH (t, s) {
+        s->is_picked = first && start_rank(t, s) == start_rank(t, first);
+    }
+    return first;
+}
+
+/* ---- Stops ---- */
+
+/* Between named units only the file counts. */
+static bool stops_before(const struct team *t, const struct slot *s, const struct slot *other)
+{
+    if (team_is_named(t, s) && team_is_named(t, other)) {
+        return s > other;
+    }
+    if (unit_accepts(&other->unit) && s->is_passing) { /* or new ones would keep coming */
+        return false;
+    }
+    if (team_relation(t, s, other) & RELATION_AFTER ||
+        team_relation(t, other, s) & RELATION_AFTER) {
+        return team_relation(t, s, other) & RELATION_AFTER;
+    }
+    return team_relation(t, s, other) & RELATION_ENDS_WITH &&
+           !(team_relation(t, other, s) & RELATION_ENDS_WITH);
+}
+
+static bool has_to_wait(const struct team *t, const struct slot *s, const bool *is_left)
+{
+    TEAM_EACH (t, other) {
+        if (other != s && is_left[other - t->slots] && stops_before(t, other, s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The file and the units can make a circle. Then the last named unit begins. */
+struct slot *order_pick_stop(struct team *t,
+                             bool (*is_left)(const struct team *t, const struct slot *s))
+{
+    struct slot *first = NULL, *last = NULL;
+    bool left[TEAM_MAX] = {false};
+
+    TEAM_EACH (t, s) {
+        left[s - t->slots] = is_left(t, s);
+    }
+    TEAM_EACH (t, s) {
+        s->is_picked = left[s - t->slots] && !has_to_wait(t, s, left);
+        first = first || !s->is_picked ? first : s;
+        last = left[s - t->slots] && (!last || team_is_named(t, s)) ? s : last;
+    }
+    if (!first && last) {
+        last->is_picked = true;
+    }
+    return first ? first : last;
+}

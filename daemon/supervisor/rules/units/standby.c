@@ -1,0 +1,97 @@
+/* Without the lock: the gates are in place, and no guarded unit runs (U1, U2, U13). */
+#include "supervisor/rules/units/turn.h"
+
+/* A job alone is harmless behind a closed gate. At a boot, it may wait for a long time. */
+static bool is_stray(const struct slot *s)
+{
+    const struct unit *u = &s->unit;
+
+    return s->is_guarded && (!unit_is_at_rest(u) || u->has_processes);
+}
+
+/* Units that ran before the lock had them get their time to stop. */
+static bool stop_strays(const struct turn *x, bool was_gated)
+{
+    TEAM_EACH (x->t, s) {
+        if (!is_stray(s) || s->was_gated != was_gated || x->a->settings.is_dry) {
+            continue;
+        }
+        if (was_gated) {
+            TURN_WARN(x,
+                      "%s has started although this host does not hold the lock, so it is killed. "
+                      "See what overrides its gate: systemctl cat %s",
+                      s->unit.id, s->unit.id);
+        } else {
+            TURN_WARN(x, "%s runs without the lock, so it is stopped", s->unit.id);
+        }
+        stop_begin(x, was_gated ? 0 : x->now + x->a->settings.grace_ms, false);
+        return true;
+    }
+    return false;
+}
+
+static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_WHY_SIZE])
+{
+    const char *id = s->unit.id;
+
+    if (team_is_named(x->t, s) && team_refuses(x->t, s, why)) {
+        return true;
+    }
+    if (x->a->settings.is_dry) {
+        return false;
+    }
+    if (team_is_named(x->t, s) && unit_has_failed_to_stop(&s->unit)) {
+        step_print(why, UNIT_WHY_SIZE, FAILED_TO_STOP, id, id);
+        return true;
+    }
+    step_print(why, UNIT_WHY_SIZE, "systemd does not apply the gate of %s: see systemctl cat %s",
+               id, id);
+    return team_needs_gate(s) && !team_has_gate(x->t, s);
+}
+
+static void judge(const struct turn *x)
+{
+    char why[UNIT_WHY_SIZE];
+
+    if (x->a->survey.trouble[0]) {
+        (void)turn_report(x, AGENDA_UNFIT, "%s", x->a->survey.trouble);
+        return;
+    }
+    if (installation_forbids(&x->a->installation, x->now, why)) {
+        (void)turn_report(x, AGENDA_UNFIT, "%s", why);
+        return;
+    }
+    TEAM_EACH (x->t, s) {
+        if (is_unfit(x, s, why)) {
+            (void)turn_report(x, AGENDA_UNFIT, "%s", why);
+            return;
+        }
+    }
+    TEAM_EACH (x->t, s) {
+        s->was_gated = team_needs_gate(s);
+    }
+    (void)turn_report(x, AGENDA_FIT, "%s", "");
+}
+
+/* Each look is answered with a report, so raftctl notices when systemd or the steward hangs. */
+void standby_work(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    if (a->has_news) { /* the last verdict stands until the survey has ended */
+        (void)turn_report(x, a->last.news == AGENDA_FIT ? AGENDA_FIT : AGENDA_UNFIT, "%s",
+                          a->last.why);
+        a->survey.gated = 0; /* a gate may have been deleted */
+        a->needs_verdict = true;
+    } else if (x->in->type == AGENDA_LOOKED && a->silence[0] &&
+               (a->last.news != AGENDA_FIT || x->now >= a->seen_at + turn_patience_ms(a))) {
+        (void)turn_report(x, AGENDA_UNFIT, "%s", a->silence);
+    }
+    if (a->is_fresh && !a->survey.is_foreign && stop_strays(x, true)) {
+        return;
+    }
+    if (survey_tend(x) && (a->survey.is_foreign || !stop_strays(x, false)) && a->needs_verdict) {
+        a->needs_verdict = false;
+        judge(x);
+    }
+}

@@ -1,0 +1,295 @@
+/* The stop, and its proof (U4, U5, U6). A *round* tells each unit that is left to stop, and ends
+ * with a look. */
+#include <string.h>
+
+#include "base/check.h"
+#include "supervisor/rules/units/order.h"
+#include "supervisor/rules/units/turn.h"
+
+enum {
+    LEFTOVERS_MS = 2000, /* for processes that a stopped service has left */
+    HANDLERS_MS = 10000, /* for a unit of OnFailure= to send its message */
+    SET_UP_MS = 5000,    /* for a start that only ExecStop= can undo */
+    USERS_MS = 500,      /* from SIGTERM to SIGKILL for the processes that keep a mount busy */
+    STUCK_MS = 1000,     /* of rounds without a proof. After that, the stop still goes on */
+};
+
+static void begin_round(const struct turn *x)
+{
+    x->a->stop.is_judged = false;
+    TEAM_EACH (x->t, s) {
+        s->told_at = 0;
+    }
+}
+
+void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered)
+{
+    turn_enter(x, AGENDA_IS_STOPPING);
+    x->a->stop = (struct agenda_stop){.is_ordered = is_ordered, .kill_at = kill_at};
+    begin_round(x);
+    turn_do(x, CHORE_CLOSE);
+}
+
+/* ---- What is left ---- */
+
+static bool is_left(const struct team *t, const struct slot *s)
+{
+    const struct unit *u = &s->unit;
+
+    return s->is_guarded && (s->may_run || !unit_is_down(u) || u->has_processes ||
+                             (team_is_named(t, s) && unit_has_failed_to_stop(u)));
+}
+
+static bool is_untold(const struct team *t, const struct slot *s)
+{
+    return is_left(t, s) && !s->told_at;
+}
+
+static bool is_untold_work(const struct team *t, const struct slot *s)
+{
+    return is_untold(t, s) && !s->is_handler;
+}
+
+/* The one that should have stopped first; NULL: none. */
+static struct slot *find_left(const struct turn *x)
+{
+    return order_pick_stop(x->t, is_left);
+}
+
+/* ---- A round ---- */
+
+static void tell(const struct turn *x, enum agenda_news news, const char *id, const char *what)
+{
+    if (x->a->stop.is_ordered) {
+        (void)turn_report(x, news, "%s%s", id, what);
+    } else {
+        (void)turn_report(x, AGENDA_UNFIT, "%s%s", id,
+                          news == AGENDA_STOPS ? " is being stopped" : what);
+    }
+}
+
+/* The processes that a service leaves behind would keep a mount busy. */
+static bool awaits_leftovers(const struct turn *x)
+{
+    bool waits = false, kills = false;
+
+    TEAM_EACH (x->t, s) {
+        const bool is_awaited =
+            s->told_at && s->unit.has_processes && x->now < s->told_at + 2 * (mono_ms)LEFTOVERS_MS;
+
+        s->is_picked = is_awaited && x->now >= s->told_at + LEFTOVERS_MS;
+        kills |= s->is_picked;
+        waits |= is_awaited;
+    }
+    if (kills && (x->now >= x->a->stop.sweep_at || turn_has(x, CHORE_KILL))) {
+        x->a->stop.sweep_at = x->now + SWEEP_MS;
+        turn_do(x, CHORE_KILL_PICKED);
+    }
+    return waits;
+}
+
+/* systemd runs no ExecStop= if it interrupts the start. */
+static bool awaits_set_up(const struct turn *x)
+{
+    TEAM_EACH (x->t, s) {
+        const struct unit *u = &s->unit;
+
+        if (s->is_guarded && unit_needs_its_stop(u) &&
+            (s->may_run || strcmp(u->active, "activating") == 0)) {
+            return x->now < mono_earlier(x->a->began + SET_UP_MS, x->a->stop.kill_at);
+        }
+    }
+    return false;
+}
+
+static bool spares_handlers(const struct turn *x)
+{
+    const struct agenda_stop *p = &x->a->stop;
+
+    return p->is_ordered && x->now < p->kill_at && !p->is_sealed;
+}
+
+/* False: all were told. */
+static bool stop_next(const struct turn *x)
+{
+    const struct slot *first =
+        order_pick_stop(x->t, spares_handlers(x) ? is_untold_work : is_untold);
+
+    if (first && !x->a->stop.is_stuck) {
+        tell(x, AGENDA_STOPS, first->unit.id, " has not stopped");
+    }
+    if (first && first->is_handler && x->a->stop.handlers_at && !x->a->stop.resists_since) {
+        TURN_WARN(x, "%s has not ended by itself, so it is stopped", first->unit.id);
+    }
+    if (first) {
+        turn_act(x, CHORE_STOP);
+    }
+    return first;
+}
+
+void stop_take(const struct turn *x, enum chore_type action)
+{
+    if (action == CHORE_STOP) {
+        const struct retry pace = x->a->look;
+
+        TEAM_EACH (x->t, s) {
+            s->told_at = s->is_picked ? x->now : s->told_at;
+        }
+        turn_outdate(x);
+        x->a->look.last_ms = pace.last_ms;
+    } else {
+        STEP_PRINT(x->a->stop.users, "%s", x->in->text);
+    }
+    if (action == CHORE_KILL_USERS && x->in->text[0] && !x->a->stop.is_stuck) {
+        turn_hurry(x);
+    }
+}
+
+/* ---- The end of a round ---- */
+
+static bool is_stuck(const struct turn *x)
+{
+    struct agenda_stop *p = &x->a->stop;
+
+    p->resists_since = p->resists_since ? p->resists_since : x->now;
+    p->is_stuck =
+        x->now >= p->resists_since + STUCK_MS + (x->a->settings.ends_users ? 4 * USERS_MS : 0);
+    return p->is_stuck;
+}
+
+static void tell_stuck(const struct turn *x, const struct unit *u)
+{
+    const struct agenda_stop *p = &x->a->stop;
+    char why[UNIT_WHY_SIZE];
+
+    if (unit_has_failed_to_stop(u)) {
+        STEP_PRINT(why, FAILED_TO_STOP, u->id, u->id);
+    } else if (p->mount && u == &p->mount->unit && p->users[0]) {
+        STEP_PRINT(why, "%s is %s, and is used by %s", u->id, u->active, p->users);
+    } else {
+        STEP_PRINT(why, "%s is %s%s", u->id, u->active,
+                   u->has_processes ? ", and has processes"
+                   : u->job[0]      ? ", and has a job"
+                                    : "");
+    }
+    tell(x, AGENDA_STUCK, why, "");
+}
+
+static void mind_users(const struct turn *x, const struct slot *mount)
+{
+    struct agenda_stop *p = &x->a->stop;
+
+    if (p->mount != mount) {
+        p->mount = mount;
+        p->busy_since = x->now;
+        p->users[0] = 0;
+    }
+    const bool kills = x->now >= mono_earlier(p->busy_since + USERS_MS, p->kill_at);
+
+    turn_pick(x, mount);
+    if (!x->a->settings.ends_users || (!kills && p->users[0])) {
+        turn_act(x, CHORE_NAME_USERS);
+    } else {
+        turn_act(x, kills ? CHORE_KILL_USERS : CHORE_END_USERS);
+    }
+}
+
+static void prove(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    rd_assert(a->is_fresh && !find_left(x) && a->stop.is_sealed); /* U6 */
+    turn_do(x, CHORE_FORGET);
+    if (a->stop.is_ordered) {
+        (void)turn_report(x, AGENDA_DOWN, "%s", "");
+    }
+    a->team.is_open = false;
+    a->survey.listed = 0;
+    turn_enter(x, AGENDA_STANDS_BY);
+}
+
+/* A handler may have started until now, so the proof needs another look. True: it does not. */
+static bool seal(const struct turn *x)
+{
+    bool has_handlers = false;
+
+    TEAM_EACH (x->t, s) {
+        has_handlers |= s->is_handler;
+    }
+    x->a->stop.is_sealed = true;
+    turn_do(x, CHORE_SEAL);
+    if (has_handlers) {
+        turn_outdate(x);
+    }
+    return !has_handlers;
+}
+
+static bool is_work(const struct team *t, const struct slot *s)
+{
+    return is_left(t, s) && !s->is_handler;
+}
+
+static void judge(const struct turn *x)
+{
+    struct agenda_stop *p = &x->a->stop;
+    const struct slot *work = order_pick_stop(x->t, is_work);
+
+    if (!work && !p->is_sealed) {
+        p->handlers_at = p->handlers_at ? p->handlers_at : x->now + HANDLERS_MS;
+        if ((find_left(x) && spares_handlers(x) && x->now < p->handlers_at) || !seal(x)) {
+            return;
+        }
+    }
+    const struct slot *left = find_left(x);
+    if (!left) {
+        prove(x);
+        return;
+    }
+    p->is_judged = true;
+    if (is_stuck(x)) {
+        tell_stuck(x, &left->unit);
+    }
+    if (unit_is(&left->unit, ".mount") && left->told_at) {
+        mind_users(x, left);
+    }
+}
+
+void stop_work(const struct turn *x)
+{
+    struct agenda *a = x->a;
+    struct agenda_stop *p = &a->stop;
+
+    survey_list_groups(x);
+    if (x->now >= mono_later(p->kill_at, p->sweep_at)) {
+        p->sweep_at = x->now + SWEEP_MS;
+        turn_do(x, CHORE_KILL);
+    }
+    if (x->in->type == AGENDA_LOOKED && a->silence[0] && is_stuck(x)) {
+        tell(x, AGENDA_STUCK, a->silence, "");
+    }
+    if (p->is_judged && a->has_news) {
+        begin_round(x);
+    }
+    TEAM_EACH (x->t, s) {
+        if (s->had_processes != s->unit.has_processes) {
+            turn_hurry(x);
+        }
+    }
+    if (!p->is_judged && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) && !stop_next(x) &&
+        survey_seek(x)) {
+        judge(x);
+    }
+}
+
+mono_ms stop_due(const struct agenda *a, mono_ms now)
+{
+    const struct agenda_stop *p = &a->stop;
+    mono_ms due = mono_later(p->kill_at, p->sweep_at);
+
+    TEAM_EACH (&a->team, s) {
+        if (s->told_at && s->unit.has_processes && now < s->told_at + 2 * (mono_ms)LEFTOVERS_MS) {
+            due = mono_earlier(due, mono_later(s->told_at + LEFTOVERS_MS, now + SWEEP_MS));
+        }
+    }
+    return mono_earlier(due, p->handlers_at > now ? p->handlers_at : UINT64_MAX);
+}

@@ -1,0 +1,159 @@
+/* Keeps the team, its gates and the guardian's list of groups up to date (U1, U5, U10, U11). */
+#include <string.h>
+
+#include "base/crc.h"
+#include "supervisor/rules/units/order.h"
+#include "supervisor/rules/units/turn.h"
+
+/* A neighbour can change without a reload, when systemd loads or forgets a unit. */
+void survey_renew(const struct turn *x, bool has_reloaded)
+{
+    struct agenda_survey *v = &x->a->survey;
+
+    TEAM_EACH (x->t, s) {
+        s->is_wanted = s->name[0];
+        s->is_asked = false;
+        v->ordered = team_is_named(x->t, s) && !s->is_ordered && !x->a->action ? 0 : v->ordered;
+    }
+    x->t->is_full = false;
+    v->sought = 0;
+    v->at = x->now;
+    x->a->is_looking = false;
+    x->a->look.at = x->now;
+    if (has_reloaded) {
+        v->gated = v->ordered = 0;
+        x->a->action = x->a->action == CHORE_LIST_EARLIER ? CHORE_NONE : x->a->action;
+    }
+}
+
+bool survey_seek(const struct turn *x)
+{
+    const struct agenda *a = x->a;
+    const bool is_endless = a->rounds >= ROUNDS_MAX && a->phase != AGENDA_IS_STOPPING;
+
+    if (a->action || !a->is_fresh || (!team_is_complete(x->t) && !is_endless)) {
+        return false;
+    }
+    if (!agenda_knows_team(a)) {
+        turn_act(x, CHORE_SEEK);
+    }
+    return !a->action;
+}
+
+static uint64_t hash_of_groups(const struct team *t)
+{
+    uint64_t hash = 0;
+
+    TEAM_EACH (t, s) {
+        for (uint32_t i = 0; s->is_guarded && unit_is_killable(&s->unit) && i < UNIT_GROUPS; i++) {
+            const char *group = unit_group(&s->unit, i);
+
+            hash = group[0] ? hash64(hash, group, strlen(group)) : hash;
+        }
+    }
+    return hash | 1;
+}
+
+void survey_list_groups(const struct turn *x)
+{
+    const uint64_t hash = hash_of_groups(x->t);
+
+    if (x->a->survey.listed != hash) {
+        x->a->survey.listed = hash;
+        turn_do(x, CHORE_LIST_GROUPS);
+    }
+}
+
+/* One in each step. */
+static bool warn(const struct turn *x)
+{
+    TEAM_EACH (x->t, s) {
+        if (!s->was_warned && s->is_read &&
+            (team_warns(x->t, s, x->out->warning) || order_warns(x->t, s, x->out->warning))) {
+            s->was_warned = true;
+            turn_do(x, CHORE_WARN);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool lacks_a_gate(const struct team *t)
+{
+    TEAM_EACH (t, s) {
+        if (team_needs_gate(s) && !team_has_gate(t, s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The search for companions takes time, in which a named unit must not start. */
+static bool gate_named(const struct turn *x)
+{
+    struct agenda *a = x->a;
+    bool lacks = false;
+
+    if (a->action || !a->is_fresh || a->settings.is_dry) {
+        return true;
+    }
+    if (a->survey.needs_reload) {
+        turn_act(x, CHORE_RELOAD);
+    } else if (!a->survey.has_begun) {
+        a->survey.has_begun = true;
+        TEAM_EACH (x->t, s) {
+            s->is_picked = team_is_named(x->t, s) && s->is_guarded && !s->unit.has_gate &&
+                           !s->unit.has_old_gate;
+            lacks |= s->is_picked;
+        }
+    }
+    if (lacks) {
+        turn_act(x, CHORE_WRITE_GATES);
+    }
+    return !a->action;
+}
+
+bool survey_tend(const struct turn *x)
+{
+    struct agenda_survey *v = &x->a->survey;
+
+    if (!gate_named(x) || !survey_seek(x)) {
+        return false;
+    }
+    if (x->t->named > 1 && v->ordered < x->t->named) {
+        turn_pick(x, &x->t->slots[v->ordered]);
+        turn_act(x, CHORE_LIST_EARLIER);
+    } else if (v->gated != 1 + x->t->version) {
+        order_plan(x->t);
+        TEAM_EACH (x->t, s) {
+            s->is_picked = team_needs_gate(s);
+        }
+        turn_act(x, CHORE_WRITE_GATES);
+    } else if (!x->a->settings.is_dry && v->reloaded != 1 + x->t->version && lacks_a_gate(x->t)) {
+        turn_act(x, CHORE_RELOAD);
+    }
+    return !x->a->action && !warn(x);
+}
+
+void survey_take(const struct turn *x, enum chore_type action)
+{
+    struct agenda_survey *v = &x->a->survey;
+    const struct agenda_event *in = x->in;
+
+    if (action == CHORE_SEEK) {
+        v->sought = 1 + x->t->version;
+    } else if (action == CHORE_LIST_EARLIER) {
+        order_read(x->t, &x->t->slots[v->ordered++], in->has_failed ? NULL : in->text);
+        v->gated = 0;
+    } else if (action == CHORE_WRITE_GATES) {
+        v->gated = agenda_knows_team(x->a) ? 1 + x->t->version : 0;
+        v->needs_reload |= in->has_changed;
+        v->is_foreign = in->is_foreign;
+        STEP_PRINT(v->trouble, "%s", in->has_failed ? in->text : "");
+    } else {
+        v->needs_reload &= in->has_failed;
+        v->reloaded = in->has_failed ? 0 : 1 + x->t->version;
+        turn_outdate(x);
+        x->a->look.at = x->now + (in->has_failed ? LOOK_MS : 0);
+    }
+}

@@ -1,0 +1,508 @@
+#include "supervisor/rules/units/team.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "supervisor/rules/step.h"
+
+typedef bool slot_set[TEAM_MAX];
+static const slot_set none;
+
+#define IN(set, s) ((set)[(s)-t->slots])
+
+/* ---- Slots ---- */
+
+const struct slot *team_find(const struct team *t, const char *name)
+{
+    TEAM_EACH (t, s) {
+        if (strcmp(s->is_read ? s->unit.id : s->name, name) == 0) {
+            return s;
+        }
+    }
+    TEAM_EACH (t, s) {
+        if (strcmp(s->name, name) == 0) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+static void take_slot(struct team *t, struct slot *s, const char *name)
+{
+    memset(s, 0, sizeof *s);
+    STEP_PRINT(s->name, "%s", name);
+    s->is_wanted = true;
+    t->count += s == t->slots + t->count;
+}
+
+void team_name(struct team *t, const char *name)
+{
+    rd_assert(t->named == t->count && t->named < TEAM_NAMED_MAX);
+    take_slot(t, &t->slots[t->named++], name);
+}
+
+/* A slice does nothing by itself, and the units in it are not its concern. */
+void team_add(struct team *t, const char *name)
+{
+    struct slot *s = t->slots;
+
+    if (unit_name_is(name, ".slice") || team_find(t, name)) {
+        return;
+    }
+    while (s < t->slots + t->count && s->name[0]) {
+        s++;
+    }
+    if (s == t->slots + TEAM_MAX) {
+        t->is_full = true;
+    } else {
+        take_slot(t, s, name);
+    }
+}
+
+bool team_is_at_rest(const struct team *t)
+{
+    TEAM_EACH (t, s) {
+        if (s->is_guarded && (!unit_is_at_rest(&s->unit) || s->unit.has_processes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool team_is_complete(const struct team *t)
+{
+    TEAM_EACH (t, s) {
+        if (s->is_wanted) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- Relations ---- */
+
+static bool is_connection(const struct team *t, const struct unit *u)
+{
+    char name[UNIT_NAME_SIZE + sizeof ".socket"];
+
+    STEP_PRINT(name, "%.*s.socket", (int)strcspn(u->id, "@"), u->id);
+    const struct slot *socket = strchr(u->id, '@') ? team_find(t, name) : NULL;
+    return socket && unit_accepts(&socket->unit);
+}
+
+/* A question about the service of a connection that has ended loads it again from its template. */
+static void find_relations(struct team *t)
+{
+    for (uint32_t i = 0; i < t->count; i++) {
+        memset(t->relations[i], 0, sizeof t->relations[i]);
+    }
+    TEAM_EACH (t, s) {
+        const struct unit *u = &s->unit;
+
+        s->is_passing |= s->is_read && (u->transient[0] == 'y' || is_connection(t, u));
+        if (!s->is_read || (s->is_passing && unit_is_down(u) && !u->has_processes)) {
+            continue;
+        }
+        for (struct unit_relation relation = {0}; unit_next_relation(u, &relation);) {
+            const struct slot *other = team_find(t, relation.other);
+
+            if (other) {
+                IN(IN(t->relations, s), other) |= (uint8_t)relation.to;
+                IN(IN(t->relations, other), s) |= (uint8_t)relation.from;
+            }
+        }
+    }
+}
+
+/* `by_named_suffix` "": by any named unit. */
+bool team_is_triggered(const struct team *t, const struct slot *s, const char *by_named_suffix)
+{
+    TEAM_EACH (t, trigger) {
+        if (team_is_named(t, trigger) && team_relation(t, trigger, s) & RELATION_TRIGGERS &&
+            (!by_named_suffix[0] || unit_is(&trigger->unit, by_named_suffix))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- What can be guarded ---- */
+
+/* It only stands for other units, or for hardware. */
+static bool is_passive(const struct unit *u)
+{
+    return unit_is(u, ".target") || unit_is(u, ".device");
+}
+
+static bool is_refused(const struct team *t, const struct slot *s)
+{
+    return unit_is(&s->unit, ".target") || (unit_is_job(&s->unit) && !team_is_triggered(t, s, ""));
+}
+
+static bool exists(const struct slot *s)
+{
+    return s->is_read && (strcmp(s->unit.load, "loaded") == 0 || !unit_is_down(&s->unit));
+}
+
+/* Why it cannot be a companion; NULL: it can. */
+static const char *obstacle_of(const struct unit *u)
+{
+    if (strstr(u->id, "raftd.") == u->id || strstr(u->id, "raftd-") == u->id) {
+        return "it is a part of raftd";
+    }
+    if (u->is_foreign || u->has_old_gate) {
+        return "a lock names it, or has done so";
+    }
+    return u->can_stop[0] == 'n' ? "systemd refuses to stop it" : NULL;
+}
+
+static bool can_follow(const struct slot *s)
+{
+    return exists(s) && !is_passive(&s->unit) && !obstacle_of(&s->unit);
+}
+
+/* ---- The companions ---- */
+
+/* A stop of a guarded unit would end it, or it triggers one, or a named unit triggers it. */
+static bool is_bound(const struct team *t, const struct slot *s)
+{
+    TEAM_EACH (t, other) {
+        const unsigned relations =
+            other->is_passing ? RELATION_ENDS_WITH : RELATION_ENDS_WITH | RELATION_TRIGGERS;
+
+        if (other->is_guarded && team_relation(t, s, other) & relations) {
+            return true;
+        }
+    }
+    return team_is_triggered(t, s, "");
+}
+
+/* Could anything start it but the guarded units and those in `also`? D-Bus can. */
+static bool has_other_starter(const struct team *t, const struct slot *s, const slot_set also)
+{
+    for (struct unit_relation relation = {0}; unit_next_relation(&s->unit, &relation);) {
+        const struct slot *other =
+            relation.from & RELATION_PULLS ? team_find(t, relation.other) : s;
+
+        if (other != s && (!other || !(other->is_guarded || IN(also, other)))) {
+            return true;
+        }
+    }
+    TEAM_EACH (t, other) { /* one that is not loaded is not in that list */
+        if (team_relation(t, other, s) & RELATION_PULLS && !other->is_guarded && !IN(also, other)) {
+            return true;
+        }
+    }
+    return s->unit.has_more_relations || s->unit.bus_name[0];
+}
+
+/* A target or a device starts it, so it is a part of the host. */
+static bool is_of_host(const struct slot *s)
+{
+    for (struct unit_relation relation = {0}; unit_next_relation(&s->unit, &relation);) {
+        if (relation.from & RELATION_STARTS &&
+            (unit_name_is(relation.other, ".target") || unit_name_is(relation.other, ".device"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A handler may have a handler, and so on without an end. */
+static bool is_pulled(const struct team *t, const struct slot *s, const slot_set also,
+                      unsigned relations)
+{
+    TEAM_EACH (t, other) {
+        const bool may_call = other->is_guarded && !other->is_handler;
+
+        if ((other->is_guarded || IN(also, other)) &&
+            team_relation(t, other, s) & relations & (may_call ? ~0U : ~(unsigned)RELATION_CALLS)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The units that the guarded ones start, directly or through each other. */
+static void find_pulled(const struct team *t, unsigned relations, slot_set out)
+{
+    memset(out, 0, sizeof(slot_set));
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        TEAM_EACH (t, s) {
+            if (!s->is_guarded && !team_is_named(t, s) && !IN(out, s) && can_follow(s) &&
+                !is_of_host(s) && is_pulled(t, s, out, relations)) {
+                IN(out, s) = has_grown = true;
+            }
+        }
+    }
+}
+
+/* Units may start each other, as a socket and its service do. So this begins with all that are
+ * pulled, and takes out those that are also needed elsewhere. */
+static void find_helpers(const struct team *t, unsigned relations, slot_set out)
+{
+    find_pulled(t, relations, out);
+    for (bool has_shrunk = true; has_shrunk;) {
+        has_shrunk = false;
+        TEAM_EACH (t, s) {
+            if (IN(out, s) && (has_other_starter(t, s, out) || !is_pulled(t, s, out, relations))) {
+                IN(out, s) = false;
+                has_shrunk = true;
+            }
+        }
+    }
+}
+
+static void guard_companions(struct team *t, unsigned relations)
+{
+    slot_set helpers;
+
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        find_helpers(t, relations, helpers);
+        TEAM_EACH (t, s) {
+            if (!s->is_guarded && !team_is_named(t, s) && can_follow(s) &&
+                (IN(helpers, s) || is_bound(t, s))) {
+                s->is_guarded = has_grown = true;
+                s->is_handler = relations & RELATION_CALLS;
+            }
+        }
+    }
+}
+
+/* A target that merely requires a guarded unit, as local-fs.target does, is not its concern. */
+static bool is_concerned(const struct team *t, const struct slot *s)
+{
+    if (!exists(s) || team_is_named(t, s)) {
+        return false;
+    }
+    TEAM_EACH (t, other) {
+        const unsigned relations = other->is_guarded ? team_relation(t, s, other) : 0;
+
+        if (relations & RELATION_ENDS_WITH &&
+            !(relations & RELATION_STARTS && is_passive(&s->unit))) {
+            return true;
+        }
+    }
+    return (is_pulled(t, s, none, RELATION_PULLS) && !has_other_starter(t, s, none)) ||
+           team_is_triggered(t, s, "");
+}
+
+/* A unit that has started under the claim has to end with it, even if its file has changed since.
+ * That is not so if the host or another lock needs it now. */
+static void keep_started(struct team *t, const slot_set was_guarded)
+{
+    TEAM_EACH (t, s) {
+        const struct unit *u = &s->unit;
+
+        if (t->is_open && IN(was_guarded, s) && !s->is_guarded && !u->is_foreign &&
+            (!unit_is_down(u) || u->has_processes)) {
+            s->is_guarded = team_is_named(t, s) || !has_other_starter(t, s, none);
+        }
+    }
+}
+
+/* A named unit that is not installed gets its gate, too, so that its package does not start it. */
+static void find_guarded(struct team *t)
+{
+    slot_set had_gate = {false}, was_guarded = {false};
+
+    TEAM_EACH (t, s) {
+        IN(had_gate, s) = team_needs_gate(s);
+        IN(was_guarded, s) = s->is_guarded;
+        s->is_guarded =
+            team_is_named(t, s) && s->is_read && !s->unit.is_foreign && !is_refused(t, s);
+        s->is_handler = false;
+    }
+    guard_companions(t, RELATION_STARTS | RELATION_TRIGGERS);
+    guard_companions(t, RELATION_PULLS);
+    keep_started(t, was_guarded);
+    TEAM_EACH (t, s) {
+        s->is_concerned = is_concerned(t, s);
+        t->version += IN(had_gate, s) != team_needs_gate(s);
+    }
+}
+
+/* ---- The neighbours ---- */
+
+/* `relations` of the unit to its neighbours, and `from` them. */
+static void keep_neighbours(struct team *t, const struct slot *s, unsigned to, unsigned from,
+                            slot_set kept)
+{
+    for (struct unit_relation relation = {0}; unit_next_relation(&s->unit, &relation);) {
+        if (relation.to & to || relation.from & from) {
+            team_add(t, relation.other);
+            const struct slot *other = team_find(t, relation.other);
+            IN(kept, other ? other : s) = true;
+        }
+    }
+}
+
+static void find_neighbours(struct team *t)
+{
+    slot_set pulled, kept = {false};
+
+    find_pulled(t, RELATION_PULLS, pulled);
+    TEAM_EACH (t, s) {
+        IN(kept, s) |= s->is_guarded || s->is_concerned || s->is_wanted || team_is_named(t, s);
+        if (s->is_guarded) {
+            keep_neighbours(t, s,
+                            s->is_handler ? RELATION_STARTS | RELATION_TRIGGERS : RELATION_PULLS,
+                            RELATION_STARTS | RELATION_TRIGGERS | RELATION_ENDS_WITH, kept);
+        } else if (IN(pulled, s)) {
+            keep_neighbours(t, s, RELATION_STARTS | RELATION_TRIGGERS, 0, kept);
+            TEAM_EACH (t, starter) {
+                IN(kept, starter) |= (team_relation(t, starter, s) & RELATION_PULLS) != 0;
+            }
+        }
+    }
+    TEAM_EACH (t, s) {
+        if (!IN(kept, s) && s->name[0]) {
+            memset(s, 0, sizeof *s);
+        }
+    }
+}
+
+/* A unit may have been added under an alias. */
+static void drop_twins(struct team *t)
+{
+    TEAM_EACH (t, s) {
+        for (const struct slot *other = t->slots; s->is_read && other < t->slots + t->count;
+             other++) {
+            if (other != s && !team_is_named(t, s) && strcmp(other->unit.id, s->unit.id) == 0 &&
+                (other < s || other->is_guarded)) {
+                memset(s, 0, sizeof *s);
+            }
+        }
+    }
+}
+
+const struct slot *team_read(struct team *t, const char *text)
+{
+    TEAM_EACH (t, s) {
+        if (!s->is_asked) {
+            continue;
+        }
+        text = unit_read(&s->unit, text, &t->host);
+        if (!text) {
+            return s;
+        }
+        s->is_read = true;
+        s->is_asked = s->is_wanted = s->may_run = s->has_stirred = false;
+    }
+    drop_twins(t);
+    find_relations(t);
+    find_guarded(t);
+    find_neighbours(t);
+    find_relations(t); /* slots have come and gone */
+    return NULL;
+}
+
+/* ---- Gates, refusals and warnings ---- */
+
+bool team_needs_gate(const struct slot *s)
+{
+    return s->is_guarded && !s->is_passing;
+}
+
+bool team_has_gate(const struct team *t, const struct slot *s)
+{
+    return team_is_named(t, s) ? s->unit.has_gate : s->unit.has_companion_gate;
+}
+
+#define SAY(...) (step_print(why, UNIT_WHY_SIZE, __VA_ARGS__), true)
+
+bool team_refuses(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE])
+{
+    const struct unit *u = &s->unit;
+
+    if (strcmp(u->load, "loaded") != 0) {
+        return SAY("the unit %s is %s", u->id,
+                   strcmp(u->load, "not-found") == 0 ? "not installed" : u->load);
+    }
+    if (u->is_foreign) {
+        return SAY("another lock has %s. If not, delete that lock's gate, which systemctl cat %s "
+                   "shows, and run systemctl daemon-reload",
+                   u->id, u->id);
+    }
+    if (unit_is(u, ".target")) {
+        return SAY("%s has no process of its own. Name the units that do the work", u->id);
+    }
+    if (is_refused(t, s)) {
+        return SAY("%s ends with its command (Type=oneshot without RemainAfterExit=yes). Name its "
+                   "timer, or run the command by raftctl once",
+                   u->id);
+    }
+    TEAM_EACH (t, other) {
+        if (team_relation(t, s, other) & RELATION_TRIGGERS && !other->is_guarded &&
+            !other->is_passing) {
+            return SAY("%s starts %s, which %s", u->id, other->unit.id,
+                       exists(other) ? "cannot be guarded, and would outlast the lock"
+                                     : "is not installed");
+        }
+    }
+    return false;
+}
+
+/* Those that the unit starts. False: there is none. */
+static bool list_unguarded(const struct team *t, const struct unit *u, char names[UNIT_WHY_SIZE])
+{
+    for (struct unit_relation relation = {0}; unit_next_relation(u, &relation);) {
+        const struct slot *other = team_find(t, relation.other);
+        const size_t used = strlen(names);
+
+        if (relation.to & RELATION_STARTS && !(other && other->is_guarded) &&
+            !unit_name_is(relation.other, ".target")) {
+            step_print(names + used, UNIT_WHY_SIZE - used, " %s", relation.other);
+        }
+    }
+    return names[0];
+}
+
+/* A unit outside the team that could start it, but does not run; NULL: none. */
+static const struct slot *find_idle_starter(const struct team *t, const struct slot *s)
+{
+    TEAM_EACH (t, other) {
+        if (!other->is_guarded && team_relation(t, other, s) & RELATION_STARTS &&
+            unit_is_down(&other->unit)) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+bool team_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE])
+{
+    const struct unit *u = &s->unit;
+    const struct slot *starter = find_idle_starter(t, s);
+    char names[UNIT_WHY_SIZE] = "";
+
+    if (s == t->slots && t->is_full) {
+        return SAY("more than %d units are related to %s, so some of them are not guarded",
+                   TEAM_MAX, u->id);
+    }
+    if (s->is_guarded && !team_is_named(t, s) && unit_needs_its_stop(u)) {
+        return SAY("%s has no process that could be killed, and the lock moves even if its stop "
+                   "fails. If two hosts must never have it, name it in the file",
+                   u->id);
+    }
+    if (s->is_guarded) {
+        return u->has_more_relations &&
+               SAY("%s has too many dependencies, so some of them are not guarded", u->id);
+    }
+    if (starter && can_follow(s) && !is_of_host(s) && is_pulled(t, s, none, RELATION_STARTS)) {
+        return SAY("%s is not guarded, because %s may also start it. If it must run only on the "
+                   "holder, name it in the file",
+                   u->id, starter->unit.id);
+    }
+    if (s->is_concerned && is_passive(u)) {
+        return list_unguarded(t, u, names) &&
+               SAY("%s starts units that are not guarded, and may run on two hosts. If they belong "
+                   "to the service, name them in the file:%s",
+                   u->id, names);
+    }
+    return s->is_concerned && obstacle_of(u) &&
+           SAY("%s belongs to the units of this lock, but is not guarded, because %s", u->id,
+               obstacle_of(u));
+}

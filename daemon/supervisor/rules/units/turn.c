@@ -1,0 +1,107 @@
+#include "supervisor/rules/units/turn.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+
+bool turn_has(const struct turn *x, enum chore_type type)
+{
+    for (uint32_t i = 0; i < x->out->count; i++) {
+        if (x->out->items[i] == type) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void turn_do(const struct turn *x, enum chore_type type)
+{
+    rd_assert(x->out->count < AGENDA_CHORES_MAX && !turn_has(x, type));
+    x->out->items[x->out->count++] = type;
+}
+
+void turn_act(const struct turn *x, enum chore_type type)
+{
+    const bool starts = type == CHORE_OPEN || type == CHORE_START || type == CHORE_LAUNCH;
+
+    rd_assert(x->a->action == CHORE_NONE);
+    rd_assert(!starts || (x->a->phase == AGENDA_HOLDS && x->a->survey.listed)); /* U3, U5 */
+    x->a->action = type;
+    turn_do(x, type);
+}
+
+void turn_pick(const struct turn *x, const struct slot *only)
+{
+    TEAM_EACH (x->t, s) {
+        s->is_picked = s == only;
+    }
+}
+
+uint64_t turn_patience_ms(const struct agenda *a)
+{
+    return max_u64(SILENCE_MS, 4 * a->look_ms[0]);
+}
+
+/* systemd answers questions before it runs jobs, so many stewards could keep it from its work. */
+uint64_t turn_pause_ms(const struct agenda *a)
+{
+    const uint64_t usual_ms = min_u64(a->look_ms[0], a->look_ms[1]);
+
+    return min_u64(max_u64(LOOK_MS, 20 * usual_ms), 10 * (uint64_t)LOOK_MS);
+}
+
+void turn_hurry(const struct turn *x)
+{
+    struct agenda *a = x->a;
+
+    a->look = (struct retry){.at = mono_earlier(a->look.at, a->asked_at + LOOK_MS_MIN)};
+}
+
+void turn_outdate(const struct turn *x)
+{
+    x->a->is_fresh = x->a->is_looking = x->a->has_news = false;
+    x->a->look = (struct retry){.at = x->now};
+    x->a->asked_at = x->now;
+}
+
+void turn_enter(const struct turn *x, enum agenda_phase phase)
+{
+    x->a->phase = phase;
+    x->a->began = x->now;
+    x->a->action = CHORE_NONE;
+    turn_outdate(x);
+}
+
+void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE])
+{
+    const char *line = x->in->text;
+
+    while (strstr(line, "Warning") == line && strchr(line, '\n')) {
+        line = strchr(line, '\n') + 1;
+    }
+    step_print(why, UNIT_WHY_SIZE, "systemctl %s failed: %.*s", verb, (int)strcspn(line, "\n"),
+               line);
+}
+
+struct agenda_report *turn_report(const struct turn *x, enum agenda_news news, const char *format,
+                                  ...)
+{
+    struct agenda_report *r = &x->out->report;
+    const struct agenda_report *last = &x->a->last;
+    const bool is_repeated = news == AGENDA_FIT || news == AGENDA_UNFIT || news == AGENDA_DOWN;
+    va_list args;
+
+    *r = (struct agenda_report){.news = news,
+                                .until = x->now + turn_pause_ms(x->a) + turn_patience_ms(x->a)};
+    va_start(args, format);
+    (void)vsnprintf(r->why, sizeof r->why, format, args);
+    va_end(args);
+    if (!turn_has(x, CHORE_REPORT) &&
+        (is_repeated || news != last->news || strcmp(r->why, last->why) != 0)) {
+        turn_do(x, CHORE_REPORT);
+    }
+    x->a->last = *r;
+    return r;
+}

@@ -1,0 +1,376 @@
+#include "supervisor/rules/units/unit.h"
+
+#include <string.h>
+
+#include "supervisor/rules/step.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define FIELD(name, field)                                                                         \
+    {                                                                                              \
+        name, offsetof(struct unit, field), sizeof((struct unit *)NULL)->field                     \
+    }
+
+static const struct {
+    const char *name;
+    size_t offset, size;
+} fields[] = {FIELD("Id", id),
+              FIELD("Slice", slice),
+              FIELD("Where", where),
+              FIELD("LoadState", load),
+              FIELD("ActiveState", active),
+              FIELD("SubState", sub),
+              FIELD("Result", result),
+              FIELD("Job", job),
+              FIELD("Type", type),
+              FIELD("FreezerState", freezer),
+              FIELD("InvocationID", invocation),
+              FIELD("NRestarts", restarts),
+              FIELD("InactiveExitTimestampMonotonic", began_at),
+              FIELD("ActiveEnterTimestampMonotonic", active_at),
+              FIELD("RemainAfterExit", remains),
+              FIELD("Accept", accepts),
+              FIELD("Transient", transient),
+              FIELD("CanStop", can_stop),
+              FIELD("BusName", bus_name),
+              FIELD("ExecStop", stop_command),
+              FIELD("ExecStopPost", clean_up_command),
+              FIELD("ConditionResult", condition),
+              FIELD("ControlGroup", groups[GROUP_SEEN])};
+
+/* systemd lists a dependency at both ends, but only while both units are loaded. Conflicts=,
+ * JoinsNamespaceOf= and the propagation of a reload start nothing, and end nothing with a unit.
+ * RequiresMountsFor=, Sockets= and Slice= appear as the dependencies that they imply. */
+static const struct {
+    const char *names[2]; /* of the property, and of its reverse */
+    unsigned relations;
+} dependencies[] = {{{"Requires", "RequiredBy"}, RELATION_STARTS | RELATION_ENDS_WITH},
+                    {{"BindsTo", "BoundBy"}, RELATION_STARTS | RELATION_ENDS_WITH},
+                    {{"Wants", "WantedBy"}, RELATION_STARTS},
+                    {{"Upholds", "UpheldBy"}, RELATION_STARTS},
+                    {{"Requisite", "RequisiteOf"}, RELATION_ENDS_WITH},
+                    {{"PartOf", "ConsistsOf"}, RELATION_ENDS_WITH},
+                    {{"StopPropagatedFrom", "PropagatesStopTo"}, RELATION_ENDS_WITH},
+                    {{"Triggers", "TriggeredBy"}, RELATION_TRIGGERS},
+                    {{"OnFailure", "OnFailureOf"}, RELATION_CALLS},
+                    {{"OnSuccess", "OnSuccessOf"}, RELATION_CALLS},
+                    {{"After", "Before"}, RELATION_AFTER}};
+
+static const char drop_ins[] = "DropInPaths";
+
+const char *unit_property(uint32_t number)
+{
+    const size_t end = number - COUNT(fields);
+
+    if (number < COUNT(fields)) {
+        return fields[number].name;
+    }
+    if (end < 2 * COUNT(dependencies)) {
+        return dependencies[end / 2].names[end % 2];
+    }
+    return end == 2 * COUNT(dependencies) ? drop_ins : NULL;
+}
+
+static bool is(const char *text, const char *word)
+{
+    return strcmp(text, word) == 0;
+}
+
+/* ---- Lists ---- */
+
+/* systemctl quotes an item with a backslash, as in srv-my\x2ddata.mount, and doubles that. Returns
+ * the rest of the list; NULL: it has no more items. */
+static const char *next_item(const char *list, char *item, size_t size)
+{
+    size_t used = 0;
+
+    list += strspn(list, " ");
+    for (; *list && *list != ' ' && *list != '\n'; list++) {
+        list += list[0] == '\\' && list[1] == '\\';
+        if (*list != '"' && used < size - 1) {
+            item[used++] = *list;
+        }
+    }
+    item[used] = 0;
+    return used ? list : NULL;
+}
+
+/* An entry of `relations` is a letter for the property, the other unit's name, and a blank. */
+static void read_relations(struct unit *u, size_t property, const char *list)
+{
+    char name[UNIT_NAME_SIZE];
+    size_t used = strlen(u->relations);
+
+    while ((list = next_item(list, name, sizeof name))) {
+        if (used + strlen(name) + 2 >= sizeof u->relations) {
+            u->has_more_relations = true;
+            return;
+        }
+        step_print(u->relations + used, sizeof u->relations - used, "%c%s ", (int)('a' + property),
+                   name);
+        used += strlen(name) + 2;
+    }
+}
+
+bool unit_next_relation(const struct unit *u, struct unit_relation *relation)
+{
+    const char *entry = u->relations + relation->at;
+
+    if (!*entry) {
+        return false;
+    }
+    const size_t property = (size_t)(*entry - 'a'), size = strcspn(entry + 1, " ");
+    memcpy(relation->other, entry + 1, size);
+    relation->other[size] = 0;
+    relation->to = property % 2 ? 0 : dependencies[property / 2].relations;
+    relation->from = property % 2 ? dependencies[property / 2].relations : 0;
+    relation->at += size + 2;
+    return true;
+}
+
+/* A file with the name of a gate in another place would replace the gate. */
+static bool is_gate(const char *path, const char *prefix, const char *lock)
+{
+    const char *file = strrchr(path, '/');
+    char name[UNIT_PATH_SIZE];
+
+    STEP_PRINT(name, "/%s%s.conf", prefix, lock);
+    return file && is(file, name) &&
+           (strstr(path, GATE_PLACE "/") == path || strstr(path, GATE_LOCAL_PLACE "/") == path);
+}
+
+static void read_gates(struct unit *u, const char *list, const char *lock)
+{
+    char path[UNIT_PATH_SIZE], own[UNIT_PATH_SIZE];
+
+    STEP_PRINT(own, "/" GATE_OF_NAMED "%s.conf", lock);
+    while ((list = next_item(list, path, sizeof path))) {
+        u->has_gate |= is_gate(path, GATE_OF_NAMED, lock);
+        u->has_companion_gate |= is_gate(path, GATE_OF_COMPANION, lock);
+        u->has_old_gate |= strstr(path, "/" GATE_OF_0_4_0) != NULL;
+        u->is_foreign |= strstr(path, "/" GATE_OF_NAMED) && !strstr(path, own);
+    }
+}
+
+/* ---- Control groups. ControlGroup is empty for a stopped unit, so they are also derived ---- */
+
+/* systemd puts _ before a name that could be a file of the kernel. 257 compares the name up to its
+ * first dot, and 252 up to its last one. */
+static void add_group(char *path, const char *name, bool is_of_257)
+{
+    static const char reserved[] = " cgroup cpu cpuacct cpuset io blkio memory devices pids "
+                                   "bpf-firewall bpf-devices bpf-foreign bpf-socket-bind "
+                                   "bpf-restrict-network-interfaces ";
+    const char *dot = is_of_257 ? strchr(name, '.') : strrchr(name, '.');
+    const size_t used = strlen(path);
+    char word[UNIT_NAME_SIZE + 2];
+
+    STEP_PRINT(word, " %.*s ", dot ? (int)(dot - name) : 0, name);
+    const bool is_escaped = name[0] == '_' || name[0] == '.' || strstr(name, "cgroup.") == name ||
+                            strstr(reserved, word);
+    step_print(path + used, UNIT_PATH_SIZE - used, "/%s%s", is_escaped ? "_" : "", name);
+}
+
+/* The services of my-app.socket are in system-my\x2dapp.slice, unless they name another one. */
+static void name_slice_of_connections(const char *socket, char slice[UNIT_NAME_SIZE])
+{
+    step_print(slice, UNIT_NAME_SIZE, "system-");
+    for (const char *at = socket; !is(at, ".socket"); at++) {
+        const size_t used = strlen(slice);
+
+        step_print(slice + used, UNIT_NAME_SIZE - used, *at == '-' || *at == '\\' ? "\\x%x" : "%c",
+                   *at);
+    }
+    step_print(slice + strlen(slice), UNIT_NAME_SIZE - strlen(slice), ".slice");
+}
+
+/* a-b.slice is in a.slice, and -.slice is the root. */
+static void derive_group(const struct unit *u, const char *root, bool is_of_257, char *path)
+{
+    char slice[UNIT_NAME_SIZE], name[UNIT_NAME_SIZE];
+
+    memcpy(slice, u->slice, sizeof slice);
+    if (unit_accepts(u)) {
+        name_slice_of_connections(u->id, slice);
+    }
+    step_print(path, UNIT_PATH_SIZE, "%s", root);
+    for (const char *at = slice; slice[0] != '-' && *at; at++) {
+        if (*at == '-' || is(at, ".slice")) {
+            STEP_PRINT(name, "%.*s.slice", (int)(at - slice), slice);
+            add_group(path, name, is_of_257);
+        }
+    }
+    if (!unit_accepts(u)) {
+        add_group(path, u->id, is_of_257);
+    }
+}
+
+/* A mount and a socket have a group, too, but only for the commands that start and stop them. */
+static void find_groups(struct unit *u, char last[UNIT_GROUPS][UNIT_PATH_SIZE], const char *root)
+{
+    const bool has_own = (unit_is(u, ".service") || unit_is(u, ".scope")) && u->slice[0];
+    char *seen = u->groups[GROUP_SEEN], *earlier = u->groups[GROUP_EARLIER];
+
+    if (!has_own || !seen[0]) {
+        step_print(seen, UNIT_PATH_SIZE, "%s", has_own ? last[GROUP_SEEN] : "");
+    }
+    if (!has_own && !unit_accepts(u)) {
+        return;
+    }
+    derive_group(u, root, false, u->groups[GROUP_NEXT]);
+    memcpy(earlier, last[is(seen, last[GROUP_SEEN]) ? GROUP_EARLIER : GROUP_SEEN], UNIT_PATH_SIZE);
+    if (!seen[0]) {
+        derive_group(u, root, true, earlier);
+    }
+}
+
+const char *unit_group(const struct unit *u, uint32_t number)
+{
+    for (uint32_t i = 0; i < number; i++) {
+        if (is(u->groups[i], u->groups[number])) {
+            return "";
+        }
+    }
+    return u->groups[number];
+}
+
+/* ---- Lines ---- */
+
+static void read_line(struct unit *u, const char *line, const char *lock)
+{
+    const size_t size = strcspn(line, "=\n");
+    const char *value = line + size + 1;
+
+    for (uint32_t i = 0; line[size] == '=' && unit_property(i); i++) {
+        const char *name = unit_property(i);
+
+        if (strncmp(line, name, size) != 0 || name[size]) {
+            continue;
+        }
+        if (i < COUNT(fields)) {
+            step_print((char *)u + fields[i].offset, fields[i].size, "%.*s",
+                       (int)strcspn(value, "\n"), value);
+        } else if (name == drop_ins) {
+            read_gates(u, value, lock);
+        } else {
+            read_relations(u, i - COUNT(fields), value);
+        }
+    }
+}
+
+/* The arguments of a command may have line ends. */
+static const char *next_line(const char *line)
+{
+    const char *end =
+        strncmp(line, "Exec", strlen("Exec")) == 0 && line[strcspn(line, "{\n")] == '{'
+            ? strstr(line, " ; ignore_errors=")
+            : NULL;
+
+    line = end ? end : line;
+    line += strcspn(line, "\n");
+    return line + (*line == '\n');
+}
+
+/* An empty line follows each unit but the last. */
+const char *unit_read(struct unit *u, const char *text, const struct unit_host *host)
+{
+    const bool had_processes = u->has_processes;
+    char last[UNIT_GROUPS][UNIT_PATH_SIZE];
+    const char *end = text;
+
+    while (*end && *end != '\n' && strncmp(end, "Id=", strlen("Id=")) != 0) {
+        end = next_line(end);
+    }
+    if (*end != 'I') {
+        return NULL;
+    }
+    memcpy(last, u->groups, sizeof last);
+    memset(u, 0, sizeof *u);
+    u->has_processes = had_processes;
+    for (; *text && *text != '\n'; text = next_line(text)) {
+        read_line(u, text, host->lock);
+    }
+    find_groups(u, last, host->root);
+    return text + strspn(text, "\n");
+}
+
+/* ---- Kinds ---- */
+
+bool unit_name_is(const char *name, const char *suffix)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot && is(dot, suffix);
+}
+
+bool unit_is(const struct unit *u, const char *suffix)
+{
+    return unit_name_is(u->id, suffix);
+}
+
+bool unit_is_daemon(const struct unit *u)
+{
+    return unit_is(u, ".service") && !is(u->type, "oneshot");
+}
+
+bool unit_is_set_up(const struct unit *u)
+{
+    return unit_is(u, ".service") && !unit_is_daemon(u) && is(u->remains, "yes");
+}
+
+bool unit_is_job(const struct unit *u)
+{
+    return unit_is(u, ".service") && !unit_is_daemon(u) && !unit_is_set_up(u);
+}
+
+/* SIGKILL would end the very command that undoes the work. */
+bool unit_needs_its_stop(const struct unit *u)
+{
+    return unit_is_set_up(u) && (u->stop_command[0] || u->clean_up_command[0]);
+}
+
+bool unit_is_killable(const struct unit *u)
+{
+    return u->groups[GROUP_NEXT][0] && !unit_needs_its_stop(u);
+}
+
+bool unit_accepts(const struct unit *u)
+{
+    return unit_is(u, ".socket") && is(u->accepts, "yes");
+}
+
+/* ---- States ---- */
+
+bool unit_is_active(const struct unit *u)
+{
+    return is(u->active, "active") || is(u->active, "reloading") || is(u->active, "refreshing");
+}
+
+bool unit_awaits_restart(const struct unit *u)
+{
+    return strstr(u->sub, "auto-restart") != NULL;
+}
+
+bool unit_has_failed(const struct unit *u)
+{
+    return is(u->active, "failed");
+}
+
+bool unit_is_at_rest(const struct unit *u)
+{
+    return (is(u->active, "inactive") || unit_has_failed(u)) && !unit_awaits_restart(u);
+}
+
+bool unit_is_down(const struct unit *u)
+{
+    return unit_is_at_rest(u) && !u->job[0];
+}
+
+/* It has been active since its last start began. Both times are decimal numbers. */
+bool unit_has_failed_to_stop(const struct unit *u)
+{
+    const size_t active_size = strlen(u->active_at), began_size = strlen(u->began_at);
+
+    return unit_needs_its_stop(u) && unit_has_failed(u) && !is(u->active_at, "0") &&
+           (active_size > began_size ||
+            (active_size == began_size && strcmp(u->active_at, u->began_at) >= 0));
+}

@@ -1,0 +1,91 @@
+/* unit.h - what `systemctl show` says about one unit, and what that means.
+ *
+ * Pure. Threads: one. Ownership: plain data. */
+#ifndef RAFTD_SUPERVISOR_RULES_UNITS_UNIT_H
+#define RAFTD_SUPERVISOR_RULES_UNITS_UNIT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* A gate is the drop-in PLACE/UNIT.d/PREFIXLOCK.conf. `systemctl revert` would delete it from
+ * /etc/systemd/system. Its name sorts late, because a later drop-in could reset the conditions. */
+#define GATE_PLACE "/etc/systemd/system.attached"
+#define GATE_LOCAL_PLACE "/usr/local/lib/systemd/system" /* if /etc cannot be written */
+#define GATE_OF_NAMED "zz-raftd-lock@"
+#define GATE_OF_COMPANION "zz-raftd-with@"
+#define GATE_OF_0_4_0 "zz-raftd-lock.conf"
+
+enum { UNIT_NAME_SIZE = 256, UNIT_PATH_SIZE = 1024, UNIT_RELATIONS_SIZE = 8192 };
+
+enum unit_group {
+    GROUP_NEXT,    /* of its next start: a change of Slice= applies only then */
+    GROUP_SEEN,    /* the last one that systemd has named */
+    GROUP_EARLIER, /* the one before that, which may still have processes */
+    UNIT_GROUPS,
+};
+
+enum relation {                         /* of one unit to another */
+                RELATION_STARTS = 1,    /* its start starts the other one */
+                RELATION_ENDS_WITH = 2, /* a stop of the other one stops it */
+                RELATION_TRIGGERS = 4,  /* it is the other one's socket, timer, path or automount */
+                RELATION_CALLS = 8,     /* its end starts the other one, as by OnFailure= */
+                RELATION_AFTER = 16,
+                RELATION_PULLS = RELATION_STARTS | RELATION_TRIGGERS | RELATION_CALLS,
+};
+
+struct unit { /* the texts are systemd's properties */
+    char id[UNIT_NAME_SIZE], slice[UNIT_NAME_SIZE], where[UNIT_PATH_SIZE];
+    char load[16], active[16], sub[32], result[32], job[16], type[16], freezer[24];
+    char invocation[40], restarts[24], began_at[24], active_at[24];
+    char remains[4], accepts[4], transient[4], can_stop[4];
+    char bus_name[2], stop_command[2], clean_up_command[2]; /* only whether it has one */
+    char condition[4];
+    char groups[UNIT_GROUPS][UNIT_PATH_SIZE]; /* control groups; "": none */
+    char relations[UNIT_RELATIONS_SIZE];      /* for unit_next_relation() */
+    bool has_more_relations;                  /* than fit there */
+    bool has_gate, has_companion_gate;
+    bool has_old_gate;  /* of 0.4.0, for any lock */
+    bool is_foreign;    /* the file of another lock names it */
+    bool has_processes; /* in one of its groups. systemd does not say this: the owner sets it */
+};
+
+struct unit_host { /* borrowed */
+    const char *lock;
+    const char *root; /* the control group of systemd itself; "": the root */
+};
+
+const char *unit_property(uint32_t number); /* those that unit_read() needs, from 0; then NULL */
+/* Takes the lines of one unit. Returns the text after them; NULL: there is no unit. */
+const char *unit_read(struct unit *u, const char *text, const struct unit_host *host);
+
+struct unit_relation {
+    char other[UNIT_NAME_SIZE];
+    unsigned to, from; /* enum relation: of the unit to the other one, and the reverse */
+    size_t at;
+};
+
+bool unit_next_relation(const struct unit *u,
+                        struct unit_relation *relation); /* it begins as zeros */
+
+const char *unit_group(const struct unit *u, uint32_t number); /* "": none, or a repeated one */
+
+bool unit_name_is(const char *name, const char *suffix);
+bool unit_is(const struct unit *u, const char *suffix);
+bool unit_is_job(const struct unit *u);    /* Type=oneshot, and it ends with its command */
+bool unit_is_set_up(const struct unit *u); /* Type=oneshot, and it stays active */
+bool unit_is_daemon(const struct unit *u); /* any other service */
+/* SIGKILL ends all that it does, so a guardian can enforce its deadline. */
+bool unit_is_killable(const struct unit *u);
+bool unit_needs_its_stop(const struct unit *u); /* only its ExecStop= undoes its work */
+bool unit_accepts(const struct unit *u); /* a socket that starts a service for each connection */
+
+bool unit_is_active(const struct unit *u);
+bool unit_has_failed(const struct unit *u);
+bool unit_awaits_restart(const struct unit *u);
+bool unit_is_at_rest(const struct unit *u); /* inactive or failed, but it may have a job */
+bool unit_is_down(const struct unit *u);    /* and it has none */
+/* The command that undoes its work has failed, so that work may still be in force. */
+bool unit_has_failed_to_stop(const struct unit *u);
+
+#endif

@@ -1,0 +1,47 @@
+#include "supervisor/rules/vacancy.h"
+
+enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, SHUN_MS = 10000 };
+
+/* A hand-over must be fast. */
+struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now)
+{
+    return (struct vacancy){.began = now,
+                            .probes_left = is_hand_over && !is_short ? 1 : PROBES,
+                            .pause_ms = is_hand_over ? BRIEF_MS : PAUSE_MS};
+}
+
+/* The time of the probe counts, because a process that was paused reads the answer late. */
+enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now)
+{
+    if (is_answered && v->probed_at >= v->began + VACANCY_DOUBT_MS) {
+        return VACANCY_TAKEN;
+    }
+    if (is_answered) {
+        v->probes_left = PROBES;
+        v->pause_ms = PAUSE_MS;
+    }
+    if (now < v->due) {
+        return VACANCY_WAIT;
+    }
+    if (!v->probes_left) {
+        return VACANCY_FREE;
+    }
+    v->probes_left--;
+    v->probed_at = now;
+    v->due = now + v->pause_ms;
+    return VACANCY_PROBE;
+}
+
+void vacancy_shun(struct vacancy *v, uint64_t now)
+{
+    v->shunned_until = now + SHUN_MS;
+    v->silent_at = now + SILENT_MS;
+}
+
+bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now)
+{
+    if (is_answered && now < v->silent_at) {
+        v->silent_at = now + SILENT_MS;
+    }
+    return now < v->silent_at && now < v->shunned_until;
+}

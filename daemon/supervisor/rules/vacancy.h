@@ -1,0 +1,33 @@
+/* vacancy.h - decides from the answers to probes whether an address is unused, before its first put.
+ *
+ * The previous holder may still have the address if its lease was removed by hand. So only an answer
+ * after its longest linger time shows that the address is taken.
+ *
+ * Pure: all times are arguments, on mono_now_ms()'s clock. Threads: one. Ownership: plain data. */
+#ifndef RAFTD_SUPERVISOR_RULES_VACANCY_H
+#define RAFTD_SUPERVISOR_RULES_VACANCY_H
+
+#include "supervisor/rules/lifetime.h"
+
+enum { VACANCY_DOUBT_MS = 1000 * LIFETIME_SECONDS_MAX + LIFETIME_LATE_MS + 250 };
+
+enum vacancy_step { VACANCY_WAIT, VACANCY_PROBE, VACANCY_FREE, VACANCY_TAKEN };
+
+struct vacancy {
+    uint64_t began, probed_at;
+    uint64_t due; /* of the next step */
+    uint32_t probes_left, pause_ms;
+    uint64_t shunned_until, silent_at;
+};
+
+/* `is_hand_over`: raftctl has waited behind the previous holder. `is_short`: the TTL is. */
+struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now);
+/* `is_answered`: since the last step. */
+enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
+
+/* After VACANCY_TAKEN, raftctl stays out of the line while its probes are answered. But only for a
+ * while: the answers may come from a later holder, which needs a standby. */
+void vacancy_shun(struct vacancy *v, uint64_t now);
+bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now);
+
+#endif

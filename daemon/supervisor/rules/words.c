@@ -1,0 +1,203 @@
+#include "supervisor/rules/words.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/human.h"
+
+/* ---- Notes ---- */
+
+bool words_is_refused(const struct supervisor *s)
+{
+    return s->has_to_wait && s->where[0] && !s->tenure.deadline.open;
+}
+
+static const char *why_waiting(const struct supervisor *s)
+{
+    const char *last = s->missing[0] ? s->missing : s->where;
+
+    if (s->unfit[0] || s->phase == PHASE_OUTSIDE) {
+        return s->unfit[0] ? s->unfit : "it is not known yet whether this host is ready";
+    }
+    return last[0] ? last : s->settings.kind->silence;
+}
+
+/* A missing program may still be installed until the wait ends, so this is only a warning. */
+static void has_told(const struct step *x)
+{
+    const struct supervisor_settings *settings = &x->s->settings;
+
+    if (!x->s->told && settings->absent) {
+        STEP_WARN(x, "%s cannot be run now: %s. Install it before %s", settings->program,
+                  settings->absent, settings->kind->holds);
+    }
+    x->s->told = true;
+}
+
+void words_tell_unfit(const struct step *x)
+{
+    STEP_NOTE(x, "waiting outside the queue: %s", x->s->unfit);
+    x->s->told_waiting = false;
+    has_told(x);
+}
+
+void words_tell_waiting(const struct step *x)
+{
+    struct supervisor *s = x->s;
+    const bool is_slow = !s->told && x->now >= s->began + WORDS_SLOW_MS;
+
+    if (s->phase == PHASE_OUTSIDE) {
+        if (is_slow) {
+            STEP_NOTE(x, "waiting outside the queue: %s", why_waiting(s));
+            has_told(x);
+        }
+    } else if (words_is_refused(s) && s->doubt[0] && s->told_waiting && !s->told_doubt) {
+        STEP_NOTE(x, "this host is only the last resort: %s", s->doubt);
+        s->told_doubt = true;
+    } else if (words_is_refused(s) && !s->missing[0] && !s->told_waiting) {
+        STEP_NOTE(x, "waiting until %s: %s", s->settings.kind->holds, why_waiting(s));
+        s->told_waiting = true;
+        has_told(x);
+    } else if (s->missing[0] ? !s->told_missing : is_slow) {
+        STEP_NOTE(x, "waiting for raftd: %s", why_waiting(s));
+        s->told_missing = s->missing[0] != 0;
+        has_told(x);
+    }
+}
+
+void words_tell_start(const struct step *x)
+{
+    const char *program = x->s->settings.program;
+
+    if (x->s->told || x->s->settings.stays || x->t->is_paused) {
+        STEP_NOTE(x, "%s with fence %" PRIu64 "%s%s%s%s", x->s->settings.kind->holds,
+                  x->t->deadline.fence, program ? ": running " : "", program ? program : "",
+                  x->t->is_paused ? "; " : "", x->s->paused);
+    }
+}
+
+/* ---- The present state ---- */
+
+const char *supervisor_role(const struct supervisor *s)
+{
+    if (s->phase == PHASE_OUTSIDE && s->unfit[0]) {
+        return s->is_drained ? "BACKUP" : "FAULT";
+    }
+    if (s->phase == PHASE_WAITING ? s->tenure.entered != 0
+                                  : s->phase >= PHASE_RELEASING && s->tenure.started) {
+        return "BACKUP";
+    }
+    return s->phase == PHASE_ACTIVE ? "MASTER" : NULL;
+}
+
+void supervisor_describe(const struct supervisor *s, char *text, size_t size)
+{
+    const struct tenure *t = &s->tenure;
+
+    if (s->phase <= PHASE_WAITING) {
+        const bool is_doubtful = s->phase == PHASE_WAITING && s->doubt[0] && !s->missing[0];
+
+        step_print(text, size, "waiting%s: %s",
+                   s->phase == PHASE_OUTSIDE ? " outside the queue"
+                   : is_doubtful             ? " as the last resort"
+                                             : "",
+                   is_doubtful ? s->doubt : why_waiting(s));
+    } else if (s->phase <= PHASE_ACTIVE) {
+        const char *more = t->ailment[0] ? ", but " : t->runs ? "" : ", and still starting";
+
+        step_print(text, size, "holding %s with fence %" PRIu64 "%s%s", s->settings.kind->what,
+                   t->deadline.fence, more, t->ailment);
+    } else {
+        step_print(text, size, "%s%s", t->stuck[0] ? "stuck: " : "stopping", t->stuck);
+    }
+    if (s->paused[0] && strcmp(s->paused, s->unfit) != 0) {
+        const size_t used = strlen(text);
+
+        step_print(text + used, size - used, "; %s", s->paused);
+    }
+}
+
+/* ---- Outcomes ---- */
+
+void words_fail(const struct step *x, const struct trouble *trouble)
+{
+    struct outcome *o = &x->s->outcome;
+
+    o->code = trouble->code;
+    o->status = trouble->status || !trouble->code ? trouble->status : SUPERVISOR_FAILED;
+    o->is_routine = trouble->is_routine;
+    STEP_PRINT(o->message, "%s", trouble->text ? trouble->text : "");
+}
+
+/* Scripts take 124 for "it runs on another host", so only raftd's answer justifies that status. */
+void words_waited_enough(const struct step *x)
+{
+    struct supervisor *s = x->s;
+
+    s->outcome.code = -RD_ETIMEOUT;
+    s->outcome.status = s->is_taken ? SUPERVISOR_WAITED : SUPERVISOR_FAILED;
+    s->outcome.leader = s->missing[0] ? 0 : s->leader;
+    STEP_PRINT(s->outcome.message, "%s after %s: %s", s->settings.kind->lacks,
+               human_duration_text(x->now - s->began).text, why_waiting(s));
+}
+
+static void explain_silence(const struct step *x, char *why, size_t size)
+{
+    const uint64_t unanswered_ms = deadline_unanswered_ms(&x->t->deadline, x->now);
+
+    if (supervisor_has_program(x->s) && x->s->link != LINK_OPEN) {
+        step_print(why, size, "%s", x->s->missing);
+    } else if (supervisor_has_program(x->s) && unanswered_ms) {
+        step_print(why, size, "raftd has not answered for %s%s",
+                   human_duration_text(unanswered_ms).text, x->s->settings.kind->diagnosis);
+    } else {
+        step_print(why, size, "its lease was not renewed in time");
+    }
+}
+
+static void append_program(struct supervisor *s, const char *what, const char *time)
+{
+    char *message = s->outcome.message;
+    const size_t size = strlen(message);
+
+    step_print(message + size, sizeof s->outcome.message - size, ". %s was %s%s",
+               supervisor_program_name(s), what, time);
+}
+
+void words_end_claim(const struct step *x, enum fate fate, const char *why)
+{
+    static const char *const fates[] = {[FATE_LOST] = "is lost",
+                                        [FATE_MOVED] = "is moved on request",
+                                        [FATE_PAUSED] = "is released on request",
+                                        [FATE_GIVEN_UP] = "is given up"};
+    struct supervisor *s = x->s;
+    char silence[SUPERVISOR_TEXT_SIZE];
+
+    if (!why) {
+        explain_silence(x, silence, sizeof silence);
+    }
+    s->outcome.is_routine = fate == FATE_MOVED || fate == FATE_PAUSED;
+    s->outcome.code = s->outcome.is_routine ? -RD_ETRANSFER : s->settings.kind->lost_code;
+    s->outcome.status = SUPERVISOR_LOST;
+    STEP_PRINT(s->outcome.message, "%s with fence %" PRIu64 " %s: %s", s->settings.kind->what,
+               x->t->deadline.fence, fates[fate], why ? why : silence);
+    if (!supervisor_has_program(s)) {
+        append_program(s, "not started", "");
+    }
+}
+
+/* If it has ended before it was stopped, its own exit status counts. */
+void words_program_is_down(const struct step *x)
+{
+    if (!x->t->stopped_at) {
+        words_fail(x, &x->in->trouble);
+        return;
+    }
+    x->s->outcome.leader = x->s->leader;
+    if (x->s->settings.stays) { /* units may still run */
+        return;
+    }
+    append_program(x->s, x->in->was_killed ? "killed within " : "stopped within ",
+                   human_duration_text(x->now - x->t->stopped_at).text);
+}

@@ -1,0 +1,147 @@
+#include "supervisor/service.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/utf8.h"
+#include "client/output.h"
+#include "supervisor/units/gate.h"
+
+enum {
+    STOP_MS = 30000,
+    WORDS_MAX = 2 * OPTION_VALUES_MAX + 16
+}; /* the time is added to the grace */
+
+void service_open(struct service *s, const struct invocation *inv,
+                  const struct addresses *addresses)
+{
+    const char *dir = getenv("RUNTIME_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe): one thread */
+
+    *s = (struct service){.systemd.fd = -1, .addresses = addresses};
+    if (inv->rest[0] || inv->set[OPT_DRY_RUN]) {
+        return;
+    }
+    systemd_init(&s->systemd);
+    (void)unsetenv("NOTIFY_SOCKET"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    if (dir && strncmp(dir, GATE_RUNTIME, strlen(GATE_RUNTIME)) == 0 &&
+        strcmp(dir + strlen(GATE_RUNTIME), inv->args[0]) == 0) {
+        s->dir = dir;
+        (void)gate_kill(dir);
+    }
+}
+
+/* ---- The record. A zero byte ends each word ---- */
+
+static void put_resources(const struct service *s, const struct invocation *inv, struct buf *out)
+{
+    for (uint32_t i = 0; i < s->addresses->count; i++) {
+        const struct address *a = &s->addresses->items[i];
+
+        buf_printf(out, "--address=%s/%u%%%s%c", cidr_text(&a->cidr).text, a->cidr.prefix,
+                   a->link.name, 0);
+    }
+    for (uint32_t i = 0; i < inv->units.count; i++) {
+        buf_printf(out, "--unit=%s%c", inv->units.text[i], 0);
+    }
+    if (inv->set[OPT_FORCE_UNMOUNT]) {
+        buf_printf(out, "--force-unmount%c", 0);
+    }
+    if (inv->set[OPT_NOTIFY]) {
+        buf_printf(out, "--notify=%s%c", inv->text[OPT_NOTIFY], 0);
+    }
+    if (inv->set[OPT_NOTIFY_TIMEOUT]) {
+        buf_printf(out, "--notify-timeout=%" PRIu64 "ms%c", inv->number[OPT_NOTIFY_TIMEOUT], 0);
+    }
+}
+
+/* An older record would release the lock too early. Without one, the services are still killed, and
+ * the lease expires. */
+static void write_record(const struct service *s, const struct scene *c)
+{
+    const struct supervisor *v = c->supervisor;
+    struct buf words = BUF_INIT;
+
+    buf_printf(&words, "lock%c--socket=%s%c--lease=%" PRIx64 "%c--fence=%" PRIu64 "%c", 0,
+               c->ctl->socket, 0, v->tenure.lease, 0, s->entered, 0);
+    buf_printf(&words, "--ttl=%" PRIu64 "ms%c", v->settings.ttl_ms, 0);
+    if (s->has_resources) {
+        put_resources(s, c->inv, &words);
+    }
+    const int code = s->entered ? gate_put(s->dir, "record", &words) : 0;
+    if (code || !s->entered) {
+        gate_remove(s->dir, "record");
+    }
+    if (code) {
+        ctl_warn("lock",
+                 "cannot write %s/record: %s. If raftctl is killed, the lock waits for its TTL",
+                 s->dir, err_text(code));
+    }
+    buf_done(&words);
+}
+
+bool service_read_record(const struct service *s, struct invocation *inv)
+{
+    static const struct command table[] = {
+        {.name = "lock",
+         .options = {OPT_LEASE, OPT_FENCE, OPT_TTL, OPT_FLOATING, OPT_UNIT, OPT_FORCE_UNMOUNT,
+                     OPT_NOTIFY, OPT_NOTIFY_TIMEOUT}},
+        {0}};
+    static struct buf text; /* these two outlast the call */
+    static char *words[WORDS_MAX + 1];
+    static struct ctl_error ignored;
+    struct invocation record;
+    uint32_t count = 0;
+
+    if (gate_get(s->dir, "record", &text) || !text.size || text.data[text.size - 1]) {
+        return false;
+    }
+    for (size_t at = 0; at < text.size && count < WORDS_MAX; at += strlen(words[count++]) + 1) {
+        words[count] = (char *)text.data + at;
+    }
+    if (options_parse(table, count, words, &record, &ignored)) {
+        return false;
+    }
+    record.command = inv->command;
+    record.args[0] = inv->args[0];
+    record.rest = inv->rest;
+    record.set[OPT_CLEAN_UP] = true;
+    *inv = record;
+    return true;
+}
+
+/* ---- After each step ---- */
+
+static void add_to_status(char *status, size_t size, const char *words, const char *text)
+{
+    const size_t used = strlen(status);
+
+    if (text && text[0]) {
+        (void)snprintf(status + used, size - used, "; %s%s", words, text);
+    }
+}
+
+void service_follow(struct service *s, const struct scene *c)
+{
+    const struct supervisor *v = c->supervisor;
+    const uint64_t entered = v->phase == PHASE_DONE ? 0 : v->tenure.entered;
+    const bool has_resources = entered && v->tenure.started;
+    char status[sizeof s->systemd.status_last];
+
+    if (s->dir && (entered != s->entered || has_resources != s->has_resources || s->is_outdated)) {
+        s->is_outdated = false;
+        s->entered = entered;
+        s->has_resources = has_resources;
+        write_record(s, c);
+    }
+    if (v->phase == PHASE_STOPPING && s->phase != PHASE_STOPPING) {
+        systemd_extend(&s->systemd, (uint32_t)v->settings.grace_ms + STOP_MS);
+    }
+    s->phase = v->phase;
+    supervisor_describe(v, status, sizeof status);
+    add_to_status(status, sizeof status, "", s->remark);
+    add_to_status(status, sizeof status, "also guards ", c->companions);
+    utf8_make_printable(status, strlen(status));
+    systemd_status(&s->systemd, status);
+}

@@ -1,0 +1,166 @@
+#include "supervisor/units/gate.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/fd.h"
+
+/* ---- Files ---- */
+
+struct gate_path gate_path_of(const char *dir, const char *name)
+{
+    struct gate_path path;
+
+    if (snprintf(path.text, sizeof path.text, "%s/%s", dir, name) >= (int)sizeof path.text) {
+        path.text[0] = 0; /* a cut path could name another file */
+    }
+    return path;
+}
+
+int gate_put(const char *dir, const char *name, const struct buf *content)
+{
+    struct gate_path draft;
+
+    (void)snprintf(draft.text, sizeof draft.text, "%s/%s.tmp", dir, name);
+    const int fd = open(draft.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    int code = fd < 0 ? -errno : fd_write_all(fd, content->data, content->size);
+    if (code == 0 && (fsync(fd) != 0 || rename(draft.text, gate_path_of(dir, name).text) != 0)) {
+        code = -errno;
+    }
+    (void)close(fd);
+    return code ? code : fd_sync_dir(AT_FDCWD, dir);
+}
+
+int gate_get(const char *dir, const char *name, struct buf *out)
+{
+    const int fd = open(gate_path_of(dir, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    char piece[4096];
+    ssize_t n = -1;
+
+    while (fd >= 0 && (n = read(fd, piece, sizeof piece)) > 0) {
+        buf_put(out, piece, (size_t)n);
+    }
+    const int code = n < 0 ? -errno : 0;
+    (void)close(fd);
+    return code;
+}
+
+void gate_remove(const char *dir, const char *name)
+{
+    (void)unlink(gate_path_of(dir, name).text);
+}
+
+/* ---- Opening and closing ---- */
+
+int gate_prepare(const char *dir, const struct buf *environment)
+{
+    const int code = gate_put(dir, "promised", environment);
+
+    return code ? code : gate_put(dir, "granted", environment);
+}
+
+static int move(const char *dir, const char *from, const char *to)
+{
+    return rename(gate_path_of(dir, from).text, gate_path_of(dir, to).text) ? -errno : 0;
+}
+
+int gate_open(const char *dir)
+{
+    const int code = move(dir, "promised", "claimed");
+
+    return code ? code : move(dir, "granted", "held");
+}
+
+void gate_close(const char *dir)
+{
+    gate_remove(dir, "promised");
+    gate_remove(dir, "granted");
+    gate_remove(dir, "held");
+}
+
+void gate_seal(const char *dir)
+{
+    gate_close(dir);
+    gate_remove(dir, "claimed");
+}
+
+bool gate_is_sealed(const char *dir)
+{
+    return access(gate_path_of(dir, "claimed").text, F_OK) != 0 && errno == ENOENT;
+}
+
+/* ---- Control groups ---- */
+
+/* The guardian reads it, and must not wait for a swap device. */
+static void keep_in_memory(const char *dir, size_t size)
+{
+    static void *kept = MAP_FAILED;
+    static size_t kept_size;
+    const int fd = open(gate_path_of(dir, "groups").text, O_RDONLY | O_CLOEXEC);
+
+    if (kept != MAP_FAILED) {
+        (void)munmap(kept, kept_size);
+    }
+    kept = mmap(NULL, size, PROT_READ, MAP_SHARED | MAP_LOCKED, fd, 0);
+    kept_size = size;
+    (void)close(fd);
+}
+
+/* An earlier group stays while it exists: after a change of Slice=, it may still have processes. */
+int gate_list_groups(const char *dir, struct buf *lines)
+{
+    struct buf old = BUF_INIT;
+    struct gate_path line;
+    char *rest = NULL;
+
+    (void)gate_get(dir, "groups", &old);
+    buf_put_u8(&old, 0);
+    for (const char *group = strtok_r((char *)old.data, "\n", &rest); group;
+         group = strtok_r(NULL, "\n", &rest)) {
+        (void)snprintf(line.text, sizeof line.text, "%s\n", group);
+        if (access(group, F_OK) == 0 && !strstr(buf_str(lines), line.text)) {
+            buf_put_str(lines, line.text);
+        }
+    }
+    buf_done(&old);
+    const int code = gate_put(dir, "groups", lines);
+    if (code == 0) {
+        keep_in_memory(dir, lines->size);
+    }
+    return code;
+}
+
+/* A restart replaces a group, so it is opened each time. */
+void gate_kill_group(const char *group)
+{
+    const int fd = open(gate_path_of(group, "cgroup.kill").text, O_WRONLY | O_CLOEXEC);
+
+    (void)!write(fd, "1", 1);
+    (void)close(fd);
+}
+
+bool gate_kill(const char *dir)
+{
+    struct gate_path line;
+    ssize_t n;
+
+    gate_seal(dir);
+    const int fd = open(gate_path_of(dir, "groups").text, O_RDONLY | O_CLOEXEC);
+    const bool may_run = fd >= 0 || errno != ENOENT;
+    for (off_t at = 0; (n = pread(fd, line.text, sizeof line.text, at)) > 0;) {
+        char *end = memchr(line.text, '\n', (size_t)n);
+
+        if (!end) {
+            break;
+        }
+        *end = 0;
+        gate_kill_group(line.text);
+        at += end + 1 - line.text;
+    }
+    (void)close(fd);
+    return may_run;
+}

@@ -1,0 +1,44 @@
+/* gate.h - the runtime directory of a lock, `dir`, whose files open and close the gates of its
+ * units (drop_in.h). None of this needs systemd.
+ *
+ * A unit can start only while `held` exists, and a handler only while `claimed` does. `groups`
+ * lists the control groups of the services while they may run. Functions return 0 or -errno.
+ * Threads: one. */
+#ifndef RAFTD_SUPERVISOR_UNITS_GATE_H
+#define RAFTD_SUPERVISOR_UNITS_GATE_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+#define GATE_RUNTIME "/run/raftd-lock/" /* and the name of the lock */
+#define GATE_CGROUPS "/sys/fs/cgroup"
+
+struct gate_path {
+    char text[1280];
+};
+
+struct gate_path gate_path_of(const char *dir, const char *name);
+
+/* Files. One is replaced as a whole, and durably. */
+int gate_put(const char *dir, const char *name, const struct buf *content);
+int gate_get(const char *dir, const char *name, struct buf *out);
+void gate_remove(const char *dir, const char *name);
+
+/* `held` and `claimed` have the variables of the services. They are prepared before the guardian
+ * exists, and gate_close() removes the prepared files, too. So a process that was frozen cannot
+ * open a gate after its deadline. */
+int gate_prepare(const char *dir, const struct buf *environment);
+int gate_open(const char *dir);
+void gate_close(const char *dir); /* but not for handlers */
+void gate_seal(const char *dir);  /* for all units */
+bool gate_is_sealed(const char *dir);
+
+/* Adds the lines to `groups`, and keeps that file in memory for as long as this process lives. */
+int gate_list_groups(const char *dir, struct buf *lines);
+/* Seals, and kills all processes in `groups`. False: that file does not exist. It allocates
+ * nothing. */
+bool gate_kill(const char *dir);
+void gate_kill_group(const char *group);
+
+#endif

@@ -1,0 +1,105 @@
+#include "supervisor/units/mount_users.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/utf8.h"
+
+enum { NAMES_MAX = 3 };
+
+struct mount {
+    const char *where;
+    struct statx root;
+};
+
+/* The server of a network file system may be gone. */
+static bool look_at(int dir, const char *path, struct statx *out)
+{
+    return statx(dir, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, out) == 0;
+}
+
+/* The device alone would also match the origin of a bind mount, and the path alone a file in a
+ * container. */
+static bool leads_into(int dir, const char *link, const struct mount *m)
+{
+    const size_t size = strlen(m->where);
+    char path[PATH_MAX] = "";
+    struct statx file;
+
+    return readlinkat(dir, link, path, sizeof path - 1) > 0 && strncmp(path, m->where, size) == 0 &&
+           (path[size] == '/' || !path[size]) && look_at(dir, link, &file) &&
+           file.stx_dev_major == m->root.stx_dev_major &&
+           file.stx_dev_minor == m->root.stx_dev_minor;
+}
+
+static const char *next_name(DIR *dir)
+{
+    const struct dirent *entry = dir ? readdir(dir) : NULL; /* NOLINT(concurrency-mt-unsafe) */
+
+    return entry ? entry->d_name : NULL;
+}
+
+static bool any_leads_into(int process, const char *folder, const struct mount *m)
+{
+    const int fd = openat(process, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+    const char *name;
+
+    while ((name = next_name(dir)) && !leads_into(fd, name, m)) {
+    }
+    (void)(dir ? closedir(dir) : close(fd));
+    return name != NULL;
+}
+
+static bool uses(int process, const struct mount *m)
+{
+    return leads_into(process, "cwd", m) || leads_into(process, "root", m) ||
+           any_leads_into(process, "fd", m) || any_leads_into(process, "map_files", m);
+}
+
+/* Clients without rights do not see what follows a quote. */
+static void put_name(int process, const char *pid, struct buf *out)
+{
+    const int fd = openat(process, "comm", O_RDONLY | O_CLOEXEC);
+    char name[32] = "";
+
+    (void)!read(fd, name, sizeof name - 1);
+    (void)close(fd);
+    name[strcspn(name, "\n")] = 0;
+    utf8_make_printable(name, strlen(name));
+    buf_printf(out, "%sprocess %s \"%s\"", out->size ? ", " : "", pid, name);
+}
+
+/* A directory of /proc stays bound to its process, so no stranger gets the signal. */
+void mount_users(const char *where, int number, struct buf *names)
+{
+    struct mount m = {.where = where};
+    DIR *all = look_at(AT_FDCWD, where, &m.root) ? opendir("/proc") : NULL;
+    uint32_t count = 0;
+
+    for (const char *pid; (pid = next_name(all));) {
+        const int process = strtol(pid, NULL, 10) > 1
+                                ? openat(dirfd(all), pid, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+                                : -1;
+
+        if (process >= 0 && uses(process, &m)) {
+            if (count++ < NAMES_MAX) {
+                put_name(process, pid, names);
+            }
+            (void)syscall(SYS_pidfd_send_signal, process, number, NULL, 0);
+        }
+        (void)close(process);
+    }
+    if (count > NAMES_MAX) {
+        buf_printf(names, " and %u more", count - NAMES_MAX);
+    }
+    if (all) {
+        (void)closedir(all);
+    }
+}

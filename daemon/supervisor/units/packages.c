@@ -1,0 +1,253 @@
+#include "supervisor/units/packages.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/crc.h"
+#include "base/mem.h"
+#include "supervisor/units/gate.h"
+
+#define DPKG "var/lib/dpkg/"
+
+/* Asks whether a process has a write lock of fcntl(2) on the file. */
+static bool is_locked(const struct packages *p, const char *name)
+{
+    const int fd = open(gate_path_of(p->root, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    struct flock probe = {.l_type = F_RDLCK};
+
+    if (fd < 0) {
+        return false;
+    }
+    const bool is = fcntl(fd, F_GETLK, &probe) == 0 && probe.l_type != F_UNLCK;
+    (void)close(fd);
+    return is;
+}
+
+/* All zeros: the file does not exist. */
+static struct timespec changed_at(const struct packages *p, const char *name)
+{
+    struct stat file;
+
+    if (stat(gate_path_of(p->root, name).text, &file) != 0) {
+        return (struct timespec){0};
+    }
+    return file.st_mtim;
+}
+
+static bool is_recent(struct timespec at, time_t seconds)
+{
+    return llabs((long long)(mono_wall_ms() / 1000) - at.tv_sec) <= seconds;
+}
+
+/* ---- The packages that dpkg has not finished ---- */
+
+struct package {
+    char name[sizeof((struct installation_sight *)NULL)->package], architecture[32], state[24];
+};
+
+struct unfinished {
+    struct package *items;
+    uint32_t count, capacity;
+};
+
+static void take_package(struct unfinished *all, const struct package *new)
+{
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (strcmp(all->items[i].name, new->name) == 0 &&
+            strcmp(all->items[i].architecture, new->architecture) == 0) {
+            all->items[i] = all->items[--all->count];
+            break;
+        }
+    }
+    if (strstr(new->state, "half-") || strcmp(new->state, "unpacked") == 0) {
+        all->items = mem_grow(all->items, all->count, &all->capacity, sizeof *new);
+        all->items[all->count++] = *new;
+    }
+}
+
+static void read_field(const char *line, const char *name, char *value, size_t size)
+{
+    if (strncmp(line, name, strlen(name)) == 0) {
+        const char *last_word = strrchr(line, ' ') + 1;
+
+        (void)snprintf(value, size, "%s", last_word);
+    }
+}
+
+/* A later paragraph replaces an earlier one of the same package. It destroys the text. */
+static void read_paragraphs(struct buf *text, struct unfinished *all)
+{
+    struct package p = {0};
+
+    buf_put_u8(text, 0);
+    for (char *rest = (char *)text->data, *line; (line = strsep(&rest, "\n"));) {
+        read_field(line, "Package: ", p.name, sizeof p.name);
+        read_field(line, "Architecture: ", p.architecture, sizeof p.architecture);
+        read_field(line, "Status: ", p.state, sizeof p.state);
+        if (!line[0] && p.name[0]) {
+            take_package(all, &p);
+            p = (struct package){0};
+        }
+    }
+}
+
+/* dpkg writes each change to a file in updates/, and from time to time moves them into `status`. In
+ * this order of reading, no change is missed. */
+static void find_unfinished(const struct packages *p, struct unfinished *all)
+{
+    struct buf journal = BUF_INIT, status = BUF_INIT;
+    glob_t found = {0};
+
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    (void)glob(gate_path_of(p->root, DPKG "updates/[0-9]*").text, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        (void)gate_get("", found.gl_pathv[i], &journal);
+        buf_put_u8(&journal, '\n');
+    }
+    globfree(&found);
+    (void)gate_get(p->root, DPKG "status", &status);
+    read_paragraphs(&status, all);
+    read_paragraphs(&journal, all);
+    buf_done(&status);
+    buf_done(&journal);
+}
+
+/* ---- Whether a package is one of the units' ---- */
+
+static bool is_in_name(char c)
+{
+    return isalnum((unsigned char)c) || c == '-' || c == '_' || c == '/';
+}
+
+/* As in: deb-systemd-invoke stop 'named.service', or invoke-rc.d named stop. */
+static bool script_handles(const char *script, const char *unit)
+{
+    char stem[UNIT_NAME_SIZE];
+    const char *at_sign = strchr(unit, '@');
+    const int size = (int)((at_sign ? at_sign : strrchr(unit, '.')) - unit);
+
+    (void)snprintf(stem, sizeof stem, "%.*s", size, unit);
+    for (const char *at = script; script && size && (at = strstr(at, stem)); at += size) {
+        const char *line = memrchr(script, '\n', (size_t)(at - script));
+
+        line = line ? line : script;
+        const size_t before = (size_t)(at - line);
+        if (before && !is_in_name(at[-1]) && !is_in_name(at[size]) &&
+            (memmem(line, before, "systemctl ", strlen("systemctl ")) ||
+             memmem(line, before, "invoke", strlen("invoke")))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* postgresql-15 stops postgresql@15-main through the script of another package. */
+static bool begins_alike(const char *package, const char *unit)
+{
+    const size_t size = strcspn(package, "-.");
+
+    return size == strcspn(unit, "-.@") && strncmp(package, unit, size) == 0;
+}
+
+static void read_scripts(const struct packages *p, const struct package *package, struct buf *out)
+{
+    static const char *const scripts[] = {"preinst", "prerm", "postinst"};
+    char name[256];
+
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        (void)snprintf(name, sizeof name, DPKG "info/%s.%s", package->name, scripts[i]);
+        (void)gate_get(p->root, name, out);
+        (void)snprintf(name, sizeof name, DPKG "info/%s:%s.%s", package->name,
+                       package->architecture, scripts[i]);
+        (void)gate_get(p->root, name, out);
+    }
+}
+
+/* A companion such as systemd-fsck@ does not make systemd a package of the units. */
+static bool is_of_units(const struct packages *p, const struct package *package,
+                        const struct team *t)
+{
+    struct buf scripts = BUF_INIT;
+    bool is = false;
+
+    read_scripts(p, package, &scripts);
+    TEAM_EACH (t, s) {
+        const struct unit *u = &s->unit;
+
+        if (s->is_guarded && (team_is_named(t, s) ? unit_is(u, ".service") : unit_is_daemon(u))) {
+            is |= begins_alike(package->name, u->id) || script_handles(buf_str(&scripts), u->id);
+        }
+    }
+    buf_done(&scripts);
+    return is;
+}
+
+/* ---- The managers ---- */
+
+/* After a failed script, the package is half-configured, and has all of its files. */
+static enum installation_kind kind_of(const struct package *package, bool is_of_units, bool runs)
+{
+    if (runs) {
+        return is_of_units ? INSTALLATION_OF_UNITS : INSTALLATION_OF_OTHERS;
+    }
+    if (!is_of_units || strcmp(package->state, "half-configured") == 0) {
+        return INSTALLATION_NONE;
+    }
+    return strcmp(package->state, "unpacked") == 0 ? INSTALLATION_UNPACKED : INSTALLATION_BROKEN;
+}
+
+static struct installation_sight read_dpkg(const struct packages *p, const struct team *t,
+                                           bool runs)
+{
+    struct installation_sight sight = {.manager = "dpkg"};
+    struct unfinished all = {0};
+
+    find_unfinished(p, &all);
+    for (uint32_t i = 0; i < all.count && sight.kind < INSTALLATION_OF_UNITS; i++) {
+        const struct package *package = &all.items[i];
+        const enum installation_kind kind = kind_of(package, is_of_units(p, package, t), runs);
+
+        if (kind > sight.kind) {
+            sight.kind = kind;
+            memcpy(sight.package, package->name, sizeof sight.package);
+        }
+    }
+    mem_free(all.items);
+    return sight;
+}
+
+/* apt has the first lock between its runs of dpkg, but also at a prompt. Two changes in quick
+ * succession may have the same time, so a recent one is read again. */
+static void look_at_dpkg(struct packages *p, const struct team *t)
+{
+    const bool runs = is_locked(p, DPKG "lock-frontend") || is_locked(p, DPKG "lock");
+    const struct timespec times[] = {changed_at(p, DPKG "status"), changed_at(p, DPKG "updates")};
+    const uint64_t stamp = hash64(2 * t->version + runs, times, sizeof times) | 1;
+
+    if (stamp != p->stamp) {
+        p->stamp = is_recent(times[0], 2) || is_recent(times[1], 2) ? 0 : stamp;
+        p->of_dpkg = read_dpkg(p, t, runs);
+    }
+}
+
+/* dnf and zypper have rpm's lock only during a transaction. pacman's lock is the existence of a
+ * file, which outlasts a crash. */
+struct installation_sight packages_look(struct packages *p, const struct team *t)
+{
+    struct installation_sight other = {.kind = INSTALLATION_OF_UNKNOWN};
+
+    look_at_dpkg(p, t);
+    if (is_locked(p, "var/lib/rpm/.rpm.lock") || is_locked(p, "usr/lib/sysimage/rpm/.rpm.lock")) {
+        other.manager = "rpm";
+    } else if (is_recent(changed_at(p, "var/lib/pacman/db.lck"), INSTALLATION_PATIENCE_MS / 1000)) {
+        other.manager = "pacman";
+    }
+    return other.manager && other.kind > p->of_dpkg.kind ? other : p->of_dpkg;
+}

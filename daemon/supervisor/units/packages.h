@@ -1,0 +1,17 @@
+/* packages.h - what the package managers of this host are doing. It only reads their files, and
+ * never takes one of their locks. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_UNITS_PACKAGES_H
+#define RAFTD_SUPERVISOR_UNITS_PACKAGES_H
+
+#include "supervisor/rules/units/installation.h"
+#include "supervisor/rules/units/team.h"
+
+struct packages {     /* begins as zeros, except for `root` */
+    const char *root; /* of the file system; "": the real one */
+    uint64_t stamp;   /* of all that `of_dpkg` depends on; 0: none */
+    struct installation_sight of_dpkg;
+};
+
+struct installation_sight packages_look(struct packages *p, const struct team *t);
+
+#endif

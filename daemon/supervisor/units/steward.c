@@ -1,0 +1,443 @@
+#include "supervisor/units/steward.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/sockios.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "client/output.h"
+#include "supervisor/process/aide.h"
+#include "supervisor/units/drop_in.h"
+#include "supervisor/units/mount_users.h"
+#include "supervisor/units/packages.h"
+#include "supervisor/units/systemctl.h"
+
+enum { DOZE_MS_MAX = 1000, SOURCES = 3 }; /* the socket, the look and the action */
+
+struct steward {
+    struct steward_task task;
+    const char *dir;
+    int socket; /* -1: this is a dry run */
+    bool has_ended;
+    struct agenda_chores chores;
+    struct steward_report report; /* the last one */
+    struct systemctl look, action;
+    struct agenda_event acted; /* `has_changed` and `is_foreign` */
+    const char *why_sealed;    /* "": not by this process */
+    struct timespec loaded_at;
+    struct packages packages;
+    char root[UNIT_PATH_SIZE];
+    struct pollfd polled[SOURCES + UNIT_GROUPS * TEAM_MAX];
+    nfds_t polled_count;
+    struct agenda agenda;
+};
+
+/* ---- Control groups ---- */
+
+/* "": none. */
+static struct gate_path group_of(const struct unit *u, uint32_t number)
+{
+    const char *group = unit_group(u, number);
+
+    return group[0] ? gate_path_of(GATE_CGROUPS, group + 1) : (struct gate_path){""};
+}
+
+/* In doubt, it has processes. The next doze() ends when that changes. */
+static bool watch_group(struct steward *s, const char *group)
+{
+    const int fd = open(gate_path_of(group, "cgroup.events").text, O_RDONLY | O_CLOEXEC);
+    char events[64] = "";
+
+    if (fd < 0) {
+        return errno != ENOENT && errno != ENODEV;
+    }
+    s->polled[s->polled_count++] = (struct pollfd){.fd = fd, .events = POLLPRI};
+    return read(fd, events, sizeof events - 1) < 0 ? errno != ENODEV
+                                                   : !strstr(events, "populated 0");
+}
+
+static void forget_groups(struct steward *s)
+{
+    for (; s->polled_count > SOURCES; s->polled_count--) {
+        (void)close(s->polled[s->polled_count - 1].fd);
+    }
+}
+
+static void watch_groups(struct steward *s)
+{
+    forget_groups(s);
+    TEAM_EACH (&s->agenda.team, slot) {
+        slot->unit.has_processes = false;
+        for (uint32_t i = 0; slot->is_guarded && i < UNIT_GROUPS; i++) {
+            const struct gate_path group = group_of(&slot->unit, i);
+
+            slot->unit.has_processes |= group.text[0] && watch_group(s, group.text);
+        }
+    }
+}
+
+/* ---- Chores ---- */
+
+static void finish(struct steward *s, int code, const char *what)
+{
+    s->action.has_result = true;
+    s->action.has_failed = code < 0;
+    if (code < 0) {
+        buf_printf(&s->action.output, "cannot %s in %s: %s", what, s->dir, err_text(code));
+    }
+}
+
+static void call_systemctl(struct steward *s, enum chore_type chore)
+{
+    systemctl_start(chore == CHORE_LOOK ? &s->look : &s->action, chore, &s->agenda.team);
+}
+
+static void seek(struct steward *s, enum chore_type chore)
+{
+    (void)chore;
+    drop_in_seek(&s->agenda.team);
+    finish(s, 0, NULL);
+}
+
+static void write_gates(struct steward *s, enum chore_type chore)
+{
+    static struct ctl_error e; /* large */
+    const int code = drop_in_write_gates(&s->agenda, &e);
+
+    (void)chore;
+    finish(s, 0, NULL);
+    s->acted.has_changed = code > 0;
+    s->acted.is_foreign = code == -EEXIST;
+    s->action.has_failed = code < 0;
+    buf_put_str(&s->action.output, code < 0 ? e.message : "");
+}
+
+/* Without the list, the guardian could not keep the deadline. */
+static void list_groups(struct steward *s, enum chore_type chore)
+{
+    struct buf lines = BUF_INIT;
+
+    (void)chore;
+    TEAM_EACH (&s->agenda.team, slot) {
+        for (uint32_t i = 0; slot->is_guarded && unit_is_killable(&slot->unit) && i < UNIT_GROUPS;
+             i++) {
+            const struct gate_path group = group_of(&slot->unit, i);
+
+            buf_printf(&lines, "%s%s", group.text, group.text[0] ? "\n" : "");
+        }
+    }
+    const int code = gate_list_groups(s->dir, &lines);
+    s->why_sealed = code ? "their control groups could not be listed" : "";
+    if (code) {
+        ctl_warn("lock", "cannot write %s/groups: %s", s->dir, err_text(code));
+        gate_seal(s->dir);
+    }
+    buf_done(&lines);
+}
+
+static void kill_picked(struct steward *s, enum chore_type chore)
+{
+    (void)chore;
+    TEAM_EACH (&s->agenda.team, slot) {
+        for (uint32_t i = 0; slot->is_picked && i < UNIT_GROUPS; i++) {
+            if (unit_group(&slot->unit, i)[0]) {
+                gate_kill_group(group_of(&slot->unit, i).text);
+            }
+        }
+    }
+}
+
+static void treat_users(struct steward *s, enum chore_type chore)
+{
+    static const int signals[CHORE_TYPES] = {
+        [CHORE_END_USERS] = SIGTERM, [CHORE_KILL_USERS] = SIGKILL};
+
+    TEAM_EACH (&s->agenda.team, slot) {
+        if (slot->is_picked) {
+            mount_users(slot->unit.where, signals[chore], &s->action.output);
+        }
+        if (slot->is_picked && signals[chore] && s->action.output.size) {
+            ctl_warn("lock", "%s is busy, so %s was sent to %s", slot->unit.id,
+                     chore == CHORE_END_USERS ? "SIGTERM" : "SIGKILL", buf_str(&s->action.output));
+        }
+    }
+    finish(s, 0, NULL);
+}
+
+static void treat_gate(struct steward *s, enum chore_type chore)
+{
+    if (chore == CHORE_OPEN) {
+        finish(s, gate_open(s->dir), "open the gate");
+    } else if (chore == CHORE_CLOSE) {
+        gate_close(s->dir);
+    } else if (chore == CHORE_SEAL) {
+        gate_seal(s->dir);
+    } else if (chore == CHORE_KILL) {
+        (void)gate_kill(s->dir);
+    } else {
+        gate_remove(s->dir, "groups");
+    }
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strverscmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static void list_units(const struct team *t, struct steward_units *out)
+{
+    const char *names[TEAM_MAX];
+    size_t count = 0, used = 0;
+
+    *out = (struct steward_units){0};
+    TEAM_EACH (t, slot) {
+        if (team_is_named(t, slot) || team_needs_gate(slot)) {
+            names[count++] = slot->is_read ? slot->unit.id : slot->name;
+        }
+    }
+    qsort((void *)(names + t->named), count - t->named, sizeof *names, by_name);
+    for (size_t i = 0; i < count && used + 1 + strlen(names[i]) < sizeof out->text; i++) {
+        used += (size_t)snprintf(out->text + used, sizeof out->text - used, "%s%s", i ? " " : "",
+                                 names[i]);
+        out->companions = i < t->named ? used : out->companions;
+    }
+    out->companions += out->text[out->companions] == ' ';
+}
+
+/* Repeated reports must not fill the socket of a raftctl that is frozen. */
+static void report(struct steward *s, enum chore_type chore)
+{
+    const struct agenda_report *next = &s->chores.report, *last = &s->report.agenda;
+    const bool is_repeated = s->report.number == s->task.last.number && next->news == last->news &&
+                             next->is_paused == last->is_paused &&
+                             strcmp(next->why, last->why) == 0;
+    int unread = 0;
+
+    (void)chore;
+    s->report.number = s->task.last.number;
+    s->report.agenda = *next;
+    list_units(&s->agenda.team, &s->report.units);
+    if (!is_repeated || (ioctl(s->socket, SIOCOUTQ, &unread) == 0 && !unread)) {
+        (void)send(s->socket, &s->report, sizeof s->report, MSG_NOSIGNAL);
+    }
+}
+
+static void warn(struct steward *s, enum chore_type chore)
+{
+    (void)chore;
+    ctl_warn("lock", "%s", s->chores.warning);
+}
+
+static void (*const doers[CHORE_TYPES])(struct steward *,
+                                        enum chore_type) = {[CHORE_LOOK] = call_systemctl,
+                                                            [CHORE_SEEK] = seek,
+                                                            [CHORE_LIST_EARLIER] = call_systemctl,
+                                                            [CHORE_WRITE_GATES] = write_gates,
+                                                            [CHORE_RELOAD] = call_systemctl,
+                                                            [CHORE_LIST_GROUPS] = list_groups,
+                                                            [CHORE_OPEN] = treat_gate,
+                                                            [CHORE_RESET] = call_systemctl,
+                                                            [CHORE_START] = call_systemctl,
+                                                            [CHORE_LAUNCH] = call_systemctl,
+                                                            [CHORE_STOP] = call_systemctl,
+                                                            [CHORE_NAME_USERS] = treat_users,
+                                                            [CHORE_END_USERS] = treat_users,
+                                                            [CHORE_KILL_USERS] = treat_users,
+                                                            [CHORE_CLOSE] = treat_gate,
+                                                            [CHORE_SEAL] = treat_gate,
+                                                            [CHORE_KILL] = treat_gate,
+                                                            [CHORE_KILL_PICKED] = kill_picked,
+                                                            [CHORE_FORGET] = treat_gate,
+                                                            [CHORE_REPORT] = report,
+                                                            [CHORE_WARN] = warn};
+
+static void tell(struct steward *s, const struct agenda_event *event)
+{
+    watch_groups(s);
+    agenda_step(&s->agenda, mono_now_ms(), event, &s->chores);
+    if (!s->agenda.is_looking) {
+        systemctl_give_up(&s->look);
+    }
+    for (uint32_t i = 0; i < s->chores.count; i++) {
+        const enum chore_type chore = s->chores.items[i];
+
+        if (chore == s->agenda.action) {
+            systemctl_give_up(&s->action);
+        }
+        doers[chore](s, chore);
+    }
+    if (!s->agenda.action) {
+        systemctl_give_up(&s->action);
+    }
+}
+
+/* ---- Events. The timer comes last ---- */
+
+static bool next_order(struct steward *s, struct agenda_event *out)
+{
+    const uint64_t number = s->task.last.number;
+    const bool was_paused = s->task.last.is_paused;
+    const ssize_t n = recv(s->socket, &s->task.last, sizeof s->task.last, MSG_DONTWAIT);
+
+    if (n > 0) {
+        agenda_configure(&s->agenda, &s->task.last.settings);
+    }
+    s->has_ended |= s->socket >= 0 && (n == 0 || (n < 0 && errno != EAGAIN));
+    *out = (struct agenda_event){.type =
+                                     s->task.last.number == number ? AGENDA_PAUSED : AGENDA_ORDERED,
+                                 .order = s->task.last.order,
+                                 .is_paused = s->task.last.is_paused};
+    return n > 0 && (s->task.last.number != number || s->task.last.is_paused != was_paused);
+}
+
+/* systemd makes that directory anew whenever it reads its units. */
+static bool has_reloaded(struct steward *s)
+{
+    const struct timespec last = s->loaded_at;
+    struct stat generated;
+
+    if (stat("/run/systemd/generator", &generated) == 0) {
+        s->loaded_at = generated.st_mtim;
+    }
+    return last.tv_sec != s->loaded_at.tv_sec || last.tv_nsec != s->loaded_at.tv_nsec;
+}
+
+static struct agenda_event end_of(struct steward *s, struct systemctl *ended)
+{
+    struct agenda_event event = s->acted;
+
+    event.type = ended == &s->look ? AGENDA_LOOKED : AGENDA_ACTED;
+    event.text = buf_str(&ended->output);
+    event.has_failed = ended->has_failed;
+    return event;
+}
+
+/* An order would discard the result of an action that has ended. */
+static struct agenda_event next_event(struct steward *s)
+{
+    struct agenda_event event;
+
+    if (systemctl_has_ended(&s->action)) {
+        return end_of(s, &s->action);
+    }
+    if (next_order(s, &event)) {
+        return event;
+    }
+    if (agenda_is_open(&s->agenda) && gate_is_sealed(s->dir)) {
+        return (struct agenda_event){.type = AGENDA_SEALED, .text = s->why_sealed};
+    }
+    if (has_reloaded(s)) {
+        return (struct agenda_event){.type = AGENDA_RELOADED};
+    }
+    return systemctl_has_ended(&s->look) ? end_of(s, &s->look)
+                                         : (struct agenda_event){.type = AGENDA_TIMER};
+}
+
+static void doze(struct steward *s)
+{
+    const mono_ms now = mono_now_ms();
+    const mono_ms until = mono_earlier(agenda_due(&s->agenda, now), now + DOZE_MS_MAX);
+
+    s->polled[0] = (struct pollfd){.fd = s->socket, .events = POLLIN};
+    s->polled[1] = (struct pollfd){.fd = s->look.pid ? s->look.fd : -1, .events = POLLIN};
+    s->polled[2] = (struct pollfd){.fd = s->action.pid ? s->action.fd : -1, .events = POLLIN};
+    (void)poll(s->polled, s->polled_count, until > now ? (int)(until - now) : 0);
+}
+
+static void take_turn(struct steward *s)
+{
+    struct agenda_event event = next_event(s);
+    struct installation_sight sight;
+
+    if (agenda_asks_for_sight(&s->agenda, event.type)) {
+        sight = packages_look(&s->packages, &s->agenda.team);
+        event.sight = &sight;
+    }
+    tell(s, &event);
+    if (event.type == AGENDA_TIMER && !s->chores.count && !s->has_ended) {
+        doze(s);
+    }
+}
+
+/* ---- The process ---- */
+
+/* In a container, systemd is not at the root. */
+static void find_root(struct steward *s)
+{
+    struct buf init = BUF_INIT;
+
+    (void)gate_get("/proc/1", "cgroup", &init);
+    const char *root = strstr(buf_str(&init), "0::"),
+               *end = root ? strstr(root, "/init.scope") : NULL;
+    (void)snprintf(s->root, sizeof s->root, "%.*s", end ? (int)(end - root) - 3 : 0,
+                   end ? root + 3 : "");
+    buf_done(&init);
+}
+
+static struct steward *new_steward(const struct steward_task *task, int socket, bool has_leftovers)
+{
+    struct steward *s = mem_zalloc(sizeof *s);
+
+    s->task = *task;
+    s->dir = s->task.dir.text;
+    s->socket = socket;
+    s->why_sealed = "";
+    s->packages.root = "";
+    s->polled_count = SOURCES;
+    find_root(s);
+    (void)has_reloaded(s);
+    s->agenda.team.host = (struct unit_host){.lock = task->lock, .root = s->root};
+    for (uint32_t i = 0; i < task->names->count; i++) {
+        team_name(&s->agenda.team, task->names->text[i]);
+    }
+    agenda_init(&s->agenda, &task->settings, has_leftovers);
+    return s;
+}
+
+void steward_run(void *arg)
+{
+    const struct steward_task *task = arg;
+    const enum agenda_order order = task->last.order;
+    struct steward *s =
+        new_steward(task, AIDE_SOCKET, order != AGENDA_WAIT || gate_kill(task->dir.text));
+
+    spawn_rename(task->how, "exec-units");
+    if (order != AGENDA_WAIT) {
+        tell(s, &(struct agenda_event){.type = AGENDA_ORDERED, .order = order});
+    }
+    while (!s->has_ended) {
+        take_turn(s);
+    }
+}
+
+uint32_t steward_try(const struct steward_task *task, struct steward_report *out)
+{
+    struct steward *s = new_steward(task, -1, false);
+    const struct team *t = &s->agenda.team;
+    const mono_ms until = ctl_deadline(CTL_TIMEOUT_DEFAULT_MS);
+    uint32_t refused = 0;
+
+    s->report.agenda = (struct agenda_report){.news = AGENDA_UNFIT};
+    while (s->report.agenda.news == AGENDA_UNFIT && !s->report.agenda.why[0] &&
+           mono_now_ms() < until) {
+        take_turn(s);
+    }
+    *out = s->report;
+    for (uint32_t i = t->named; i-- > 0;) {
+        refused =
+            t->slots[i].is_read && team_refuses(t, &t->slots[i], out->agenda.why) ? i + 1 : refused;
+    }
+    systemctl_give_up(&s->look);
+    systemctl_give_up(&s->action);
+    forget_groups(s);
+    mem_free(s);
+    return refused;
+}

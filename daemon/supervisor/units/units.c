@@ -1,0 +1,363 @@
+#include "supervisor/units/units.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "config/config.h"
+#include "supervisor/lockfile/lock_file.h"
+
+enum {
+    AGAIN_MS = 1000, /* between two starts of a steward */
+    STUCK_MS = 2000, /* after the grace */
+};
+
+static const char has_died[] = "the process exec-units, which runs the units, has died";
+
+static void remember(struct units *u, enum agenda_news news, const char *why)
+{
+    u->last = (struct agenda_report){.news = news, .until = ctl_deadline(AGENDA_FIRST_MS)};
+    (void)snprintf(u->last.why, sizeof u->last.why, "%s", why);
+}
+
+static enum agenda_order last_order(const struct units *u)
+{
+    return u->task.last.order;
+}
+
+/* 1: a report about the last order; 0: none; negative: the steward has died, or cannot be started.
+ * The next one does not start the units again. */
+static int next_report(struct units *u, struct scene *c, struct agenda_report *out)
+{
+    struct steward_report report;
+    int code;
+
+    if (!u->steward.pid && mono_now_ms() < u->steward_at) {
+        return 0;
+    }
+    if (!u->steward.pid) {
+        struct steward_task task = u->task;
+
+        task.how = &c->how;
+        task.last.order = last_order(u) == AGENDA_START ? AGENDA_KILL : last_order(u);
+        u->steward_at = ctl_deadline(AGAIN_MS);
+        (void)aide_start(&u->steward, steward_run, &task);
+    }
+    while ((code = aide_next(&u->steward, &report, sizeof report)) > 0 &&
+           report.number != u->task.last.number) {
+    }
+    if (code > 0) {
+        *out = report.agenda;
+        u->names = report.units;
+        c->units = u->names.text;
+        c->companions = u->names.text + u->names.companions;
+    } else if (code < 0) {
+        aide_end(&u->steward);
+    }
+    u->resource.fds[0] = u->steward.pid ? u->steward.socket : -1;
+    return code;
+}
+
+static void send_order(struct units *u)
+{
+    u->task.last.settings = u->task.settings;
+    if (u->steward.pid) {
+        aide_send(&u->steward, &u->task.last, sizeof u->task.last);
+        (void)kill(u->steward.pid, SIGCONT);
+    }
+}
+
+static void give_order(struct units *u, enum agenda_order order)
+{
+    u->task.last.order = order;
+    u->task.last.number++;
+    send_order(u);
+}
+
+static struct fitness judge(struct resource *r, struct scene *c)
+{
+    struct units *u = r->self;
+    int code;
+
+    while ((code = next_report(u, c, &u->last)) > 0) {
+    }
+    if (code < 0) {
+        remember(u, AGENDA_UNFIT, has_died);
+    }
+    return agenda_fitness(&u->last, mono_now_ms());
+}
+
+/* ---- The enforcer (U5) ---- */
+
+static bool enforce(void *units)
+{
+    return gate_kill(((const struct units *)units)->task.dir.text);
+}
+
+static struct guard_times times_of(const struct scene *c)
+{
+    return (struct guard_times){.term_at = UINT64_MAX,
+                                .kill_at = deadline_kill_at(&c->supervisor->tenure.deadline)};
+}
+
+static void renew(struct resource *r, struct scene *c)
+{
+    const struct guard_times times = times_of(c);
+    const struct units *u = r->self;
+
+    if (u->guard.pid) {
+        guard_renew(&u->guard, &times);
+    }
+}
+
+static int start_guardian(struct units *u, const struct scene *c)
+{
+    const struct tenure *t = &c->supervisor->tenure;
+    const struct guard_times times = times_of(c);
+    const struct spawn how = {
+        .title = c->how.title, .title_size = c->how.title_size, .enforce = enforce, .arg = u};
+    struct buf environment = BUF_INIT;
+
+    buf_printf(&environment, "RAFTD_LOCK=%s\nRAFTD_FENCE=%" PRIu64 "\n", c->inv->args[0],
+               t->deadline.fence);
+    const int code = gate_prepare(u->task.dir.text, &environment);
+    buf_done(&environment);
+    return code ? code : guard_start(&how, &times, u->task.settings.grace_ms, &u->guard);
+}
+
+/* ---- The resource ---- */
+
+static void fail(struct resource *r, const char *what, const char *why)
+{
+    (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s%s", what, why);
+    struct trouble *trouble = resource_report_error(r, EVENT_FAILED);
+    trouble->status = SUPERVISOR_LOST;
+    trouble->ending = ENDING_DIED;
+}
+
+static void start(struct resource *r, struct scene *c)
+{
+    struct units *u = r->self;
+
+    u->stuck_at = UINT64_MAX;
+    u->task.last.is_paused = c->supervisor->tenure.is_paused;
+    c->units_resume = false;
+    const struct fitness fitness = judge(r, c);
+    if (fitness.verdict != FITNESS_FIT) {
+        fail(r, "", fitness.why ? fitness.why : "it is not known whether the units can start");
+        return;
+    }
+    const int code = start_guardian(u, c);
+    if (code) {
+        fail(r, "cannot guard the units: ", err_text(code));
+    } else {
+        give_order(u, AGENDA_START);
+    }
+}
+
+static void follow_pause(struct resource *r, struct scene *c)
+{
+    struct units *u = r->self;
+
+    u->task.last.is_paused = c->supervisor->tenure.is_paused;
+    c->units_resume = !u->task.last.is_paused;
+    send_order(u);
+}
+
+static void take_news(struct units *u, struct scene *c, const struct agenda_report *report)
+{
+    struct resource *r = &u->resource;
+
+    if (report->news == AGENDA_UP && report->is_paused == u->task.last.is_paused) {
+        u->last = *report;
+        c->units_resume = false;
+        c->restarts += report->restarts;
+        resource_report(r, EVENT_UP)->is_starting = report->why[0] != 0;
+        r->report.trouble.text = u->last.why;
+    } else if (report->news == AGENDA_FAILED) {
+        fail(r, "", report->why);
+        r->report.trouble.ending = report->was_stopped ? ENDING_STOPPED : ENDING_DIED;
+    }
+}
+
+static void take_news_of_stop(struct units *u, const struct agenda_report *report)
+{
+    if (report->news == AGENDA_STOPS || report->news == AGENDA_STUCK) {
+        u->last = *report;
+        u->stuck_at = report->news == AGENDA_STUCK ? 0 : u->stuck_at;
+    } else if (report->news == AGENDA_DOWN) {
+        guard_end(&u->guard);
+        u->task.last.order = AGENDA_WAIT;
+        remember(u, AGENDA_UNFIT, "");
+        (void)resource_report(&u->resource, EVENT_DOWN);
+    }
+}
+
+/* If the guardian is dead or frozen, raftctl does its work. */
+static void mind_guardian(struct units *u, const struct scene *c)
+{
+    struct guard_report none;
+    const bool is_dead = u->guard.pid && guard_next(&u->guard, &none) < 0;
+
+    if (is_dead) {
+        guard_end(&u->guard);
+    }
+    if (last_order(u) != AGENDA_KILL && (is_dead || mono_now_ms() >= times_of(c).kill_at)) {
+        (void)gate_kill(u->task.dir.text);
+        give_order(u, AGENDA_KILL);
+        fail(&u->resource, AGENDA_KILLED, is_dead ? "their guardian has died" : AGENDA_TOO_LATE);
+    }
+}
+
+static void turn(struct resource *r, struct scene *c)
+{
+    struct units *u = r->self;
+    const bool is_stopped = c->supervisor->tenure.resources[r->number] == RESOURCE_STOPPING;
+    struct agenda_report report;
+    int code = 0;
+
+    mind_guardian(u, c);
+    while (!r->has_report && (is_stopped || last_order(u) == AGENDA_START) &&
+           (code = next_report(u, c, &report)) > 0) {
+        if (last_order(u) == AGENDA_START) {
+            take_news(u, c, &report);
+        } else {
+            take_news_of_stop(u, &report);
+        }
+    }
+    if (code < 0) {
+        fail(r, "", has_died);
+    } else if (!r->has_report && mono_now_ms() >= u->stuck_at) {
+        u->stuck_at = UINT64_MAX;
+        resource_report(r, EVENT_STUCK)->trouble.text = u->last.why;
+    }
+    r->fds[1] = u->guard.pid ? u->guard.fd : -1;
+    r->due = mono_earlier(u->stuck_at, u->steward.pid ? UINT64_MAX : u->steward_at);
+    r->due = mono_earlier(r->due, last_order(u) == AGENDA_KILL ? UINT64_MAX : times_of(c).kill_at);
+}
+
+static void stop(struct resource *r, struct scene *c)
+{
+    struct units *u = r->self;
+    const bool is_orphan = c->supervisor->tenure.is_orphan;
+
+    if (is_orphan) { /* those processes and descriptors were raftctl's */
+        u->steward.pid = u->guard.pid = 0;
+        u->steward_at = 0;
+    }
+    remember(u, AGENDA_STOPS, AGENDA_NO_ANSWER);
+    u->stuck_at = ctl_deadline(STUCK_MS + (is_orphan ? 0 : u->task.settings.grace_ms));
+    gate_close(u->task.dir.text);
+    if (u->guard.pid) {
+        guard_set_grace(&u->guard, u->task.settings.grace_ms);
+        guard_stop(&u->guard);
+    }
+    if (last_order(u) != AGENDA_KILL) {
+        give_order(u, u->guard.pid ? AGENDA_STOP : AGENDA_KILL);
+    }
+}
+
+/* ---- The options ---- */
+
+static struct agenda_settings settings_of(const struct invocation *inv, uint64_t grace_ms)
+{
+    return (struct agenda_settings){.grace_ms = grace_ms,
+                                    .start_ms = options_number(inv, OPT_CHECK_START, 0),
+                                    .ends_users = inv->set[OPT_FORCE_UNMOUNT],
+                                    .is_dry = inv->set[OPT_DRY_RUN]};
+}
+
+/* A stop that has begun keeps its grace. */
+static void reload(struct resource *r, struct scene *c)
+{
+    struct units *u = r->self;
+
+    u->task.settings = settings_of(c->inv, c->supervisor->settings.grace_ms);
+    send_order(u);
+}
+
+static int ask_systemd(struct units *u, const struct invocation *inv, struct ctl_error *e)
+{
+    struct steward_report report;
+    const uint32_t refused = steward_try(&u->task, &report);
+    const struct fitness fitness = agenda_fitness(&report.agenda, mono_now_ms());
+
+    u->names = report.units;
+    if (fitness.verdict == FITNESS_FIT) {
+        return 0;
+    }
+    (void)ctl_fail(e, -RD_ENOT_READY, "%s", fitness.why ? fitness.why : AGENDA_NO_ANSWER);
+    return lock_file_blame(inv, refused ? inv->units.line[refused - 1] : 0, e);
+}
+
+static int check_names(const struct invocation *inv, struct ctl_error *e)
+{
+    for (uint32_t i = 0; i < inv->units.count; i++) {
+        const char *name = inv->units.text[i];
+        const bool is_own = strcmp(name, "raftd") == 0 || strcmp(name, "raftd.service") == 0 ||
+                            strncmp(name, "raftd-lock@", strlen("raftd-lock@")) == 0;
+
+        if (is_own || strpbrk(name, "*?[ \t\n") || strstr(name, "@.") ||
+            strlen(name) >= UNIT_NAME_SIZE) {
+            (void)ctl_fail(e, -RD_EINVALID, "--unit: '%s' %s", name,
+                           is_own ? "has to run on each host, so it cannot run under a lock"
+                                  : "is not the name of one unit, as in redis-server.service");
+            return lock_file_blame(inv, inv->units.line[i], e);
+        }
+    }
+    return 0;
+}
+
+static int check_host(const struct invocation *inv, const char *dir, struct ctl_error *e)
+{
+    if (!dir) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--unit works only in raftd-lock@.service, which ends the units if raftctl "
+                        "is killed. Write unit = %s into %.*slocks/%s.conf, and run systemctl "
+                        "enable --now raftd-lock@%s",
+                        inv->units.text[0], (int)(sizeof CONFIG_DEFAULT_PATH - sizeof "raftd.conf"),
+                        CONFIG_DEFAULT_PATH, inv->args[0], inv->args[0]);
+    }
+    if (strchr(inv->args[0], '\\')) {
+        return ctl_fail(e, -RD_EINVALID, "--unit needs a lock without a backslash in its name");
+    }
+    char own[ADMIN_CGROUP_MAX + 1], path[sizeof own + 32];
+    (void)snprintf(path, sizeof path, GATE_CGROUPS "%s/cgroup.kill",
+                   family_cgroup(own, sizeof own) ? own : "");
+    if (access(path, W_OK) != 0) {
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "--unit needs root, Linux 5.14 and the unified hierarchy of control groups, "
+            "to kill a service: %s: %s",
+            path, err_text(-errno));
+    }
+    return 0;
+}
+
+int units_open(struct units *u, const struct invocation *inv, const char *dir, uint64_t grace_ms,
+               struct ctl_error *e)
+{
+    static const struct resource_kind kind = {.judge = judge,
+                                              .start = start,
+                                              .turn = turn,
+                                              .renew = renew,
+                                              .pause = follow_pause,
+                                              .stop = stop,
+                                              .reload = reload};
+    const int code = check_names(inv, e);
+
+    *u = (struct units){
+        .resource = {.kind = &kind,
+                     .self = u,
+                     .traits = {.outlasts_group = true /* U7 */, .is_watched = true}},
+        .task = {
+            .names = &inv->units, .lock = inv->args[0], .settings = settings_of(inv, grace_ms)}};
+    (void)snprintf(u->task.dir.text, sizeof u->task.dir.text, "%s", dir ? dir : "");
+    remember(u, AGENDA_UNFIT, "");
+    if (code) {
+        return code;
+    }
+    return inv->set[OPT_DRY_RUN] ? ask_systemd(u, inv, e) : check_host(inv, dir, e);
+}

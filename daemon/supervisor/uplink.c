@@ -1,0 +1,367 @@
+#include "supervisor/uplink.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/units.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/output.h"
+#include "core/node/locks/lock_end.h"
+#include "core/state/notes.h"
+#include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/holders.h"
+#include "raftctl/cluster/status.h"
+#include "raftctl/keys/leases.h"
+
+/* raftd may also have too many clients, or not be in a cluster yet. */
+bool uplink_may_pass(int code)
+{
+    return ctl_may_pass(code) || code == -RD_ETOO_LARGE || code == -RD_EUNCONFIGURED;
+}
+
+void uplink_open(struct uplink *l)
+{
+    memset(l->ids, 0, sizeof l->ids);
+    l->is_broken = client_open(l->scene->ctl->socket, 0, &l->scene->client, &l->error) != 0;
+    l->is_new = !l->is_broken;
+}
+
+void uplink_close(struct uplink *l)
+{
+    client_close(&l->scene->client);
+    l->is_new = l->is_broken = false;
+}
+
+/* ---- Answers ---- */
+
+static void read_lease(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *id = answer_text(json, "lease");
+
+    (void)units_parse_hex_id(id ? id : "", &a->lease);
+    a->ttl_ms = answer_number(json, "ttl_ms", 0);
+    lease_note_ttl(l->scene->ctl, l->scene->inv, json);
+}
+
+static void read_entry(struct uplink *l, const json_t *json, struct answer *a)
+{
+    (void)l;
+    a->revision = answer_number(json, "revision", UINT64_MAX);
+}
+
+static void read_claim(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *cluster_id = answer_text(json, "cluster_id"), *reason = answer_text(json, "reason");
+
+    (void)snprintf(l->cluster_id, sizeof l->cluster_id, "%s", cluster_id ? cluster_id : "");
+    (void)snprintf(l->where, sizeof l->where, "%s", reason ? reason : "");
+    a->cluster_id = cluster_id ? l->cluster_id : NULL;
+    a->where = reason ? l->where : NULL;
+    a->holds = answer_says(json, "is_leader");
+    a->fence = answer_number(json, "fence", 0);
+    a->remaining_ms = answer_number(json, "lease_remaining_ms", 0);
+    a->term = answer_number(json, "term", 0);
+    a->node = (uint32_t)answer_number(json, "node", 0);
+}
+
+static void refuse_own_holder(struct uplink *l, const struct answer *a)
+{
+    char holder[sizeof l->cluster_id + 24];
+
+    (void)snprintf(holder, sizeof holder, "%s:%" PRIu64 ",", l->cluster_id, a->fence);
+    if (!a->holds && !l->scene->supervisor->tenure.deadline.fence &&
+        strstr(l->scene->around, holder)) {
+        (void)ctl_fail(&l->error, -RD_EINVALID,
+                       "this command runs under the lock %.*s already, and would wait for itself. "
+                       "Remove the inner raftctl lock, or give it another name",
+                       (int)l->lock.name->size, (const char *)l->lock.name->data);
+    }
+}
+
+static void mind_setup(struct uplink *l, const json_t *json)
+{
+    if (answer_says(json, "differs") && !l->told_differs) {
+        ctl_warn("lock", "the holder has other addresses or units than this host, or only one of "
+                         "them has --attach, so a move would change the service. Give the lock the "
+                         "same ones on each host");
+    }
+    l->told_differs = answer_says(json, "differs");
+}
+
+static void mind_preferred(struct uplink *l, const json_t *json)
+{
+    const json_t *preferred = json_object_get(json, "preferred");
+    const char *member = l->scene->inv->text[OPT_PREFER];
+
+    if (member && !json_is_boolean(preferred) && !l->told_preferred) {
+        ctl_warn("lock", "--prefer %s has no effect now: %s", member,
+                 preferred ? "no member has that name or id. raftctl members lists them"
+                           : "this member runs an earlier raftd. Upgrade and restart it");
+        l->told_preferred = true;
+    }
+}
+
+/* A value that this contestant has too, such as a floating address, identifies no holder. */
+static const char *name_holder(const struct uplink *l, const json_t *json, struct buf *out)
+{
+    const char *value = answer_text(json, "value");
+    const struct blob *own = l->lock.value;
+    const bool has_member = holder_put_member(json, out);
+
+    if (value && value[0] && strcmp(value, buf_str(out)) != 0 &&
+        (strlen(value) != own->size || memcmp(value, own->data, own->size) != 0)) {
+        buf_printf(out, has_member ? " (%.100s)" : "%.100s", value);
+    }
+    return out->size ? buf_str(out) : "another client";
+}
+
+static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const uint64_t member = answer_number(json, "member", 0);
+    struct buf holder = BUF_INIT;
+
+    read_claim(l, json, a);
+    (void)snprintf(l->where, sizeof l->where, "%s holds %.*s with fence %" PRIu64,
+                   name_holder(l, json, &holder), (int)l->lock.name->size,
+                   (const char *)l->lock.name->data, a->fence);
+    buf_done(&holder);
+    a->where = l->where;
+    a->holds = answer_says(json, "holds");
+    a->is_asked = answer_says(json, "stopping");
+    a->is_awaited = answer_says(json, "starting");
+    a->is_served_elsewhere = member && member != a->node && !a->is_awaited;
+    a->is_outdone = answer_says(json, "outdone");
+    a->is_preferred = answer_says(json, "preferred");
+    a->failures = answer_number(json, "failures", 0);
+    refuse_own_holder(l, a);
+    mind_setup(l, json);
+    mind_preferred(l, json);
+}
+
+static void read_pause(struct uplink *l, const json_t *json, struct answer *a)
+{
+    struct buf name = BUF_INIT, text = BUF_INIT;
+
+    if (json_object_get(json, "paused") && l->lock.name) {
+        terminal_escaped(&name, l->lock.name->data, l->lock.name->size);
+        holder_put_pause(json, buf_str(&name), 0, &text);
+        (void)snprintf(l->pause, sizeof l->pause, "the lock is %s", buf_str(&text));
+        a->pause = l->pause;
+        a->is_paused_here = answer_says(json, "paused_here");
+    }
+    buf_done(&name);
+    buf_done(&text);
+}
+
+static void read_change(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *state = answer_or_dash(json, "state");
+    struct buf words = BUF_INIT;
+
+    if (json) {
+        render_where(json, &words);
+        (void)snprintf(l->where, sizeof l->where, "%s", buf_str(&words));
+        a->where = l->where;
+    }
+    buf_done(&words);
+    a->holds = answer_says(json, "is_leader");
+    a->leader = (uint32_t)answer_number(json_object_get(json, "leader"), "id", 0);
+    a->is_taken = a->leader && strcmp(state, "leader") != 0 && strcmp(state, "handing_over") != 0;
+    if (!a->has_more) {
+        (void)ctl_fail(&l->error, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",
+                       l->scene->ctl->socket);
+    }
+}
+
+/* ---- Requests ---- */
+
+static void name_lock(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    (void)q;
+    r->key = l->lock.name;
+}
+
+int uplink_fill_preferred(const struct invocation *inv, struct admin_request *req,
+                          struct ctl_error *e)
+{
+    const char *member = inv->text[OPT_PREFER];
+
+    return member ? fill_id_or_name("--prefer", member, &req->member_id, req, e) : 0;
+}
+
+static void fill_note(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    const char *units = l->scene->units;
+
+    r->note_flags = l->lock.note_flags | (q->is_doubtful ? NOTE_DOUBTFUL : 0U) |
+                    (q->is_proven ? NOTE_PROVEN : 0U) | (q->is_stuck ? NOTE_STUCK : 0U) |
+                    (q->stops ? NOTE_STOPPING : 0U) | (q->has_paused ? NOTE_PAUSED : 0U);
+    r->units = units ? blob_copy(units, strlen(units)) : NULL;
+    r->setup = l->lock.setup;
+    r->key = l->lock.name;
+    if (q->type == QUERY_ENTER_LOCK || q->type == QUERY_SET_VALUE) {
+        r->value = blob_ref(l->lock.value);
+    } else if (q->why[0]) {
+        r->value = blob_copy(q->why, strlen(q->why));
+    }
+    (void)uplink_fill_preferred(l->scene->inv, r, &l->error); /* it was checked */
+}
+
+static void fill_move(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    r->key = l->lock.name;
+    r->member_id = l->scene->supervisor->tenure.node;
+    r->fence_set = true;
+    r->fence = q->fence;
+}
+
+/* raftctl may be moved while it waits. Once the program runs, program.c checks the group. */
+static void fill_renewal(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    struct scene *c = l->scene;
+    const bool waits = !c->supervisor->tenure.deadline.fence;
+
+    if (waits && !family_cgroup(c->cgroup, sizeof c->cgroup)) {
+        c->cgroup[0] = 0;
+    }
+    r->cgroup = q->names_group && c->cgroup[0] ? blob_copy(c->cgroup, strlen(c->cgroup)) : NULL;
+    r->linger_ms = q->linger_ms;
+    r->ttl_ms = q->ttl_ms;
+    r->runs = q->runs;
+    r->yields = true;
+    r->unfit = q->lease && waits && c->inv->rest[0] && spawn_look(c->inv->rest[0]) != 0;
+    if (q->lease) {
+        fill_note(l, q, r);
+    }
+}
+
+static void fill_removal(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    static const enum lock_end reasons[] = {[ENDING_RELEASED] = LOCK_END_RELEASED,
+                                            [ENDING_DIED] = LOCK_END_DIED,
+                                            [ENDING_CHECK_FAILED] = LOCK_END_CHECK_FAILED,
+                                            [ENDING_ADDRESS_TAKEN] = LOCK_END_ADDRESS_TAKEN,
+                                            [ENDING_STOPPED] = LOCK_END_STOPPED};
+
+    r->yields = true;
+    r->reason = reasons[q->ending];
+    if (q->only_entry) {
+        r->key = l->lock.name;
+        r->fence_set = true;
+        r->fence = q->only_entry;
+        (void)snprintf(r->text, sizeof r->text,
+                       "raftctl has died, and no process of its program is left");
+    }
+}
+
+static const struct {
+    const char *command;
+    void (*fill)(struct uplink *l, const struct query *q, struct admin_request *r);
+    void (*read)(struct uplink *l, const json_t *json, struct answer *a); /* may set l->error */
+} queries[QUERY_TYPES] = {
+    [QUERY_ADD_LEASE] = {"add-lease", fill_renewal, read_lease},
+    [QUERY_ENTER_LOCK] = {"enter-lock", fill_renewal, read_entry},
+    [QUERY_HOLD_LOCK] = {"hold-lock", fill_renewal, read_holder},
+    [QUERY_WATCH_HOLDER] = {"watch-holder", name_lock, NULL},
+    [QUERY_REMOVE_LEASE] = {"remove-lease", fill_removal, NULL},
+    [QUERY_HOLD] = {"hold", NULL, read_claim},
+    [QUERY_WATCH] = {"watch", NULL, read_change},
+    [QUERY_RELEASE] = {"release", NULL, NULL},
+    [QUERY_NOTE_LOCK] = {"note-lock", fill_renewal, NULL},
+    [QUERY_MOVE_LOCK] = {"move-lock", fill_move, NULL},
+    [QUERY_SET_VALUE] = {"enter-lock", fill_renewal, read_entry},
+};
+
+/* So few requests are open that the socket always has room. */
+void uplink_send(struct uplink *l, const struct query *query)
+{
+    struct admin_request request = {.lease = query->lease, .timeout_ms = CTL_TIMEOUT_DEFAULT_MS};
+
+    if (l->is_broken) {
+        return;
+    }
+    (void)snprintf(request.command, sizeof request.command, "%s", queries[query->type].command);
+    if (queries[query->type].fill) {
+        queries[query->type].fill(l, query, &request);
+    }
+    l->is_broken = client_send(l->scene->client, &request, 0, &l->error) != 0;
+    l->ids[query->type] = request.id;
+    blob_unref(request.cgroup);
+    blob_unref(request.units);
+    blob_unref(request.value);
+}
+
+/* ---- Events ---- */
+
+/* A wait outlasts each refusal that is not about the command line or the rights, such as a full
+ * disk. */
+static bool may_pass(const struct uplink *l)
+{
+    const struct supervisor *s = l->scene->supervisor;
+    const int code = l->error.code;
+    const bool is_wrong = code == -RD_EINVALID || code == -RD_EUSAGE || code == -RD_EPERMISSION;
+
+    return uplink_may_pass(code) || (s->phase < PHASE_STOPPING && !supervisor_has_program(s) &&
+                                     !s->settings.tries_once && !is_wrong);
+}
+
+static bool report(const struct uplink *l, enum event_type type, struct supervisor_event *out)
+{
+    out->type = type;
+    out->trouble =
+        (struct trouble){.code = l->error.code, .may_pass = may_pass(l), .text = l->error.message};
+    return true;
+}
+
+/* False: nothing waits for this reply. */
+static bool take(struct uplink *l, const struct admin_reply *reply, struct supervisor_event *out)
+{
+    enum query_type to = 0;
+
+    l->error.code = reply->code ? command_refused(l->scene->inv->command, reply, &l->error) : 0;
+    if (client_is_refusal(reply)) {
+        return report(l, EVENT_LINK_DOWN, out);
+    }
+    while (to < QUERY_TYPES && (!reply->id || l->ids[to] != reply->id)) {
+        to++;
+    }
+    if (to == QUERY_TYPES) {
+        return false;
+    }
+    json_t *json = client_json(reply);
+    out->answer = (struct answer){.to = to,
+                                  .has_more = reply->more,
+                                  .is_evicted = answer_says(json, "evicted"),
+                                  .is_drained = answer_says(json, "drained")};
+    read_pause(l, json, &out->answer);
+    if (!reply->code && queries[to].read) {
+        queries[to].read(l, json, &out->answer);
+    }
+    json_decref(json);
+    return report(l, EVENT_ANSWER, out);
+}
+
+bool uplink_next(struct uplink *l, struct supervisor_event *out)
+{
+    struct admin_reply reply;
+    bool has_event = l->is_new;
+
+    *out = (struct supervisor_event){.type = EVENT_LINK_UP};
+    l->is_new = false;
+    while (!has_event && !l->is_broken && l->scene->client) {
+        const int code = client_receive(l->scene->client, 0, &reply, &l->error);
+
+        if (code == -RD_ETIMEOUT) { /* no more replies */
+            return false;
+        }
+        l->is_broken = code != 0;
+        if (code == 0) {
+            has_event = take(l, &reply, out);
+            admin_reply_done(&reply);
+        }
+    }
+    return has_event || (l->is_broken && report(l, EVENT_LINK_DOWN, out));
+}

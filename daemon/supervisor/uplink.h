@@ -1,0 +1,35 @@
+/* uplink.h - the supervisor's connection to raftd: queries become requests, and replies become events.
+ * No function waits. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_UPLINK_H
+#define RAFTD_SUPERVISOR_UPLINK_H
+
+#include "supervisor/process/resource.h"
+
+struct contestant_facts {
+    struct blob *name, *value; /* borrowed; NULL: there is no lock */
+    uint32_t note_flags;       /* these two are for core/state/notes.h */
+    uint64_t setup;
+};
+
+struct uplink { /* the caller sets the first two fields, and the rest to zeros */
+    struct scene *scene;
+    struct contestant_facts lock;
+    uint64_t ids[QUERY_TYPES]; /* of the last request of each type on this connection */
+    bool is_new, is_broken;    /* this has not been reported yet */
+    bool told_differs, told_preferred;
+    struct ctl_error error; /* these four have the texts of the last event */
+    char cluster_id[64], where[1024], pause[640];
+};
+
+/* Errors that may be gone at the next attempt. */
+bool uplink_may_pass(int code);
+
+fill_fn uplink_fill_preferred; /* the member of --prefer, if that is given */
+
+void uplink_open(struct uplink *l);
+void uplink_close(struct uplink *l);
+void uplink_send(struct uplink *l, const struct query *query);
+/* False: there is no event now. Its texts are valid until the next call. */
+bool uplink_next(struct uplink *l, struct supervisor_event *out);
+
+#endif
