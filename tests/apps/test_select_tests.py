@@ -70,7 +70,7 @@ def repository(tmp_path):
     ("daemon/supervisor/units/gate.c", ["locks"]), ("daemon/ports/dns/zone.c", ["ports"]),
     ("conf/raftd.conf", ["setup"]),
     ("conf/examples/sidecar.sh", ["ports", "setup"]), ("docs/recovery.md", ["storage"]),
-    ("README.md", []), ("tests/unit/raft/test_log.c", []),
+    ("README.md", []), ("tests/unit/core/raft/test_log.c", []),
     ("daemon/core/raft/raft.c", DIRECTORIES), ("tests/lib/harness.py", DIRECTORIES), ("unknown", DIRECTORIES),
     ("proto/PROTOCOL.md", DIRECTORIES)])
 def test_a_path_selects_directories_and_the_others_run_their_smoke_tests(repository, path, whole):

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../unit/api/frames.h"
+#include "../unit/ports/api/frames.h"
 #include "base/check.h"
 #include "base/minmax.h"
 #include "core/etcd/etcd.h"

@@ -32,20 +32,22 @@ foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/cut_off', 
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
     'node/space', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/summary']
-  unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
+  unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
+    '../unit/core' / name.replace('/', '/test_') + '.c',
     name == 'state/model' ? state_test_sources['model'] : [],
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc,
     c_args: name == 'state/model' ? [] : unit_args, build_by_default: false)
 endforeach
 foreach name : ['call/ties', 'etcd/leases', 'etcd/watches']
-  unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
+  unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
+    '../unit/core' / name.replace('/', '/test_') + '.c',
     objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false),
       native_lib.extract_all_objects(recursive: false)],
     link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
     include_directories: inc, c_args: unit_args, build_by_default: false)
 endforeach
-unit_mutants += executable('native-pauses-mutants', '../unit/native/test_pauses.c', woven['native'],
+unit_mutants += executable('core-native-pauses-mutants', '../unit/core/native/test_pauses.c', woven['native'],
   objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false)],
   link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
   include_directories: inc, c_args: unit_args, build_by_default: false)
@@ -57,12 +59,15 @@ foreach name : ['journal', 'ring', 'commit']
     link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, c_args: unit_args,
     build_by_default: false)
 endforeach
-foreach name, sources : supervisor_test_sources
-  unit_mutants += executable('supervisor-' + name + '-mutants', '../unit/supervisor/test_' + name + '.c', sources,
+foreach name, sources : rules_test_sources
+  unit_mutants += executable('supervisor-rules-' + name + '-mutants',
+    '../unit/supervisor/rules/test_' + name + '.c', sources,
     link_whole: mutated, dependencies: [base, cmocka], include_directories: inc, c_args: traces_args,
     build_by_default: false)
 endforeach
-unit_mutants += executable('health-maintenance-mutants', '../unit/health/test_maintenance.c', woven['health'],
-  'switch.c', dependencies: [base, cmocka], include_directories: inc, c_args: ['-O0', '-U_FORTIFY_SOURCE'],
-  build_by_default: false)
+foreach name : ['maintenance']
+  unit_mutants += executable('core-health-' + name + '-mutants', '../unit/core/health/test_' + name + '.c',
+    woven['health'], 'switch.c', dependencies: [base, cmocka], include_directories: inc,
+    c_args: ['-O0', '-U_FORTIFY_SOURCE'], build_by_default: false)
+endforeach
 alias_target('unit-mutants', unit_mutants)

@@ -95,7 +95,8 @@ def changed(rows):
               for row in tomllib.loads(text_at(base, name))["mutant"]}
 
     def is_changed(row):
-        unit_test = f"tests/unit/{row['by'].replace('/', '/test_')}.c"
+        directory, _, name = row["by"].rpartition("/")
+        unit_test = f"tests/unit/{directory}/test_{name}.c"
         old = {**before.get(row["name"], {}), "number": row["number"]}
         return row != old or {f"daemon/{row['file']}", unit_test} & files
 

@@ -1,4 +1,4 @@
-"""`raftctl forget`. tests/unit/node/test_lock_history.c has the rules of the history."""
+"""`raftctl forget`. tests/unit/core/node/test_lock_history.c has the rules of the history."""
 import pytest
 from harness import CALM, wait_until
 from viewing import SERVICE, contend, noted

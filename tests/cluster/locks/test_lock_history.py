@@ -1,4 +1,4 @@
-"""The history of a lock, its lines in the log and its metrics. tests/unit/node/test_lock_history.c has the rules."""
+"""The history of a lock, its lines in the log and its metrics. tests/unit/core/node/test_lock_history.c has the rules."""
 import signal
 import subprocess
 

@@ -1,4 +1,4 @@
-"""raftctl once. The rule for periods has its tests in tests/unit/native."""
+"""raftctl once. The rule for periods has its tests in tests/unit/core/native."""
 import calendar
 import contextlib
 import os

@@ -3,7 +3,7 @@ and the cluster keeps working. The figures are printed (pytest -s).
 
 lengths of frames            here, on the peer port (plain, TLS; before and after a hello) and the admin socket
 random, cut, changed bytes   here; a proxy changes the traffic between members
-submessage bombs             here; the allocator's cap in tests/unit/wire/test_arena.c
+submessage bombs             here; the allocator's cap in tests/unit/core/wire/test_arena.c
 idle and slow connections    here; the limit of 256 on the admin socket in test_access.py, HTTP in
                              test_http_limits.py
 no descriptor is left        here, for each of the ports

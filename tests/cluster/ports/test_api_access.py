@@ -90,7 +90,7 @@ def test_a_prefix_confines_its_user(guarded):
 
 
 def test_the_leases_of_another_user(guarded, users):
-    """tests/unit/etcd/test_access.c has all calls."""
+    """tests/unit/core/etcd/test_access.c has all calls."""
     root, app = log_in(guarded, "root"), log_in(guarded, "app")
     leases = [root.ok("lease/grant", {"TTL": 3600})["ID"] for _ in range(2)]
     root.ok("kv/put", named("other", lease=leases[0]))

@@ -1,6 +1,6 @@
 """gRPC on the [api] port of real processes: users, and clients that flood it or do not read.
 
-tests/unit/api/test_grpc.c has the frames of each case, and tests/apps the real clients."""
+tests/unit/ports/api/test_grpc.c has the frames of each case, and tests/apps the real clients."""
 import concurrent.futures
 import contextlib
 import signal

@@ -1,28 +1,20 @@
-foreach file : ['backup_file', 'guard', 'histogram', 'hook', 'invitation', 'job', 'key_json', 'key_text', 'lock_file', 'options', 'packages', 'progress', 'quorum', 'render', 'setup', 'top', 'words']
-  test('raftctl/' + file,
-    executable('test_raftctl_' + file, 'test_' + file + '.c', dependencies: [raftctl, cmocka],
-      include_directories: inc, c_args: unit_args),
-    timeout: file == 'guard' ? 300 : 60) # it starts 2,000 shells
+foreach name : ['render', 'bench/histogram', 'cluster/quorum', 'data/backup_file', 'follow/hook', 'keys/key_json',
+    'keys/key_text', 'keys/words', 'setup/invitation', 'setup/setup', 'top/top']
+  test('raftctl' / name,
+    executable('test_raftctl_' + fs.name(name), fs.parent(name) / 'test_' + fs.name(name) + '.c',
+      dependencies: [raftctl, cmocka], c_args: unit_args),
+    timeout: 60)
 endforeach
 
 # raftctl itself, against a process that speaks the admin protocol and fails on request.
-raftctl_fake = executable('fake_raftd', 'fake_raftd.c', dependencies: [base, wire],
-  include_directories: inc, c_args: unit_args)
-foreach file : ['commands', 'changes', 'client', 'batch', 'watch', 'bench', 'exec', 'new_user']
-  test('raftctl/' + file,
-    executable('test_raftctl_' + file, 'test_' + file + '.c', 'harness.c',
-      dependencies: [raftctl, openssl, cmocka], include_directories: inc, c_args: unit_args),
-    args: [raftctl_exe, raftctl_fake], timeout: 120)
+raftctl_fake = executable('fake_raftd', 'fake_raftd.c', dependencies: [base, wire], c_args: unit_args)
+raftctl_harness = declare_dependency(
+  link_with: static_library('raftctl_harness', 'harness.c', dependencies: [raftctl, cmocka], c_args: unit_args),
+  dependencies: [raftctl, openssl, cmocka], include_directories: include_directories('.'))
+with_fake_raftd = {'args': [raftctl_exe, raftctl_fake], 'timeout': 120}
+foreach name : ['commands', 'bench/bench', 'cluster/changes', 'cluster/watch', 'keys/batch', 'setup/new_user']
+  test('raftctl' / name,
+    executable('test_raftctl_' + fs.name(name), fs.parent(name) / 'test_' + fs.name(name) + '.c',
+      dependencies: raftctl_harness, c_args: unit_args),
+    kwargs: with_fake_raftd)
 endforeach
-
-# The test pauses the code after its look at the clock.
-test('raftctl/address',
-  executable('test_raftctl_address', 'test_address.c', dependencies: [raftctl, cmocka],
-    include_directories: inc, c_args: unit_args, link_args: '-Wl,--wrap=mono_now_ms'))
-
-# A sanitizer needs its own code and memory, which are not locked.
-if get_option('b_sanitize') == 'none'
-  test('raftctl/pin',
-    executable('test_raftctl_pin', 'test_pin.c', dependencies: [raftctl, cmocka],
-      include_directories: inc, c_args: unit_args))
-endif

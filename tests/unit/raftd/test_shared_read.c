@@ -1,4 +1,4 @@
-#include "../call/desk.h"
+#include "../core/call/desk.h"
 #include "raftd/server/shared_read.h"
 
 struct waiter {

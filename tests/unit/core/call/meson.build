@@ -1,0 +1,8 @@
+desk_lib = static_library('desk', 'desk.c', dependencies: [native, cmocka], include_directories: inc, c_args: unit_args)
+desk = declare_dependency(link_with: [desk_lib, node_fixture], dependencies: [native, cmocka])
+foreach file : ['calls', 'seats', 'ties']
+  test('core/call/' + file,
+    executable('test_call_' + file, 'test_' + file + '.c',
+      dependencies: desk, include_directories: inc, c_args: unit_args),
+    timeout: 60)
+endforeach

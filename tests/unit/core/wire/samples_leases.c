@@ -1,0 +1,58 @@
+/* Samples of the peer messages and fields that came with level 2. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "../../../lib/chance.h"
+#include "samples.h"
+
+struct peer_leases *sample_leases(struct prng *p)
+{
+    uint32_t count = prng_chance(p, 10000) ? PEER_LEASES_MAX : (uint32_t)prng_range(p, 1, 8);
+    struct peer_leases *l = mem_zalloc(peer_leases_size(count));
+    uint64_t seq = sample_number(p) + 1;
+
+    l->process = prng_next(p);
+    l->is_reply = prng_chance(p, 500000);
+    l->count = count;
+    for (struct peer_lease *item = l->items; item < l->items + count; item++) {
+        seq += prng_range(p, 0, 2);
+        item->seq = seq;
+        item->id = sample_number(p);
+        item->keep = prng_chance(p, 500000);
+        item->binds = prng_chance(p, 500000);
+        item->is_ending = prng_chance(p, 500000);
+        item->ttl_s = sample_number(p) % (STATE_TTL_MAX_S + 1);
+        item->remaining_ms = prng_range(p, 0, item->ttl_s * 1000 + 1);
+    }
+    return l;
+}
+
+void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *b)
+{
+    assert_int_equal(a->process, b->process);
+    assert_int_equal(a->is_reply, b->is_reply);
+    assert_int_equal(a->count, b->count);
+    for (uint32_t i = 0; i < a->count; i++) {
+        assert_int_equal(a->items[i].seq, b->items[i].seq);
+        assert_int_equal(a->items[i].id, b->items[i].id);
+        assert_int_equal(a->items[i].keep, b->items[i].keep);
+        assert_int_equal(a->items[i].binds, b->items[i].binds);
+        assert_int_equal(a->items[i].is_ending, b->items[i].is_ending);
+        assert_int_equal(a->items[i].ttl_s, b->items[i].ttl_s);
+        assert_int_equal(a->items[i].remaining_ms, b->items[i].remaining_ms);
+    }
+}
+
+struct peer_lacking sample_lacking(struct prng *p)
+{
+    struct peer_lacking lacking = {.count = (uint32_t)prng_range(p, 0, PEER_LACKING_MAX + 1)};
+
+    for (uint32_t i = 0; i < lacking.count; i++) {
+        lacking.ids[i] = (raft_id)sample_number(p) | 1U;
+    }
+    return lacking;
+}

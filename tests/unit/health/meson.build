@@ -1,6 +1,0 @@
-foreach file : ['health', 'maintenance']
-  test('health/' + file,
-    executable('test_health_' + file, 'test_' + file + '.c', dependencies: [health, cmocka], include_directories: inc,
-      c_args: unit_args),
-    timeout: 60)
-endforeach

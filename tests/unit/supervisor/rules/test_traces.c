@@ -1,0 +1,237 @@
+/* Runs the traces in tests/unit/supervisor/rules/traces. With --write, it writes their right sides
+ * anew.
+ *
+ *      lock ttl=3000 resources=address,program                 a new supervisor at time 0
+ *      1500 answer hold-lock holds fence=7 remaining=3000 -> STARTING, start address ...
+ *
+ * On the left are a time and an event. On the right are a new phase and the effects. `timer` has to
+ * come at supervisor_due(), unless it is `early` or `late`. With `status`, the role and the status
+ * follow. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "supervisor/rules/supervisor.h"
+#include "trace_files.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+enum { EPOCH = 1000000 };
+
+static const char *const phases[] = {"OUTSIDE",  "WAITING",   "STARTING", "ACTIVE",
+                                     "STOPPING", "RELEASING", "DONE"};
+static const char *const queries[] = {"add-lease",    "enter-lock", "hold-lock", "watch-holder",
+                                      "remove-lease", "hold",       "watch",     "release",
+                                      "note-lock",    "move-lock",  "set-value"};
+static const char *const events[] = {
+    "timer", "signal", "orphaned", "fitness", "reload", "link-up", "link-down", "answer",
+    "up",    "failed", "ails",     "stuck",   "ends",   "expired", "escaped",   "down"};
+static const char *const endings[] = {"released", "died", "check-failed", "stopped",
+                                      "address-taken"};
+static const char *const kinds[] = {"program", "check", "address", "unit"};
+static const struct resource_traits traits[] = {
+    {0}, {.is_watched = true}, {.linger_ms = 2250}, {.outlasts_group = true, .is_watched = true}};
+
+static struct supervisor s;
+static const char *resources[SUPERVISOR_RESOURCES_MAX];
+
+/* ---- The left side ---- */
+
+/* The first of the words that the line has; 0: none. */
+static uint32_t choice(const char *line, const char *const *words, size_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (has(line, words[i])) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void begin(const char *line)
+{
+    struct supervisor_settings settings = {.kind = has(line, "lock") ? &claim_of_lock
+                                                                     : &claim_of_leadership,
+                                           .ttl_ms = number(line, "ttl=", 0),
+                                           .grace_ms = number(line, "grace=", 2000),
+                                           .wait_ms = number(line, "wait=", UINT64_MAX),
+                                           .tries_once = has(line, "once"),
+                                           .prefer_ms = 30000,
+                                           .stays = has(line, "stays"),
+                                           .follows_start = has(line, "follows"),
+                                           .doubt_ms = number(line, "doubt=", 0),
+                                           .program = has(line, "no-cmd") ? NULL : "app",
+                                           .socket = "the socket"};
+
+    for (const char *at = strstr(line, "resources="); at; at = strchr(at + 1, ',')) {
+        const char *name = at + strcspn(at, "=,") + 1;
+
+        for (size_t k = 0; k < COUNT(kinds); k++) {
+            if (strncmp(name, kinds[k], strlen(kinds[k])) == 0) {
+                resources[settings.resources_count] = kinds[k];
+                settings.resources[settings.resources_count++] = traits[k];
+            }
+        }
+    }
+    supervisor_init(&s, &settings, EPOCH);
+}
+
+static struct fitness fitness_of(const char *line, const char *text)
+{
+    if (text) {
+        return (struct fitness){FITNESS_UNFIT, text};
+    }
+    return (struct fitness){.verdict = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
+}
+
+static struct supervisor_event event_of(const char *line, const char *text)
+{
+    const int code = has(line, "no-lease")  ? -RD_ENO_LEASE
+                     : has(line, "passing") ? -RD_ENOT_READY
+                     : has(line, "lasting") ? -RD_EINVALID
+                                            : 0;
+
+    return (struct supervisor_event){
+        .type = choice(line, events, COUNT(events)),
+        .resource = choice(line, resources, s.settings.resources_count),
+        .signal = 15,
+        .fitness = fitness_of(line, text),
+        .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "value")},
+        .doubt = has(line, "doubtful") ? "the check fails" : NULL,
+        .has_passed = has(line, "passed"),
+        .began = EPOCH + number(line, "began=", 0),
+        .is_starting = has(line, "starting"),
+        .is_told = has(line, "told"),
+        .was_killed = has(line, "killed"),
+        .is_recorded = has(line, "recorded"),
+        .trouble = {.code = code,
+                    .status = (int)number(line, "status=", 0),
+                    .may_pass = has(line, "passing"),
+                    .text = text,
+                    .ending = choice(line, endings, COUNT(endings))},
+        .answer = {.to = choice(line, queries, COUNT(queries)),
+                   .has_more = has(line, "more"),
+                   .lease = number(line, "lease=", 0),
+                   .ttl_ms = number(line, "ttl=", 0),
+                   .revision = number(line, "revision=", 0),
+                   .holds = has(line, "holds"),
+                   .fence = number(line, "fence=", 0),
+                   .remaining_ms = number(line, "remaining=", 0),
+                   .cluster_id = has(line, "other-cluster") ? "b" : "a",
+                   .where = text ? text : "a host has it",
+                   .is_asked = has(line, "asked"),
+                   .is_awaited = has(line, "awaited"),
+                   .is_drained = has(line, "drained"),
+                   .pause = has(line, "paused-here") ? "it is paused here"
+                            : has(line, "paused")    ? "it is paused"
+                                                     : NULL,
+                   .is_paused_here = has(line, "paused-here"),
+                   .is_outdone = has(line, "outdone"),
+                   .is_preferred = has(line, "preferred"),
+                   .failures = number(line, "failures=", 0),
+                   .is_evicted = has(line, "evicted")}};
+}
+
+/* ---- The right side ---- */
+
+static void put_query(const struct query *q, struct buf *out)
+{
+    buf_printf(out, "send %s%s%s", queries[q->type], q->names_group ? " group" : "",
+               q->runs ? " runs" : "");
+    buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_doubtful ? " doubtful" : "",
+               q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
+    buf_put_str(out, q->has_paused ? " paused" : "");
+    if (q->why && q->why[0]) {
+        buf_printf(out, " '%s'", q->why);
+    }
+    if (q->fence) {
+        buf_printf(out, " fence=%" PRIu64, q->fence);
+    }
+    if (q->type == QUERY_MOVE_LOCK) {
+        buf_printf(out, " lease=%" PRIu64, q->lease);
+    }
+    if (q->linger_ms) {
+        buf_printf(out, " linger=%" PRIu32, q->linger_ms);
+    }
+    if (q->type == QUERY_REMOVE_LEASE) {
+        buf_printf(out, " %s", endings[q->ending]);
+    }
+    if (q->only_entry) {
+        buf_printf(out, " entry=%" PRIu64, q->only_entry);
+    }
+}
+
+static void put_effect(const struct effect *e, const struct supervisor_effects *all,
+                       struct buf *out)
+{
+    static const char *const words[] = {"connect", "disconnect", "",       "guard",     "start ",
+                                        "stop ",   "deadline",   "note: ", "warning: ", ""};
+    const struct deadline *d = &s.tenure.deadline;
+
+    buf_put_str(out, words[e->type]);
+    if (e->type == EFFECT_SEND) {
+        put_query(&e->query, out);
+    } else if (e->type == EFFECT_START || e->type == EFFECT_STOP) {
+        buf_put_str(out, resources[e->resource]);
+    } else if (e->type == EFFECT_PAUSE) {
+        buf_put_str(out, s.tenure.is_paused ? "pause" : "resume");
+    } else if (e->type == EFFECT_NOTE || e->type == EFFECT_WARNING) {
+        buf_put_str(out, e->type == EFFECT_NOTE ? all->note : all->warning);
+    }
+    if (e->type == EFFECT_START || e->type == EFFECT_DEADLINE) {
+        buf_printf(out, " term=%" PRId64 " kill=%" PRId64, (int64_t)(deadline_term_at(d) - EPOCH),
+                   (int64_t)(deadline_kill_at(d) - EPOCH));
+    }
+}
+
+static void step(const char *line, const char *text, struct buf *out)
+{
+    static struct supervisor_effects effects;
+    const struct supervisor_event event = event_of(line, text);
+    const mono_ms now = EPOCH + strtoull(line, NULL, 10), due = supervisor_due(&s);
+    const enum phase before = s.phase;
+    const char *comma = " -> ";
+
+    if (event.type == EVENT_TIMER && !(has(line, "early")  ? now < due
+                                       : has(line, "late") ? now > due
+                                                           : now == due)) {
+        buf_printf(out, " -> IT IS DUE AT %" PRId64, (int64_t)(due - EPOCH));
+    }
+    supervisor_step(&s, now, &event, &effects);
+    if (s.phase != before) {
+        buf_printf(out, "%s%s", comma, phases[s.phase]);
+        comma = ", ";
+    }
+    for (uint32_t i = 0; i < effects.count; i++, comma = ", ") {
+        buf_put_str(out, comma);
+        put_effect(&effects.items[i], &effects, out);
+    }
+    if (has(line, "status")) {
+        char status[256];
+        const char *role = supervisor_role(&s);
+
+        supervisor_describe(&s, status, sizeof status);
+        buf_printf(out, "%s[%s] %s", comma, role ? role : "", status);
+    }
+    if (s.phase == PHASE_DONE) {
+        buf_printf(out, ", exit %d%s%s", s.outcome.status, s.outcome.code ? ": " : "",
+                   s.outcome.code ? s.outcome.message : "");
+    }
+}
+
+static void run_line(const char *line, const char *text, struct buf *right)
+{
+    if (line[1] == 'l' || line[1] == 'e') {
+        begin(line);
+    } else {
+        step(line, text, right);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    return trace_files_run(TRACES "/*.txt", argc, argv, run_line);
+}
