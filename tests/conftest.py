@@ -7,14 +7,17 @@ import signal
 
 import cgroups
 import harness
+import installed
 import pytest
 import releases
 import small_disk
+import time_limit
 from address_hosts import Lan
 from api_port import capable
 from api_users import line
 from exec_jobs import Exec
 from lock_jobs import LONG
+from shaped import can_make_namespaces
 from sites import Site
 from unit_hosts import Host
 from views import unmoved
@@ -27,7 +30,15 @@ def pytest_runtest_makereport(item):
         item.failed_before = True
 
 
-def pytest_configure():
+def pytest_terminal_summary(terminalreporter, exitstatus):
+    if exitstatus and (visible := installed.directories()):
+        terminalreporter.write_line(f"ERROR this machine has files of raftd in {', '.join(visible)}, which can fail "
+                                    "tests. Run the tests as root, so that they can hide these files")
+
+
+def pytest_configure(config):
+    config.pluginmanager.register(time_limit)
+    installed.hide()
     # A background run ignores these signals, and its children would inherit that.
     for number, usual in {signal.SIGINT: signal.default_int_handler, signal.SIGHUP: signal.SIG_DFL,
                           signal.SIGQUIT: signal.SIG_DFL}.items():
@@ -189,3 +200,11 @@ def hosts(make_cluster, tmp_path):
 def old(request):
     """The build directory of a version."""
     return releases.build_of(request.param)
+
+
+@pytest.fixture
+def own_network():
+    if not can_make_namespaces():
+        pytest.skip("this user cannot make network namespaces")
+    with harness.new_network():
+        yield

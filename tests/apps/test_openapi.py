@@ -173,12 +173,14 @@ def a_move(api, http, node, tmp_path):
     script = f"trap '' TERM; touch {runs}; until test -e {may_end}; do sleep 0.02; done"
     with contestant(node, "--grace", "30s", "--", "sh", "-c", script):
         wait_until(runs.exists, 30, "the holder runs")
-        with contestant(node, "--check", "false", "--check-start", "1h", "--", "sleep", "1d"):
+        runs.unlink()
+        with contestant(node, "--check", "false", "--check-start", "1h", "--", "sh", "-c", f"touch {runs}; sleep 1d"):
             until("waiting", 1)
             node.ok("step-down", "--lock", "moved", "--no-wait")
             until("stopping", True)
             may_end.touch()
             until("starting", True)
+            wait_until(runs.exists, 30, "the successor has a guardian, which frees the lock after the kill")
 
 
 def a_service(api, http, node):

@@ -1,4 +1,5 @@
 """A client that speaks the admin protocol itself (proto/admin.proto), and can send requests without waiting."""
+import contextlib
 import json
 import pathlib
 import re
@@ -61,3 +62,13 @@ class AdminSocket:
     def __exit__(self, *_: object) -> None:
         self.input.close()
         self.socket.close()
+
+
+def ask_together(path: pathlib.Path, requests: list[Request], connections: int = 40) -> list[Reply]:
+    """For many writes in any order. They share their syncs, so they need no fast disk."""
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(AdminSocket(path)) for _ in range(connections)]
+        for first, client in enumerate(clients):
+            client.send(*requests[first::connections])
+        replies = [clients[number % connections].reply() for number in range(len(requests))]
+    return replies

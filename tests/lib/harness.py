@@ -24,7 +24,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("RAFTD_BUILD", ROOT / "build")).resolve()
@@ -36,6 +36,8 @@ ELECTION_TIMEOUT_S = 0.5 * SLOWDOWN  # raft.election_timeout, T, unless a test s
 # For tests that need one leader all the time: no load of the machine ends its leadership this soon.
 CALM = {"raft.election_timeout": "5s", "raft.heartbeat_interval": "500ms", "raft.shutdown_transfer_timeout": "500ms"}
 ANSWER_TIMEOUT = f"{10 * SLOWDOWN:g}s" if SLOWDOWN > 1 else None  # of raftctl; None: its default, 10 s
+# The --timeout of a command that has to time out, but only after its first writes. A busy disk has stored them by then.
+AFTER_WRITES = f"{4 + SLOWDOWN:g}s"
 SOCKET_PATH_MAX = 107     # sun_path without its NUL
 POLL_S = 0.02 * SLOWDOWN
 WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]  # before a command: it ends with the thread that started it
@@ -265,7 +267,7 @@ class Node:
                 env={**os.environ, **self.env},
                 preexec_fn=self.prepare)
         self.paused = False
-        self.wrapped = bool(self.wrapper)
+        self.wrapped = bool(self.wrapper) and "-D" not in self.wrapper  # with strace -D, raftd keeps the process id
         if wait:
             self.wait_ready()
         return self
@@ -334,7 +336,8 @@ class Node:
     def signal(self, number):
         pid = self.pid
         if pid:
-            os.kill(pid, number)
+            with contextlib.suppress(ProcessLookupError):  # under a wrapper, it may have been reaped since
+                os.kill(pid, number)
 
     def stop(self, seconds=30):
         """Send SIGTERM. The exit has to be clean."""
@@ -364,7 +367,8 @@ class Node:
 
     # ---- Asking ----
 
-    def command(self, *words, timeout=None, as_json=True, program=None):
+    def command(self, *words: object, timeout: str | None = None, as_json: bool = True,
+                program: pathlib.Path | None = None) -> list[Any]:
         options = ["--json"] if as_json else []
         options += [f"--timeout={timeout}"] if timeout else []
         return [program or self.build / RAFTCTL.relative_to(BUILD), "-s", self.sock, *options, *map(str, words)]
@@ -549,7 +553,8 @@ class Cluster:
     all exit statuses were expected, that no log has a report of a failed assertion or a sanitizer,
     and that no term had two leaders."""
 
-    def __init__(self, count, founding=True, options=None, name="c", api=False):
+    def __init__(self, count: int, founding: bool = True, options: dict[str, Any] | None = None, name: str = "c",
+                 api: bool = False) -> None:
         base = os.environ.get("TMPDIR", "/tmp")
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix=f"raftd-{name[:20]}-", dir=base))
         self.dir.chmod(0o755)

@@ -45,6 +45,7 @@ class Proxy:
         self.address = f"{node.cluster.address}:{self.port}"
         self.lock = threading.Lock()
         self.change = None  # bytes -> other bytes, or None to leave this piece unchanged
+        self.keeps_frames = False
         self.struck = None  # the Pair with the changed piece
         self.hit = threading.Event()
         self.mbit = None  # the rate in each direction, for all connections together; None: no limit
@@ -62,13 +63,13 @@ class Proxy:
         for pair in [x for x in self.pairs if x.is_from(node_id)]:
             pair.close()
 
-    def strike(self, change):
-        """Change the next piece for which change() does not return None. Only in a stream that
-        continues, because raftd notices an incomplete frame only when more bytes arrive."""
+    def strike(self, change, keeps_frames=False):
+        """Change the next piece for which change() does not return None. Unless each frame stays complete, only in a
+        stream that continues, because raftd notices an incomplete frame only when more bytes arrive."""
         with self.lock:
             self.struck = None
             self.hit.clear()
-            self.change = change
+            self.change, self.keeps_frames = change, keeps_frames
 
     def accept(self):
         while True:
@@ -89,7 +90,7 @@ class Proxy:
 
     def pass_on(self, data, pair, busy):
         with self.lock:
-            changed = self.change(data) if self.change and busy else None
+            changed = self.change(data) if self.change and (busy or self.keeps_frames) else None
             if changed is None:
                 return data
             self.change = None

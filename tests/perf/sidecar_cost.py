@@ -49,7 +49,7 @@ def report(build: pathlib.Path, numbers: Sequence[int]) -> None:
     print(HEAD)
     for count in numbers:
         sidecars: list[subprocess.Popen[bytes]] = []
-        cluster: Any = harness.Cluster(3, name="sidecars")  # type: ignore[no-untyped-call]
+        cluster: Any = harness.Cluster(3, name="sidecars")
         with cluster, contextlib.ExitStack() as stack:
             # One control group for all is the most work for raftd.
             prefix = [] if cgroups.why_unavailable() else stack.enter_context(cgroups.Group()).command()

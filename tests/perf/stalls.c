@@ -1,30 +1,49 @@
 /* A preloaded library for scripts/test --only stalled. Each thread of raftd and raftctl stands still
  * at moments of its own, as on a busy machine. That makes rare races frequent. A stall is much shorter
- * than the default election timeout. */
+ * than the default election timeout.
+ *
+ * Syncs also take up to 300 ms longer, as on a busy disk. If STALL_EACH_SYNC is set, each one does.
+ * Otherwise a delay is followed by a time without delays, so that thousands of writes can end. */
 #include <errno.h>
 #include <poll.h>
+#include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { PERIOD_MS = 300, STALL_MAX_MS = 150 };
+enum { PERIOD_MS = 300, STALL_MAX_MS = 150, SYNC_MAX_MS = 300 };
+
+static bool is_under_test(void)
+{
+    return strncmp(program_invocation_short_name, "raft", 4) == 0;
+}
+
+static uint64_t now_ms(void)
+{
+    struct timespec t;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+/* Below `limit`. It depends only on the number and the thread. */
+static uint64_t draw(uint64_t number, uint64_t limit)
+{
+    return ((number + ((uint64_t)gettid() << 32)) * 0x9E3779B97F4A7C15U >> 32) % limit;
+}
 
 /* Each period begins with a stall, whose length depends on the period and the thread. */
 static int stalled(int result)
 {
     const int error = errno;
-    const uint64_t thread = (uint64_t)gettid();
-    struct timespec t;
+    const uint64_t now = now_ms() + (uint64_t)gettid() * 173;
+    const uint64_t length = draw(now / PERIOD_MS, STALL_MAX_MS), passed = now % PERIOD_MS;
 
-    (void)clock_gettime(CLOCK_MONOTONIC, &t);
-    uint64_t now = (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000 + thread * 173;
-    uint64_t dice = (now / PERIOD_MS + (thread << 32)) * 0x9E3779B97F4A7C15U;
-    uint64_t length = (dice >> 32) % STALL_MAX_MS, passed = now % PERIOD_MS;
-
-    if (passed < length && strncmp(program_invocation_short_name, "raft", 4) == 0) {
+    if (passed < length && is_under_test()) {
         (void)usleep((useconds_t)(length - passed) * 1000);
     }
     errno = error;
@@ -43,12 +62,30 @@ static int wait_for_descriptors(struct pollfd *fds, nfds_t count, int ms)
     return stalled(ppoll(fds, count, ms < 0 ? NULL : &limit, NULL));
 }
 
-static int wait_for_disk(int fd)
+static int sync_slowly(long call, int fd)
 {
-    return stalled((int)syscall(SYS_fdatasync, fd));
+    static _Thread_local uint64_t quick_until;
+    const uint64_t now = now_ms(), length = draw(now, SYNC_MAX_MS + 1);
+
+    if (is_under_test() && (now >= quick_until || getenv("STALL_EACH_SYNC"))) {
+        (void)usleep((useconds_t)length * 1000);
+        quick_until = now + 3 * length;
+    }
+    return (int)syscall(call, fd);
+}
+
+static int sync_data(int fd)
+{
+    return sync_slowly(SYS_fdatasync, fd);
+}
+
+static int sync_file(int fd)
+{
+    return sync_slowly(SYS_fsync, fd);
 }
 
 #define REPLACE(name, by) __typeof__(by) as_##name __asm__(#name) __attribute__((alias(#by)))
 REPLACE(epoll_wait, wait_for_events);
 REPLACE(poll, wait_for_descriptors);
-REPLACE(fdatasync, wait_for_disk);
+REPLACE(fdatasync, sync_data);
+REPLACE(fsync, sync_file);

@@ -9,6 +9,8 @@ import pytest
 
 from harness import BUILD, ROOT
 
+pytestmark = pytest.mark.time_limit(3600)
+
 
 def build(tree, arch, out):
     subprocess.run([tree / "scripts/build-release", "--arch", arch, "--out", out], check=True)

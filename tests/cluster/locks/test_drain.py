@@ -7,7 +7,7 @@ import pytest
 from api_v1 import send
 from exec_jobs import Exec
 from gateway import Client
-from harness import BUILD, CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
+from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
 from inject import Attached
 from lock_jobs import LONG, holding, until_file, waiting
 from needs import needs_strace
@@ -178,7 +178,7 @@ def test_it_does_not_wait_for_a_stuck_holder(pair, start):
     refused = a.run("drain", text=True)
     assert refused.returncode == 1 and not is_drained(a)
     assert refused.stdout.startswith("m: cannot move: its holder is stuck: data.mount is active\n")
-    assert drain(a, "--force", timeout="1s") == (1, {"m": "held"}) and is_drained(a)
+    assert drain(a, "--force", timeout=AFTER_WRITES) == (1, {"m": "held"}) and is_drained(a)
 
 
 def test_a_stuck_holder_is_evicted_only_by_force(api_node):
@@ -208,7 +208,7 @@ def test_a_timeout_says_what_remains(pair, start, tmp_path):
     start(a, command=("sh", "-c", script))
     wait_until((tmp_path / "runs").exists, 30, "the trap is set")
     waiting(start(b, *LONG, "--check", f"test -e {tmp_path}/ready", "--check-interval", "100ms"))
-    assert drain(a, timeout="1s") == (5, {"m": "stopping"}) and is_drained(a)
+    assert drain(a, timeout=AFTER_WRITES) == (5, {"m": "stopping"}) and is_drained(a)
     with subprocess.Popen(a.command("drain", as_json=False), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           text=True) as again:
         for phase, file in (("its holder is stopping", "end"), ("its next holder is starting on n2", "ready")):
@@ -224,7 +224,7 @@ def test_other_clients_are_named_on_each_page(api_node):
             client.ok(f"/v1/locks/{number}?ttl=1h")
     expected = (1, {str(number): "held" for number in range(101)})
     assert drain(api_node) == expected and not is_drained(api_node)
-    assert drain(api_node, "--force", timeout="1s") == expected and is_drained(api_node)
+    assert drain(api_node, "--force", timeout=AFTER_WRITES) == expected and is_drained(api_node)
 
 
 # ---- Jobs ----
@@ -255,7 +255,8 @@ def test_clients_and_data_of_the_release_before(pair, start, old):
     holding(start(b, name="waits"))
     with contestant("moves") as moves, contestant("alone") as alone, contestant("waits") as waits:
         holding(moves), holding(alone), waiting(waits), waiting(start(b, name="moves"))
-        assert drain(a, "--force", timeout="2s") == (1, {"alone": "left", "moves": "moved", "waits": "waiting"})
+        assert drain(a, "--force", timeout=AFTER_WRITES) == (
+            1, {"alone": "left", "moves": "moved", "waits": "waiting"})
     assert subprocess.check_output(once(a, "echo", "ran", program=raftctl)) == b""
     make_old([a], old)
     change_to(a, old)

@@ -2,7 +2,7 @@
 import pytest
 from exec_jobs import LOST
 from gateway import Client, b64
-from harness import CALM, wait_until
+from harness import AFTER_WRITES, CALM, wait_until
 from lock_jobs import holding, waiting
 
 
@@ -33,7 +33,7 @@ def test_a_holder_that_does_not_listen_keeps_the_lock_for_its_ttl(make_cluster):
         refused = client.call(f"/v1/leases/{lease}")
         assert refused.status == 404 and "evicted" in refused.obj["error"]["message"]
         assert "TTL" not in client.ok("lease/keepalive", {"ID": int(lease, 16)})["result"]
-    assert node.ctl("evict", "m", timeout="200ms").error == "timeout"
+    assert node.ctl("evict", "m", timeout=AFTER_WRITES).error == "timeout"
     assert "it may hold the lock for another 1h" in node.run("evict", "m", "--no-wait", text=True).stdout
     assert node.run("holder", "m", text=True).stdout.endswith(", evicted\n")
 

@@ -1,5 +1,6 @@
 """`raftctl forget`. tests/unit/core/node/test_lock_history.c has the rules of the history."""
 import pytest
+from admin_socket import ask_together
 from harness import CALM, wait_until
 from viewing import SERVICE, contend, noted
 from views import SHORT
@@ -30,8 +31,7 @@ def test_all_members_forget_also_one_that_was_down(make_cluster, missed):
     away.stop()
     assert node.run("forget", "m", text=True).stdout == "the lock m is forgotten\n"
     assert not any(shows(node)) and node.run("forget", "m").returncode == 7
-    for _ in range(missed):
-        node.ok("put", "k", "v")
+    assert not any(code for code, _, _ in ask_together(node.sock, [("put", {"key": "k", "value": "v"})] * missed))
     away.start()
     cluster.settled()
     node.kill()

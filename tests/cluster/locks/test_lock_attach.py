@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 from exec_jobs import FAILED, LOST, Exec, comm, processes
-from harness import CALM, enter_network, new_network, wait_until
+from harness import AFTER_WRITES, CALM, enter_network, new_network, wait_until
 from inject import has_ended
 from lock_jobs import run
 from provider import Provider
@@ -168,7 +168,7 @@ def test_the_timeout_does_not_count_in_a_pause(cloud):
     cloud.provider.route(3)
     cloud.until_calls(1, "move", 4)  # their pauses are longer than the timeout
     assert cloud.owners() == ([1], 1) and "did not arrive" not in first.err
-    cloud.node.ctl("resume", "m", timeout="1s")
+    cloud.node.ctl("resume", "m", timeout=AFTER_WRITES)
     first.said("the address did not arrive", 30)
 
 
@@ -312,7 +312,7 @@ def test_the_stop_kills_a_move_before_the_grace_has_passed(node):
         pid = int(wait_until(lambda: (node.dir / "pid").exists() and (node.dir / "pid").read_text(), 30, "a move"))
         stays_true(lambda: comm(pid), 0.2, "the move runs")
         job.running()
-        node.ctl("drain", "--force", timeout="1s")
+        node.ctl("drain", "--force", timeout=AFTER_WRITES)
         wait_until(lambda: not comm(pid), 30, "the move is killed")
         assert job.commands()
 

@@ -1,4 +1,6 @@
-"""The history of a lock, its lines in the log and its metrics. tests/unit/core/node/test_lock_history.c has the rules."""
+"""The history of a lock, its lines in the log and its metrics.
+
+tests/unit/core/node/test_lock_history.c has the rules."""
 import signal
 import subprocess
 
@@ -138,7 +140,7 @@ def test_a_snapshot(make_cluster):
     leader.ok("remove-lease", first)
 
     def write():
-        leader.run("bench", "--clients", "8", "--duration", "100ms")
+        leader.run("bench", "--clients", "128", "--duration", "100ms")
         return all(node.status()["first_index"] > 20 for node in cluster.others(absent))
     wait_until(write, 60, "the logs are cut")
     absent.start()

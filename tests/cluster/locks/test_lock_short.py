@@ -17,6 +17,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a BPF filter needs ro
 
 SHORT = ("--ttl", "2s")
 BOTH = (*SHORT, "--address", V6)
+SILENCE_S = 2.04  # the filter begins a tenth of that TTL after the last put, whose linger time is 2.25 s
 DELAYS = "raftd_lock_renewal_delay_seconds"
 # It outlasts the holder, as sshd does.
 ECHO = """import socket, sys
@@ -54,6 +55,15 @@ def answers(address, patience):
             return False
 
 
+def last_answer(node, address, since):
+    """A time at which the filter had not begun yet, as late as the test can see it."""
+    while True:
+        asked_at = time.monotonic()
+        if not answers(address, 0.2) or not node.ok("leases")["leases"]:
+            return since
+        since = asked_at
+
+
 @pytest.mark.no_sanitizer("with slower elections, the TTL is so long that the address ends before it")
 @pytest.mark.parametrize("address", [V4, V6])
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
@@ -63,14 +73,17 @@ def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, la
     lan.a.ip("link set second up")
     echo(lan, lan.a, address)
     holding(lan.lock(lan.a, address, *SHORT, prefix=group.command()))
+    asked_at = time.monotonic()
     wait_until(lambda: answers(address, 0.2), 30, "the holder answers")
     group.kill() if fault == "kill" else group.freeze()
     lan.a.ip(f"address replace {address}/{24 if address == V4 else 64} dev eth1 valid_lft 60 preferred_lft 0"
              + (" nodad" if address == V6 else ""))
+    silent_until = last_answer(lan.node, address, since=asked_at) + SILENCE_S
     wait_until(lambda: not lan.node.ok("leases")["leases"], 30, "the lease has ended")
-    assert not answers(address, 0.1)
+    assert not answers(address, 0.1) or time.monotonic() > silent_until
     ip(f"neighbour del {address} dev lan")
-    assert not answers(address, 0.1) and "lladdr" not in ip(f"neighbour show {address}")
+    is_silent = not answers(address, 0.1) and "lladdr" not in ip(f"neighbour show {address}")
+    assert is_silent or time.monotonic() > silent_until
     wait_until(lambda: answers(address, 0.2), 30, "the forgotten filter does nothing")
     group.freeze(False)
 

@@ -46,7 +46,7 @@ def test_a_copy_without_the_lock_is_stopped_and_a_later_one_is_killed(hosts):
 
 
 def test_the_guardian_kills_while_raftctl_is_frozen(hosts):
-    first, _ = pair(hosts, "--ttl", "3s")
+    first, _ = pair(hosts, "--ttl", "10s")  # the start of the units syncs several files
     first.signal(signal.SIGSTOP)
     hosts[1].until_it_runs()
     assert not hosts[0].runs()

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from exec_jobs import Scanner
-from harness import BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import until_file
 from maintenance import KEY, Command, boot, holder, is_drained, maintain, record
 from offline import recover, restored
@@ -164,7 +164,7 @@ def test_a_voter_that_has_just_died_stops_the_others(trio, tmp_path):
     leader = trio.leader()
     dead, voter = trio.others(leader)
     dead.pause()
-    command = maintain(voter, "--timeout", "2s", "--", "touch", tmp_path / "ran").says(NEEDED)
+    command = maintain(voter, "--timeout", AFTER_WRITES, "--", "touch", tmp_path / "ran").says(NEEDED)
     assert not (tmp_path / "ran").exists()
     dead.resume()
     command.ends()

@@ -4,7 +4,7 @@ import signal
 import pytest
 from exec_jobs import LOST
 from gateway import Client, b64
-from harness import BUILD, CALM, RAFTCTL, SLOWDOWN, wait_until
+from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, wait_until
 from lock_jobs import holding, waiting
 from releases import change_to, make_old, second_version
 
@@ -73,7 +73,7 @@ def test_a_move_says_what_it_waits_for_and_what_went_wrong(node, start):
     assert "cannot run its program" in node.run("step-down", "--lock", "m", text=True).stderr
     waiting(start(node, command=("true",)))
     wait_until((node.dir / "runs").exists, 10, "the trap is set")
-    slow = node.run("step-down", "--lock", "m", timeout=f"{500 * SLOWDOWN:.0f}ms", text=True)
+    slow = node.run("step-down", "--lock", "m", timeout=AFTER_WRITES, text=True)
     assert slow.returncode == 5 and "until the program on n1 has stopped. The move continues" in slow.stderr
     assert node.run("step-down", "--lock", "m", "--no-wait", text=True).stdout == "m is moving from n1 to n1\n"
     assert node.ok("holder", "m")["stopping"]

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from exec_jobs import LOST, Exec
 from gateway import Client
-from harness import BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import LONG, holding, until_file, waiting
 from offline import recover, restored
 from releases import VERSIONS, change_to, make_old, with_each
@@ -68,7 +68,7 @@ def test_a_pause_from_its_start_to_its_end(pair, start, tmp_path):
     assert sample(b, "paused") == metrics(b)["raftd_locks_paused"] == 1
 
     checked.unlink()
-    assert "until the holder on n1 runs. The pause has ended" in b.ctl("resume", "m", timeout="1s").message
+    assert "until the holder on n1 runs. The pause has ended" in b.ctl("resume", "m", timeout=AFTER_WRITES).message
     wait_until(checked.exists, 30, "the check runs again, and its failure is excused")
     works.touch()
     assert said(b, "resume", "m") == f"m runs on n1, fence {holder.fence}; 1 standby\n"
@@ -102,7 +102,7 @@ def test_stop_waits_for_the_holder_and_keeps_all_out(pair, start, tmp_path):
     wait_until((tmp_path / "runs").exists, 30, "the trap is set")
     standby = waiting(start(b))
     assert "until the holder on n1 has stopped. The lock is paused" in \
-        b.ctl("pause", "m", "--stop", timeout="1s").message
+        b.ctl("pause", "m", "--stop", timeout=AFTER_WRITES).message
     (tmp_path / "may-end").touch()
     assert said(b, "pause", "m", "--stop").startswith("m is paused and stopped: no host runs it")
     assert holder.wait() == LOST and "the lock is paused and stopped" in holder.err and not standby.commands()

@@ -236,9 +236,9 @@ def test_a_changed_value_is_never_stored(stand):
         def change(data, value=value.encode()):
             at = data.find(value)
             return None if at < 0 else data[:at + 20] + b"y" + data[at + 21:]
-        proxies[to.id].strike(change)
-        # Put again if the value passed at a moment after which no other data followed.
-        wait_until(lambda: via.ok("put", f"k{i}", value) and proxies[to.id].hit.wait(0.1), 20, "it passes the proxy")
+        proxies[to.id].strike(change, keeps_frames=True)
+        via.ok("put", f"k{i}", value, timeout="60s")
+        assert proxies[to.id].hit.wait(20 * SLOWDOWN), "it passes the proxy"
         assert proxies[to.id].struck.closed.wait(10 * SLOWDOWN), "a changed value was stored"
         wait_until(lambda n=to: "a checksum is wrong" in n.log_text(), 5, "the change is logged")
         cluster.settled()

@@ -253,6 +253,7 @@ def test_claims_never_overlap_over_short_pauses(brisk, pause_ms):
         end = time.monotonic() + 2 * T
         while time.monotonic() < end:
             ask_all(brisk)
+    wait_until(lambda: ask_all(brisk) or len(claims) > 10, 60, "there are enough claims to compare")
     for conversation in clients.values():
         conversation.end()
     ends = {}  # node -> the latest end of its claims
@@ -261,7 +262,6 @@ def test_claims_never_overlap_over_short_pauses(brisk, pause_ms):
             assert other == node or answered >= min(end, until), \
                 f"node {node} claims {1000 * (end - answered):.0f} ms before node {other}'s claim ends"
         ends[node] = max(until, ends.get(node, 0))
-    assert len(claims) > 10
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@ import threading
 import time
 
 import pytest
-from harness import CALM, ELECTION_TIMEOUT_S, wait_until
+from harness import AFTER_WRITES, CALM, ELECTION_TIMEOUT_S, wait_until
 from load import Load
 
 
@@ -347,7 +347,7 @@ def test_progress_is_shown(make_cluster):
     first.ok("remove-server", 2)
     third = cluster.add_node()
     third.pause()
-    shown = first.run("--timeout", "2s", "add-server", 3, third.address, text=True)
+    shown = first.run("--timeout", AFTER_WRITES, "add-server", 3, third.address, text=True)
     third.resume()
     assert shown.returncode in (1, 5) and "dialling node 3" in shown.stderr, shown.stderr
     assert shown.stdout == ""

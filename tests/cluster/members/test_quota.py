@@ -1,5 +1,6 @@
 """A full quota stops no fail-over, and each member reports it."""
 import pytest
+from admin_socket import ERRORS, ask_together
 from exec_jobs import FAILED, LOST
 from gateway import Client, b64
 from harness import CALM
@@ -56,7 +57,8 @@ def test_each_entrance_gets_a_lock(make_cluster, way):
 
 def test_leases_stop_no_lock_and_locks_end_at_the_reserve(make_cluster):
     node = make_cluster(1, api=True, options=SMALL).formed()[1]
-    assert b"no_space" in node.run("batch", stdin=b"add-lease --ttl 10m\n" * 800, timeout="60s").stdout
+    replies = ask_together(node.sock, [("add-lease", {"ttl_ms": 600_000})] * 800)
+    assert {ERRORS[code] for code, _, _ in replies if code} == {"no_space"}
     assert used(node) == QUOTA + RESERVE // 2
     assert "new keys and leases are refused" in node.status()["reason"]
     assert run(node, "true")[0] == 0

@@ -324,8 +324,8 @@ def test_an_old_member_keeps_level_1_and_is_refused_at_level_2(make_cluster, old
 @pytest.mark.parametrize("leads", ["the old one leads", "the new one leads"])
 def test_all_that_members_do_together(make_cluster, old, leads):
     """One of three members has the other version. It is added, promoted, takes writes, leads, and
-    is removed."""
-    cluster = make_cluster(2)
+    is removed. A hand-over has to fit into one election timeout, also with slow syncs."""
+    cluster = make_cluster(2, options={"raft.election_timeout": "2s"})
     make_old(cluster, old)
     cluster.formed()
     if leads == "the new one leads":

@@ -97,6 +97,7 @@ foreach name : ['raftd', 'raftctl']
     build_by_default: true)
 endforeach
 test('unit', find_program('true'))
+test('core/unit', find_program('true'))
 """
 
 
@@ -138,12 +139,12 @@ def test_without_apt_the_tests_run(no_apt):
     with_tests(no_apt.project, "time.sleep(1)")  # a quicker test is not listed
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
     assert done.returncode == 0 and re.search(r"cluster +1 passed, 0 failed", done.stdout), done
-    assert re.search(r"sim +10 passed, 0 failed", done.stdout) and done.stdout.endswith("\n13 passed, 0 failed\n"), done
+    assert re.search(r"sim +10 passed, 0 failed", done.stdout) and done.stdout.endswith("\n14 passed, 0 failed\n"), done
     steps, slowest = done.stdout.partition("time of each step")[2].split("slowest tests:\n")
     assert re.findall(r"\d s  (\w+) +(\S+)\n", steps) == [
-        ("main", "build"), ("main", "cluster"), ("side", "unit"), ("idle", "sim")]
+        ("main", "build"), ("main", "unit-io"), ("main", "cluster"), ("side", "unit"), ("idle", "sim")]
     assert "cluster: tests.cluster.test_one::test" in re.findall(r"\d s  (.*)", slowest)
-    assert " unit: unit\n" in (no_apt.project / "build/test-logs/durations.txt").read_text()
+    assert " unit: core/unit\n" in (no_apt.project / "build/test-logs/durations.txt").read_text()
 
 
 @pytest.mark.slow
@@ -151,8 +152,8 @@ def test_a_failure_in_any_lane_fails_the_run(no_apt):
     with_tests(no_apt.project, "assert False", simulator='[ "$2" != 21..40 ]')
     (no_apt.project / "meson.build").write_text(SMALL_RAFTD.replace("'true'", "'false'"))
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
-    assert done.returncode == 1 and done.stdout.endswith("\n10 passed, 3 failed\n"), done
-    assert set(re.findall(r"^failed: (\w+): ", done.stdout, re.M)) == {"unit", "sim", "cluster"}
+    assert done.returncode == 1 and done.stdout.endswith("\n10 passed, 4 failed\n"), done
+    assert set(re.findall(r"^failed: (\S+): ", done.stdout, re.M)) == {"unit", "unit-io", "sim", "cluster"}
 
     (no_apt.project / "meson.build").write_text(SMALL_RAFTD + "error('broken')\n")
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")

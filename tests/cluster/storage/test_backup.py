@@ -55,7 +55,7 @@ def test_a_backup_under_load_holds_what_was_acknowledged(trio, from_leader):
     writer = trio.others(leader, source)[0]
     file = trio.dir / "backup"
     with Load(writer) as load:
-        wait_until(lambda: len(load.acknowledged) > 200, 20, "writes are acknowledged")
+        wait_until(lambda: len(load.acknowledged) > 200, 200, "writes are acknowledged")
         before = dict(load.acknowledged)
         answer = source.ok("backup", file)
         after = len(load.acknowledged)

@@ -78,7 +78,8 @@ def test_recover_keeps_the_entries_and_the_term_of_the_journal(trio):
     assert check(node)["journal_entries"] == 0
     leads(node.start())
     done |= crash(node, prefix="recovered")
-    assert data_of(node.start()) == done
+    leads(node.start())
+    assert data_of(node) == done
 
 
 def test_reset_sees_the_journal_and_forgets_it(make_cluster):
@@ -270,6 +271,8 @@ def test_a_snapshot_replaces_what_the_journal_has(request, make_cluster, crashes
             assert check(node)["journal_entries"] >= 20
             node.start()
         node.cluster.settled([node], 30)
+    done |= put(leader, "c", "v")  # when the node has stored this, its new log no longer waits for LMDB
+    node.cluster.settled([node], 30)
     done |= crash(node)
     assert check(node)["base_index"] > had
     node.start()

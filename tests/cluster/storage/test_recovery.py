@@ -458,6 +458,7 @@ def test_a_recover_killed_anywhere_happened_or_did_not(brisk):
     node = brisk.others(brisk.leader())[0]
     done = write(node, 20, "a")
     brisk.settled()
+    wait_until(lambda: "the format for leases" in node.log_text(), 30, "the first checkpoint has raised the format")
     brisk.kill()
     before = check(node)
     kept = node.dir / "kept"

@@ -4,9 +4,10 @@ import re
 import subprocess
 
 import pytest
-from harness import EXIT_DATA, RAFTCTL, ROOT, wait_until
+from harness import CALM, EXIT_DATA, RAFTCTL, ROOT, wait_until
 from new_hosts import SECONDS, found, grow
 from offline import REBUILD_NODE, blank, data_of, write
+from small_disk import disk_state, put_data_on
 
 PAGE = (ROOT / "docs/recovery.md").read_text()
 
@@ -52,13 +53,14 @@ def id_of(node):
 
 
 def run(cluster, *texts):
-    """The first line of each block names its hosts."""
+    """The first line of each block names its hosts. Returns the output of each command."""
+    outputs = []
     for text in texts:
         first, *commands = text.splitlines()
         assert first.startswith("# on web"), first
         for number in re.findall(r"\d", first):
-            for command in commands:
-                run_command(cluster[int(number)], command)
+            outputs += [run_command(cluster[int(number)], command) for command in commands]
+    return outputs
 
 
 def for_host(number, text):
@@ -107,8 +109,20 @@ def test_backup_and_restore(make_cluster, is_invited):
 
 
 @pytest.mark.smoke
-def test_full_disk(trio):
-    run(trio, *blocks("A full disk"))
+def test_full_disk(small_disks, make_cluster):
+    disk, = small_disks(1)
+    cluster = make_cluster(3, options=CALM)
+    full = put_data_on(cluster[3], disk)
+    cluster.formed()
+    disk.fill()
+    wait_until(lambda: disk_state(full) == "low", 20, "raftd notices the full disk")
+    space, status = run(cluster, *blocks("A full disk"))
+    assert f" 100% {disk.at}\n" in space and "\ndisk      low, " in status
+    done = write(cluster[1], 3, "a")  # a majority has space
+    disk.empty()
+    wait_until(lambda: "\ndisk      ok" in run(cluster, *blocks("A full disk"))[1], 20, "raftd notices the free space")
+    assert_whole(cluster, done)
+    assert not full.exits
 
 
 @pytest.mark.slow

@@ -49,12 +49,23 @@ static void crowd_say_hello(struct crowd *c)
     }
 }
 
+/* On a busy machine, the handshakes of a crowd can outlast the time for a hello. */
+static void crowd_be_patient(const struct crowd *c)
+{
+    struct inbound *in;
+
+    TAILQ_FOREACH (in, &c->net->strangers, entry) {
+        conn_set_deadline(in->conn, 0, "");
+    }
+}
+
 /* All clients have connected without sending, and then all send between two turns. */
 static void crowd_gather(struct crowd *c)
 {
     crowd_open(c);
     crowd_grow(c, CROWD);
     until(&c->w, c->net->strangers_count == CROWD && !net_has_work(c->net));
+    crowd_be_patient(c);
     crowd_say_hello(c);
     for (int i = 0; i < 10; i++) { /* enough passes for epoll to report all of them */
         assert_true(event_base_loop(c->w.base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
@@ -119,6 +130,7 @@ static void each_connection_of_a_crowd_gets_its_turn(void **state)
     while (answered < c.count) {
         int before = answered;
         world_turn(&c.w);
+        crowd_be_patient(&c);
         answered = crowd_answered(&c);
         assert_true(answered - before <= CONN_SHAKES_MAX);
         assert_true(c.net->conns.waiting_count <= NET_WAITING_MAX);
