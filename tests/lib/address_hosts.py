@@ -4,37 +4,11 @@ import subprocess
 
 from exec_jobs import Exec
 from harness import new_network, wait_until
+from lan import Host, ip
 from lock_jobs import LONG, holding, waiting
 
 V4, V6 = "10.9.0.100", "fd09::100"
 SLEEP = ("sleep", "1d")
-
-
-def ip(words, inside=()):
-    return subprocess.check_output([*inside, "ip", *words.split()], text=True)
-
-
-class Host:
-    """Its interface is ethN, and the other end of that is portN of the bridge."""
-
-    def __init__(self, stack, number):
-        self.interface, self.port, self.mac = f"eth{number}", f"port{number}", f"02:00:00:00:00:0{number}"
-        keeper = stack.enter_context(subprocess.Popen(["unshare", "--net", "sh", "-c", "echo && exec cat"],
-                                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        keeper.stdout.readline()
-        self.pid, self.inside = keeper.pid, ["nsenter", f"--net=/proc/{keeper.pid}/ns/net"]
-        ip(f"link add {self.port} up master lan type veth "
-           f"peer name {self.interface} address {self.mac} netns {keeper.pid}")
-        self.ip(f"link set {self.interface} up")
-        self.ip(f"address add 10.9.0.{number}/24 dev {self.interface}")
-        self.ip(f"address add fd09::{number}/64 dev {self.interface} nodad")
-        wait_until(lambda: "state UP" in self.ip("link") and "state UP" in ip(f"link show {self.port}"), 30, "a link")
-
-    def ip(self, words):
-        return ip(words, self.inside)
-
-    def has(self, address):
-        return f" {address}/" in self.ip("address")
 
 
 class Lan:
@@ -46,12 +20,18 @@ class Lan:
         ip("link add lan up type bridge")
         ip("address add 10.9.0.9/24 dev lan")
         ip("address add fd09::9/64 dev lan nodad")
-        self.a, self.b = Host(stack, 1), Host(stack, 2)
+        self.a, self.b = self.new_host(1), self.new_host(2)
         self.log = node.dir / "addresses"
         with self.log.open("w") as log:
             monitor = stack.enter_context(subprocess.Popen(["ip", "-o", "monitor", "address", "all-nsid"], stdout=log))
         stack.callback(monitor.kill)
         self.read_log()
+
+    def new_host(self, number: int) -> Host:
+        host = self.stack.enter_context(Host(number, network="10.9.0"))
+        host.add_ipv6(network="fd09:")
+        wait_until(lambda: "state UP" in host.ip("link") and "state UP" in ip(f"link show {host.port}"), 30, "a link")
+        return host
 
     def read_log(self):
         self.marks += 1

@@ -20,8 +20,9 @@ ETH_P_ALL, ETH_P_IPV6, SO_ATTACH_FILTER = 3, 0x86dd, 26
 SOLICITATION, ADVERTISEMENT = 135, 136
 
 
-def ip(commands: str, prefix: list[str] | None = None) -> None:
-    subprocess.run([*(prefix or []), "ip", "-batch", "-"], input=commands.replace("; ", "\n"), text=True, check=True)
+def ip(commands: str, prefix: list[str] | None = None) -> str:
+    return subprocess.check_output([*(prefix or []), "ip", "-batch", "-"], input=commands.replace("; ", "\n"),
+                                   text=True)
 
 
 def make_bridge() -> None:
@@ -30,17 +31,27 @@ def make_bridge() -> None:
 
 
 class Host:
-    """Host N has the interface ethN with the address 10.0.0.N."""
+    """Host N has the interface ethN with the address 10.0.0.N. Its other end is portN of the bridge."""
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, network: str = "10.0.0") -> None:
         self.number = number
-        self.address, self.interface, self.port = f"10.0.0.{number}", f"eth{number}", f"port{number}"
+        self.address, self.interface, self.port = f"{network}.{number}", f"eth{number}", f"port{number}"
         self.port_options = ""  # the bridge forgets them in a cut
         self.holder = hold_namespace()
         self.inside = ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net"]  # the words before a command
         self.ports: dict[str, str] = {}  # the other end of each interface
         self.plug(self.interface, self.port, INDEXES + number)
-        ip(f"address add {self.address}/24 dev {self.interface}", self.inside)
+        self.ip(f"address add {self.address}/24 dev {self.interface}")
+
+    def ip(self, commands: str) -> str:
+        return ip(commands, self.inside)
+
+    def has(self, address: str) -> bool:
+        return f" {address}/" in self.ip("address")
+
+    @property
+    def mac(self) -> str:
+        return self.ip(f"link show {self.interface}").partition("link/ether ")[2][:17]
 
     def plug(self, interface: str, port: str, index: int) -> None:
         ip(f"link add name {port} index {INDEXES ** 2 + index} up master lan type veth "
@@ -53,8 +64,8 @@ class Host:
         self.plug("second", f"side{self.number}", 2 * INDEXES + self.number)
         ip(f"link set side{self.number} nomaster")
 
-    def add_ipv6(self) -> None:
-        ip(f"address add fd00::{self.number}/64 dev {self.interface} nodad", self.inside)
+    def add_ipv6(self, network: str = "fd00:") -> None:
+        self.ip(f"address add {network}:{self.number}/64 dev {self.interface} nodad")
 
     def cut(self) -> None:
         """The switch drops its packets. The host's link stays up, so it notices nothing."""

@@ -4,7 +4,8 @@ import concurrent.futures
 import json
 import re
 
-from hosts import ROOT, Host, Hosts, expect, wait_until
+from harness import ROOT
+from hosts import Host, Hosts, expect, wait_until
 
 
 def hooks(hosts: Hosts) -> str:

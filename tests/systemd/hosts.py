@@ -10,35 +10,25 @@ import time
 import typing
 from collections.abc import Callable, Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-SLOWDOWN = float(os.environ.get("RAFTD_TEST_SLOWDOWN", "1"))
+import harness
+from harness import SLOWDOWN, Found
+
 READY_MS_MAX = 2000 * SLOWDOWN
 
-T = typing.TypeVar("T")
 
-
-class Failed(Exception):
-    """A check has failed. The argument is what was expected, or what was found."""
+def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str) -> Found:
+    """Each question starts a process in a container, so these tests poll less often than the others."""
+    return harness.wait_until(predicate, seconds, what, poll_s=0.1)
 
 
 def expect(holds: object, what: object) -> None:
     if not holds:
-        raise Failed(what)
+        raise AssertionError(what)
 
 
 def sh(*words: object, timeout: float = 300, cwd: pathlib.Path | None = None) -> str:
     return subprocess.run([*map(str, words)], capture_output=True, text=True, check=True, timeout=timeout,
                           stdin=subprocess.DEVNULL, cwd=cwd).stdout
-
-
-def wait_until(predicate: Callable[[], T], seconds: float, what: str) -> T:
-    end = time.monotonic() + seconds * SLOWDOWN
-    while time.monotonic() < end:
-        value = predicate()
-        if value:
-            return value
-        time.sleep(0.1)
-    raise Failed(f"not within {seconds} s: {what}")
 
 
 def own_cgroups() -> Iterator[pathlib.Path]:

@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 import stories
 import units
-from hosts import SLOWDOWN, Hosts, expect, wait_until
+from harness import SLOWDOWN
+from hosts import Hosts, expect, wait_until
 from stories import NAME, await_move, await_status, service, state_of, status, story
 
 UNLESS_BROKEN = "sh -c '! test -e /run/broken && exec sleep infinity'"

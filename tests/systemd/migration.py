@@ -7,7 +7,8 @@ import threading
 import time
 from collections.abc import Iterator
 
-from hosts import ROOT, SLOWDOWN, Host, Hosts, expect, wait_until
+from harness import ROOT, SLOWDOWN
+from hosts import Host, Hosts, expect, wait_until
 from observer import enter_network
 from units import await_holder, await_status, has_address, write_file
 

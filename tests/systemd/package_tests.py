@@ -5,7 +5,8 @@ from collections.abc import Callable, Iterator
 
 import members
 import old_gate
-from hosts import READY_MS_MAX, ROOT, SLOWDOWN, Host, Hosts, expect, wait_until
+from harness import ROOT, SLOWDOWN
+from hosts import READY_MS_MAX, Host, Hosts, expect, wait_until
 
 NOT_ENABLED = ("raftd-follow", "raftd-api.socket", "raftd-backup.timer", "raftd-reboot.timer", "raftd-lock@db")
 

@@ -13,7 +13,8 @@ import time
 
 import members
 from admin_socket import AdminSocket
-from hosts import ROOT, Host, Hosts, expect, sh, wait_until
+from harness import ROOT
+from hosts import Host, Hosts, expect, sh, wait_until
 from observer import Observer
 from recipe_page import recipe
 from stories import ENABLED

@@ -3,7 +3,8 @@ import re
 from collections.abc import Callable
 
 import units
-from hosts import ROOT, Host, Hosts, expect, wait_until
+from harness import ROOT
+from hosts import Host, Hosts, expect, wait_until
 from stories import LOCK, NAME, await_status, holder_of, service, status, story
 
 FILE = "unit = app\ncheck = true\n"

@@ -5,7 +5,8 @@ import shutil
 from collections.abc import Callable, Iterator
 
 import units
-from hosts import ROOT, Failed, Hosts, expect, sh
+from harness import ROOT
+from hosts import Hosts, expect, sh
 
 
 def build_raftctl(tree: pathlib.Path, file: str, old: str, new: str) -> pathlib.Path:
@@ -49,11 +50,11 @@ def failure_of(test: Callable[[Hosts], str], hosts: Hosts, *reasons: str) -> str
     end_contestants(hosts)
     try:
         said = test(hosts)
-    except Failed as error:
+    except AssertionError as error:
         expect(any(reason in str(error) for reason in reasons), error)
         end_contestants(hosts)
         return f"{test.__name__} fails: {error}"
-    raise Failed(f"{test.__name__} passes: {said}")
+    raise AssertionError(f"{test.__name__} passes: {said}")
 
 
 def without_gates(hosts: Hosts) -> str:
@@ -72,7 +73,8 @@ def without_the_guardian(hosts: Hosts) -> str:
 
 def with_a_named_group(hosts: Hosts) -> str:
     """U7: raftctl names its control group to raftd."""
-    with changed_raftctl(hosts, "supervisor/rules/lock.c", " && !settings->resources[i].outlasts_group", " && settings"):
+    with changed_raftctl(hosts, "supervisor/rules/lock.c", " && !settings->resources[i].outlasts_group",
+                         " && settings"):
         return failure_of(units.unit_killed_unnoticed, hosts, "two hosts accept writes")
 
 

@@ -7,7 +7,8 @@ import statistics
 import time
 from collections.abc import Callable, Iterator
 
-from hosts import SLOWDOWN, Host, Hosts, expect, sh, wait_until
+from harness import SLOWDOWN
+from hosts import Host, Hosts, expect, sh, wait_until
 from observer import Observer
 
 LOCK = "raftd-lock@db"

@@ -5,13 +5,15 @@ import os
 import re
 import resource
 import signal
+import subprocess
 import sys
 import time
 
 import pytest
-from address_hosts import V4, V6, ip
+from address_hosts import V4, V6
 from exec_jobs import FAILED, LOST
 from harness import wait_until
+from lan import ip
 from lock_jobs import LONG, ONCE, holding, waiting
 from needs import needs_namespaces, needs_strace
 
@@ -20,6 +22,10 @@ pytestmark = needs_namespaces
 SHORT = ("--ttl", "3s")
 BINDS = ("import os, socket, sys; socket.socket(socket.AF_INET6 if ':' in sys.argv[1] else socket.AF_INET)"
          ".bind((sys.argv[1], 80)); print('bound', flush=True); os.execlp('sleep', 'sleep', '1d')")
+
+
+def ipv6_routes(host):
+    return subprocess.check_output([*host.inside, "ip", "-6", "route"])
 
 
 def misdirect(address):
@@ -32,7 +38,7 @@ def test_it_moves_with_the_lock(lan, address):
             lambda job: os.kill(job.commands()[0].pid, signal.SIGKILL),
             lambda job: os.kill(job.guardian, signal.SIGKILL),
             lambda job: lan.node.ok("evict", "m"), lambda job: lan.node.ok("step-down", "--lock", "m")]
-    hosts, routes = [lan.a, lan.b] * 3 + [lan.a], lan.a.ip("-6 route")
+    hosts, routes = [lan.a, lan.b] * 3 + [lan.a], ipv6_routes(lan.a)
     misdirect(address)
     job = lan.lock(lan.a, address, command=(sys.executable, "-S", "-c", BINDS, address))
     wait_until(lambda: job.out, 30, "the program has bound the address")
@@ -46,7 +52,7 @@ def test_it_moves_with_the_lock(lan, address):
     misdirect(address)  # as if the announcement had been lost
     lan.until_neighbour_is(address, lan.a)
     assert lan.stays(address) == hosts
-    assert lan.a.ip("-6 route") == routes and "src fd09::1 " in lan.a.ip("route get fd09::9")
+    assert ipv6_routes(lan.a) == routes and "src fd09::1 " in lan.a.ip("route get fd09::9")
 
 
 def test_without_a_command_and_beside_a_waiting_place(lan):

@@ -7,9 +7,10 @@ import sys
 import time
 
 import pytest
-from address_hosts import V4, V6, ip
+from address_hosts import V4, V6
 from exec_jobs import FAILED, Exec
 from harness import wait_until
+from lan import ip
 from lock_jobs import holding, waiting
 from views import metrics
 
@@ -69,7 +70,7 @@ def last_answer(node, address, since):
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, lan, address, fault):
     """The test keeps the address on the host, as a kernel does that is late. The host has a second interface."""
-    ip(f"link add port9 up master lan type veth peer name second netns {lan.a.pid}")
+    ip(f"link add port9 up master lan type veth peer name second netns {lan.a.holder.pid}")
     lan.a.ip("link set second up")
     echo(lan, lan.a, address)
     holding(lan.lock(lan.a, address, *SHORT, prefix=group.command()))
