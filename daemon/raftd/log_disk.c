@@ -69,7 +69,8 @@ void raftd_space_turn(struct server *s)
                                         .path = space.path,
                                         .free_bytes = space.free_bytes,
                                         .reserve_bytes = space.log_bytes + space.state_bytes,
-                                        .log_reserve_bytes = space.log_bytes});
+                                        .log_reserve_bytes = space.log_bytes,
+                                        .log_kept_bytes = space.log_kept_bytes});
     const enum server_room room = room_of(s, &space);
     if (room != s->room) {
         s->room = room;

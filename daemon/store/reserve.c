@@ -130,10 +130,18 @@ int store_reserve_unshare(const struct store_reserve *r)
     return store_blocks_unshare(file_of(r), store_free_bytes(r->env->path) / 2);
 }
 
-static void publish(struct store_reserve *r, uint64_t used, bool low, bool *news)
+/* Only a commit finds out that the disk is low. A quarter of the step has to be left then. A
+ * reservation that covers the whole map cannot become low. */
+static uint64_t kept_bytes(const struct store_reserve *r, const struct measures *m)
+{
+    return r->end >= m->limit ? 0 : r->step / 4;
+}
+
+static void publish(struct store_reserve *r, const struct measures *m, bool low, bool *news)
 {
     *news = *news || low != atomic_load(&r->low);
-    atomic_store(&r->ahead, beyond(r->end, used));
+    atomic_store(&r->ahead, beyond(r->end, m->used));
+    atomic_store(&r->kept, kept_bytes(r, m));
     atomic_store(&r->low, low);
 }
 
@@ -191,7 +199,7 @@ uint32_t store_reserve_keep(struct store_reserve *r, bool *news)
     bool low = atomic_load(&r->low);
     uint64_t target = store_reserve_target(m.used, r->end, r->step, m.limit, low);
     low = target != 0 && !extend(r, m.used, target);
-    publish(r, m.used, low, news);
+    publish(r, &m, low, news);
     return low ? STORE_RESERVE_AGAIN_MS : 0;
 }
 
@@ -251,16 +259,15 @@ bool store_reserve_covers(struct store_reserve *r, const struct store_need *need
         return true;
     }
     bool covered = extend(r, m.used, target);
-    publish(r, m.used, !covered || atomic_load(&r->low), news);
+    publish(r, &m, !covered || atomic_load(&r->low), news);
     return covered;
 }
 
-/* Only a commit finds out that the disk is low. A quarter of the step has to be left then. */
 uint64_t store_reserve_room(const struct store_reserve *r)
 {
     const struct measures m = measure(r);
 
-    return beyond(r->end >= m.limit ? m.limit : beyond(r->end, r->step / 4), m.used);
+    return beyond(min_u64(r->end, m.limit), m.used + kept_bytes(r, &m));
 }
 
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out)
@@ -268,5 +275,6 @@ void store_reserve_get(const struct store_reserve *r, struct store_reserve_state
     *out = (struct store_reserve_state){.low = atomic_load(&r->low),
                                         .ahead_bytes = atomic_load(&r->ahead),
                                         .wanted_bytes = atomic_load(&r->wanted),
+                                        .kept_bytes = atomic_load(&r->kept),
                                         .free_bytes = atomic_load(&r->free)};
 }

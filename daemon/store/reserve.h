@@ -24,10 +24,10 @@ enum { STORE_RESERVE_AGAIN_MS = 1000 }; /* time between two attempts while it is
 
 struct store_reserve {
     const struct store_env *env;
-    uint64_t end;                         /* the file has blocks up to here; 0: not known yet */
-    uint64_t step;                        /* bytes to reserve; 0: not known yet */
-    bool looks;                           /* allocates nothing: `end` comes from the free space */
-    _Atomic uint64_t ahead, wanted, free; /* see store_reserve_state */
+    uint64_t end;  /* the file has blocks up to here; 0: not known yet */
+    uint64_t step; /* bytes to reserve; 0: not known yet */
+    bool looks;    /* allocates nothing: `end` comes from the free space */
+    _Atomic uint64_t ahead, wanted, kept, free; /* see store_reserve_state */
     _Atomic bool low;
 };
 
@@ -35,6 +35,7 @@ struct store_reserve_state {
     bool low;
     uint64_t ahead_bytes;  /* beyond what LMDB uses */
     uint64_t wanted_bytes; /* the target for ahead_bytes */
+    uint64_t kept_bytes;   /* of ahead_bytes: what has to be left when it becomes low */
     uint64_t free_bytes;   /* of the file system at the last attempt */
 };
 

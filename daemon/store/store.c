@@ -319,6 +319,7 @@ void store_space_get(const struct store *s, struct store_space *out)
                                 .free_bytes = by_state ? state.free_bytes : log.free_bytes,
                                 .log_bytes = log.ahead_bytes > tails ? log.ahead_bytes - tails : 0,
                                 .state_bytes = state.ahead_bytes,
+                                .log_kept_bytes = log.kept_bytes,
                                 .wanted_bytes = log.wanted_bytes};
 }
 

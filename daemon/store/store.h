@@ -196,6 +196,7 @@ struct store_space {
     const char *path;                /* of that environment, or of log/ */
     uint64_t free_bytes;             /* of the file system at the last attempt */
     uint64_t log_bytes, state_bytes; /* reserved ahead, beyond what each uses */
+    uint64_t log_kept_bytes;         /* of log_bytes: for the time in which the disk is low */
     uint64_t wanted_bytes;           /* the target for each of the two */
 };
 

@@ -249,6 +249,7 @@ void node_persisted(struct node *n, uint64_t batch_seq)
                                .persisted = {.index = save->last, .entry_term = save->last_term}};
     n->saving.under_way = false;
     n->saving.ended_at = n->now;
+    proposals_saved(n, save);
     output_release(n);
     raft_save_done(&n->saving.batch.save);
     core_step(n, &event);

@@ -46,8 +46,19 @@ static bool disk_refuses(const struct node *n, const struct blob *txn)
     return n->disk.space.low && (is_reserve_used_up(n, txn->size) || grows(txn));
 }
 
+/* Would this write use the space that is kept for a low disk, before the disk can report that it is
+ * low? The followers commit without the leader's disk, so that disk may be many writes behind. */
+static bool outruns_disk(const struct node *n, const struct blob *txn)
+{
+    const struct node_space *space = &n->disk.space;
+    const uint64_t unsaved = n->proposals.unsaved_bytes;
+
+    return unsaved && space->log_kept_bytes &&
+           space->log_reserve_bytes < space->log_kept_bytes + unsaved + txn->size && grows(txn);
+}
+
 /* Is there space for it? 0; -RD_ENO_SPACE; -RD_ETRANSFER: not here, but another node will lead
- * soon. */
+ * soon; -RD_ENOT_READY: that is not known yet. */
 static int check_space(const struct node *n, const struct blob *txn)
 {
     if (log_is_full(n, txn->size)) {
@@ -56,7 +67,7 @@ static int check_space(const struct node *n, const struct blob *txn)
     if (disk_refuses(n, txn)) {
         return handover_finds_space(n) ? -RD_ETRANSFER : -RD_ENO_SPACE;
     }
-    return 0;
+    return outruns_disk(n, txn) ? -RD_ENOT_READY : 0;
 }
 
 bool proposals_have_room(const struct node *n, size_t size)
@@ -108,6 +119,8 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
                   .propose = {.data = data, .awaited_by = awaited_by, .awaited_by_all = by_all}});
     if (n->fx.propose_code == 0) {
         n->proposals.open_bytes += data->size;
+        n->proposals.unsaved_bytes += data->size;
+        n->proposals.last = n->fx.propose_index;
         level_note(n, &(struct raft_entry){.index = n->fx.propose_index,
                                            .term = term,
                                            .type = RAFT_ENTRY_COMMAND,
@@ -180,6 +193,22 @@ void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f)
         }
     }
     reply_to(n, from, &f->request, &result)->lacking = lacking;
+}
+
+void proposals_saved(struct node *n, const struct raft_save *save)
+{
+    struct proposals *p = &n->proposals;
+
+    if (save->last >= p->last) {
+        p->unsaved_bytes = 0;
+    }
+    for (uint32_t i = 0; p->unsaved_bytes && i < save->entries_count; i++) {
+        const struct raft_entry *e = &save->entries[i];
+
+        if (e->type == RAFT_ENTRY_COMMAND && e->term == p->open_term) {
+            p->unsaved_bytes -= min_u64(e->data->size, p->unsaved_bytes);
+        }
+    }
 }
 
 void proposals_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,

@@ -6,9 +6,12 @@
 #include "core/node/types.h"
 
 struct node;
+struct raft_save;
 
 struct proposals {
-    uint64_t open_bytes; /* proposed by this leader in open_term, and not applied yet */
+    uint64_t open_bytes;    /* proposed by this leader in open_term, and not applied yet */
+    uint64_t unsaved_bytes; /* the same, but not on its own disk yet */
+    raft_index last;        /* of its last proposal */
     raft_term open_term;
     mono_ms committed_at;    /* when the last of its proposals was applied */
     bool has_new_commit;     /* no proposal has followed that yet */
@@ -20,6 +23,7 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
                   raft_term term);
 bool proposals_have_room(const struct node *n, size_t size); /* for an entry that adds no key */
 void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f);
+void proposals_saved(struct node *n, const struct raft_save *save);
 void proposals_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,
                        const struct state_result *result);
 /* Tell a client that there is no space for its write: on this leader, or on the one that replied. */

@@ -4,6 +4,8 @@ import time
 
 import pytest
 from harness import CALM, wait_until
+from inject import Attached
+from needs import needs_strace
 from small_disk import disk_state, put_data_on
 
 VALUE = "v" * 100_000
@@ -82,6 +84,23 @@ def test_all_disks_full(small_disks, make_cluster):
     for node in cluster:
         assert_keys(node, acked)
         assert not [x for x in node.exits if x.status], "no node ended because of it"
+
+
+@needs_strace
+@pytest.mark.long
+def test_deletes_still_work_if_the_leader_has_the_slowest_of_the_full_disks(small_disks, make_cluster):
+    """The followers commit puts long before the leader's disk finds out that it is low."""
+    disks = small_disks(3)
+    cluster = make_cluster(3, options=CALM)
+    for node, disk in zip(cluster, disks):
+        put_data_on(node, disk)
+    leader, acked = cluster.formed().leader(), []
+    for disk in disks:
+        disk.fill()
+    with Attached(leader, "fdatasync:delay_enter=1000000"):
+        assert put_until_refused(cluster, [leader], acked).error == "no_space"
+    cluster.settled()
+    assert leader.ok("del", acked[0])["deleted"] == 1
 
 
 def test_the_log_says_what_status_says_before_a_write_needs_the_space(small_disks, make_cluster):

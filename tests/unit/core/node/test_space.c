@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-enum { MIB = 1 << 20 };
+enum { MIB = 1 << 20, KEPT = MIB / 2 };
 
 static void set_room(struct rig *g, raft_id id, bool low, uint64_t log_reserve)
 {
@@ -12,7 +12,8 @@ static void set_room(struct rig *g, raft_id id, bool low, uint64_t log_reserve)
                                     .path = "/data/log",
                                     .free_bytes = 4321,
                                     .reserve_bytes = log_reserve + MIB,
-                                    .log_reserve_bytes = log_reserve};
+                                    .log_reserve_bytes = log_reserve,
+                                    .log_kept_bytes = KEPT};
 
     node_begin(g->nodes[id], g->now, 0);
     node_set_space(g->nodes[id], &room);
@@ -297,6 +298,44 @@ static void waiting_writes_are_counted_once(void **state)
     mem_free(value);
 }
 
+/* Writes until a put has to wait, and returns its token. */
+static uint64_t outrun_disk(struct rig *g, raft_id leader, uint64_t token)
+{
+    const uint64_t first = token;
+
+    g->disk_held[leader] = true;
+    do {
+        assert_true(token < first + 10);
+        write_txn(g, leader, ++token, txn_of(&put, 1, false));
+        rig_run(g, 5);
+    } while (rig_answer(g, token));
+    assert_true(token > first + 2);
+    return token;
+}
+
+static void puts_do_not_use_up_the_reserve_while_the_disk_of_the_leader_is_slow(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_init(&g, 3, 3);
+    const raft_id leader = rig_leader(&g);
+    rig_run(&g, 300);
+    set_room(&g, leader, false, KEPT + 300);
+    const uint64_t delayed = outrun_disk(&g, leader, 0);
+    write_txn(&g, leader, 20, txn_of(&del, 1, false));
+    rig_run(&g, 5);
+    assert_code(rig_answer(&g, 20), 0);
+    g.disk_held[leader] = false;
+    assert_code(rig_wait(&g, delayed), 0);
+
+    const uint64_t refused = outrun_disk(&g, leader, 30);
+    all_low(&g, true);
+    g.disk_held[leader] = false;
+    assert_code(rig_wait(&g, refused), -RD_ENO_SPACE);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -309,6 +348,7 @@ int main(void)
         cmocka_unit_test(learners_and_unreachable_voters_do_not_count),
         cmocka_unit_test(membership_changes_still_work),
         cmocka_unit_test(waiting_writes_are_counted_once),
+        cmocka_unit_test(puts_do_not_use_up_the_reserve_while_the_disk_of_the_leader_is_slow),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
