@@ -98,7 +98,7 @@ static enum sim_op_kind kind_of_write(const struct attempt *a, const struct stat
 }
 
 /* The model finds the number of the operation in the first compare, and in each value. It has none of
- * raftd's own keys: an outage tests them. */
+ * the internal keys: an outage tests them. */
 static void mark(struct sim *s, struct attempt *a)
 {
     static struct state_txn txn;

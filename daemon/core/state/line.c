@@ -57,7 +57,7 @@ uint16_t state_contestant_prefix(const struct state_kv *kv)
     uint16_t size = kv->key_size <= STATE_SHORT_KEY_MAX ? kv->key_size : 0;
     uint64_t rest = kv->lease;
 
-    for (; rest && size && kv->key[size - 1] == (uint8_t) "0123456789abcdef"[rest % 16]; size--) {
+    for (; rest && size && kv->key[size - 1] == (uint8_t)"0123456789abcdef"[rest % 16]; size--) {
         rest /= 16;
     }
     return kv->lease && rest == 0 && size && kv->key[size - 1] == '/' ? size : 0;

@@ -1,6 +1,6 @@
 /* notes.h - what a contestant says about itself, also while it is outside the line of its lock.
  *
- * A note is one of raftd's own keys (own.h), and ends with its lease. It may influence which
+ * A note is an internal key (own.h), and ends with its lease. It may influence which
  * contestant is next, but never whether one holds the lock. Threads: that of the state. Ownership:
  * a note that was found borrows from the state until that changes. */
 #ifndef RAFTD_CORE_STATE_NOTES_H

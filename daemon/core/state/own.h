@@ -1,7 +1,23 @@
-/* own.h - the keys that raftd keeps for itself. They begin with a zero byte and "raftd/".
+/* own.h - the internal keys, which raftd keeps for itself. They begin with a zero byte and
+ * "raftd/".
  *
  * They are written, stored and replicated like all keys, so they need no new level. Lists, ranges,
  * watches, counts and the keys of a lease leave them out. Only state_get() finds them.
+ *
+ *   key            is                    written by                       lasts until
+ *   lease-ID-0     OWN_MEMBER            a contestant's entry or renewal  its lease ends
+ *   lease-ID-1     OWN_EVICTED           `evict`, `recover`, `restore`    its lease ends
+ *   lease-ID-2     OWN_ASKED             a planned move                   its lease ends
+ *   lease-ID-3     OWN_CHOSEN            a planned move, or a contestant  its work runs
+ *   note-HASH-ID-  a note (notes.h)      a contestant's entry or renewal  its lease ends
+ *   leaving-N      a member that leaves  the removal of that member       the command's lease ends
+ *   pause-NAME     a pause (pauses.h)    `pause`                          `resume`
+ *   forgot-NAME    see forgotten.h       `forget`                         newer ones displace it
+ *   run-NAME       a job's run (runs.h)  `once`                           `once --forget`
+ *   lost-after     OWN_LOSS_KEY          `recover`, `restore`             the next loss replaces it
+ *
+ * The key "end" and the bare prefix are never written. A compare with one of them carries a fact in
+ * an entry (core/node/locks/lock_end.h, walk.h).
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_OWN_H

@@ -4,19 +4,7 @@
  * Its size does not change during a run, so the quota never refuses the end. */
 #include "core/state/runs.h"
 
-#include "core/state/internal.h"
-#include "core/state/own.h"
-
-static const char prefix[] = OWN_PREFIX "run-";
-enum { PREFIX_SIZE = sizeof prefix - 1 };
-_Static_assert(PREFIX_SIZE + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have a record");
-
-static uint16_t key_of(const void *name, size_t name_size, uint8_t key[STATE_KEY_MAX])
-{
-    memcpy(key, prefix, PREFIX_SIZE);
-    memcpy(key + PREFIX_SIZE, name, name_size);
-    return (uint16_t)(PREFIX_SIZE + name_size);
-}
+#include "core/state/lock_keys.h"
 
 static void encode(const struct run_record *r, struct buf *out)
 {
@@ -42,9 +30,9 @@ static void encode(const struct run_record *r, struct buf *out)
 static struct run_record decode(const struct kv_item *item)
 {
     struct cursor at = cursor_over(kv_value(item), item->value_size);
-    struct run_record r = {.name = item->key + PREFIX_SIZE,
-                           .name_size = (uint16_t)(item->key_size - PREFIX_SIZE),
-                           .revision = item->mod_revision};
+    const struct cursor name = lock_key_name(LOCK_KEY_RUN, item);
+    struct run_record r = {
+        .name = name.data, .name_size = (uint16_t)name.left, .revision = item->mod_revision};
 
     r.phase = (enum run_phase)cursor_u8(&at);
     r.times.changed_clock = cursor_u8(&at) != 0;
@@ -69,8 +57,7 @@ static struct run_record decode(const struct kv_item *item)
 
 struct run_record runs_find(const struct state *s, const void *name, size_t name_size)
 {
-    uint8_t key[STATE_KEY_MAX];
-    const struct kv_item *item = kv_find(&s->map, key, key_of(name, name_size, key));
+    const struct kv_item *item = lock_key_find(s, LOCK_KEY_RUN, cursor_over(name, name_size));
 
     return item ? decode(item)
                 : (struct run_record){.name = name, .name_size = (uint16_t)name_size};
@@ -78,10 +65,7 @@ struct run_record runs_find(const struct state *s, const void *name, size_t name
 
 void runs_each(const struct state *s, bool (*cb)(void *arg, const struct run_record *r), void *arg)
 {
-    uint8_t end[STATE_KEY_MAX];
-    const struct span all = span_of_prefix((const uint8_t *)prefix, PREFIX_SIZE, end);
-
-    for (struct kv_item *item = kv_first_in(&s->map, &all); item; item = kv_next_in(item, &all)) {
+    for (struct kv_item *item = NULL; (item = lock_key_next(s, LOCK_KEY_RUN, item));) {
         const struct run_record r = decode(item);
 
         if (!cb(arg, &r)) {
@@ -92,22 +76,13 @@ void runs_each(const struct state *s, bool (*cb)(void *arg, const struct run_rec
 
 struct blob *runs_txn(const struct run_record *r, enum state_op_type type, struct state_txn *txn)
 {
-    uint8_t key[STATE_KEY_MAX];
-    const uint16_t key_size = key_of(r->name, r->name_size, key);
-    struct buf value = BUF_INIT;
+    struct buf memory = BUF_INIT;
+    const uint16_t key_size =
+        lock_key_build(LOCK_KEY_RUN, cursor_over(r->name, r->name_size), &memory).key_size;
 
-    encode(r, &value);
-    txn->compares[txn->compares_count++] =
-        (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
-                               .key = key,
-                               .key_size = key_size,
-                               .number = r->revision};
-    txn->ops[txn->ops_count++] = (struct state_op){.type = type,
-                                                   .key = key,
-                                                   .key_size = key_size,
-                                                   .value = value.data,
-                                                   .value_size = (uint32_t)value.size};
+    encode(r, &memory);
+    lock_key_change(&memory, key_size, r->revision, type, txn);
     struct blob *encoded = state_txn_blob(txn);
-    buf_done(&value);
+    buf_done(&memory);
     return encoded;
 }

@@ -99,7 +99,7 @@ static void start_at(struct watch *w, const struct history *h, uint64_t revision
     enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
 }
 
-/* raftd watches one of its own keys only beside a client's watch. */
+/* raftd watches an internal key only beside a client's watch. */
 static bool is_counted(const struct span *span)
 {
     return !own_is_key(span->key, span->key_size);

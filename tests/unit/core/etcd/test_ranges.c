@@ -85,7 +85,7 @@ static void a_delete_finds_the_first_long_key(void **state)
     buf_done(&b);
 }
 
-/* It begins below raftd's own keys, so it is cut in two. */
+/* It begins below the internal keys, so it is cut in two. */
 static void a_delete_with_a_long_bound_is_cut(void **state)
 {
     put_long_keys(state);

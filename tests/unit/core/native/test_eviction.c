@@ -1,4 +1,4 @@
-/* Evictions, by hand and after a loss of entries, and raftd's own keys, which no client sees. */
+/* Evictions, by hand and after a loss of entries, and the internal keys, which no client sees. */
 #include <stdio.h>
 
 #include "../call/desk.h"
