@@ -297,3 +297,13 @@ int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     buf_done(&answer);
     return code ? code : status;
 }
+
+void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    const uint64_t granted_ms = answer_number(answer, "ttl_ms", 0);
+
+    if (inv->set[OPT_TTL] && granted_ms > inv->number[OPT_TTL]) {
+        ctl_note(ctl, "the TTL is %s: whole seconds, and at least four election timeouts",
+                 human_duration_text(granted_ms).text);
+    }
+}

@@ -106,7 +106,7 @@ enum option_kind {
 enum option_key {
     KEY_NONE,  /* the file has no such key */
     KEY_FIXED, /* only a new start applies it */
-    KEY_LIVE,  /* scene->inv gets it. A resource with a copy needs `reload` (resource.h) */
+    KEY_LIVE,  /* context->inv gets it. A resource with a copy needs `reload` (resource.h) */
 };
 
 enum option_script {
@@ -151,8 +151,8 @@ struct invocation {
     uint64_t number[OPT_COUNT];
     uint32_t line[OPT_COUNT]; /* in the file of a lock; 0: from the command line */
     struct option_values addresses, units;
-    uint32_t doubts_count;
-    const char **doubts; /* see lock_file_doubt() */
+    uint32_t warnings_count;
+    const char **warnings; /* see lock_file_warn() */
 };
 
 /* Parse words for a table of commands (argv without the program's name). The first mistake is the

@@ -28,27 +28,6 @@
     "It may or may not have been done: check which node leads, repeating it may move leadership "  \
     "again"
 
-/* ---- What an answer means for the exit status ---- */
-
-static int judge_leader(const json_t *answer, struct ctl_error *e)
-{
-    if (lock_state_is(answer)) {
-        return lock_state_judge(answer, e);
-    }
-    if (json_is_object(json_object_get(answer, "leader"))) {
-        return 0;
-    }
-    return ctl_fail(e, -RD_ENO_LEADER, "no leader is known");
-}
-
-static int judge_is_leader(const json_t *answer, struct ctl_error *e)
-{
-    (void)e;
-    return json_is_true(json_object_get(answer, "is_leader")) ? 0 : 1;
-}
-
-/* ---- The table ---- */
-
 #define CAUSE(cause, word, reason, place) {word, reason},
 static const struct term lock_causes[] = {LOCK_CAUSE_WORDS(CAUSE){0}};
 #undef CAUSE

@@ -15,12 +15,12 @@ enum {
 static const char has_died[] = "the process exec-check, which runs the check, has died";
 
 /* The checker exists before the program, so the job does not count it as one of its processes. */
-static int start_checker(struct check *c, const struct scene *scene)
+static int start_checker(struct check *c, const struct resource_context *context)
 {
-    c->task.ctl = scene->ctl;
-    c->task.how = &scene->how;
+    c->task.ctl = context->ctl;
+    c->task.how = &context->how;
     c->started_at = mono_now_ms();
-    const int code = aide_start(&c->checker, checker_run, &c->task);
+    const int code = subprocess_start(&c->checker, checker_run, &c->task);
     if (code) {
         return ctl_fail(&c->resource.error, -RD_EINVALID, "cannot start the check: %s",
                         err_text(code));
@@ -35,10 +35,10 @@ static bool await_end(struct check *c)
     struct checker_report ignored;
     int code;
 
-    while ((code = aide_next(&c->checker, &ignored, sizeof ignored)) > 0) {
+    while ((code = subprocess_next(&c->checker, &ignored, sizeof ignored)) > 0) {
     }
     if (code < 0 || mono_now_ms() >= c->resource.due) {
-        aide_end(&c->checker);
+        subprocess_end(&c->checker);
         c->resource.fds[0] = -1;
     }
     return !c->checker.pid;
@@ -46,8 +46,15 @@ static bool await_end(struct check *c)
 
 static void dismiss(struct check *c)
 {
-    aide_dismiss(&c->checker);
+    subprocess_dismiss(&c->checker);
     c->resource.fds[0] = c->checker.pid ? c->checker.socket : -1;
+}
+
+static void replace_checker(struct check *c)
+{
+    c->is_due = true;
+    c->is_outdated = c->checker.pid != 0;
+    subprocess_dismiss(&c->checker);
 }
 
 /* The results of an outdated checker do not count. It ends before the next one starts. */
@@ -57,11 +64,11 @@ static bool is_ending(struct check *c)
     return c->is_outdated;
 }
 
-static void stop(struct resource *r, struct scene *scene)
+static void stop(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
 
-    (void)scene;
+    (void)context;
     dismiss(c);
     r->due = ctl_deadline(c->checker.pid ? END_MS : 0);
 }
@@ -69,7 +76,7 @@ static void stop(struct resource *r, struct scene *scene)
 /* ---- Of a holder ---- */
 
 /* A check that is new to a service that runs does not make it `starting` again. */
-static void begin_checks(struct check *c, const struct scene *scene)
+static void begin_checks(struct check *c, const struct resource_context *context)
 {
     struct resource *r = &c->resource;
 
@@ -79,67 +86,67 @@ static void begin_checks(struct check *c, const struct scene *scene)
         c->task.began = 0;
         c->task.has_passed = false;
         (void)resource_report(r, EVENT_UP);
-    } else if (program_set_environment(scene, &r->error) || start_checker(c, scene)) {
+    } else if (program_set_environment(context, &r->error) || start_checker(c, context)) {
         resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
-    } else if (!scene->supervisor->tenure.runs) {
+    } else if (!context->supervisor->tenure.runs) {
         resource_report(r, EVENT_UP)->is_starting = !c->task.has_passed;
     }
 }
 
-static void start(struct resource *r, struct scene *scene)
+static void start(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
 
     c->task.began = 0;
     c->task.has_passed = c->is_outdated = false;
-    begin_checks(c, scene);
+    begin_checks(c, context);
 }
 
 /* raftctl follows the checker's plan, so that a reload gives no new time for the start. */
-static void tell_start(struct check *c, const struct scene *scene)
+static void tell_start(struct check *c, const struct resource_context *context)
 {
-    if (!c->task.began || (c->restarts != scene->restarts && c->task.has_passed)) {
+    if (!c->task.began || (c->restarts != context->restarts && c->task.has_passed)) {
         c->task.began = mono_now_ms();
         c->task.has_passed = false;
     }
     c->started_at = c->told ? c->started_at : mono_now_ms();
-    c->restarts = scene->restarts;
-    c->told = 1 + scene->restarts;
-    aide_send(&c->checker, &scene->job.group, sizeof scene->job.group);
+    c->restarts = context->restarts;
+    c->told = 1 + context->restarts;
+    subprocess_send(&c->checker, &context->job.group, sizeof context->job.group);
 }
 
 static void end_checks(struct check *c)
 {
-    aide_dismiss(&c->checker);
+    subprocess_dismiss(&c->checker);
     c->resource.fds[0] = -1;
 }
 
 /* A check could disturb the operator's work, so none runs in a pause. */
-static void follow_pause(struct resource *r, struct scene *scene)
+static void follow_pause(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
     const pid_t none = 0;
 
-    (void)scene;
+    (void)context;
     if (!c->task.script) {
         (void)resource_report(r, EVENT_UP);
     } else if (r->fds[0] >= 0 && !c->is_outdated) {
-        aide_send(&c->checker, &none, sizeof none);
+        subprocess_send(&c->checker, &none, sizeof none);
     }
     c->told = c->task.began = 0;
     c->task.has_passed = false;
 }
 
-static void take_report(struct check *c, const struct scene *scene)
+static void take_report(struct check *c, const struct resource_context *context)
 {
     struct resource *r = &c->resource;
     struct checker_report report;
 
-    if (scene->job.group && c->told != 1 + scene->restarts &&
-        !scene->supervisor->tenure.is_paused && !scene->units_resume) {
-        tell_start(c, scene);
+    if (context->job.group && c->told != 1 + context->restarts &&
+        !context->supervisor->tenure.is_paused && !context->units_resume) {
+        tell_start(c, context);
     }
-    const int code = aide_next(&c->checker, &report, sizeof report);
+    const int code = subprocess_next(&c->checker, &report, sizeof report);
     if (code > 0 && (!c->told || report.began < c->started_at)) { /* from before a pause */
         return;
     }
@@ -162,7 +169,7 @@ static void take_report(struct check *c, const struct scene *scene)
 }
 
 /* A program that was told to end may fail its check, and must still get its time to stop. */
-static void turn(struct resource *r, struct scene *scene)
+static void turn(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
 
@@ -172,15 +179,15 @@ static void turn(struct resource *r, struct scene *scene)
         }
         return;
     }
-    if (scene->job.is_ending) {
+    if (context->job.is_ending) {
         end_checks(c);
         return;
     }
-    if (c->is_due && !is_ending(c) && scene->supervisor->phase < PHASE_STOPPING) {
-        begin_checks(c, scene);
+    if (c->is_due && !is_ending(c) && context->supervisor->phase < PHASE_STOPPING) {
+        begin_checks(c, context);
     }
     if (r->fds[0] >= 0 && !c->is_due && !r->has_report) {
-        take_report(c, scene);
+        take_report(c, context);
     }
 }
 
@@ -192,17 +199,17 @@ static void fail_standby(struct check *c, const char *why)
     (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
 }
 
-static void follow_checker(struct check *c, const struct scene *scene)
+static void follow_checker(struct check *c, const struct resource_context *context)
 {
     int code = 0;
 
     if (!c->checker.pid && (c->is_due || mono_now_ms() >= c->started_at + AGAIN_MS)) {
         c->is_due = false;
-        if (start_checker(c, scene)) {
+        if (start_checker(c, context)) {
             fail_standby(c, c->resource.error.message);
         }
     }
-    while (c->checker.pid && (code = aide_next(&c->checker, &c->last, sizeof c->last)) > 0) {
+    while (c->checker.pid && (code = subprocess_next(&c->checker, &c->last, sizeof c->last)) > 0) {
     }
     if (code < 0) {
         (void)await_end(c);
@@ -210,13 +217,25 @@ static void follow_checker(struct check *c, const struct scene *scene)
     }
 }
 
+/* The work on a drained host may have broken what the last result is about. */
+static void follow_drain(struct check *c, bool is_drained)
+{
+    if (c->was_drained && !is_drained) {
+        replace_checker(c);
+        c->last = (struct checker_report){0};
+        c->started_at = mono_now_ms();
+    }
+    c->was_drained = is_drained;
+}
+
 /* After a reload, the last result counts until the new checker has one. */
-static struct fitness judge(struct resource *r, struct scene *scene)
+static struct fitness judge(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
 
+    follow_drain(c, context->supervisor->is_drained);
     if (!is_ending(c) && c->task.script) {
-        follow_checker(c, scene);
+        follow_checker(c, context);
     }
     if (!c->task.script) {
         c->last = (struct checker_report){0};
@@ -232,26 +251,26 @@ static struct fitness judge(struct resource *r, struct scene *scene)
     if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {
         return result;
     }
-    scene->fitness.doubt = is_unknown ? "the check has not ended yet" : result.why;
+    context->fitness.doubt = is_unknown ? "the check has not ended yet" : result.why;
     /* A check that only a holder can pass may still pass for a moment on the previous one. */
-    scene->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
+    context->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
     return (struct fitness){.verdict = FITNESS_FIT};
 }
 
-static void start_standby(struct resource *r, struct scene *scene)
+static void start_standby(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
 
-    (void)scene;
+    (void)context;
     dismiss(c);
     c->last = (struct checker_report){0};
     c->started_at = 0;
     (void)resource_report(r, EVENT_UP);
 }
 
-static void turn_standby(struct resource *r, struct scene *scene)
+static void turn_standby(struct resource *r, struct resource_context *context)
 {
-    (void)scene;
+    (void)context;
     if (await_end(r->self) && r->due != UINT64_MAX) {
         (void)resource_report(r, EVENT_DOWN);
     }
@@ -268,21 +287,19 @@ static const char *script_of(enum checker_mode mode, const struct invocation *in
     return inv->text[mode == CHECKER_OF_READINESS ? OPT_READY : OPT_CHECK];
 }
 
-static void reload(struct resource *r, struct scene *scene)
+static void reload(struct resource *r, struct resource_context *context)
 {
     static struct check next; /* large */
     struct check *c = r->self;
     const char *script = c->task.script ? c->task.script : "";
 
-    (void)check_open(&next, c->task.mode, scene->inv, &next.resource.error); /* it was checked */
+    (void)check_open(&next, c->task.mode, context->inv, &next.resource.error); /* it was checked */
     const bool is_same = strcmp(script, next.task.script ? next.task.script : "") == 0 &&
                          memcmp(&c->task.rules, &next.task.rules, sizeof next.task.rules) == 0;
     c->task.script = next.task.script;
     c->task.rules = next.task.rules;
     if (!is_same) {
-        c->is_due = true;
-        c->is_outdated = c->checker.pid != 0;
-        aide_dismiss(&c->checker);
+        replace_checker(c);
     }
 }
 

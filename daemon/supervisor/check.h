@@ -3,20 +3,21 @@
 #ifndef RAFTD_SUPERVISOR_CHECK_H
 #define RAFTD_SUPERVISOR_CHECK_H
 
-#include "supervisor/process/aide.h"
 #include "supervisor/process/checker.h"
 #include "supervisor/process/resource.h"
+#include "supervisor/process/subprocess.h"
 
 struct check {
     struct resource resource; /* it has the socket while reports matter */
     struct checker_task task;
-    struct aide checker;
+    struct subprocess checker;
     uint64_t told; /* the checker knows of so many starts of the program; 0: it rests */
     struct checker_report last; /* of a standby; `began` is 0 before the first */
     mono_ms started_at;         /* the checker, or the checks of a holder */
-    uint64_t restarts;          /* of the scene, when a checker was last told */
-    bool is_due;                /* a reload has changed the task, and no checker has it yet */
-    bool is_outdated;           /* the checker has the task from before a reload, and is ending */
+    uint64_t restarts;          /* of the context, when a checker was last told */
+    bool was_drained;           /* at the last verdict of a standby */
+    bool is_due;                /* a new checker has to start */
+    bool is_outdated; /* the checker is from before a reload or an undrain, and is ending */
 };
 
 /* Reads the options. Without a script, it is idle until a reload. 0, or -RD_EUSAGE. */

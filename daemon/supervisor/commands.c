@@ -12,13 +12,13 @@
 #include "client/output.h"
 #include "core/state/notes.h"
 #include "supervisor/check.h"
-#include "supervisor/doubts.h"
 #include "supervisor/dry_run.h"
 #include "supervisor/lockfile/lock_file.h"
 #include "supervisor/loop.h"
 #include "supervisor/reload_socket.h"
 #include "supervisor/route.h"
 #include "supervisor/units/units.h"
+#include "supervisor/warnings.h"
 
 enum {
     GRACE_MS_DEFAULT = 2000,
@@ -93,7 +93,7 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 
     if (code == 0) {
         warn_of_remote_control(inv);
-        doubts_warn_at_start(inv);
+        warnings_print_at_start(inv);
         loop_plan_add(&plan, inv->set[OPT_CHECK] ? &check.resource : NULL);
         code = loop_run(&plan, e);
     }
@@ -151,7 +151,7 @@ struct holding {                  /* all that `lock` may have */
     struct route route;
 };
 
-/* Aides and guardians overwrite their command lines, and raftctl may hold the lock again. */
+/* Subprocesses and guardians overwrite their command lines, and raftctl may hold the lock again. */
 static void copy_texts(const char **texts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -352,18 +352,18 @@ static int read_options(struct holding *h, struct ctl_error *e)
     return check_options(inv, e);
 }
 
-static void find_doubts(struct holding *h, bool is_for_systemd)
+static void find_warnings(struct holding *h, bool is_for_systemd)
 {
     struct invocation *inv = &h->inv;
 
     for (uint32_t i = 0; i < h->addresses.count; i++) {
         if (h->addresses.items[i].is_borrowed) {
-            lock_file_doubt(inv, OPT_FLOATING, inv->addresses.line[i],
-                            "this host has the address already, so it stays outside the queue. "
-                            "Stop and disable keepalived, or whatever else has added it");
+            lock_file_warn(inv, OPT_FLOATING, inv->addresses.line[i],
+                           "this host has the address already, so it stays outside the queue. "
+                           "Stop and disable keepalived, or whatever else has added it");
         }
     }
-    doubts_find(inv, is_for_systemd);
+    warnings_find(inv, is_for_systemd);
 }
 
 /* For the reader (reader.h), in a process of its own. */
@@ -386,8 +386,8 @@ static const struct invocation *try_file(void *holding, bool is_asked, struct ct
         e->code = open_resources(h, e);
     }
     if (is_asked && e->code == 0) {
-        find_doubts(h, false);
-        (void)doubts_ask_raftd(&h->ctl, &h->inv);
+        find_warnings(h, false);
+        (void)warnings_ask_raftd(&h->ctl, &h->inv);
     }
     return &h->inv;
 }
@@ -460,10 +460,10 @@ int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *
     int code = read_options(&h, e);
     code = code ? code : open_resources(&h, e);
     if (code == 0 && inv->set[OPT_DRY_RUN]) {
-        find_doubts(&h, inv->set[OPT_LOCK_FILE] && !inv->rest[0]);
+        find_warnings(&h, inv->set[OPT_LOCK_FILE] && !inv->rest[0]);
         code = try_out(&h, e);
     } else if (code == 0) {
-        doubts_warn_at_start(inv);
+        warnings_print_at_start(inv);
         code = hold(&h, e);
     } else if (h.reload.service && reload_has_failed_before(&h.reload, e)) {
         code = stay_outside(&h, e);

@@ -4,8 +4,8 @@
 
 #include "client/answer.h"
 #include "client/output.h"
-#include "supervisor/doubts.h"
 #include "supervisor/lockfile/script_text.h"
+#include "supervisor/warnings.h"
 
 static json_t *json_of_names(const char *list)
 {
@@ -76,8 +76,8 @@ static int say_json(const struct invocation *inv, json_t *keys, const char *comp
 {
     json_t *warnings = json_array();
 
-    for (uint32_t i = 0; i < inv->doubts_count; i++) {
-        (void)json_array_append_new(warnings, json_string(inv->doubts[i]));
+    for (uint32_t i = 0; i < inv->warnings_count; i++) {
+        (void)json_array_append_new(warnings, json_string(inv->warnings[i]));
     }
     return ctl_print_json(json_pack("{sbsisiso*sOso}", "valid", 1, "addresses",
                                     (int)inv->addresses.count, "units", (int)inv->units.count,
@@ -93,9 +93,9 @@ static int say_verdict(const struct invocation *inv, const char *companions, str
 
     buf_printf(&text, "%s is valid",
                inv->set[OPT_LOCK_FILE] ? inv->text[OPT_LOCK_FILE] : "the command line");
-    if (inv->doubts_count) {
-        buf_printf(&text, ", but may not work as it is written (%u warning%s)", inv->doubts_count,
-                   inv->doubts_count == 1 ? "" : "s");
+    if (inv->warnings_count) {
+        buf_printf(&text, ", but may not work as it is written (%u warning%s)", inv->warnings_count,
+                   inv->warnings_count == 1 ? "" : "s");
     }
     buf_printf(&text, ": %u address%s, %u unit%s\n", addresses, addresses == 1 ? "" : "es", units,
                units == 1 ? "" : "s");
@@ -113,11 +113,11 @@ int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *co
     if (inv->set[OPT_LOCK_FILE] && !ctl->json && !ctl->quiet) {
         say_keys(inv->text[OPT_LOCK_FILE], keys);
     }
-    if (!doubts_ask_raftd(ctl, inv)) {
+    if (!warnings_ask_raftd(ctl, inv)) {
         ctl_note(ctl, "prefer = %s is not checked, because raftd at %s has not named its members",
                  inv->text[OPT_PREFER], ctl->socket);
     }
-    doubts_warn(inv);
+    warnings_print(inv);
     const int code =
         ctl->json ? say_json(inv, keys, companions, e) : say_verdict(inv, companions, e);
     json_decref(keys);

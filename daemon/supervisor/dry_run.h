@@ -5,7 +5,7 @@
 #include "client/ctl.h"
 #include "client/options.h"
 
-/* Prints the keys as they were understood, the doubts, and the verdict. Scripts read the verdict,
+/* Prints the keys as they were understood, the warnings, and the verdict. Scripts read the verdict,
  * so stdout has nothing else. `companions` has names with blanks between them. */
 int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *companions,
                    struct ctl_error *e);

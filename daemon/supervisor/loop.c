@@ -24,7 +24,7 @@ struct loop {
     struct loop_plan plan;
     const struct loop_plan *callers; /* a reload changes it */
     struct supervisor supervisor;
-    struct scene scene;
+    struct resource_context context;
     struct uplink link;
     struct program last;
     struct notifier notifier;
@@ -38,7 +38,7 @@ struct loop {
 /* ---- Effects ---- */
 
 /* If it cannot be started, the TTL applies. */
-static void guard_place(struct scene *c)
+static void guard_place(struct resource_context *c)
 {
     guard_end(&c->stand_in);
     if (c->supervisor->guarded) {
@@ -65,9 +65,9 @@ static void tell_all(struct loop *l, enum effect_type type)
         struct resource *r = live(l, i);
 
         if (r && type == EFFECT_DEADLINE && r->kind->renew) {
-            r->kind->renew(r, &l->scene);
+            r->kind->renew(r, &l->context);
         } else if (r && type == EFFECT_PAUSE && r->kind->pause) {
-            r->kind->pause(r, &l->scene);
+            r->kind->pause(r, &l->context);
         }
     }
 }
@@ -88,14 +88,14 @@ static void carry_out(struct loop *l, const struct effect *effect,
         uplink_send(&l->link, &effect->query);
         break;
     case EFFECT_GUARD:
-        guard_place(&l->scene);
+        guard_place(&l->context);
         break;
     case EFFECT_START:
         reset(r);
-        r->kind->start(r, &l->scene);
+        r->kind->start(r, &l->context);
         break;
     case EFFECT_STOP:
-        r->kind->stop(r, &l->scene);
+        r->kind->stop(r, &l->context);
         break;
     case EFFECT_DEADLINE:
     case EFFECT_PAUSE:
@@ -124,21 +124,21 @@ static void tell(struct loop *l, const struct supervisor_event *event)
     l->is_busy |= effects.count || l->supervisor.phase != before ||
                   (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
     if (l->supervisor.phase == PHASE_OUTSIDE && before != PHASE_OUTSIDE) {
-        program_forget(&l->last, &l->scene);
+        program_forget(&l->last, &l->context);
     }
     if (l->plan.service) {
-        service_follow(l->plan.service, &l->scene);
+        service_follow(l->plan.service, &l->context);
     }
     for (uint32_t i = 0; i < effects.count; i++) {
         carry_out(l, &effects.items[i], &effects);
     }
-    notifier_follow(&l->notifier, &l->scene);
+    notifier_follow(&l->notifier, &l->context);
 }
 
 /* The first reason counts. Each resource is asked, so that it reads its descriptors. */
 static void look_at_fitness(struct loop *l)
 {
-    struct supervisor_event *event = &l->scene.fitness;
+    struct supervisor_event *event = &l->context.fitness;
 
     l->fitness_at = UINT64_MAX;
     if (l->supervisor.phase > PHASE_WAITING) {
@@ -151,7 +151,7 @@ static void look_at_fitness(struct loop *l)
         if (!r->kind->judge) {
             continue;
         }
-        const struct fitness fitness = r->kind->judge(r, &l->scene);
+        const struct fitness fitness = r->kind->judge(r, &l->context);
         if (fitness.verdict > event->fitness.verdict) {
             event->fitness = fitness;
         }
@@ -166,7 +166,7 @@ static void turn_resources(struct loop *l)
         struct resource *r = live(l, i);
 
         if (r && !r->has_report && r->kind->turn) {
-            r->kind->turn(r, &l->scene);
+            r->kind->turn(r, &l->context);
         }
         if (r && r->has_report) {
             struct supervisor_event report = r->report;
@@ -198,7 +198,7 @@ static void apply_reload(struct loop *l)
         struct resource *r = l->plan.resources[i];
 
         if (r->kind->reload) {
-            r->kind->reload(r, &l->scene);
+            r->kind->reload(r, &l->context);
         }
     }
 }
@@ -206,7 +206,7 @@ static void apply_reload(struct loop *l)
 static void mind_file(struct loop *l)
 {
     const enum reload_order order =
-        l->plan.reload ? reload_turn(l->plan.reload, &l->scene) : RELOAD_NOTHING;
+        l->plan.reload ? reload_turn(l->plan.reload, &l->context) : RELOAD_NOTHING;
 
     if (order == RELOAD_APPLY) {
         apply_reload(l);
@@ -220,7 +220,7 @@ static int signals_fd(const struct loop *l)
 {
     const struct supervisor *s = &l->supervisor;
 
-    return s->phase < PHASE_STOPPING && !supervisor_has_program(s) ? l->scene.relay.fd : -1;
+    return s->phase < PHASE_STOPPING && !supervisor_has_program(s) ? l->context.relay.fd : -1;
 }
 
 /* The program comes before the link: if it has ended by itself, a loss no longer matters. */
@@ -228,7 +228,7 @@ static void take_turn(struct loop *l)
 {
     struct supervisor_event event = {.type = EVENT_SIGNAL};
 
-    event.signal = signals_fd(l) < 0 ? 0 : relay_next_ending(&l->scene.relay);
+    event.signal = signals_fd(l) < 0 ? 0 : relay_next_ending(&l->context.relay);
     if (event.signal) {
         tell(l, &event);
     }
@@ -245,8 +245,8 @@ static void doze(const struct loop *l)
 {
     struct pollfd p[3 + RELOAD_FDS + 2 * SUPERVISOR_RESOURCES_MAX] = {
         {.fd = signals_fd(l), .events = POLLIN},
-        {.fd = client_fd(l->scene.client), .events = POLLIN},
-        {.fd = l->notifier.is_outdated ? l->notifier.aide.socket : -1, .events = POLLIN}};
+        {.fd = client_fd(l->context.client), .events = POLLIN},
+        {.fd = l->notifier.is_outdated ? l->notifier.subprocess.socket : -1, .events = POLLIN}};
     mono_ms until = mono_earlier(supervisor_due(&l->supervisor), l->fitness_at);
     nfds_t count = 3;
 
@@ -283,7 +283,7 @@ static void orphaned(void *loop)
 {
     struct loop *l = loop;
 
-    l->scene.client = NULL;
+    l->context.client = NULL;
     notifier_take_over(&l->notifier);
     l->plan.reload = NULL;
     l->plan.service = NULL; /* ExecStopPost= still needs the record if this process is killed */
@@ -315,7 +315,7 @@ static struct spawn spawn_of(struct loop *l)
     while (last[1]) {
         last++;
     }
-    return (struct spawn){.mask = l->scene.relay.mask,
+    return (struct spawn){.mask = l->context.relay.mask,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
                           .orphaned = l->plan.contestant.name ? orphaned : NULL,
@@ -327,8 +327,9 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
     const char *program = plan->inv->rest[0];
 
     *l = (struct loop){.plan = *plan, .callers = plan, .ctl = *plan->ctl};
-    l->scene = (struct scene){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
-    l->link = (struct uplink){.scene = &l->scene, .lock = plan->contestant};
+    l->context =
+        (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
+    l->link = (struct uplink){.context = &l->context, .lock = plan->contestant};
     (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
     (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
     l->plan.settings.program = program ? l->program : NULL;
@@ -354,13 +355,13 @@ int loop_run(const struct loop_plan *plan, struct ctl_error *e)
     const char *around = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
 
     prepare(&l, plan);
-    int code = program_open(&l.last, &l.scene, &l.plan.settings.absent, e);
+    int code = program_open(&l.last, &l.context, &l.plan.settings.absent, e);
     if (code) {
         return code;
     }
     char *copy = mem_strdup(around ? around : "");
-    l.scene.around = copy;
-    l.scene.how = spawn_of(&l);
+    l.context.around = copy;
+    l.context.how = spawn_of(&l);
     loop_plan_add(&l.plan, &l.last.resource);
     supervisor_init(&l.supervisor, &l.plan.settings, mono_now_ms());
     if (plan->left.lease) {
@@ -370,6 +371,6 @@ int loop_run(const struct loop_plan *plan, struct ctl_error *e)
     }
     mem_free(copy);
     notifier_finish(&l.notifier);
-    program_close(&l.last, &l.scene);
+    program_close(&l.last, &l.context);
     return result_of(&l.supervisor.outcome, e);
 }

@@ -1,6 +1,5 @@
 #include "supervisor/notifier.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,8 +13,8 @@
 #include "base/human.h"
 #include "base/minmax.h"
 #include "client/output.h"
-#include "raftctl/follow/hook.h"
 #include "supervisor/lockfile/script_text.h"
+#include "supervisor/process/runner.h"
 
 enum {
     SCRIPT_MS = 30000,
@@ -23,52 +22,37 @@ enum {
     FINISH_MS = 5000,
     FINISH_MS_MAX = 45000, /* twice this is within TimeoutStopSec= of raftd-lock@.service */
     SILENT_MS = 2000,
-    LOOK_MS = 100,
     ROLE_SIZE = 8,
 };
 
-static uint64_t limit_ms(const struct invocation *inv, uint64_t otherwise)
+static void run_script(const struct resource_context *c, const char *role)
 {
-    const uint64_t ms = options_number(inv, OPT_NOTIFY_TIMEOUT, otherwise);
+    struct buf command = BUF_INIT, why = BUF_INIT;
+    struct runner r;
 
-    return ms ? ms : UINT64_MAX;
-}
-
-static _Noreturn void become_script(const struct scene *c, const char *role)
-{
-    struct buf text = BUF_INIT;
-
-    (void)script_put_command(c->inv->text[OPT_NOTIFY], true, &text);
-    (void)setpgid(0, 0);
-    (void)dup2(STDERR_FILENO, STDOUT_FILENO);
-    (void)pthread_sigmask(SIG_SETMASK, &c->how.mask, NULL);
-    (void)execl("/bin/sh", "sh", "-c", buf_str(&text), "notify", "INSTANCE", c->inv->args[0], role,
-                (char *)NULL);
-    _exit(spawn_status(errno));
-}
-
-static void run_script(const struct scene *c, const char *role)
-{
-    const uint64_t ms = limit_ms(c->inv, SCRIPT_MS);
-    struct hook hook = {
-        .pid = fork(), .runs = true, .due = ms == UINT64_MAX ? ms : ctl_deadline(ms)};
-    struct hook_end end = {.status = SPAWN_NOT_RUNNABLE};
-    const sigset_t child = ctl_signals((const int[]){SIGCHLD, 0});
-
-    if (hook.pid == 0) {
-        become_script(c, role);
-    }
-    while (hook.pid > 0 && !hook_step(&hook, &end)) {
-        (void)sigtimedwait(&child, NULL, &(struct timespec){.tv_nsec = LOOK_MS * 1000000L});
-    }
-    if (end.told_to_end) {
+    (void)script_put_command(c->inv->text[OPT_NOTIFY], true, &command);
+    const char *argv[] = {"sh", "-c", buf_str(&command), "notify", "INSTANCE", c->inv->args[0],
+                          role, NULL};
+    const struct runner_task task = {.argv = argv,
+                                     .program = "/bin/sh",
+                                     .output = RUNNER_TO_STDERR,
+                                     .blocked = c->how.mask,
+                                     .limit_ms =
+                                         options_number(c->inv, OPT_NOTIFY_TIMEOUT, SCRIPT_MS),
+                                     .has_grace = true,
+                                     .outlives_parent = true,
+                                     .spares_group = true};
+    runner_run(&r, &task);
+    if (r.end.is_late) {
         ctl_warn("lock",
                  "--notify for %s was ended after %s. If it needs longer, raise --notify-timeout",
-                 role, human_duration_text(ms).text);
-    } else if (end.status) {
-        ctl_warn("lock", "--notify for %s failed: %s %d", role,
-                 end.signal ? "signal" : "exit status", end.signal ? end.signal : end.status);
+                 role, human_duration_text(task.limit_ms).text);
+    } else if (r.end.status) {
+        runner_describe(&r, &why);
+        ctl_warn("lock", "--notify for %s failed: %s", role, buf_str(&why));
     }
+    buf_done(&command);
+    buf_done(&why);
 }
 
 /* Meanwhile, the kernel reaps what the scripts have left behind. After a slow script, only the newest
@@ -78,8 +62,8 @@ static bool await_role(char *role, bool is_late)
     (void)signal(SIGCHLD, SIG_IGN);
     while (waitpid(-1, NULL, WNOHANG) > 0) {
     }
-    const bool has_role = recv(AIDE_SOCKET, role, ROLE_SIZE, 0) > 0;
-    while (is_late && recv(AIDE_SOCKET, role, ROLE_SIZE, MSG_DONTWAIT) > 0) {
+    const bool has_role = recv(SUBPROCESS_SOCKET, role, ROLE_SIZE, 0) > 0;
+    while (is_late && recv(SUBPROCESS_SOCKET, role, ROLE_SIZE, MSG_DONTWAIT) > 0) {
     }
     (void)signal(SIGCHLD, SIG_DFL);
     return has_role;
@@ -100,7 +84,7 @@ static void await_predecessor(pid_t pid)
 static void run(void *notifier)
 {
     const struct notifier *n = notifier;
-    const struct scene *c = n->scene;
+    const struct resource_context *c = n->context;
     char role[ROLE_SIZE];
 
     spawn_rename(&c->how, "exec-notify");
@@ -115,31 +99,31 @@ static void run(void *notifier)
 static void publish(const struct notifier *n)
 {
     if (n->published) {
-        *n->published = n->aide.pid;
+        *n->published = n->subprocess.pid;
     }
 }
 
-/* Two scripts never run at the same time, so a role waits for the end of an outdated aide. */
+/* Two scripts never run at the same time, so a role waits for the end of an outdated subprocess. */
 static void pass_on(struct notifier *n)
 {
     char none;
 
-    if ((n->is_due || n->is_outdated) && aide_next(&n->aide, &none, sizeof none) < 0) {
-        aide_end(&n->aide);
+    if ((n->is_due || n->is_outdated) && subprocess_next(&n->subprocess, &none, sizeof none) < 0) {
+        subprocess_end(&n->subprocess);
         publish(n);
         n->is_outdated = false;
     }
-    if (!n->is_due || n->is_outdated || !n->scene->inv->set[OPT_NOTIFY]) {
+    if (!n->is_due || n->is_outdated || !n->context->inv->set[OPT_NOTIFY]) {
         n->is_due &= n->is_outdated;
         return;
     }
     n->is_due = false;
-    const int code = n->aide.pid ? 0 : aide_start(&n->aide, run, n);
+    const int code = n->subprocess.pid ? 0 : subprocess_start(&n->subprocess, run, n);
     if (code) {
         ctl_warn("lock", "cannot run --notify for %s: %s", n->role, err_text(code));
     } else {
         publish(n);
-        aide_send(&n->aide, n->role, strlen(n->role) + 1);
+        subprocess_send(&n->subprocess, n->role, strlen(n->role) + 1);
     }
 }
 
@@ -156,14 +140,14 @@ void notifier_take_over(struct notifier *n)
     *n = (struct notifier){.predecessor = n->published ? *n->published : 0};
 }
 
-void notifier_follow(struct notifier *n, const struct scene *c)
+void notifier_follow(struct notifier *n, const struct resource_context *c)
 {
     const char *role = supervisor_role(c->supervisor);
     const bool repeats = c->renotify_at != n->renotified_at && mono_now_ms() >= c->renotify_at;
 
     n->renotified_at = repeats ? c->renotify_at : n->renotified_at;
     if (role && (!n->role || strcmp(role, n->role) != 0 || (repeats && !strcmp(role, "MASTER")))) {
-        n->scene = c;
+        n->context = c;
         n->role = role;
         n->is_due = c->inv->set[OPT_NOTIFY];
     }
@@ -172,13 +156,13 @@ void notifier_follow(struct notifier *n, const struct scene *c)
 
 void notifier_reload(struct notifier *n)
 {
-    aide_dismiss(&n->aide);
-    n->is_outdated = n->aide.pid != 0;
+    subprocess_dismiss(&n->subprocess);
+    n->is_outdated = n->subprocess.pid != 0;
 }
 
-static bool await_aide(const struct notifier *n, uint64_t ms)
+static bool await_subprocess(const struct notifier *n, uint64_t ms)
 {
-    struct pollfd end = {.fd = n->aide.socket, .events = POLLIN};
+    struct pollfd end = {.fd = n->subprocess.socket, .events = POLLIN};
 
     if (poll(&end, 1, SILENT_MS) != 0) {
         return true;
@@ -190,16 +174,17 @@ static bool await_aide(const struct notifier *n, uint64_t ms)
 /* A service manager would kill the script that runs. */
 void notifier_finish(struct notifier *n)
 {
-    if (!n->scene) {
+    if (!n->context) {
         return;
     }
+    const uint64_t limit_ms = options_number(n->context->inv, OPT_NOTIFY_TIMEOUT, FINISH_MS);
     const uint64_t ms =
-        min_u64(max_u64(limit_ms(n->scene->inv, FINISH_MS), FINISH_MS), FINISH_MS_MAX);
-    if (n->is_due && await_aide(n, ms)) {
+        limit_ms ? min_u64(max_u64(limit_ms, FINISH_MS), FINISH_MS_MAX) : FINISH_MS_MAX;
+    if (n->is_due && await_subprocess(n, ms)) {
         pass_on(n);
     }
-    aide_dismiss(&n->aide);
-    if (n->aide.pid && !await_aide(n, ms)) {
+    subprocess_dismiss(&n->subprocess);
+    if (n->subprocess.pid && !await_subprocess(n, ms)) {
         ctl_warn("lock", "--notify still runs after %s. raftctl ends without it",
                  human_duration_text(ms).text);
     }

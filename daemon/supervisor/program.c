@@ -29,7 +29,7 @@ static int set_number(const char *name, uint64_t value)
 }
 
 /* A raftctl inside the program finds the lock in RAFTD_HELD, and does not wait for it. */
-static int set_lock(const struct scene *c)
+static int set_lock(const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     struct buf held = BUF_INIT;
@@ -46,7 +46,7 @@ static int set_lock(const struct scene *c)
     return code;
 }
 
-int program_set_environment(const struct scene *c, struct ctl_error *e)
+int program_set_environment(const struct resource_context *c, struct ctl_error *e)
 {
     const struct tenure *t = &c->supervisor->tenure;
 
@@ -59,7 +59,7 @@ int program_set_environment(const struct scene *c, struct ctl_error *e)
     return 0;
 }
 
-static int take_terminal(struct program *p, struct scene *c)
+static int take_terminal(struct program *p, struct resource_context *c)
 {
     p->has_run = true;
     p->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -68,7 +68,7 @@ static int take_terminal(struct program *p, struct scene *c)
     return p->terminal >= 0 ? relay_split(&c->relay, client_fd(c->client)) : 0;
 }
 
-static int launch(struct program *p, struct scene *c, struct ctl_error *e)
+static int launch(struct program *p, struct resource_context *c, struct ctl_error *e)
 {
     struct spawn command = c->how;
 
@@ -89,7 +89,7 @@ static int launch(struct program *p, struct scene *c, struct ctl_error *e)
     return 0;
 }
 
-static void start(struct resource *r, struct scene *c)
+static void start(struct resource *r, struct resource_context *c)
 {
     struct program *p = r->self;
 
@@ -128,7 +128,7 @@ static int judge(const struct job *j, const char *name, struct ctl_error *e)
 }
 
 /* A signal that raftctl has got, too, was meant to end the program. */
-static enum ending ending_of(const struct scene *c)
+static enum ending ending_of(const struct resource_context *c)
 {
     const struct job *j = &c->job;
 
@@ -140,7 +140,7 @@ static enum ending ending_of(const struct scene *c)
     return has_failed ? ENDING_DIED : ENDING_RELEASED;
 }
 
-static void report_end(struct resource *r, const struct scene *c)
+static void report_end(struct resource *r, const struct resource_context *c)
 {
     r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
     r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
@@ -153,7 +153,7 @@ static void report_end(struct resource *r, const struct scene *c)
 /* raftd takes an empty control group for the end of the program. That is wrong if a process has
  * left the group, as with su or systemd-run --scope. Programs usually move at their start, so the
  * first looks come quickly. */
-static bool has_escaped(struct program *p, struct scene *c, mono_ms now)
+static bool has_escaped(struct program *p, struct resource_context *c, mono_ms now)
 {
     if (now < p->look.at) {
         return false;
@@ -175,7 +175,7 @@ static bool report_once(struct program *p, enum event_type type, bool is_true)
 
 /* The guardian reports the process before its exec, so a program that is missing is looked for
  * here. */
-static void turn(struct resource *r, struct scene *c)
+static void turn(struct resource *r, struct resource_context *c)
 {
     struct program *p = r->self;
     struct job *j = &c->job;
@@ -198,13 +198,13 @@ static void turn(struct resource *r, struct scene *c)
     r->due = mono_earlier(job_due(j, mono_now_ms()), p->look.at);
 }
 
-static void renew(struct resource *r, struct scene *c)
+static void renew(struct resource *r, struct resource_context *c)
 {
     (void)r;
     job_renew(&c->job, &c->supervisor->tenure.deadline);
 }
 
-static void stop(struct resource *r, struct scene *c)
+static void stop(struct resource *r, struct resource_context *c)
 {
     if (!r->has_report) { /* or it could not be started */
         job_stop(&c->job, &c->supervisor->tenure.deadline, mono_now_ms());
@@ -213,7 +213,8 @@ static void stop(struct resource *r, struct scene *c)
 
 /* ---- Before and after the supervisor's work ---- */
 
-int program_open(struct program *p, struct scene *c, const char **absent, struct ctl_error *e)
+int program_open(struct program *p, struct resource_context *c, const char **absent,
+                 struct ctl_error *e)
 {
     static const struct resource_kind kind = {
         .start = start, .turn = turn, .renew = renew, .stop = stop};
@@ -252,7 +253,7 @@ static void take_terminal_back(const struct program *p)
     }
 }
 
-void program_forget(struct program *p, struct scene *c)
+void program_forget(struct program *p, struct resource_context *c)
 {
     if (c->job.gone) {
         job_end(&c->job);
@@ -264,7 +265,7 @@ void program_forget(struct program *p, struct scene *c)
     p->look = (struct retry){0};
 }
 
-void program_close(const struct program *p, struct scene *c)
+void program_close(const struct program *p, struct resource_context *c)
 {
     const struct outcome *o = &c->supervisor->outcome;
 

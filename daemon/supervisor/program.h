@@ -16,15 +16,16 @@ struct program {
 
 /* Checks that this host can watch a program, and catches the signals that end raftctl. *absent is as
  * in struct supervisor_settings. 0, or the error. */
-int program_open(struct program *p, struct scene *c, const char **absent, struct ctl_error *e);
+int program_open(struct program *p, struct resource_context *c, const char **absent,
+                 struct ctl_error *e);
 
 /* After a release, if raftctl returns to the line. */
-void program_forget(struct program *p, struct scene *c);
+void program_forget(struct program *p, struct resource_context *c);
 
 /* After the last release. Ends the guardians, and raftctl if a signal was meant to. */
-void program_close(const struct program *p, struct scene *c);
+void program_close(const struct program *p, struct resource_context *c);
 
 /* For the program and its checks. 0, or the error. */
-int program_set_environment(const struct scene *c, struct ctl_error *e);
+int program_set_environment(const struct resource_context *c, struct ctl_error *e);
 
 #endif

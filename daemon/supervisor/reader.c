@@ -39,7 +39,7 @@ void reader_put_why(const struct ctl_error *e, char *why)
                    example ? (int)(example - e->message) : READER_WHY_SIZE - 1, e->message);
 }
 
-/* ---- In the aide ---- */
+/* ---- In the subprocess ---- */
 
 static void report(const struct reading *r, const struct invocation *inv)
 {
@@ -54,7 +54,7 @@ static void report(const struct reading *r, const struct invocation *inv)
             buf_put(&message, text, strlen(text) + 1);
         }
     }
-    (void)send(AIDE_SOCKET, message.data, message.size, MSG_NOSIGNAL);
+    (void)send(SUBPROCESS_SOCKET, message.data, message.size, MSG_NOSIGNAL);
     buf_done(&message);
 }
 
@@ -71,11 +71,11 @@ static void try_file(const struct reader_task *t, struct reading *r)
         if (e.code) {
             reader_put_why(&e, r->why);
         }
-        for (uint32_t i = 0; inv && i < inv->doubts_count; i++) {
+        for (uint32_t i = 0; inv && i < inv->warnings_count; i++) {
             const size_t used = strlen(r->warnings);
 
             (void)snprintf(r->warnings + used, sizeof r->warnings - used, ". Warning: %s",
-                           inv->doubts[i]);
+                           inv->warnings[i]);
         }
         report(r, inv);
         _exit(0);
@@ -93,10 +93,11 @@ void reader_run(void *task)
 
     spawn_rename(t->how, "exec-file");
     for (uint64_t last = 0;; last = r.stamp) {
-        struct pollfd asked = {.fd = AIDE_SOCKET, .events = POLLIN};
+        struct pollfd asked = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
 
         r = (struct reading){0};
-        if (poll(&asked, 1, LOOK_MS) > 0 && recv(AIDE_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
+        if (poll(&asked, 1, LOOK_MS) > 0 &&
+            recv(SUBPROCESS_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
             return;
         }
         r.stamp = reader_stamp(t->path);
@@ -110,13 +111,13 @@ void reader_run(void *task)
 
 /* ---- In raftctl ---- */
 
-void reader_ask(const struct aide *a, uint64_t number)
+void reader_ask(const struct subprocess *a, uint64_t number)
 {
-    aide_send(a, &number, sizeof number);
+    subprocess_send(a, &number, sizeof number);
     (void)kill(a->pid, SIGCONT);
 }
 
-int reader_next(const struct aide *a, struct reading *out, struct invocation *inv,
+int reader_next(const struct subprocess *a, struct reading *out, struct invocation *inv,
                 struct buf *memory)
 {
     static struct ctl_error ignored; /* the values were checked */
@@ -126,7 +127,7 @@ int reader_next(const struct aide *a, struct reading *out, struct invocation *in
         return size < 0 && errno == EAGAIN ? 0 : -EPIPE;
     }
     char *message = mem_zalloc((size_t)size);
-    (void)aide_next(a, message, (size_t)size);
+    (void)subprocess_next(a, message, (size_t)size);
     memcpy(out, message, sizeof *out);
     buf_done(memory);
     buf_put(memory, message + sizeof *out, (size_t)size - sizeof *out);

@@ -1,11 +1,11 @@
-/* reader.h - the aide `exec-file`, which reads the file of a lock again, so that a disk that hangs
- * delays no renewal. It reports each change of the file within a second. Threads: one. */
+/* reader.h - the subprocess `exec-file`, which reads the file of a lock again, so that a disk that
+ * hangs delays no renewal. It reports each change of the file within a second. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_READER_H
 #define RAFTD_SUPERVISOR_READER_H
 
 #include "base/buf.h"
 #include "client/options.h"
-#include "supervisor/process/aide.h"
+#include "supervisor/process/subprocess.h"
 
 enum { READER_WHY_SIZE = 600 };
 
@@ -34,10 +34,10 @@ uint64_t reader_stamp(const char *path);
 /* The message as one line. */
 void reader_put_why(const struct ctl_error *e, char *why);
 
-void reader_run(void *task); /* for aide_start() */
-void reader_ask(const struct aide *a, uint64_t number);
-/* Returns as aide_next(). `inv` gets only the keys, whose texts are in `memory`. */
-int reader_next(const struct aide *a, struct reading *out, struct invocation *inv,
+void reader_run(void *task); /* for subprocess_start() */
+void reader_ask(const struct subprocess *a, uint64_t number);
+/* Returns as subprocess_next(). `inv` gets only the keys, whose texts are in `memory`. */
+int reader_next(const struct subprocess *a, struct reading *out, struct invocation *inv,
                 struct buf *memory);
 
 #endif

@@ -32,7 +32,7 @@ static void ask(struct record *r, enum record_request request, uint64_t patience
     r->retry = (struct retry){0};
 }
 
-static int send_request(struct record *r, const struct scene *c, struct ctl_error *e)
+static int send_request(struct record *r, const struct resource_context *c, struct ctl_error *e)
 {
     const bool begins = r->request == RECORD_BEGINS;
     struct admin_request request =
@@ -68,7 +68,7 @@ static int receive(struct record *r, const struct command *command, json_t **ans
 }
 
 /* True: it is over, with *answer or with the resource's error. */
-static bool exchange(struct record *r, const struct scene *c, json_t **answer)
+static bool exchange(struct record *r, const struct resource_context *c, json_t **answer)
 {
     struct ctl_error *e = &r->resource.error;
 
@@ -86,7 +86,7 @@ static bool exchange(struct record *r, const struct scene *c, json_t **answer)
 
 /* ---- The resource ---- */
 
-static void start(struct resource *resource, struct scene *c)
+static void start(struct resource *resource, struct resource_context *c)
 {
     struct record *r = resource->self;
 
@@ -96,7 +96,7 @@ static void start(struct resource *resource, struct scene *c)
 }
 
 /* A start that is under way may be recorded, so its answer is awaited. */
-static void stop(struct resource *resource, struct scene *c)
+static void stop(struct resource *resource, struct resource_context *c)
 {
     struct record *r = resource->self;
     const struct job *j = &c->job;
@@ -111,7 +111,7 @@ static void stop(struct resource *resource, struct scene *c)
     }
 }
 
-static void take_start(struct record *r, struct scene *c, const json_t *answer)
+static void take_start(struct record *r, struct resource_context *c, const json_t *answer)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
 
@@ -130,7 +130,7 @@ static void take_start(struct record *r, struct scene *c, const json_t *answer)
     }
 }
 
-static void take_end(struct record *r, struct scene *c, const json_t *answer)
+static void take_end(struct record *r, struct resource_context *c, const json_t *answer)
 {
     if (!answer) {
         ctl_warn("once", "the end of this run may not be recorded, so --retry may repeat it: %s",
@@ -139,7 +139,7 @@ static void take_end(struct record *r, struct scene *c, const json_t *answer)
     resource_report(&r->resource, EVENT_DOWN)->is_recorded = answer && !c->job.forsaken;
 }
 
-static void turn(struct resource *resource, struct scene *c)
+static void turn(struct resource *resource, struct resource_context *c)
 {
     struct record *r = resource->self;
     const bool begins = r->request == RECORD_BEGINS;

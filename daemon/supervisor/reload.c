@@ -17,7 +17,7 @@
 enum {
     AGAIN_MS = 1000,    /* between two starts of a reader */
     REPEATED_MS = 5000, /* a start within this time after a failed one is systemd's own */
-    END_MS = 2000,      /* for the aides, before raftctl starts again */
+    END_MS = 2000,      /* for the subprocesses, before raftctl starts again */
     LOOK_MS = 5,
 };
 
@@ -54,7 +54,7 @@ void reload_remember_start(struct reload *r)
 }
 
 /* Each start kills what an earlier holder has left, and this stands in for those starts. */
-static struct fitness refuse(struct resource *resource, struct scene *c)
+static struct fitness refuse(struct resource *resource, struct resource_context *c)
 {
     const struct reload *r = resource->self;
 
@@ -211,7 +211,7 @@ static enum reload_order leave(struct reload *r, const struct reading *news)
     return RELOAD_LEAVE;
 }
 
-static enum reload_order take_reading(struct reload *r, const struct scene *c,
+static enum reload_order take_reading(struct reload *r, const struct resource_context *c,
                                       const struct reading *news, struct invocation *next,
                                       struct buf *texts)
 {
@@ -246,7 +246,7 @@ static enum reload_order take_reading(struct reload *r, const struct scene *c,
 
 /* ---- Each turn ---- */
 
-static void start_reader(struct reload *r, const struct scene *c)
+static void start_reader(struct reload *r, const struct resource_context *c)
 {
     struct reader_task task = {.how = &c->how,
                                .path = r->path,
@@ -255,7 +255,7 @@ static void start_reader(struct reload *r, const struct scene *c)
                                .tries_always = r->mistake[0] != 0};
 
     r->reader_at = ctl_deadline(AGAIN_MS);
-    if (aide_start(&r->reader, reader_run, &task) == 0 && r->client >= 0) {
+    if (subprocess_start(&r->reader, reader_run, &task) == 0 && r->client >= 0) {
         reader_ask(&r->reader, r->number);
     }
 }
@@ -289,7 +289,7 @@ mono_ms reload_poll(const struct reload *r, struct pollfd *p)
     return r->reader.pid ? UINT64_MAX : r->reader_at;
 }
 
-enum reload_order reload_turn(struct reload *r, const struct scene *c)
+enum reload_order reload_turn(struct reload *r, const struct resource_context *c)
 {
     static struct invocation next; /* large */
     enum reload_order order = RELOAD_NOTHING;
@@ -307,7 +307,7 @@ enum reload_order reload_turn(struct reload *r, const struct scene *c)
     if (code > 0) {
         order = take_reading(r, c, &news, &next, &texts);
     } else if (code < 0) {
-        aide_end(&r->reader);
+        subprocess_end(&r->reader);
     }
     buf_done(&texts);
     return order;
@@ -315,7 +315,8 @@ enum reload_order reload_turn(struct reload *r, const struct scene *c)
 
 /* ---- The end ---- */
 
-/* The aides end when their sockets are closed. A signal that has come meanwhile ends raftctl. */
+/* The subprocesses end when their sockets are closed. A signal that has come meanwhile ends
+ * raftctl. */
 int reload_finish(struct reload *r, int code, struct ctl_error *e)
 {
     const mono_ms until = ctl_deadline(END_MS);

@@ -29,7 +29,7 @@ struct reload {              /* begins as zeros */
 
     int listener, client; /* -1: none */
     uint64_t number;      /* of that client's question */
-    struct aide reader;
+    struct subprocess reader;
     mono_ms reader_at;             /* a new one may start then */
     uint64_t applied, seen;        /* stamps of the file */
     struct buf texts, older_texts; /* of `inv`, after a reload */
@@ -56,7 +56,7 @@ void reload_listen(struct reload *r);
 
 mono_ms reload_poll(const struct reload *r,
                     struct pollfd *p); /* fills in RELOAD_FDS; when is due */
-enum reload_order reload_turn(struct reload *r, const struct scene *c);
+enum reload_order reload_turn(struct reload *r, const struct resource_context *c);
 /* With the result of the loop, which it returns, unless raftctl starts again. */
 int reload_finish(struct reload *r, int code, struct ctl_error *e);
 

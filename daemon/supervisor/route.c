@@ -10,13 +10,14 @@
 #include "supervisor/lockfile/lock_file.h"
 #include "supervisor/lockfile/script_text.h"
 
-enum { END_MS = 2000 }; /* for the caller to kill a call */
+enum { END_MS = 2000 }; /* for the runner to kill a call */
 
 #define ELSEWHERE "the provider routes the address elsewhere"
 
 /* ---- Calls ---- */
 
-static void take(struct route *r, const struct scene *c, const struct caller_report *report)
+static void take(struct route *r, const struct resource_context *c,
+                 const struct attach_runner_report *report)
 {
     const struct attach *a = &r->attach;
     const bool is_move = a->call == ATTACH_MOVE;
@@ -37,42 +38,42 @@ static void take(struct route *r, const struct scene *c, const struct caller_rep
     }
 }
 
-/* As aide_next(), for the end of a call. */
-static int next_report(struct route *r, struct caller_report *report)
+/* As subprocess_next(), for the end of a call. */
+static int next_report(struct route *r, struct attach_runner_report *report)
 {
     int code;
 
     do {
-        code = aide_next(&r->caller, report, sizeof *report);
+        code = subprocess_next(&r->runner, report, sizeof *report);
         r->group = code > 0 ? report->group : r->group;
     } while (code > 0 && report->group);
     return code;
 }
 
-/* The children of a script must not outlive their aide (A6). */
-static void end_caller(struct route *r)
+/* The children of a script must not outlive their subprocess (A6). */
+static void end_runner(struct route *r)
 {
     if (r->group) {
         (void)kill(-r->group, SIGKILL);
     }
     r->group = 0;
-    aide_end(&r->caller);
+    subprocess_end(&r->runner);
 }
 
-static void lose_caller(struct route *r, const struct scene *c, const char *what)
+static void lose_runner(struct route *r, const struct resource_context *c, const char *what)
 {
-    struct caller_report report = {0};
+    struct attach_runner_report report = {0};
 
-    end_caller(r);
+    end_runner(r);
     if (r->attach.call) {
         (void)snprintf(report.why, sizeof report.why, "the process exec-attach %s", what);
         take(r, c, &report);
     }
 }
 
-static void read_reports(struct route *r, const struct scene *c)
+static void read_reports(struct route *r, const struct resource_context *c)
 {
-    struct caller_report report;
+    struct attach_runner_report report;
     int code;
 
     while ((code = next_report(r, &report)) > 0) {
@@ -81,44 +82,44 @@ static void read_reports(struct route *r, const struct scene *c)
         }
     }
     if (code < 0) {
-        lose_caller(r, c, "has died");
+        lose_runner(r, c, "has died");
     } else if (r->attach.call && mono_now_ms() >= r->overdue_at) {
-        lose_caller(r, c, "does not answer");
+        lose_runner(r, c, "does not answer");
     }
 }
 
-static int start_caller(struct route *r, const struct scene *c)
+static int start_runner(struct route *r, const struct resource_context *c)
 {
     struct buf command = BUF_INIT;
 
     (void)script_put_command(c->inv->text[OPT_ATTACH], true, &command);
-    struct caller_task task = {.how = &c->how, .command = buf_str(&command)};
-    const int code = aide_start(&r->caller, caller_run, &task);
+    struct attach_runner_task task = {.how = &c->how, .command = buf_str(&command)};
+    const int code = subprocess_start(&r->runner, attach_runner_run, &task);
     buf_done(&command);
     return code;
 }
 
-static void send_order(struct route *r, const struct scene *c)
+static void send_order(struct route *r, const struct resource_context *c)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
 
     r->order.claim_until = r->order.call == ATTACH_MOVE ? deadline_kill_at(d) : UINT64_MAX;
-    aide_send(&r->caller, &r->order, sizeof r->order);
+    subprocess_send(&r->runner, &r->order, sizeof r->order);
 }
 
-static void order(struct route *r, const struct scene *c, enum attach_call call)
+static void order(struct route *r, const struct resource_context *c, enum attach_call call)
 {
-    r->order = (struct caller_order){
+    r->order = (struct attach_runner_order){
         .number = r->order.number + 1, .call = call, .limit_ms = attach_call_ms(&r->attach)};
     r->overdue_at = ctl_deadline(r->order.limit_ms + END_MS);
-    if (!r->caller.pid && start_caller(r, c)) {
-        lose_caller(r, c, "cannot be started");
+    if (!r->runner.pid && start_runner(r, c)) {
+        lose_runner(r, c, "cannot be started");
     } else {
         send_order(r, c);
     }
 }
 
-static enum attach_verdict advance(struct route *r, const struct scene *c)
+static enum attach_verdict advance(struct route *r, const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     const bool has_claim = t->deadline.fence && !t->deadline.lost;
@@ -133,7 +134,7 @@ static enum attach_verdict advance(struct route *r, const struct scene *c)
         order(r, c, call);
     }
     route_memo_follow(&r->memo, &c->how, r->attach.is_here);
-    r->resource.fds[0] = r->caller.pid ? r->caller.socket : -1;
+    r->resource.fds[0] = r->runner.pid ? r->runner.socket : -1;
     r->resource.due =
         mono_earlier(attach_due(&r->attach), r->attach.call ? r->overdue_at : UINT64_MAX);
     return attach_judge(&r->attach, mono_now_ms());
@@ -141,7 +142,7 @@ static enum attach_verdict advance(struct route *r, const struct scene *c)
 
 /* ---- Of a standby ---- */
 
-static struct fitness judge(struct resource *resource, struct scene *c)
+static struct fitness judge(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
 
@@ -155,7 +156,7 @@ static const char *why_away(const struct route *r)
     return r->unheard[0] ? r->unheard : r->unmoved[0] ? r->unmoved : ELSEWHERE;
 }
 
-static void tell(struct route *r, const struct scene *c, bool is_away)
+static void tell(struct route *r, const struct resource_context *c, bool is_away)
 {
     if (is_away && !r->missed_at) {
         r->missed_at = mono_now_ms();
@@ -169,7 +170,7 @@ static void tell(struct route *r, const struct scene *c, bool is_away)
 }
 
 /* The supervisor keeps only one reason, which a pause or the units may have cleared. */
-static void follow(struct route *r, const struct scene *c, bool is_first)
+static void follow(struct route *r, const struct resource_context *c, bool is_first)
 {
     const enum attach_verdict verdict = advance(r, c);
     const bool is_away = verdict != ATTACH_ARRIVED;
@@ -194,7 +195,7 @@ static void follow(struct route *r, const struct scene *c, bool is_first)
     }
 }
 
-static void start(struct resource *resource, struct scene *c)
+static void start(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
 
@@ -205,7 +206,7 @@ static void start(struct resource *resource, struct scene *c)
     follow(r, c, true);
 }
 
-static void renew(struct resource *resource, struct scene *c)
+static void renew(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
 
@@ -219,26 +220,26 @@ static void dismiss(struct route *r)
 {
     if (r->attach.holds) {
         attach_release(&r->attach, mono_now_ms());
-        aide_dismiss(&r->caller);
+        subprocess_dismiss(&r->runner);
         r->resource.due = ctl_deadline(END_MS);
     }
 }
 
 static void await_end(struct route *r)
 {
-    struct caller_report ignored;
+    struct attach_runner_report ignored;
     int code;
 
     while ((code = next_report(r, &ignored)) > 0) {
     }
     if (code < 0 || mono_now_ms() >= r->resource.due) {
-        end_caller(r);
+        end_runner(r);
         r->resource.fds[0] = -1;
         r->resource.due = UINT64_MAX;
     }
 }
 
-static void turn(struct resource *resource, struct scene *c)
+static void turn(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
     const struct supervisor *s = c->supervisor;
@@ -249,12 +250,12 @@ static void turn(struct resource *resource, struct scene *c)
     }
     dismiss(r);
     await_end(r);
-    if (!r->caller.pid && s->tenure.resources[resource->number] == RESOURCE_STOPPING) {
+    if (!r->runner.pid && s->tenure.resources[resource->number] == RESOURCE_STOPPING) {
         (void)resource_report(resource, EVENT_DOWN);
     }
 }
 
-static void stop(struct resource *resource, struct scene *c)
+static void stop(struct resource *resource, struct resource_context *c)
 {
     (void)c;
     dismiss(resource->self);
@@ -269,7 +270,7 @@ static struct attach_rules rules_of(const struct invocation *inv)
         .timeout_ms = options_number(inv, OPT_ATTACH_TIMEOUT, attach_rules_default.timeout_ms)};
 }
 
-static void reload(struct resource *resource, struct scene *c)
+static void reload(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
     const struct attach_rules rules = rules_of(c->inv);

@@ -82,7 +82,7 @@ static void run(void *memo)
 
     spawn_rename(m->how, "exec-memo");
     do {
-        while (recv(AIDE_SOCKET, &is_here, sizeof is_here, MSG_DONTWAIT) > 0) {
+        while (recv(SUBPROCESS_SOCKET, &is_here, sizeof is_here, MSG_DONTWAIT) > 0) {
         }
         const int code = store(m, is_here);
         if (code && is_here) {
@@ -91,7 +91,7 @@ static void run(void *memo)
                      "--attach to take the lock",
                      m->dir, err_text(code));
         }
-    } while (recv(AIDE_SOCKET, &is_here, sizeof is_here, 0) > 0);
+    } while (recv(SUBPROCESS_SOCKET, &is_here, sizeof is_here, 0) > 0);
 }
 
 void route_memo_follow(struct route_memo *m, const struct spawn *how, bool is_here)
@@ -103,12 +103,12 @@ void route_memo_follow(struct route_memo *m, const struct spawn *how, bool is_he
     }
     m->how = how;
     m->is_here = is_here;
-    if (aide_next(&m->writer, &none, sizeof none) == 0) {
-        aide_send(&m->writer, &is_here, sizeof is_here);
+    if (subprocess_next(&m->writer, &none, sizeof none) == 0) {
+        subprocess_send(&m->writer, &is_here, sizeof is_here);
         return;
     }
-    aide_end(&m->writer);
-    const int code = aide_start(&m->writer, run, m);
+    subprocess_end(&m->writer);
+    const int code = subprocess_start(&m->writer, run, m);
     if (code) {
         ctl_warn("lock", "cannot store the answer of --attach: %s", err_text(code));
     }

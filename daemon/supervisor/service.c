@@ -58,7 +58,7 @@ static void put_resources(const struct service *s, const struct invocation *inv,
 
 /* An older record would release the lock too early. Without one, the services are still killed, and
  * the lease expires. */
-static void write_record(const struct service *s, const struct scene *c)
+static void write_record(const struct service *s, const struct resource_context *c)
 {
     const struct supervisor *v = c->supervisor;
     struct buf words = BUF_INIT;
@@ -122,7 +122,7 @@ static void add_to_status(char *status, size_t size, const char *words, const ch
     }
 }
 
-void service_follow(struct service *s, const struct scene *c)
+void service_follow(struct service *s, const struct resource_context *c)
 {
     const struct supervisor *v = c->supervisor;
     const uint64_t entered = v->phase == PHASE_DONE ? 0 : v->tenure.entered;

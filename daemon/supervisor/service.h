@@ -24,7 +24,7 @@ struct service {
 void service_open(struct service *s, const struct invocation *inv,
                   const struct addresses *addresses);
 void service_follow(struct service *s,
-                    const struct scene *c); /* after each step, before its effects */
+                    const struct resource_context *c); /* after each step, before its effects */
 
 /* Replaces the invocation by that of the record, which has --lease and --fence. False: there is none. */
 bool service_read_record(const struct service *s, struct invocation *inv);

@@ -8,13 +8,12 @@
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/client.h"
+#include "client/holder_text.h"
+#include "client/member_id.h"
 #include "client/output.h"
+#include "client/state_text.h"
 #include "core/node/locks/lock_end.h"
 #include "core/state/notes.h"
-#include "raftctl/cluster/changes.h"
-#include "raftctl/cluster/holders.h"
-#include "raftctl/cluster/status.h"
-#include "raftctl/keys/leases.h"
 
 /* raftd may also have too many clients, or not be in a cluster yet. */
 bool uplink_may_pass(int code)
@@ -25,13 +24,13 @@ bool uplink_may_pass(int code)
 void uplink_open(struct uplink *l)
 {
     memset(l->ids, 0, sizeof l->ids);
-    l->is_broken = client_open(l->scene->ctl->socket, 0, &l->scene->client, &l->error) != 0;
+    l->is_broken = client_open(l->context->ctl->socket, 0, &l->context->client, &l->error) != 0;
     l->is_new = !l->is_broken;
 }
 
 void uplink_close(struct uplink *l)
 {
-    client_close(&l->scene->client);
+    client_close(&l->context->client);
     l->is_new = l->is_broken = false;
 }
 
@@ -43,7 +42,7 @@ static void read_lease(struct uplink *l, const json_t *json, struct answer *a)
 
     (void)units_parse_hex_id(id ? id : "", &a->lease);
     a->ttl_ms = answer_number(json, "ttl_ms", 0);
-    lease_note_ttl(l->scene->ctl, l->scene->inv, json);
+    lease_note_ttl(l->context->ctl, l->context->inv, json);
 }
 
 static void read_entry(struct uplink *l, const json_t *json, struct answer *a)
@@ -72,8 +71,8 @@ static void refuse_own_holder(struct uplink *l, const struct answer *a)
     char holder[sizeof l->cluster_id + 24];
 
     (void)snprintf(holder, sizeof holder, "%s:%" PRIu64 ",", l->cluster_id, a->fence);
-    if (!a->holds && !l->scene->supervisor->tenure.deadline.fence &&
-        strstr(l->scene->around, holder)) {
+    if (!a->holds && !l->context->supervisor->tenure.deadline.fence &&
+        strstr(l->context->around, holder)) {
         (void)ctl_fail(&l->error, -RD_EINVALID,
                        "this command runs under the lock %.*s already, and would wait for itself. "
                        "Remove the inner raftctl lock, or give it another name",
@@ -94,7 +93,7 @@ static void mind_setup(struct uplink *l, const json_t *json)
 static void mind_preferred(struct uplink *l, const json_t *json)
 {
     const json_t *preferred = json_object_get(json, "preferred");
-    const char *member = l->scene->inv->text[OPT_PREFER];
+    const char *member = l->context->inv->text[OPT_PREFER];
 
     if (member && !json_is_boolean(preferred) && !l->told_preferred) {
         ctl_warn("lock", "--prefer %s has no effect now: %s", member,
@@ -172,7 +171,7 @@ static void read_change(struct uplink *l, const json_t *json, struct answer *a)
     a->is_taken = a->leader && strcmp(state, "leader") != 0 && strcmp(state, "handing_over") != 0;
     if (!a->has_more) {
         (void)ctl_fail(&l->error, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",
-                       l->scene->ctl->socket);
+                       l->context->ctl->socket);
     }
 }
 
@@ -194,7 +193,7 @@ int uplink_fill_preferred(const struct invocation *inv, struct admin_request *re
 
 static void fill_note(struct uplink *l, const struct query *q, struct admin_request *r)
 {
-    const char *units = l->scene->units;
+    const char *units = l->context->units;
 
     r->note_flags = l->lock.note_flags | (q->is_doubtful ? NOTE_DOUBTFUL : 0U) |
                     (q->is_proven ? NOTE_PROVEN : 0U) | (q->is_stuck ? NOTE_STUCK : 0U) |
@@ -207,13 +206,13 @@ static void fill_note(struct uplink *l, const struct query *q, struct admin_requ
     } else if (q->why[0]) {
         r->value = blob_copy(q->why, strlen(q->why));
     }
-    (void)uplink_fill_preferred(l->scene->inv, r, &l->error); /* it was checked */
+    (void)uplink_fill_preferred(l->context->inv, r, &l->error); /* it was checked */
 }
 
 static void fill_move(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     r->key = l->lock.name;
-    r->member_id = l->scene->supervisor->tenure.node;
+    r->member_id = l->context->supervisor->tenure.node;
     r->fence_set = true;
     r->fence = q->fence;
 }
@@ -221,7 +220,7 @@ static void fill_move(struct uplink *l, const struct query *q, struct admin_requ
 /* raftctl may be moved while it waits. Once the program runs, program.c checks the group. */
 static void fill_renewal(struct uplink *l, const struct query *q, struct admin_request *r)
 {
-    struct scene *c = l->scene;
+    struct resource_context *c = l->context;
     const bool waits = !c->supervisor->tenure.deadline.fence;
 
     if (waits && !family_cgroup(c->cgroup, sizeof c->cgroup)) {
@@ -287,7 +286,7 @@ void uplink_send(struct uplink *l, const struct query *query)
     if (queries[query->type].fill) {
         queries[query->type].fill(l, query, &request);
     }
-    l->is_broken = client_send(l->scene->client, &request, 0, &l->error) != 0;
+    l->is_broken = client_send(l->context->client, &request, 0, &l->error) != 0;
     l->ids[query->type] = request.id;
     blob_unref(request.cgroup);
     blob_unref(request.units);
@@ -300,7 +299,7 @@ void uplink_send(struct uplink *l, const struct query *query)
  * disk. */
 static bool may_pass(const struct uplink *l)
 {
-    const struct supervisor *s = l->scene->supervisor;
+    const struct supervisor *s = l->context->supervisor;
     const int code = l->error.code;
     const bool is_wrong = code == -RD_EINVALID || code == -RD_EUSAGE || code == -RD_EPERMISSION;
 
@@ -321,7 +320,7 @@ static bool take(struct uplink *l, const struct admin_reply *reply, struct super
 {
     enum query_type to = 0;
 
-    l->error.code = reply->code ? command_refused(l->scene->inv->command, reply, &l->error) : 0;
+    l->error.code = reply->code ? command_refused(l->context->inv->command, reply, &l->error) : 0;
     if (client_is_refusal(reply)) {
         return report(l, EVENT_LINK_DOWN, out);
     }
@@ -351,8 +350,8 @@ bool uplink_next(struct uplink *l, struct supervisor_event *out)
 
     *out = (struct supervisor_event){.type = EVENT_LINK_UP};
     l->is_new = false;
-    while (!has_event && !l->is_broken && l->scene->client) {
-        const int code = client_receive(l->scene->client, 0, &reply, &l->error);
+    while (!has_event && !l->is_broken && l->context->client) {
+        const int code = client_receive(l->context->client, 0, &reply, &l->error);
 
         if (code == -RD_ETIMEOUT) { /* no more replies */
             return false;

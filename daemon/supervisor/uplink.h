@@ -12,7 +12,7 @@ struct contestant_facts {
 };
 
 struct uplink { /* the caller sets the first two fields, and the rest to zeros */
-    struct scene *scene;
+    struct resource_context *context;
     struct contestant_facts lock;
     uint64_t ids[QUERY_TYPES]; /* of the last request of each type on this connection */
     bool is_new, is_broken;    /* this has not been reported yet */

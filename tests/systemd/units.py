@@ -348,7 +348,7 @@ def unit_killed_unnoticed(hosts: Hosts) -> str:
 
 
 def helpers_killed(hosts: Hosts) -> str:
-    """The guardians, and then the steward."""
+    """The guardians, and then the unit manager."""
     with redis(hosts, NO_EXPIRY) as (holder, observer):
         for name in ("exec-guard", "exec-units"):
             holder.run("pkill", "-KILL", "-x", name)

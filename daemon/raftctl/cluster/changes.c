@@ -11,6 +11,7 @@
 #include "client/call.h"
 #include "client/ctl.h"
 #include "client/error.h"
+#include "client/member_id.h"
 #include "client/output.h"
 #include "client/terminal.h"
 
@@ -18,18 +19,6 @@ _Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
                "what was checked fits");
 
 /* ---- Requests ---- */
-
-static int fill_id(const char *name, const char *text, uint32_t *id, struct ctl_error *e)
-{
-    uint64_t number;
-
-    if (units_parse_number(text, 1, UINT32_MAX, &number)) {
-        return ctl_fail(e, -RD_EUSAGE, "%s: '%s' is not the id of a node, 1 to 4294967295", name,
-                        text);
-    }
-    *id = (uint32_t)number;
-    return 0;
-}
 
 int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
 {
@@ -71,27 +60,6 @@ int fill_set_address(const struct invocation *inv, struct admin_request *req, st
     int code = fill_member(inv, req, e);
 
     return code ? code : changes_take_address(inv->args[1], req->address, e);
-}
-
-/* Also one that is no id, such as -1 or 1.5. */
-static bool is_number(const char *text)
-{
-    static const char digits[] = "0123456789";
-
-    text += text[0] == '-' || text[0] == '+';
-    text += strspn(text, digits);
-    text += text[0] == '.';
-    return text[strspn(text, digits)] == 0;
-}
-
-int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
-                    struct ctl_error *e)
-{
-    if (!is_number(text) && strlen(text) < sizeof req->text) {
-        memcpy(req->text, text, strlen(text) + 1);
-        return 0;
-    }
-    return fill_id(what, text, id, e);
 }
 
 int fill_member(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)

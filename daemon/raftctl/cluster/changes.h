@@ -25,8 +25,4 @@ void warn_if_stranding(struct ctl *ctl, const struct invocation *inv,
  * -RD_EUSAGE and the reason. */
 int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 
-/* A number is the id of a member. Any other word is its name, which raftd looks up. */
-int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
-                    struct ctl_error *e);
-
 #endif

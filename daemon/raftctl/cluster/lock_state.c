@@ -41,11 +41,6 @@ int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_
     return code;
 }
 
-bool lock_state_is(const json_t *answer)
-{
-    return json_object_get(answer, "lock") || json_object_get(answer, "lock_base64");
-}
-
 bool lock_state_is_held(const json_t *answer)
 {
     return answer_is(answer, "state", "held") || answer_is(answer, "state", "starting");

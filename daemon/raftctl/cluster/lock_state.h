@@ -4,6 +4,7 @@
 #define RAFTD_RAFTCTL_CLUSTER_LOCK_STATE_H
 
 #include "client/command.h"
+#include "client/state_text.h"
 
 fill_fn fill_lock_state; /* does nothing without --lock */
 
@@ -14,7 +15,6 @@ int lock_state_check(const struct invocation *inv, struct ctl_error *e);
 int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_t *id,
                      struct ctl_error *e);
 
-bool lock_state_is(const json_t *answer);      /* is it about a lock? */
 bool lock_state_is_held(const json_t *answer); /* by a holder that is not stopping or evicted */
 void lock_state_put(const json_t *answer, struct buf *out); /* as words, without a line end */
 /* 0 if the lock has a holder; otherwise a negative code and the error. */

@@ -13,27 +13,10 @@
 
 #define NONE UINT64_MAX
 
-/* Append the name of a state or role. "_" becomes a blank. */
-static void put_words(struct buf *out, const char *name)
-{
-    size_t at = out->size;
-
-    terminal_safe(out, name);
-    for (; at < out->size; at++) {
-        out->data[at] = out->data[at] == '_' ? ' ' : out->data[at];
-    }
-}
-
 static bool leads_itself(const json_t *status, const json_t *leader)
 {
     return answer_number(json_object_get(status, "node"), "id", NONE) ==
            answer_number(leader, "id", 0);
-}
-
-static bool is_outside(const char *state)
-{
-    return strcmp(state, "unconfigured") == 0 || strcmp(state, "forming") == 0 ||
-           strcmp(state, "joining") == 0 || strcmp(state, "removed") == 0;
 }
 
 static void put_health(const json_t *status, struct buf *out)
@@ -89,10 +72,10 @@ void status_put_node(const json_t *status, struct buf *out)
 
     terminal_printf(out, "node      %" PRIu64 " %s  %s  ", answer_number(node, "id", 0),
                     answer_or_dash(node, "name"), answer_or_dash(node, "address"));
-    put_words(out, state);
+    state_put_words(out, state);
     if (role && strcmp(role, state) != 0) {
         buf_put_str(out, ", ");
-        put_words(out, role);
+        state_put_words(out, role);
     }
     uint64_t uptime = answer_number(json_object_get(status, "process"), "uptime_ms", NONE);
     if (uptime != NONE) {
@@ -568,33 +551,28 @@ void render_watch(const json_t *answer, struct buf *out)
     buf_printf(out, "term %" PRIu64 "  ", answer_number(answer, "term", 0));
     put_leader_words(answer, out);
     buf_put_str(out, "  this node: ");
-    put_words(out, answer_or_dash(answer, "state"));
+    state_put_words(out, answer_or_dash(answer, "state"));
     if (lease) {
         buf_printf(out, ", lease %s", human_duration_text(lease).text);
     }
     buf_put_u8(out, '\n');
 }
 
-void render_where(const json_t *answer, struct buf *out)
+/* ---- What an answer means for the exit status ---- */
+
+int judge_leader(const json_t *answer, struct ctl_error *e)
 {
-    const json_t *leader = json_object_get(answer, "leader");
-
     if (lock_state_is(answer)) {
-        terminal_safe(out, answer_or_dash(answer, "reason"));
-        return;
+        return lock_state_judge(answer, e);
     }
-    buf_put_str(out, "this node is ");
-    put_words(out, answer_or_dash(answer, "state"));
-    buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
-    if (json_is_object(leader)) {
-        buf_printf(out, "node %" PRIu64 " leads", answer_number(leader, "id", 0));
-    } else {
-        const char *reason = answer_text(answer, "reason");
+    if (json_is_object(json_object_get(answer, "leader"))) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_ENO_LEADER, "no leader is known");
+}
 
-        buf_put_str(out, "no leader is known");
-        /* Other reasons contain times, which are out of date here. */
-        if (reason && reason[0] && is_outside(answer_or_dash(answer, "state"))) {
-            terminal_printf(out, ": %s", reason);
-        }
-    }
+int judge_is_leader(const json_t *answer, struct ctl_error *e)
+{
+    (void)e;
+    return json_is_true(json_object_get(answer, "is_leader")) ? 0 : 1;
 }

@@ -7,12 +7,11 @@
 #include "client/terminal.h"
 
 render_fn render_status, render_members, render_leader, render_is_leader;
+int judge_leader(const json_t *answer, struct ctl_error *e);
+int judge_is_leader(const json_t *answer, struct ctl_error *e);
 
 /* One line of `watch`, with its newline. */
 void render_watch(const json_t *answer, struct buf *out);
-
-/* The same as part of a sentence: "this node is follower in term 7, node 1 leads". */
-void render_where(const json_t *answer, struct buf *out);
 
 /* ---- The parts of `status` that `top` shows, too. Each appends whole lines. ---- */
 

@@ -1,15 +1,10 @@
 #include "raftctl/follow/hook.h"
 
-#include <errno.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/mono.h"
 #include "client/answer.h"
 #include "client/ctl.h"
 #include "client/output.h"
@@ -93,126 +88,35 @@ static char **environment_new(const char *event, const json_t *state,
     return made;
 }
 
-/* A file is used because a write to a pipe blocks if the hook does not read it. */
-static int input_open(const json_t *state)
+/* ---- Its start ---- */
+
+/* The signals that raftctl's caller has ignored are reset. A path without a slash is not a name to
+ * be searched in PATH. */
+void hook_start(struct runner *hook, const char *path, const char *event, const json_t *state,
+                uint64_t timeout_ms)
 {
-    struct buf line = BUF_INIT;
-    int fd = memfd_create("raftctl-hook", MFD_CLOEXEC);
-
-    ctl_put_json(state, &line);
-    buf_put_u8(&line, '\n');
-    if (fd >= 0 && pwrite(fd, line.data, line.size, 0) != (ssize_t)line.size) {
-        (void)close(fd);
-        fd = -1;
-    }
-    buf_done(&line);
-    return fd;
-}
-
-/* ---- Its life ---- */
-
-/* Reset the signals that raftctl has blocked or its caller has ignored. */
-static int spawn(pid_t *pid, const char *path, int input, char **environment)
-{
-    const sigset_t none = ctl_signals((const int[]){0});
-    const sigset_t defaults =
-        ctl_signals((const int[]){SIGTERM, SIGINT, SIGQUIT, SIGPIPE, SIGCHLD, 0});
-    char shell[] = "/bin/sh";
-    char *argv[] = {shell, mem_strdup(path), NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    (void)posix_spawn_file_actions_init(&files);
-    (void)posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-    (void)posix_spawnattr_init(&attributes);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
-                                                    POSIX_SPAWN_SETSIGDEF);
-    (void)posix_spawnattr_setpgroup(&attributes, 0);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
-    (void)posix_spawnattr_setsigdefault(&attributes, &defaults);
-    int error = posix_spawn(pid, path, &files, &attributes, argv + 1, environment);
-    if (error == ENOEXEC) { /* a script without #!, as execvp() does it */
-        error = posix_spawn(pid, shell, &files, &attributes, argv, environment);
-    }
-    (void)posix_spawnattr_destroy(&attributes);
-    (void)posix_spawn_file_actions_destroy(&files);
-    mem_free(argv[1]);
-    return -error;
-}
-
-int hook_start(struct hook *h, const char *path, const char *event, const json_t *state,
-               uint64_t timeout_ms)
-{
-    struct buf variables[TOLD_COUNT] = {0};
-    pid_t pid = 0;
-    int input = input_open(state);
-
-    if (input < 0) {
-        return -errno;
-    }
+    struct buf variables[TOLD_COUNT] = {0}, input = BUF_INIT, program = BUF_INIT;
     char **environment = environment_new(event, state, variables);
-    int code = spawn(&pid, path, input, environment);
+
+    ctl_put_json(state, &input);
+    buf_put_u8(&input, '\n');
+    buf_printf(&program, "%s%s", strchr(path, '/') ? "" : "./", path);
+    const struct runner_task task = {
+        .argv = (const char *[]){path, NULL},
+        .program = buf_str(&program),
+        .environment = environment,
+        .input = buf_str(&input),
+        .output = RUNNER_INHERITED,
+        .reset = ctl_signals((const int[]){SIGTERM, SIGINT, SIGQUIT, SIGPIPE, 0}),
+        .limit_ms = timeout_ms,
+        .has_grace = true,
+        .outlives_parent = true,
+        .spares_group = true};
+    runner_start(hook, &task);
     mem_free(environment);
     for (size_t i = 0; i < TOLD_COUNT; i++) {
         buf_done(&variables[i]);
     }
-    (void)close(input);
-    *h = (struct hook){.pid = pid, .runs = code == 0, .began = mono_now_ms()};
-    h->due = timeout_ms ? h->began + timeout_ms : UINT64_MAX;
-    return code;
-}
-
-/* Has it ended? It is not reaped here, because its process-group id could then be reused before the
- * group gets its last signal. */
-static bool has_ended(const struct hook *h)
-{
-    siginfo_t info = {0};
-
-    return waitid(P_PID, (id_t)h->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-           info.si_pid == h->pid;
-}
-
-static void reap(struct hook *h, struct hook_end *end)
-{
-    int status = 0;
-
-    if (h->told_to_end) {
-        (void)kill(-h->pid, SIGKILL); /* processes that it started and left behind */
-    }
-    (void)TEMP_FAILURE_RETRY(waitpid(h->pid, &status, 0));
-    *end = (struct hook_end){
-        .status = WIFSIGNALED(status) ? -1 : WEXITSTATUS(status),
-        .signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0,
-        .told_to_end = h->told_to_end,
-        .took_ms = mono_now_ms() - h->began,
-    };
-    h->runs = false;
-}
-
-bool hook_step(struct hook *h, struct hook_end *end)
-{
-    if (!h->runs) {
-        return false;
-    }
-    if (has_ended(h)) {
-        reap(h, end);
-        return true;
-    }
-    if (mono_now_ms() >= h->due) {
-        (void)kill(-h->pid, h->told_to_end ? SIGKILL : SIGTERM);
-        h->due = h->told_to_end ? UINT64_MAX : mono_now_ms() + HOOK_KILL_AFTER_MS;
-        h->told_to_end = true;
-    }
-    return false;
-}
-
-void hook_limit(struct hook *h, uint64_t ms)
-{
-    if (h->runs && !h->told_to_end) {
-        h->due = mono_earlier(h->due, mono_now_ms() + ms);
-    }
-}
-
-uint64_t hook_deadline(const struct hook *h)
-{
-    return h->runs ? h->due : UINT64_MAX;
+    buf_done(&input);
+    buf_done(&program);
 }

@@ -52,23 +52,20 @@ static void fail_hook(struct round *r, const char *what, const char *why)
     hook_list_add(&r->failed, r->list.paths[r->at]);
 }
 
-static void fail_ended(struct round *r, const struct hook_end *end)
+static void fail_ended(struct round *r, const struct runner_end *end)
 {
-    const char *name = sigabbrev_np(end->signal);
-    char what[64], why[64];
+    struct buf why = BUF_INIT;
+    char what[64];
 
     (void)snprintf(what, sizeof what, "%s after %s",
-                   end->told_to_end ? "took too long, ended" : "failed",
+                   end->is_late ? "took too long, ended" : "failed",
                    human_duration_text(end->took_ms).text);
-    if (end->status < 0) {
-        (void)snprintf(why, sizeof why, "signal %d (%s)", end->signal, name ? name : "real-time");
-    } else {
-        (void)snprintf(why, sizeof why, "exit status %d", end->status);
-    }
-    fail_hook(r, what, why);
+    runner_put_end(end, &why);
+    fail_hook(r, what, buf_str(&why));
+    buf_done(&why);
 }
 
-static int print_end(const struct round *r, const struct hook_end *end, struct ctl_error *e)
+static int print_end(const struct round *r, const struct runner_end *end, struct ctl_error *e)
 {
     json_t *status = end->status < 0 ? json_null() : json_integer(end->status);
     json_t *signal = end->signal ? json_integer(end->signal) : json_null();
@@ -121,28 +118,36 @@ void round_begin(struct round *r, json_t *state)
 /* Or closes the round, after the last hook. */
 static void start_next(struct round *r)
 {
-    for (; r->at < r->list.count; r->at++) {
-        int code = hook_start(&r->hook, r->list.paths[r->at], r->event, r->state, r->timeout_ms);
-        if (code == 0) {
-            return;
-        }
-        fail_hook(r, "cannot be run", err_text(code));
+    if (r->at < r->list.count) {
+        hook_start(&r->hook, r->list.paths[r->at], r->event, r->state, r->timeout_ms);
+        return;
     }
     r->open = false;
     r->again_ms = r->failed.count || r->unlisted ? wait_again_ms(r) : 0;
     r->again = r->again_ms ? mono_now_ms() + r->again_ms : UINT64_MAX;
 }
 
+static int finish_hook(struct round *r, struct ctl_error *e)
+{
+    const struct runner_end *end = &r->hook.end;
+
+    runner_finish(&r->hook);
+    if (end->error) {
+        fail_hook(r, "cannot be run", err_text(end->error));
+        return 0;
+    }
+    if (end->status != 0 || end->is_late) {
+        fail_ended(r, end);
+    }
+    return r->json ? print_end(r, end, e) : 0;
+}
+
 int round_step(struct round *r, struct ctl_error *e)
 {
-    struct hook_end end;
     int code = 0;
 
-    if (hook_step(&r->hook, &end)) {
-        if (end.status != 0 || end.told_to_end) {
-            fail_ended(r, &end);
-        }
-        code = r->json ? print_end(r, &end, e) : 0;
+    if (runner_step(&r->hook)) {
+        code = finish_hook(r, e);
         r->at++;
     }
     if (r->stops) {
@@ -160,12 +165,12 @@ int round_step(struct round *r, struct ctl_error *e)
 void round_stop(struct round *r, uint64_t ms)
 {
     r->stops = true;
-    hook_limit(&r->hook, ms);
+    runner_limit(&r->hook, ms);
 }
 
 uint64_t round_deadline(const struct round *r)
 {
-    uint64_t due = hook_deadline(&r->hook);
+    uint64_t due = runner_due(&r->hook);
 
     return r->open || r->stops || due < r->again ? due : r->again;
 }

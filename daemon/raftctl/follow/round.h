@@ -23,7 +23,7 @@ struct round {
     bool stops;            /* no further hook is started */
     struct hook_list list; /* of this round; list.paths[at] runs, or is the next */
     uint32_t at;
-    struct hook hook;
+    struct runner hook;
     struct hook_list failed; /* those of the list that failed */
     bool unlisted;           /* the list could not be made */
     uint64_t again;          /* when the failed hooks run again; UINT64_MAX: never */

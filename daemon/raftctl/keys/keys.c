@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "client/answer.h"
+#include "client/call.h"
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/lock_name.h"

@@ -80,14 +80,6 @@ static const char *id_of(const json_t *lease)
     return id ? id : "?";
 }
 
-void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer)
-{
-    if (inv->set[OPT_TTL] && answer_number(answer, "ttl_ms", 0) > inv->number[OPT_TTL]) {
-        ctl_note(ctl, "the TTL is %s: whole seconds, and at least four election timeouts",
-                 duration_of(answer, "ttl_ms").text);
-    }
-}
-
 void render_add_lease(const struct result *r, struct buf *out)
 {
     lease_note_ttl(r->ctl, r->inv, r->answer);

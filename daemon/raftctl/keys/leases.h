@@ -6,8 +6,6 @@
 
 /* Reads an id as raftctl prints it. 0, or -RD_EUSAGE. */
 int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e);
-/* Prints a note if raftd has raised the TTL that the user asked for. */
-void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 fill_fn fill_lease;
 render_fn render_add_lease, render_renew_lease, render_leases;

@@ -66,7 +66,7 @@ static bool has_own_places(const struct address *a)
            (!p || p->link.index != a->link.index || !cidr_contains(&p->cidr, &a->cidr));
 }
 
-static struct fitness judge(struct resource *r, struct scene *c)
+static struct fitness judge(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
     const bool fails = find(a, &r->error) ||
@@ -170,7 +170,7 @@ static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e
 
 /* ---- The address ---- */
 
-static void renew(struct resource *r, struct scene *c)
+static void renew(struct resource *r, struct resource_context *c)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
     struct address *a = r->self;
@@ -204,7 +204,7 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 }
 
 /* Another host may succeed, and this one at its next start. */
-static void try_to_start(struct address *a, const struct scene *c)
+static void try_to_start(struct address *a, const struct resource_context *c)
 {
     struct resource *r = &a->resource;
     const int code = put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error);
@@ -230,7 +230,7 @@ static void try_to_start(struct address *a, const struct scene *c)
 }
 
 /* Only with a filter can the address outlast the lease of the previous holder on this host. */
-static void start(struct resource *r, struct scene *c)
+static void start(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
 
@@ -290,7 +290,7 @@ static void make_sure_it_is_gone(struct address *a, uint64_t now)
 }
 
 /* The other addresses may be missing, too. Each has had a put before --notify runs. */
-static void tell_repair(struct address *a, struct scene *c)
+static void tell_repair(struct address *a, struct resource_context *c)
 {
     ctl_warn("lock",
              "%s was gone from %s, and is added again. Routes that depended on it are lost%s",
@@ -300,7 +300,7 @@ static void tell_repair(struct address *a, struct scene *c)
     c->renotify_at = ctl_deadline(c->inv->addresses.count > 1 ? ALL_PUT_MS : 0);
 }
 
-static void turn(struct resource *r, struct scene *c)
+static void turn(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
 
@@ -316,7 +316,7 @@ static void turn(struct resource *r, struct scene *c)
     }
 }
 
-static void stop(struct resource *r, struct scene *c)
+static void stop(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
 

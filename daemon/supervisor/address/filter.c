@@ -31,34 +31,13 @@ static const struct {
 
 /* ---- The program ---- */
 
-#define SET(to, number)                                                                            \
-    {                                                                                              \
-        BPF_ALU64 | BPF_MOV | BPF_K, to, 0, 0, number                                              \
-    }
-#define COPY(to, from)                                                                             \
-    {                                                                                              \
-        BPF_ALU64 | BPF_MOV | BPF_X, to, from, 0, 0                                                \
-    }
-#define LOAD(size, to, from, offset)                                                               \
-    {                                                                                              \
-        BPF_LDX | BPF_MEM | (size), to, from, offset, 0                                            \
-    }
-#define CALL(function)                                                                             \
-    {                                                                                              \
-        BPF_JMP | BPF_CALL, 0, 0, 0, BPF_FUNC_##function                                           \
-    }
-#define JUMP_IF(left, test, number, offset)                                                        \
-    {                                                                                              \
-        BPF_JMP32 | (test) | BPF_K, left, 0, offset, number                                        \
-    }
-#define PASS_IF(left, test, right)                                                                 \
-    {                                                                                              \
-        BPF_JMP | (test) | BPF_X, left, right, PASS, 0                                             \
-    }
-#define END                                                                                        \
-    {                                                                                              \
-        BPF_JMP | BPF_EXIT, 0, 0, 0, 0                                                             \
-    }
+#define SET(to, number) {BPF_ALU64 | BPF_MOV | BPF_K, to, 0, 0, number}
+#define COPY(to, from) {BPF_ALU64 | BPF_MOV | BPF_X, to, from, 0, 0}
+#define LOAD(size, to, from, offset) {BPF_LDX | BPF_MEM | (size), to, from, offset, 0}
+#define CALL(function) {BPF_JMP | BPF_CALL, 0, 0, 0, BPF_FUNC_##function}
+#define JUMP_IF(left, test, number, offset) {BPF_JMP32 | (test) | BPF_K, left, 0, offset, number}
+#define PASS_IF(left, test, right) {BPF_JMP | (test) | BPF_X, left, right, PASS, 0}
+#define END {BPF_JMP | BPF_EXIT, 0, 0, 0, 0}
 
 static int bpf(enum bpf_cmd command, union bpf_attr *attr)
 {
@@ -110,7 +89,7 @@ static int load_program(const struct cidr *c, enum direction d, int map)
     attr.prog_type = BPF_PROG_TYPE_SCHED_CLS;
     attr.insn_cnt = (uint32_t)count;
     attr.insns = (uintptr_t)code;
-    attr.license = (uintptr_t) "MIT";
+    attr.license = (uintptr_t)"MIT";
     return bpf(BPF_PROG_LOAD, &attr);
 }
 

@@ -118,7 +118,7 @@ static void report_taken(struct addresses *all, const struct address *a)
     vacancy_shun(&all->vacancy, mono_now_ms());
 }
 
-static struct fitness judge(struct resource *r, struct scene *c)
+static struct fitness judge(struct resource *r, struct resource_context *c)
 {
     struct addresses *all = r->self;
     const uint64_t now = mono_now_ms();
@@ -135,7 +135,7 @@ static struct fitness judge(struct resource *r, struct scene *c)
     return (struct fitness){FITNESS_UNFIT, r->error.message};
 }
 
-static void start(struct resource *r, struct scene *c)
+static void start(struct resource *r, struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     struct addresses *all = r->self;
@@ -153,7 +153,7 @@ static void start(struct resource *r, struct scene *c)
     }
 }
 
-static void vet(struct addresses *all, const struct scene *c)
+static void vet(struct addresses *all, const struct resource_context *c)
 {
     struct resource *r = &all->probe;
     const struct finding found = end_round(all);
@@ -205,7 +205,7 @@ static void watch(struct addresses *all, uint64_t now)
     all->probe_at = ctl_deadline(ROUND_MS);
 }
 
-static void turn(struct resource *r, struct scene *c)
+static void turn(struct resource *r, struct resource_context *c)
 {
     struct addresses *all = r->self;
     const uint64_t now = mono_now_ms();
@@ -217,7 +217,7 @@ static void turn(struct resource *r, struct scene *c)
     }
 }
 
-static void stop(struct resource *r, struct scene *c)
+static void stop(struct resource *r, struct resource_context *c)
 {
     (void)c;
     (void)resource_report(r, EVENT_DOWN);

@@ -160,21 +160,21 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
     const enum option_id id = r->ids[key];
     struct invocation *inv = r->inv->text[id] && !r->inv->line[id] ? &r->overridden : r->inv;
     const unsigned how = id == OPT_VALUE || id == OPT_SOCKET ? TYPED_TEXT : TYPED_WORD;
-    struct buf doubt = BUF_INIT;
+    struct buf warning = BUF_INIT;
     char *text = ctl_options[id].script ? read_script(typed_skip_blanks(typed))
-                                        : typed_read(keep(typed), how, &doubt);
+                                        : typed_read(keep(typed), how, &warning);
     int code;
 
     if (!r->continued && *typed && typed[strlen(typed) - 1] == '\\') {
         r->continued = line;
     }
-    if (!doubt.size && id == OPT_PREFER && strpbrk(text, "\"',")) {
-        buf_printf(&doubt, "is read as the one name %s. Name one member, without quotes", text);
+    if (!warning.size && id == OPT_PREFER && strpbrk(text, "\"',")) {
+        buf_printf(&warning, "is read as the one name %s. Name one member, without quotes", text);
     }
-    if (doubt.size && inv == r->inv) {
-        lock_file_doubt(inv, id, line, buf_str(&doubt));
+    if (warning.size && inv == r->inv) {
+        lock_file_warn(inv, id, line, buf_str(&warning));
     }
-    buf_done(&doubt);
+    buf_done(&warning);
     if (options_values(inv, id)) {
         code = take_list(inv, id, text, line, &r->error);
     } else if (inv->line[id]) {
@@ -234,17 +234,17 @@ int lock_file_blame(const struct invocation *inv, uint32_t line, struct ctl_erro
     return e->code;
 }
 
-void lock_file_doubt(struct invocation *inv, enum option_id id, uint32_t line, const char *text)
+void lock_file_warn(struct invocation *inv, enum option_id id, uint32_t line, const char *text)
 {
-    struct ctl_error doubt;
-    const size_t size = inv->doubts_count * sizeof *inv->doubts;
-    const char **doubts = (const char **)keep_block(mem_zalloc(size + sizeof *doubts));
+    struct ctl_error warning;
+    const size_t size = inv->warnings_count * sizeof *inv->warnings;
+    const char **warnings = (const char **)keep_block(mem_zalloc(size + sizeof *warnings));
 
-    (void)ctl_fail(&doubt, 0, "%s%s: %s", line ? "" : "--", ctl_options[id].name, text);
-    (void)lock_file_blame(inv, line, &doubt);
+    (void)ctl_fail(&warning, 0, "%s%s: %s", line ? "" : "--", ctl_options[id].name, text);
+    (void)lock_file_blame(inv, line, &warning);
     if (size) {
-        memcpy((void *)doubts, (const void *)inv->doubts, size);
+        memcpy((void *)warnings, (const void *)inv->warnings, size);
     }
-    doubts[inv->doubts_count++] = keep(doubt.message);
-    inv->doubts = doubts;
+    warnings[inv->warnings_count++] = keep(warning.message);
+    inv->warnings = warnings;
 }

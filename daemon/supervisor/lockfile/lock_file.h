@@ -13,7 +13,7 @@ int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e
 /* Puts "FILE:LINE: " before the message, unless `line` is 0. Returns e->code. */
 int lock_file_blame(const struct invocation *inv, uint32_t line, struct ctl_error *e);
 
-/* Adds "FILE:LINE: KEY: text" to the warnings in inv->doubts. `line` 0: the command line. */
-void lock_file_doubt(struct invocation *inv, enum option_id id, uint32_t line, const char *text);
+/* Adds "FILE:LINE: KEY: text" to the warnings in inv->warnings. `line` 0: the command line. */
+void lock_file_warn(struct invocation *inv, enum option_id id, uint32_t line, const char *text);
 
 #endif

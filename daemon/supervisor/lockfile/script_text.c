@@ -28,10 +28,16 @@ static bool is_web_character(const char *at)
            (strncmp(at, "\xe2\x80", 2) == 0 && at[2] && strchr("\x8b\x93\x98\x99\x9c\x9d", at[2]));
 }
 
+/* Between double quotes, a backslash stays before most characters, as in "a\.b". */
+static bool is_escape(const char *at, char quote)
+{
+    return *at == '\\' && at[1] && quote != '\'' && (quote != '"' || strchr("$`\"\\\n", at[1]));
+}
+
 static const char *read_plain(const char *at, struct script_word *w)
 {
     for (char quote = 0; *at && (quote || !strchr(" \t" OPERATORS, *at));) {
-        if (*at == '\\' && quote != '\'' && at[1]) {
+        if (is_escape(at, quote)) {
             buf_put(&w->value, at + 1, 1);
             at += 2;
         } else if (quote != '\'' && *at == '$' && (at[1] == '(' || at[1] == '{')) {

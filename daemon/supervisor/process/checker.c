@@ -1,6 +1,5 @@
 #include "supervisor/process/checker.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -9,21 +8,19 @@
 #include <string.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/human.h"
 #include "base/mem.h"
 #include "base/mono.h"
 #include "client/output.h"
-#include "supervisor/process/aide.h"
 #include "supervisor/process/family.h"
-#include "supervisor/process/last_line.h"
 #include "supervisor/process/leftovers.h"
+#include "supervisor/process/runner.h"
+#include "supervisor/process/subprocess.h"
 
 enum {
-    SWEEPS_MAX = 50, /* 1 ms apart. A process may be stuck in the kernel, or be another user's */
-    SLOW_MS = 2000,  /* after this time without a first success, a note says so */
+    SLOW_MS = 2000, /* after this time without a first success, a note says so */
     REMIND_MS = 600000,
 };
 
@@ -34,26 +31,18 @@ struct outcome {
 
 struct checker {
     struct checker_task task;
-    struct spawn shell;
+    char *line; /* for the shell */
     struct check_plan plan;
     int children;  /* a signalfd for SIGCHLD */
     bool restarts; /* raftctl has said so since the last check began */
     bool told;     /* a line on stderr says that the check does not pass */
     struct family family;
-    pid_t running;                      /* the shell; 0: none */
+    struct runner shell;
     struct leftovers named;             /* by the last lines on stderr */
     uint64_t remind_at[LEFTOVER_FATES]; /* when to name the same one again */
 };
 
 /* ---- One check ---- */
-
-static void sweep(struct checker *c)
-{
-    for (int i = 0; i < SWEEPS_MAX && family_reap(&c->family, 0) > 0; i++) {
-        family_signal(&c->family, SIGKILL, 0);
-        (void)poll(NULL, 0, 1);
-    }
-}
 
 /* A line is left out if stderr would block, because the checks must continue. */
 static bool can_tell(void)
@@ -86,20 +75,22 @@ static void tell_of_leftovers(struct checker *c, const struct leftovers *found)
     }
 }
 
-/* True: some keep running. */
-static bool end_processes(struct checker *c, bool has_ended)
+/* The leftovers are sorted before the finish, which kills all that are not spared. */
+static void finish_check(struct checker *c)
 {
+    struct runner *shell = &c->shell;
     const struct leftovers found =
-        leftovers_sort(&c->family, c->running, has_ended, c->task.keeps_daemons);
+        leftovers_sort(&c->family, shell->pid, shell->has_ended, c->task.keeps_daemons);
     const bool keeps = found.names[LEFTOVER_KEPT].text[0];
+    const int output = keeps ? fcntl(shell->pipes[RUNNER_OUT], F_DUPFD_CLOEXEC, 0) : -1;
 
-    if (!keeps || !has_ended) {
-        (void)kill(-c->running, SIGKILL);
-    }
-    sweep(c);
-    c->running = 0;
+    shell->task.spares_group = keeps;
+    runner_finish(shell);
     tell_of_leftovers(c, &found);
-    return keeps;
+    if (output >= 0) {
+        leftovers_drain(&c->family, c->task.how, output);
+        (void)close(output);
+    }
 }
 
 static void reap(struct checker *c)
@@ -107,97 +98,43 @@ static void reap(struct checker *c)
     struct signalfd_siginfo ignored;
 
     if (read(c->children, &ignored, sizeof ignored) > 0) {
-        leftovers_reap(&c->family, c->running);
+        leftovers_reap(&c->family, c->shell.runs ? c->shell.pid : 0);
     }
 }
 
-/* False: raftctl needs no more checks, or none for now. A pipe that has ended is closed. */
-static bool doze(struct checker *c, int *output, struct last_line *line, uint64_t until)
+/* False: raftctl needs no more checks, or none for now. */
+static bool doze(struct checker *c, mono_ms until)
 {
-    uint64_t now = mono_now_ms();
-    struct pollfd p[] = {{.fd = AIDE_SOCKET, .events = POLLIN},
-                         {.fd = c->children, .events = POLLIN},
-                         {.fd = output ? *output : -1, .events = POLLIN}};
+    struct pollfd p[] = {{.fd = SUBPROCESS_SOCKET, .events = POLLIN},
+                         {.fd = c->children, .events = POLLIN}};
     pid_t program;
 
-    (void)poll(p, sizeof p / sizeof p[0], until > now ? (int)(until - now) : 0);
+    runner_wait(&c->shell, p, sizeof p / sizeof p[0], until);
     reap(c);
-    if (output && p[2].revents && !last_line_read(*output, line)) {
-        (void)close(*output);
-        *output = -1;
-    }
     c->restarts |= p[0].revents != 0;
-    return !p[0].revents || (recv(AIDE_SOCKET, &program, sizeof program, 0) > 0 && program);
-}
-
-/* The shell's pid, or -errno. */
-static pid_t start_shell(const struct checker *c, int *output)
-{
-    pid_t self = getpid();
-    int ends[2];
-
-    if (pipe2(ends, O_CLOEXEC) != 0) {
-        return -errno;
-    }
-    pid_t pid = fork();
-    if (pid == 0) {
-        (void)setpgid(0, 0);
-        (void)dup2(ends[1], STDOUT_FILENO);
-        (void)dup2(ends[1], STDERR_FILENO);
-        _exit(spawn_status(spawn_exec(&c->shell, self, UINT64_MAX)));
-    }
-    pid = pid < 0 ? -errno : pid;
-    (void)close(ends[1]);
-    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
-    *output = ends[0];
-    return pid;
-}
-
-/* It is not reaped, so the id of its group stays valid. */
-static bool has_ended(pid_t pid, siginfo_t *end)
-{
-    return waitid(P_PID, (id_t)pid, end, WEXITED | WNOHANG | WNOWAIT) == 0 && end->si_pid;
-}
-
-static void describe(const struct checker *c, const siginfo_t *end, struct outcome *out)
-{
-    out->status = end->si_pid && end->si_code == CLD_EXITED ? end->si_status : -1;
-    if (!end->si_pid) {
-        (void)snprintf(out->why, sizeof out->why, "it did not end within %s",
-                       human_duration_text(c->task.rules.timeout_ms).text);
-    } else {
-        (void)snprintf(out->why, sizeof out->why, "%s %d",
-                       out->status < 0 ? "it was killed by signal" : "exit status", end->si_status);
-    }
+    return !p[0].revents || (recv(SUBPROCESS_SOCKET, &program, sizeof program, 0) > 0 && program);
 }
 
 /* Returns as doze(). */
 static bool run_check(struct checker *c, struct outcome *out)
 {
-    uint64_t limit = check_plan_run(&c->plan, mono_now_ms());
-    struct last_line line = {.is_complete = true};
-    siginfo_t end = {0};
+    const mono_ms now = mono_now_ms();
+    const struct runner_task task = {.argv = (const char *[]){"/bin/sh", "-c", c->line, NULL},
+                                     .blocked = c->task.how->mask,
+                                     .limit_ms = check_plan_run(&c->plan, now) - now,
+                                     .family = &c->family};
+    struct buf why = BUF_INIT;
     bool goes_on = true;
-    int output = -1;
-    pid_t pid = start_shell(c, &output);
 
-    if (pid < 0) {
-        out->status = -1;
-        (void)snprintf(out->why, sizeof out->why, "it cannot be started: %s", err_text(pid));
-    } else {
-        c->running = pid;
-        while (goes_on && !has_ended(pid, &end) && mono_now_ms() < limit) {
-            goes_on = doze(c, &output, &line, limit);
-        }
-        const bool some_run = end_processes(c, end.si_pid != 0);
-        (void)last_line_read(output, &line);
-        if (some_run && output >= 0) {
-            leftovers_drain(&c->family, c->task.how, output);
-        }
-        describe(c, &end, out);
-        last_line_append(&line, out->why, sizeof out->why);
+    runner_start(&c->shell, &task);
+    while (goes_on && !runner_step(&c->shell)) {
+        goes_on = doze(c, UINT64_MAX);
     }
-    (void)close(output);
+    finish_check(c);
+    runner_describe(&c->shell, &why);
+    out->status = c->shell.end.status;
+    (void)snprintf(out->why, sizeof out->why, "%s", buf_str(&why));
+    buf_done(&why);
     return goes_on;
 }
 
@@ -205,7 +142,7 @@ static bool run_check(struct checker *c, struct outcome *out)
 
 static void report(const struct checker_report *r)
 {
-    (void)send(AIDE_SOCKET, r, sizeof *r, MSG_NOSIGNAL);
+    (void)send(SUBPROCESS_SOCKET, r, sizeof *r, MSG_NOSIGNAL);
 }
 
 static bool cannot_run(const struct outcome *o)
@@ -264,7 +201,7 @@ static bool wait_for_next(struct checker *c)
     bool goes_on;
 
     do {
-        goes_on = doze(c, NULL, NULL, at);
+        goes_on = doze(c, at);
     } while (goes_on && mono_now_ms() < at);
     return goes_on;
 }
@@ -327,7 +264,7 @@ static void forget_plan(struct checker *c)
 
 static void await_message(struct checker *c)
 {
-    struct pollfd p[] = {{.fd = AIDE_SOCKET, .events = POLLIN},
+    struct pollfd p[] = {{.fd = SUBPROCESS_SOCKET, .events = POLLIN},
                          {.fd = c->children, .events = POLLIN}};
 
     while (poll(p, sizeof p / sizeof p[0], -1) > 0 && !p[0].revents) {
@@ -342,7 +279,7 @@ static bool await_program(struct checker *c)
 
     while (!pid) {
         await_message(c);
-        if (recv(AIDE_SOCKET, &pid, sizeof pid, 0) != (ssize_t)sizeof pid) {
+        if (recv(SUBPROCESS_SOCKET, &pid, sizeof pid, 0) != (ssize_t)sizeof pid) {
             return false;
         }
         if (!pid) {
@@ -366,12 +303,10 @@ static const char *line_for_shell(const char *script)
 void checker_run(void *task)
 {
     static struct checker c; /* large */
-    static char shell[] = "/bin/sh", option[] = "-c";
     sigset_t child;
 
     c.task = *(const struct checker_task *)task;
-    char *argv[] = {shell, option, mem_strdup(line_for_shell(c.task.script)), NULL};
-    c.shell = (struct spawn){.argv = argv, .mask = c.task.how->mask};
+    c.line = mem_strdup(line_for_shell(c.task.script));
     spawn_rename(c.task.how, "exec-check");
     (void)sigemptyset(&child);
     (void)sigaddset(&child, SIGCHLD);

@@ -1,4 +1,5 @@
-/* checker.h - the aide `exec-check`, which runs the command of --check or --ready again and again.
+/* checker.h - the subprocess `exec-check`, which runs the command of --check or --ready again and
+ * again.
  *
  *      raftctl ──(the program's pid; reports)── exec-check ── sh -c CMD
  *
@@ -41,6 +42,6 @@ struct checker_report {
     char why[512];  /* it has not passed, as part of a sentence */
 };
 
-void checker_run(void *task); /* for aide_start() */
+void checker_run(void *task); /* for subprocess_start() */
 
 #endif

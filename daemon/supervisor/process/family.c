@@ -240,3 +240,18 @@ uint32_t family_reap(struct family *f, pid_t kept)
     } while (buried);
     return left + f->more;
 }
+
+bool family_has_ancestor(pid_t pid)
+{
+    char path[sizeof "/proc/-2147483648"];
+    pid_t at = getppid();
+
+    while (at > 0 && at != pid) {
+        (void)snprintf(path, sizeof path, "/proc/%d", at);
+        const int process = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+        at = parent_of(process);
+        (void)close(process);
+    }
+    return at > 0;
+}

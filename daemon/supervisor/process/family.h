@@ -49,4 +49,6 @@ bool family_is_within(struct family *f, const char *cgroup);
  * `kept`. */
 uint32_t family_reap(struct family *f, pid_t kept);
 
+bool family_has_ancestor(pid_t pid); /* does this process descend from it? */
+
 #endif

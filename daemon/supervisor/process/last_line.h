@@ -5,17 +5,18 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/buf.h"
+
 enum { LINE_SIZE = 200 };
 
-struct last_line { /* only its beginning. At first, only `is_complete` is set */
+struct last_line { /* only its beginning. All zeros: there is none yet */
     char text[LINE_SIZE];
     size_t size;
     bool is_complete;
 };
 
-/* False: nothing was read. One call gets all that a pipe holds. */
-bool last_line_read(int fd, struct last_line *line);
-/* Appends a comma and the line in quotes to `text`, if there is a line. */
-void last_line_append(struct last_line *line, char *text, size_t size);
+void last_line_take(struct last_line *line, const char *text, size_t size); /* the next output */
+/* Appends a comma and the line in quotes, if there is a line. */
+void last_line_quote(const struct last_line *line, struct buf *out);
 
 #endif

@@ -2,8 +2,8 @@
  * program or an address.
  *
  * No function of a resource waits, and none changes the supervisor. Each may make one report
- * (supervisor/rules/events.h). The command line is overwritten when the program starts (spawn_rename()),
- * so a resource copies the texts that it needs after that. Threads: one. */
+ * (supervisor/rules/events.h). The command line is overwritten when the program starts
+ * (spawn_rename()), so a resource copies the texts that it needs after that. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_PROCESS_RESOURCE_H
 #define RAFTD_SUPERVISOR_PROCESS_RESOURCE_H
 
@@ -12,7 +12,7 @@
 #include "supervisor/process/relay.h"
 #include "supervisor/rules/supervisor.h"
 
-struct scene { /* what the resources and the link share */
+struct resource_context { /* what the resources and the link share */
     const struct supervisor *supervisor;
     const struct ctl *ctl;
     const struct invocation *inv;
@@ -35,18 +35,19 @@ struct resource;
 struct resource_kind { /* `judge`, `turn`, `renew`, `pause` and `reload` may be NULL */
     /* While raftctl waits: several times a second, and when a descriptor is readable. Could this
      * host have the resource? raftctl enters the line only if the host is fit. */
-    struct fitness (*judge)(struct resource *r, struct scene *c);
-    void (*start)(struct resource *r, struct scene *c);
+    struct fitness (*judge)(struct resource *r, struct resource_context *c);
+    void (*start)(struct resource *r, struct resource_context *c);
     /* Until it is down: when a descriptor is readable, at `due`, and after each change of the
      * claim. */
-    void (*turn)(struct resource *r, struct scene *c);
-    void (*renew)(struct resource *r, struct scene *c); /* gives its enforcer the deadline */
-    void (*pause)(struct resource *r, struct scene *c); /* see EFFECT_PAUSE */
+    void (*turn)(struct resource *r, struct resource_context *c);
+    void (*renew)(struct resource *r,
+                  struct resource_context *c); /* gives its enforcer the deadline */
+    void (*pause)(struct resource *r, struct resource_context *c); /* see EFFECT_PAUSE */
     /* If it lingers, a guardian calls this, too. Its copy of the memory may be from before
      * `start`. */
-    void (*stop)(struct resource *r, struct scene *c);
+    void (*stop)(struct resource *r, struct resource_context *c);
     /* In any state: c->inv has new values. Its earlier texts are valid until this returns. */
-    void (*reload)(struct resource *r, struct scene *c);
+    void (*reload)(struct resource *r, struct resource_context *c);
 };
 
 struct resource {
@@ -61,7 +62,8 @@ struct resource {
     struct ctl_error error; /* of the report */
 };
 
-/* From the last report of an aide. A report has no reason until the aide has its first result. */
+/* From the last report of a subprocess. A report has no reason until the subprocess has its first
+ * result. */
 static inline struct fitness resource_fitness(bool is_fit, const char *why)
 {
     if (is_fit) {

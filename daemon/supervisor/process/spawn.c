@@ -58,10 +58,15 @@ static _Noreturn void idle(const struct spawn *s)
     _exit(0);
 }
 
-int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
+bool spawn_end_with(pid_t parent)
 {
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-    if (getppid() != parent) { /* it ended before prctl(), which then sends no signal */
+    return getppid() == parent;
+}
+
+int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
+{
+    if (!spawn_end_with(parent)) {
         _exit(spawn_status(ESRCH));
     }
     if (!s->argv[0]) {

@@ -40,6 +40,9 @@ void spawn_rename(const struct spawn *s, const char *name);
 /* Close this descriptor and all higher ones, also where close_range() is missing or forbidden. */
 void spawn_close_from(int first);
 
+/* Have this process killed when `parent` ends. False: it has ended already, so no signal comes. */
+bool spawn_end_with(pid_t parent);
+
 /* Execute the program, unless `deadline` has passed. It is killed when `parent` ends. Returns only
  * if it fails: an errno, or ETIME if it was too late. */
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline);

@@ -77,6 +77,7 @@ uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *
 {
     glob_t found = find_gates();
     struct gate_path folder;
+    const size_t begin = paths->size;
     uint32_t count = 0;
 
     for (size_t i = 0; i < found.gl_pathc; i++) {
@@ -85,7 +86,7 @@ uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *
         if (g.is_own && (with_companions || !g.is_of_companion)) {
             (void)snprintf(folder.text, sizeof folder.text, "/%s.d/", g.unit);
             count += !strstr(buf_str(paths), folder.text);
-            buf_printf(paths, "%s%s", paths->size ? ", " : "", g.path);
+            buf_printf(paths, "%s%s", paths->size > begin ? ", " : "", g.path);
         }
     }
     globfree(&found);

@@ -2,14 +2,11 @@
 #ifndef RAFTD_SUPERVISOR_UNITS_SYSTEMCTL_H
 #define RAFTD_SUPERVISOR_UNITS_SYSTEMCTL_H
 
-#include <sys/types.h>
-
-#include "base/buf.h"
+#include "supervisor/process/runner.h"
 #include "supervisor/rules/units/agenda.h"
 
 struct systemctl {
-    pid_t pid; /* 0: none runs */
-    int fd;    /* while it runs: readable when systemctl_has_ended() has work */
+    struct runner runner; /* says when systemctl_has_ended() has work */
     bool has_result, has_failed;
     struct buf output; /* with its errors */
 };

@@ -10,7 +10,7 @@
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
-    AGAIN_MS = 1000, /* between two starts of a steward */
+    AGAIN_MS = 1000, /* between two starts of a unit manager */
     STUCK_MS = 2000, /* after the grace */
 };
 
@@ -27,25 +27,25 @@ static enum agenda_order last_order(const struct units *u)
     return u->task.last.order;
 }
 
-/* 1: a report about the last order; 0: none; negative: the steward has died, or cannot be started.
- * The next one does not start the units again. */
-static int next_report(struct units *u, struct scene *c, struct agenda_report *out)
+/* 1: a report about the last order; 0: none; negative: the unit manager has died, or cannot be
+ * started. The next one does not start the units again. */
+static int next_report(struct units *u, struct resource_context *c, struct agenda_report *out)
 {
-    struct steward_report report;
+    struct unit_manager_report report;
     int code;
 
-    if (!u->steward.pid && mono_now_ms() < u->steward_at) {
+    if (!u->manager.pid && mono_now_ms() < u->manager_at) {
         return 0;
     }
-    if (!u->steward.pid) {
-        struct steward_task task = u->task;
+    if (!u->manager.pid) {
+        struct unit_manager_task task = u->task;
 
         task.how = &c->how;
         task.last.order = last_order(u) == AGENDA_START ? AGENDA_KILL : last_order(u);
-        u->steward_at = ctl_deadline(AGAIN_MS);
-        (void)aide_start(&u->steward, steward_run, &task);
+        u->manager_at = ctl_deadline(AGAIN_MS);
+        (void)subprocess_start(&u->manager, unit_manager_run, &task);
     }
-    while ((code = aide_next(&u->steward, &report, sizeof report)) > 0 &&
+    while ((code = subprocess_next(&u->manager, &report, sizeof report)) > 0 &&
            report.number != u->task.last.number) {
     }
     if (code > 0) {
@@ -54,18 +54,18 @@ static int next_report(struct units *u, struct scene *c, struct agenda_report *o
         c->units = u->names.text;
         c->companions = u->names.text + u->names.companions;
     } else if (code < 0) {
-        aide_end(&u->steward);
+        subprocess_end(&u->manager);
     }
-    u->resource.fds[0] = u->steward.pid ? u->steward.socket : -1;
+    u->resource.fds[0] = u->manager.pid ? u->manager.socket : -1;
     return code;
 }
 
 static void send_order(struct units *u)
 {
     u->task.last.settings = u->task.settings;
-    if (u->steward.pid) {
-        aide_send(&u->steward, &u->task.last, sizeof u->task.last);
-        (void)kill(u->steward.pid, SIGCONT);
+    if (u->manager.pid) {
+        subprocess_send(&u->manager, &u->task.last, sizeof u->task.last);
+        (void)kill(u->manager.pid, SIGCONT);
     }
 }
 
@@ -76,7 +76,7 @@ static void give_order(struct units *u, enum agenda_order order)
     send_order(u);
 }
 
-static struct fitness judge(struct resource *r, struct scene *c)
+static struct fitness judge(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
     int code;
@@ -96,13 +96,13 @@ static bool enforce(void *units)
     return gate_kill(((const struct units *)units)->task.dir.text);
 }
 
-static struct guard_times times_of(const struct scene *c)
+static struct guard_times times_of(const struct resource_context *c)
 {
     return (struct guard_times){.term_at = UINT64_MAX,
                                 .kill_at = deadline_kill_at(&c->supervisor->tenure.deadline)};
 }
 
-static void renew(struct resource *r, struct scene *c)
+static void renew(struct resource *r, struct resource_context *c)
 {
     const struct guard_times times = times_of(c);
     const struct units *u = r->self;
@@ -112,7 +112,7 @@ static void renew(struct resource *r, struct scene *c)
     }
 }
 
-static int start_guardian(struct units *u, const struct scene *c)
+static int start_guardian(struct units *u, const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     const struct guard_times times = times_of(c);
@@ -137,7 +137,7 @@ static void fail(struct resource *r, const char *what, const char *why)
     trouble->ending = ENDING_DIED;
 }
 
-static void start(struct resource *r, struct scene *c)
+static void start(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
 
@@ -157,7 +157,7 @@ static void start(struct resource *r, struct scene *c)
     }
 }
 
-static void follow_pause(struct resource *r, struct scene *c)
+static void follow_pause(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
 
@@ -166,7 +166,8 @@ static void follow_pause(struct resource *r, struct scene *c)
     send_order(u);
 }
 
-static void take_news(struct units *u, struct scene *c, const struct agenda_report *report)
+static void take_news(struct units *u, struct resource_context *c,
+                      const struct agenda_report *report)
 {
     struct resource *r = &u->resource;
 
@@ -196,7 +197,7 @@ static void take_news_of_stop(struct units *u, const struct agenda_report *repor
 }
 
 /* If the guardian is dead or frozen, raftctl does its work. */
-static void mind_guardian(struct units *u, const struct scene *c)
+static void mind_guardian(struct units *u, const struct resource_context *c)
 {
     struct guard_report none;
     const bool is_dead = u->guard.pid && guard_next(&u->guard, &none) < 0;
@@ -211,7 +212,7 @@ static void mind_guardian(struct units *u, const struct scene *c)
     }
 }
 
-static void turn(struct resource *r, struct scene *c)
+static void turn(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
     const bool is_stopped = c->supervisor->tenure.resources[r->number] == RESOURCE_STOPPING;
@@ -234,18 +235,18 @@ static void turn(struct resource *r, struct scene *c)
         resource_report(r, EVENT_STUCK)->trouble.text = u->last.why;
     }
     r->fds[1] = u->guard.pid ? u->guard.fd : -1;
-    r->due = mono_earlier(u->stuck_at, u->steward.pid ? UINT64_MAX : u->steward_at);
+    r->due = mono_earlier(u->stuck_at, u->manager.pid ? UINT64_MAX : u->manager_at);
     r->due = mono_earlier(r->due, last_order(u) == AGENDA_KILL ? UINT64_MAX : times_of(c).kill_at);
 }
 
-static void stop(struct resource *r, struct scene *c)
+static void stop(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
     const bool is_orphan = c->supervisor->tenure.is_orphan;
 
     if (is_orphan) { /* those processes and descriptors were raftctl's */
-        u->steward.pid = u->guard.pid = 0;
-        u->steward_at = 0;
+        u->manager.pid = u->guard.pid = 0;
+        u->manager_at = 0;
     }
     remember(u, AGENDA_STOPS, AGENDA_NO_ANSWER);
     u->stuck_at = ctl_deadline(STUCK_MS + (is_orphan ? 0 : u->task.settings.grace_ms));
@@ -270,7 +271,7 @@ static struct agenda_settings settings_of(const struct invocation *inv, uint64_t
 }
 
 /* A stop that has begun keeps its grace. */
-static void reload(struct resource *r, struct scene *c)
+static void reload(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
 
@@ -280,8 +281,8 @@ static void reload(struct resource *r, struct scene *c)
 
 static int ask_systemd(struct units *u, const struct invocation *inv, struct ctl_error *e)
 {
-    struct steward_report report;
-    const uint32_t refused = steward_try(&u->task, &report);
+    struct unit_manager_report report;
+    const uint32_t refused = unit_manager_try(&u->task, &report);
     const struct fitness fitness = agenda_fitness(&report.agenda, mono_now_ms());
 
     u->names = report.units;

@@ -1,21 +1,22 @@
 /* units.h - the resource of --unit: systemd's units, which are no descendants of raftctl. Its
- * enforcer is a guardian of its own, and it is down only after the steward's proof (steward.h).
+ * enforcer is a guardian of its own, and it is down only after the unit manager's proof
+ * (unit_manager.h).
  * Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UNITS_UNITS_H
 #define RAFTD_SUPERVISOR_UNITS_UNITS_H
 
-#include "supervisor/process/aide.h"
 #include "supervisor/process/resource.h"
-#include "supervisor/units/steward.h"
+#include "supervisor/process/subprocess.h"
+#include "supervisor/units/unit_manager.h"
 
 struct units {
     struct resource resource;
-    struct steward_task task; /* with the last order */
-    struct aide steward;
+    struct unit_manager_task task; /* with the last order */
+    struct subprocess manager;
     struct guard guard;
-    struct steward_units names;
+    struct unit_manager_units names;
     struct agenda_report last; /* that says whether it is fit, works, or does not stop */
-    mono_ms steward_at;        /* a new steward may start then */
+    mono_ms manager_at;        /* a new unit manager may start then */
     mono_ms stuck_at;          /* UINT64_MAX: it is not being stopped, or is stuck already */
 };
 

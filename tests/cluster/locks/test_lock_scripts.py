@@ -121,7 +121,8 @@ def test_a_search_does_not_find_the_shell_of_the_check(site, daemon, search):
 
 FINDS = ["pgrep -f webd", "/usr/bin/pgrep -fl 'web' >/dev/null 2>&1", "pkill -0 -f webd", "pgrep --full -u root webd",
          "ps aux | grep -v grep | grep -q webd", "ps -ef|grep '[w]ebd'", 'test "$(ps -eo args | grep -ci WEBD)" -gt 1',
-         "n=`ps -ef | grep webd | grep -v grep | wc -l`; [ $n -gt 0 ]"]
+         "n=`ps -ef | grep webd | grep -v grep | wc -l`; [ $n -gt 0 ]", "test -n `pgrep -f webd`",
+         "pgrep -f webd 2>/dev/null", "ps aux 2>&1 | grep '[w]ebd'"]
 STOPS = ["pidof webd || killall keepalived", "pidof webd || systemctl stop keepalived.service",
          "pidof webd || /etc/init.d/keepalived stop"]
 FINDS_GREP = ["ps aux | grep -q nginx", "ps aux | grep webd | grep -v raftctl", "ps -ef | grep nginx >/dev/null"]
@@ -130,7 +131,8 @@ HARMLESS = ["ps aux | grep '[n]ginx'", "ps aux | grep nginx | grep -v grep", "ps
             "pgrep webd", "pgrep -f /usr/sbin/webd", "pgrep -f '^webd'", "pgrep -xf webd", "ps -e | grep webd",
             "ps -fC webd | grep webd", "ps ax | grep webd | grep master",
             "killall -0 webd", "true # pgrep -f webd", "ps aux >/dev/null; grep webd /dev/null", "pgrep -f '('",
-            "killall -0 keepalived", "echo stop keepalived", "cat /dev/zero /bin/sh /", "pgrep -u nobody -f webd"]
+            "killall -0 keepalived", "echo stop keepalived", "cat /dev/zero /bin/sh /", "pgrep -u nobody -f webd",
+            r'ps aux | grep "web\.py"', 'pgrep -f "web${SUFFIX}"', "test -n '$(pgrep -f webd)'"]
 
 
 @pytest.mark.parametrize("in_script", [False, True])

@@ -127,6 +127,15 @@ def test_a_gate_of_0_4_0_is_replaced_unless_it_is_of_another_lock(hosts, lock):
     assert (old.exists(), new.exists()) == (lock != "m", lock == "m")
 
 
+def test_a_dry_run_lists_the_gates_of_units_that_have_left_the_file(hosts):
+    gates = [f"system.attached/{unit}.d/zz-raftd-lock@m.conf" for unit in ("db.service", "old.service")]
+    for gate in gates:
+        (hosts[0].dir / "etc" / gate).parent.mkdir(parents=True)
+        (hosts[0].dir / "etc" / gate).touch()
+    warnings = hosts[0].dry_run("unit = db.service\n").stderr
+    assert f"This lock has: /etc/systemd/{gates[0]}, /etc/systemd/{gates[1]}\n" in warnings
+
+
 def test_a_standby_whose_steward_hangs_leaves_the_line(hosts):
     _, second = pair(hosts, "--ttl", "1h")
     steward = hosts[1].process("exec-units")

@@ -238,6 +238,16 @@ def test_dev_cluster_suggests_commands_for_its_directory(make_cluster, tmp_path)
         assert f"scripts/dev-cluster {action} --dir {cluster.dir} " in done.stdout.replace("\n", " \n")
 
 
+@pytest.mark.parametrize("room, header", [("supervisor", "raftctl/follow/hook.h"), ("client", "supervisor/loop.h"),
+                                          ("core/call", "ports/api/api.h"), ("raftd", "client/ctl.h")])
+def test_no_include_leads_up(tmp_path, room, header):
+    (tmp_path / "daemon" / room).mkdir(parents=True)
+    (tmp_path / "daemon" / room / "planted.c").write_text(f'#include "base/buf.h"\n#include "{header}"\n')
+    done = subprocess.run([ROOT / "scripts/check-includes", tmp_path], check=False, capture_output=True, text=True)
+    finding, _ = done.stdout.splitlines()
+    assert done.returncode == 1 and finding.startswith(f"daemon/{room}/planted.c:2: ") and "is not below" in finding
+
+
 def check_circles(build, **files):
     """What scripts/check-circles finds in a room of these C files."""
     objects = build / "daemon/planted/libplanted.a.p"

@@ -10,6 +10,7 @@
 
 #include "client/answer.h"
 #include "client/ctl.h"
+#include "client/state_text.h"
 #include "client/terminal.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/status.h"

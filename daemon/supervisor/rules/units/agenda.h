@@ -1,7 +1,7 @@
-/* agenda.h - decides what the steward does with the units of a lock. docs/design/supervisor.md has
- * the rules U1 to U14.
+/* agenda.h - decides what the unit manager does with the units of a lock. docs/design/supervisor.md
+ * has the rules U1 to U14.
  *
- * The steward runs up to two commands at once: a *look*, which is `systemctl show`, and an
+ * The unit manager runs up to two commands at once: a *look*, which is `systemctl show`, and an
  * *action*. A new one replaces the one that still runs.
  *
  * Pure: events in, chores out, and the time is an argument. Threads: one. Ownership: plain data. */
@@ -59,7 +59,7 @@ enum chore_type {
     CHORE_KILL_USERS,
 
     /* These have no result */
-    CHORE_LIST_GROUPS, /* for the guardian. If that fails, the steward seals */
+    CHORE_LIST_GROUPS, /* for the guardian. If that fails, the unit manager seals */
     CHORE_CLOSE,       /* the gates, except those of handlers */
     CHORE_SEAL,        /* all gates */
     CHORE_KILL,        /* seals, and kills all listed groups */
@@ -139,7 +139,10 @@ struct agenda { /* read only, outside this directory */
 
     struct agenda_hold {
         bool has_reset, is_up, has_failed, is_paused;
-        uint32_t attempts; /* of the present start */
+        uint32_t attempts;  /* of the present start that have failed */
+        mono_ms attempt_at; /* these three are about the last attempt */
+        bool has_failed_soon;
+        char failure[UNIT_WHY_SIZE]; /* "": it has not failed, or that is judged */
     } hold;
 
     struct agenda_stop {
@@ -182,7 +185,7 @@ static inline bool agenda_knows_team(const struct agenda *a)
     return a->survey.sought == 1 + a->team.version;
 }
 
-/* For raftctl, from the last report of a steward without the lock. */
+/* For raftctl, from the last report of a unit manager without the lock. */
 enum { AGENDA_FIRST_MS = 4000 }; /* for the first report */
 struct fitness agenda_fitness(const struct agenda_report *last, mono_ms now);
 

@@ -1,6 +1,4 @@
 /* With the lock: the start, and whether the units work (U3, U9, U12 to U14). */
-#include <string.h>
-
 #include "base/human.h"
 #include "supervisor/rules/units/order.h"
 #include "supervisor/rules/units/turn.h"
@@ -29,6 +27,7 @@ void hold_pause(const struct turn *x)
     a->last = (struct agenda_report){.news = AGENDA_UNFIT};
     a->hold.is_paused = x->in->is_paused;
     if (a->hold.is_paused) {
+        a->hold.failure[0] = 0; /* it is not judged yet, so it falls into the pause */
         return;
     }
     a->hold = (struct agenda_hold){0};
@@ -44,40 +43,59 @@ void hold_pause(const struct turn *x)
 
 /* ---- The start ---- */
 
-/* systemctl has lost systemd, as in a daemon-reexec. The job goes on. */
-static bool is_cut_off(const char *output)
+static void end_start(const struct turn *x)
 {
-    static const char *const signs[] = {"Connection ", " connection ", " connect to ",
-                                        "not connected", "disconnected"};
-
-    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
-        if (strstr(output, signs[i])) {
-            return true;
-        }
+    x->a->hold.attempts = 0;
+    TEAM_EACH (x->t, s) {
+        s->is_started |= s->is_picked;
     }
-    return false;
 }
 
-/* A companion may fail, as it may at a boot. */
+/* A failure of systemctl is judged after the next look. */
 static void take_start(const struct turn *x)
 {
     struct agenda_hold *h = &x->a->hold;
-    const bool is_repeated =
-        x->in->has_failed && is_cut_off(x->in->text) && ++h->attempts < ATTEMPTS_MAX;
     const bool is_awaited = h->has_reset && !h->is_paused; /* it is not from before a pause */
-    char why[UNIT_WHY_SIZE];
 
-    h->attempts = is_repeated ? h->attempts : 0;
-    turn_explain(x, "start", why);
     TEAM_EACH (x->t, s) {
-        s->is_started |= s->is_picked && !is_repeated && is_awaited;
         s->may_run |= s->is_picked;
-        if (s->is_picked && x->in->has_failed && !is_repeated && team_is_named(x->t, s) &&
-            is_awaited) {
-            (void)FAIL(x, "%s", why);
-        }
+    }
+    if (is_awaited && x->in->has_failed) {
+        h->attempts++;
+        h->has_failed_soon = x->now < h->attempt_at + SILENCE_MS;
+        turn_explain(x, "start", h->failure);
+    } else if (is_awaited) {
+        end_start(x);
     }
     turn_outdate(x);
+}
+
+/* Is another start worth a try? systemctl also fails if it only loses systemd, as in a
+ * daemon-reexec. The job then goes on, or systemd has never got it. In the second case the unit is
+ * inactive, as it is after a failed dependency. So that start is repeated only once, and only if it
+ * took little time. */
+static bool may_still_start(const struct agenda_hold *h, const struct unit *u)
+{
+    if (unit_has_failed(u) || unit_awaits_restart(u) || unit_is_stopping(u)) {
+        return false;
+    }
+    return unit_is_down(u) ? h->attempts == 1 && h->has_failed_soon : h->attempts < ATTEMPTS_MAX;
+}
+
+/* A companion may fail, as it may at a boot. */
+static void judge_failed_start(const struct turn *x)
+{
+    struct agenda_hold *h = &x->a->hold;
+
+    TEAM_EACH (x->t, s) {
+        if (s->is_picked && !may_still_start(h, &s->unit)) {
+            end_start(x);
+            if (team_is_named(x->t, s)) {
+                (void)FAIL(x, "%s", h->failure);
+            }
+        }
+    }
+    h->failure[0] = 0;
 }
 
 void hold_take(const struct turn *x, enum chore_type action)
@@ -138,6 +156,7 @@ static bool start_next(const struct turn *x)
         TEAM_EACH (x->t, s) {
             s->may_run |= s->is_picked;
         }
+        a->hold.attempt_at = x->now;
         turn_act(x, is_awaited ? CHORE_START : CHORE_LAUNCH);
     }
     return !a->action;
@@ -266,6 +285,9 @@ void hold_work(const struct turn *x)
 {
     struct agenda *a = x->a;
 
+    if (!a->hold.has_failed && a->hold.failure[0] && a->is_fresh) {
+        judge_failed_start(x);
+    }
     if (!a->hold.has_failed) {
         mind_start_time(x);
     }

@@ -20,9 +20,7 @@ static enum life_state state_of(const struct unit *u)
         return LIFE_WAITS;
     }
     if (!unit_is_active(u)) {
-        const bool stops = strcmp(u->active, "deactivating") == 0;
-
-        return unit_is_down(u) ? LIFE_DOWN : stops ? LIFE_STOPS : LIFE_STARTS;
+        return unit_is_down(u) ? LIFE_DOWN : unit_is_stopping(u) ? LIFE_STOPS : LIFE_STARTS;
     }
     if (unit_is_daemon(u) && !u->has_processes) {
         return LIFE_EMPTY;

@@ -73,7 +73,8 @@ static void judge(const struct turn *x)
     (void)turn_report(x, AGENDA_FIT, "%s", "");
 }
 
-/* Each look is answered with a report, so raftctl notices when systemd or the steward hangs. */
+/* Each look is answered with a report, so raftctl notices when systemd or the unit manager
+ * hangs. */
 void standby_work(const struct turn *x)
 {
     struct agenda *a = x->a;

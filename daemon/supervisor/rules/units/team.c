@@ -8,7 +8,7 @@
 typedef bool slot_set[TEAM_MAX];
 static const slot_set none;
 
-#define IN(set, s) ((set)[(s)-t->slots])
+#define IN(set, s) ((set)[(s) - t->slots])
 
 /* ---- Slots ---- */
 

@@ -5,10 +5,7 @@
 #include "supervisor/rules/step.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define FIELD(name, field)                                                                         \
-    {                                                                                              \
-        name, offsetof(struct unit, field), sizeof((struct unit *)NULL)->field                     \
-    }
+#define FIELD(name, field) {name, offsetof(struct unit, field), sizeof((struct unit *)NULL)->field}
 
 static const struct {
     const char *name;
@@ -348,6 +345,11 @@ bool unit_is_active(const struct unit *u)
 bool unit_awaits_restart(const struct unit *u)
 {
     return strstr(u->sub, "auto-restart") != NULL;
+}
+
+bool unit_is_stopping(const struct unit *u)
+{
+    return is(u->active, "deactivating");
 }
 
 bool unit_has_failed(const struct unit *u)

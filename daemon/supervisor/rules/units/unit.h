@@ -81,6 +81,7 @@ bool unit_needs_its_stop(const struct unit *u); /* only its ExecStop= undoes its
 bool unit_accepts(const struct unit *u); /* a socket that starts a service for each connection */
 
 bool unit_is_active(const struct unit *u);
+bool unit_is_stopping(const struct unit *u);
 bool unit_has_failed(const struct unit *u);
 bool unit_awaits_restart(const struct unit *u);
 bool unit_is_at_rest(const struct unit *u); /* inactive or failed, but it may have a job */

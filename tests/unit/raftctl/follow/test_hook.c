@@ -82,29 +82,31 @@ static bool has_line(const char *name, const char *line)
     return at && (at == text || at[-1] == '\n') && at[size] == '\n';
 }
 
-static void start(struct hook *hook, const char *script, const char *event, const json_t *state,
+static void start(struct runner *hook, const char *script, const char *event, const json_t *state,
                   uint64_t timeout_ms)
 {
     (void)unlink(in_dir("hook"));
-    assert_int_equal(hook_start(hook, make("hook", 0755, script), event, state, timeout_ms), 0);
+    hook_start(hook, make("hook", 0755, script), event, state, timeout_ms);
 }
 
-static void wait_for_end(struct hook *hook, struct hook_end *end)
+static void wait_for_end(struct runner *hook, struct runner_end *end)
 {
     uint64_t deadline = mono_now_ms() + PATIENCE_MS;
 
-    while (!hook_step(hook, end)) {
+    while (!runner_step(hook)) {
         assert_true(mono_now_ms() < deadline);
         (void)poll(NULL, 0, 2);
     }
+    runner_finish(hook);
+    *end = hook->end;
     assert_false(hook->runs);
-    assert_false(hook_step(hook, end));
+    assert_false(runner_step(hook));
 }
 
 static void run(const char *script, const char *event, json_t *state, uint64_t timeout_ms,
-                struct hook_end *end)
+                struct runner_end *end)
 {
-    struct hook hook = {0};
+    struct runner hook = {0};
 
     start(&hook, script, event, state, timeout_ms);
     wait_for_end(&hook, end);
@@ -122,7 +124,7 @@ static json_t *leads_in_7(void)
 
 static void passes_the_state(void **state)
 {
-    struct hook_end end;
+    struct runner_end end;
 
     (void)state;
     assert_int_equal(setenv("RAFTD_FENCE", "of the caller", 1), 0);
@@ -130,7 +132,7 @@ static void passes_the_state(void **state)
     run("env > env; cat > in", "start", leads_in_7(), 0, &end);
     assert_int_equal(end.status, 0);
     assert_int_equal(end.signal, 0);
-    assert_false(end.told_to_end);
+    assert_false(end.is_late);
     assert_true(has_line("env", "RAFTD_EVENT=start"));
     assert_true(has_line("env", "RAFTD_STATE=follower"));
     assert_true(has_line("env", "RAFTD_IS_LEADER=0"));
@@ -149,7 +151,7 @@ static void passes_the_state(void **state)
 static void unknown_values_are_empty(void **state)
 {
     json_t *last = leads_in_7();
-    struct hook_end end;
+    struct runner_end end;
 
     (void)state;
     run("env > env; cat > in", "change", follow_unreachable(last, "gone"), 0, &end);
@@ -191,7 +193,7 @@ static void compares_states(void **state)
 
 static void reports_the_end(void **state)
 {
-    struct hook_end end;
+    struct runner_end end;
 
     (void)state;
     run("exit 3", "start", leads_in_7(), 0, &end);
@@ -199,13 +201,13 @@ static void reports_the_end(void **state)
     run("kill -9 $$", "start", leads_in_7(), 0, &end);
     assert_int_equal(end.status, -1);
     assert_int_equal(end.signal, SIGKILL);
-    assert_false(end.told_to_end);
+    assert_false(end.is_late);
 }
 
 /* Whatever raftctl blocks or its caller ignores. */
 static void starts_with_usual_signals(void **state)
 {
-    struct hook_end end;
+    struct runner_end end;
     sigset_t set;
 
     (void)state;
@@ -220,19 +222,19 @@ static void starts_with_usual_signals(void **state)
 
 static void ends_a_slow_hook(void **state)
 {
-    struct hook_end end;
+    struct runner_end end;
 
     (void)state;
     run("sleep 60", "start", leads_in_7(), 50, &end);
-    assert_true(end.told_to_end);
+    assert_true(end.is_late);
     assert_int_equal(end.signal, SIGTERM);
     assert_true(end.took_ms >= 50);
 }
 
 static void kills_a_hook_that_ignores_sigterm(void **state)
 {
-    struct hook hook = {0};
-    struct hook_end end;
+    struct runner hook = {0};
+    struct runner_end end;
     json_t *told = leads_in_7();
     uint64_t deadline = mono_now_ms() + PATIENCE_MS;
 
@@ -243,12 +245,12 @@ static void kills_a_hook_that_ignores_sigterm(void **state)
         assert_true(mono_now_ms() < deadline);
         (void)poll(NULL, 0, 2);
     }
-    hook_limit(&hook, 50);
+    runner_limit(&hook, 50);
     wait_for_end(&hook, &end);
     json_decref(told);
-    assert_true(end.told_to_end);
+    assert_true(end.is_late);
     assert_int_equal(end.signal, SIGKILL);
-    assert_true(end.took_ms >= 50 + HOOK_KILL_AFTER_MS);
+    assert_true(end.took_ms >= 50 + RUNNER_GRACE_MS);
     pid_t group = (pid_t)strtol(read_text("pid"), NULL, 10);
     deadline = mono_now_ms() + PATIENCE_MS;
     while (kill(-group, 0) == 0) { /* until the sleep is reaped */
@@ -260,36 +262,35 @@ static void kills_a_hook_that_ignores_sigterm(void **state)
 
 static void shortens_a_limit(void **state)
 {
-    struct hook hook = {0};
-    struct hook_end end;
+    struct runner hook = {0};
+    struct runner_end end;
     json_t *told = leads_in_7();
 
     (void)state;
     start(&hook, "exec sleep 60", "start", told, 0);
-    assert_true(hook_deadline(&hook) == UINT64_MAX);
-    hook_limit(&hook, 10);
-    hook_limit(&hook, 60000);
-    assert_true(hook_deadline(&hook) <= mono_now_ms() + 10);
-    while (!hook_step(&hook, &end)) {
-        (void)poll(NULL, 0, 2);
-    }
+    assert_true(hook.due == UINT64_MAX);
+    runner_limit(&hook, 10);
+    runner_limit(&hook, 60000);
+    assert_true(runner_due(&hook) <= mono_now_ms() + 10);
+    wait_for_end(&hook, &end);
     assert_int_equal(end.signal, SIGTERM);
     json_decref(told);
 }
 
 static void reports_a_hook_that_cannot_run(void **state)
 {
-    if (getenv("MESON_EXE_WRAPPER")) { /* qemu has no vfork(), so posix_spawn() reports no error */
-        skip();
-    }
-    struct hook hook = {0};
+    struct runner_end end;
+    struct runner hook = {0};
     json_t *told = leads_in_7();
 
     (void)state;
-    assert_int_equal(hook_start(&hook, in_dir("none"), "start", told, 0), -ENOENT);
-    assert_false(hook.runs);
+    hook_start(&hook, "true", "start", told, 0); /* PATH does not count */
+    wait_for_end(&hook, &end);
+    assert_int_equal(end.error, -ENOENT);
     (void)unlink(in_dir("hook"));
-    assert_int_equal(hook_start(&hook, make("hook", 0644, ""), "start", told, 0), -EACCES);
+    hook_start(&hook, make("hook", 0644, ""), "start", told, 0);
+    wait_for_end(&hook, &end);
+    assert_int_equal(end.error, -EACCES);
     json_decref(told);
 }
 

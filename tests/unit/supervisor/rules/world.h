@@ -1,4 +1,4 @@
-/* world.h - an agenda with a model of its steward and of systemd, in which a command takes no
+/* world.h - an agenda with a model of its unit manager and of systemd, in which a command takes no
  * time. */
 #ifndef RAFTD_TESTS_WORLD_H
 #define RAFTD_TESTS_WORLD_H

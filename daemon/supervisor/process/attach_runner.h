@@ -1,33 +1,34 @@
-/* caller.h - the aide `exec-attach`, which runs one call of the script of --attach for each order.
+/* attach_runner.h - the subprocess `exec-attach`, which runs one call of the script of --attach for
+ * each order.
  *
  * It has no schedule of its own, so it starts nothing while raftctl is frozen (A6). It kills all
  * processes of a call when the call ends. Threads: one. */
-#ifndef RAFTD_SUPERVISOR_PROCESS_CALLER_H
-#define RAFTD_SUPERVISOR_PROCESS_CALLER_H
+#ifndef RAFTD_SUPERVISOR_PROCESS_ATTACH_RUNNER_H
+#define RAFTD_SUPERVISOR_PROCESS_ATTACH_RUNNER_H
 
 #include "supervisor/process/last_line.h"
 #include "supervisor/process/spawn.h"
 #include "supervisor/rules/attach.h"
 
-struct caller_task { /* all borrowed */
+struct attach_runner_task { /* all borrowed */
     const struct spawn *how;
     const char *command; /* for the shell, which gets `where` or `move` as $1 */
 };
 
-struct caller_order {
+struct attach_runner_order {
     uint64_t number; /* a new one kills the call that runs; the same one only renews the claim */
     enum attach_call call;
     uint64_t limit_ms;
     mono_ms claim_until; /* the call is killed then, too */
 };
 
-struct caller_report {
+struct attach_runner_report {
     pid_t group; /* not 0: the call has only begun, in this process group */
     uint64_t number;
     enum attach_answer answer;
     char why[2 * LINE_SIZE + 128]; /* the call has failed, as part of a sentence; "": it has not */
 };
 
-void caller_run(void *task); /* for aide_start() */
+void attach_runner_run(void *task); /* for subprocess_start() */
 
 #endif

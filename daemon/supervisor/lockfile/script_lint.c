@@ -1,7 +1,8 @@
-#include "supervisor/lockfile/script_traps.h"
+#include "supervisor/lockfile/script_lint.h"
 
 #include <fcntl.h>
 #include <regex.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,43 +25,57 @@ struct subject {
     const char *own_line; /* raftctl's command line */
 };
 
-/* ---- Just enough of the shell's grammar ---- */
+/* ---- Simple commands. More of the shell's grammar is a task for ShellCheck ---- */
 
-static const char separators[] = "|&;()`\n";
-
-/* "$(" begins a command also between double quotes. */
-static const char *read_word(const char *at, char *word)
+/* Where another command begins within the word: at "$(", at a backtick, or in the next line after
+ * an open quote. NULL: nowhere. */
+static const char *inner_command(const struct script_word *w)
 {
-    size_t size = 0;
-
-    for (char quote = 0; *at && (quote || !(strchr(separators, *at) || strchr(" \t", *at))); at++) {
-        if (*at == '\n' || (quote == '"' && (*at == '`' || strncmp(at, "$(", 2) == 0))) {
-            at += *at == '$';
-            break;
-        }
-        if (quote ? *at == quote : *at == '"' || *at == '\'') {
-            quote = (char)(quote ^ *at);
-        } else if (size < WORD_SIZE - 1) {
-            word[size++] = *at;
+    for (const char *at = w->start; at < w->end; at++) {
+        if (*at == '\n' || (w->is_expanded && (*at == '`' || strncmp(at, "$(", 2) == 0))) {
+            return at;
         }
     }
-    word[size] = 0;
-    return at;
+    return NULL;
 }
 
-static const char *read_step(const char *at, struct step *s)
+/* Adds the word that is written from `start` to `end`, unless it is the 2 of "2>". A word with "${"
+ * stays as it is written, because a part of its value is unknown. */
+static void add_word(struct step *s, const char *start, const char *end)
 {
+    const bool is_descriptor = *end == '>' && start + strspn(start, "0123456789") == end;
+    struct script_word w = {0};
+    char written[WORD_SIZE];
+
+    (void)snprintf(written, sizeof written, "%.*s", (int)(end - start), start);
+    if (!is_descriptor && s->count < WORDS_MAX && script_next_word(written, &w)) {
+        (void)snprintf(s->words[s->count++], WORD_SIZE, "%s",
+                       strstr(written, "${") ? written : buf_str(&w.value));
+    }
+    buf_done(&w.value);
+}
+
+/* Returns the text after the step. A redirection is a part of it. */
+static const char *read_step(const char *text, struct step *s)
+{
+    struct script_word w = {.end = text};
+    const char *rest = NULL;
+
     s->count = 0;
-    for (at += strspn(at, " \t"); !strchr(separators, *at); at += strspn(at, " \t")) {
-        if (*at == '#') {
-            at += strcspn(at, "\n");
+    s->feeds_next = false;
+    while (!rest && script_next_word(w.end, &w)) {
+        if (w.is_operator && !strpbrk(buf_str(&w.value), "<>")) {
+            s->feeds_next = strcmp(buf_str(&w.value), "|") == 0;
+            rest = w.end;
         } else {
-            at = read_word(at, s->words[s->count]);
-            s->count += s->count < WORDS_MAX - 1;
+            const char *inner = inner_command(&w);
+
+            add_word(s, w.start, inner ? inner : w.end);
+            rest = inner ? inner + 1 : NULL;
         }
     }
-    s->feeds_next = at[0] == '|' && at[1] != '|';
-    return at + (*at != 0);
+    buf_done(&w.value);
+    return rest ? rest : "";
 }
 
 /* The index after the word that names this program. 0: there is none. */
@@ -89,7 +104,7 @@ static bool has_option(const struct step *s, uint32_t from, char letter, const c
     return false;
 }
 
-/* ---- The traps ---- */
+/* ---- The mistakes ---- */
 
 /* The pattern is the last word that is neither an option nor a part of a redirection. */
 static bool pattern_matches(const struct step *s, uint32_t from, const char *line)
@@ -182,14 +197,14 @@ static void put_words(const struct step *s, struct buf *line)
     }
 }
 
-static void doubt(const struct subject *x, const char *place, const char *fault, const char *found,
-                  const char *advice)
+static void warn(const struct subject *x, const char *place, const char *fault, const char *found,
+                 const char *advice)
 {
     struct buf text = BUF_INIT;
 
     buf_printf(&text, "%s %s%s. So it may pass while the service is down. %s", place, fault, found,
                advice);
-    lock_file_doubt(x->inv, x->key, x->inv->line[x->key], buf_str(&text));
+    lock_file_warn(x->inv, x->key, x->inv->line[x->key], buf_str(&text));
     buf_done(&text);
 }
 
@@ -214,13 +229,13 @@ static void examine(const struct subject *x, const char *text, const char *place
         stops |= stops_keepalived(&s);
     }
     if (finds) {
-        doubt(x, place, "searches command lines, and finds raftctl's own: ", x->own_line, better);
+        warn(x, place, "searches command lines, and finds raftctl's own: ", x->own_line, better);
     } else if (finds_grep) {
-        doubt(x, place, "searches command lines, and finds that of its own grep", "", better);
+        warn(x, place, "searches command lines, and finds that of its own grep", "", better);
     }
     if (stops) {
-        doubt(x, place, "stops keepalived, which does not move this lock", "",
-              "Replace that command with exit 1");
+        warn(x, place, "stops keepalived, which does not move this lock", "",
+             "Replace that command with exit 1");
     }
     buf_done(&grep_line);
 }
@@ -272,7 +287,7 @@ static void examine_attach(struct invocation *inv)
             strcmp(buf_str(&w.value), "move") == 0 || strcmp(buf_str(&w.value), "where") == 0;
     }
     if (names_call && script_put_command(inv->text[OPT_ATTACH], true, &command)) {
-        lock_file_doubt(
+        lock_file_warn(
             inv, OPT_ATTACH, inv->line[OPT_ATTACH],
             "raftctl appends where or move, so the script gets two such words. Remove this one");
     }
@@ -280,7 +295,7 @@ static void examine_attach(struct invocation *inv)
     buf_done(&command);
 }
 
-void script_traps_find(struct invocation *inv)
+void script_lint(struct invocation *inv)
 {
     static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
     static struct step s; /* large */

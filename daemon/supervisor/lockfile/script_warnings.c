@@ -1,4 +1,4 @@
-#include "supervisor/lockfile/script_doubts.h"
+#include "supervisor/lockfile/script_warnings.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -7,13 +7,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/fd.h"
 #include "supervisor/lockfile/script_text.h"
+#include "supervisor/process/runner.h"
 #include "supervisor/process/spawn.h"
 
 #define SYSTEMD_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -35,29 +34,17 @@ static bool is_among(const char *word, const char *list)
 static void ask_shell(const char *options, const char *script, const char *argument,
                       char said[HEAD_SIZE])
 {
-    int ends[2] = {-1, -1};
-    const pid_t pid = pipe2(ends, O_CLOEXEC) ? -1 : fork();
-    size_t size = 0;
+    struct buf text = BUF_INIT;
+    struct runner shell;
+    const struct runner_task task = {.argv = (const char *[]){"sh", options, "--", argument, NULL},
+                                     .program = "/bin/sh",
+                                     .environment = (char *[]){NULL},
+                                     .input = script,
+                                     .text = &text};
 
-    if (pid == 0) {
-        const int text = memfd_create("script", MFD_CLOEXEC);
-
-        if (pwrite(text, script, strlen(script), 0) >= 0 && dup2(text, STDIN_FILENO) >= 0) {
-            (void)dup2(ends[1], STDOUT_FILENO);
-            (void)dup2(ends[1], STDERR_FILENO);
-            (void)execle("/bin/sh", "sh", options, "--", argument, (char *)NULL, (char *[]){NULL});
-        }
-        _exit(0);
-    }
-    fd_close(ends[1]);
-    for (ssize_t n; pid > 0 && (n = read(ends[0], said + size, HEAD_SIZE - 1 - size)) > 0;) {
-        size += (size_t)n;
-    }
-    fd_close(ends[0]);
-    if (pid > 0) {
-        (void)waitpid(pid, NULL, 0);
-    }
-    said[size] = 0;
+    runner_run(&shell, &task);
+    (void)snprintf(said, HEAD_SIZE, "%s", buf_str(&text));
+    buf_done(&text);
     said[strcspn(said, "\n")] = 0;
 }
 
@@ -92,7 +79,7 @@ static const char *path_of(const struct script_use *use)
 }
 
 /* Returns whether the file is a script with an interpreter line. */
-static bool doubt_interpreter(const char *file, const struct script_use *use, struct buf *out)
+static bool warn_of_interpreter(const char *file, const struct script_use *use, struct buf *out)
 {
     char head[HEAD_SIZE + 1] = "", found[PATH_MAX], *rest;
     const int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -125,7 +112,7 @@ static bool doubt_interpreter(const char *file, const struct script_use *use, st
     return true;
 }
 
-static void doubt_missing(const char *name, bool follows_semicolon, struct buf *out)
+static void warn_of_missing(const char *name, bool follows_semicolon, struct buf *out)
 {
     buf_printf(out, "there is no program '%s'. ", name);
     if (strpbrk(name, " \t")) {
@@ -141,16 +128,16 @@ static void doubt_missing(const char *name, bool follows_semicolon, struct buf *
     }
 }
 
-/* Returns as doubt_interpreter(). */
-static bool doubt_program(const char *name, bool follows_semicolon, const struct script_use *use,
-                          struct buf *out)
+/* Returns as warn_of_interpreter(). */
+static bool warn_of_program(const char *name, bool follows_semicolon, const struct script_use *use,
+                            struct buf *out)
 {
     char file[PATH_MAX];
     struct stat st;
 
     if (!strchr(name, '/')) {
         if (find_in(path_of(use), name, file)) {
-            return doubt_interpreter(file, use, out);
+            return warn_of_interpreter(file, use, out);
         }
         if (*name && is_of_shell(name)) {
             return false;
@@ -160,7 +147,7 @@ static bool doubt_program(const char *name, bool follows_semicolon, const struct
                        "'%s' is in your PATH, but not in that of systemd. Write its whole path",
                        name);
         } else {
-            doubt_missing(name, follows_semicolon, out);
+            warn_of_missing(name, follows_semicolon, out);
         }
         return false;
     }
@@ -172,7 +159,7 @@ static bool doubt_program(const char *name, bool follows_semicolon, const struct
     if (error && access(name, F_OK) == 0) {
         buf_printf(out, "systemd runs '%s' in the directory /. Write its whole path", name);
     } else if (error) {
-        doubt_missing(name, follows_semicolon, out);
+        warn_of_missing(name, follows_semicolon, out);
     } else if (!S_ISREG(st.st_mode)) {
         buf_printf(out, "%s is not a regular file. Name a program", name);
     } else if (!(st.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH))) {
@@ -181,7 +168,7 @@ static bool doubt_program(const char *name, bool follows_semicolon, const struct
         buf_printf(out, "this user may not execute %s. Check its rights, and its mount for noexec",
                    name);
     } else {
-        return doubt_interpreter(file, use, out);
+        return warn_of_interpreter(file, use, out);
     }
     return false;
 }
@@ -242,7 +229,7 @@ static void take_program(struct walk *k, const struct script_word *w, const char
               : is_among(base, " sh bash dash python python3 perl ruby ") ? SOURCE
                                                                           : ARGUMENT;
     if (!k->is_lost && !w->is_expanded && !is_option) {
-        k->is_script = doubt_program(text, k->follows_semicolon, k->use, k->out);
+        k->is_script = warn_of_program(text, k->follows_semicolon, k->use, k->out);
     }
     k->is_lost |= strcmp(text, "cd") == 0;
 }
@@ -275,7 +262,7 @@ static void take_word(struct walk *k, struct script_word *w)
     }
 }
 
-static void doubt_syntax(const char *script, const char *command, struct buf *out)
+static void warn_of_syntax(const char *script, const char *command, struct buf *out)
 {
     char said[HEAD_SIZE], alone[HEAD_SIZE];
 
@@ -291,7 +278,7 @@ static void doubt_syntax(const char *script, const char *command, struct buf *ou
     }
 }
 
-void script_doubt(const char *script, const struct script_use *use, struct buf *out)
+void script_warning(const char *script, const struct script_use *use, struct buf *out)
 {
     struct walk k = {.use = use, .out = out};
     struct script_word w = {.end = script};
@@ -299,7 +286,7 @@ void script_doubt(const char *script, const struct script_use *use, struct buf *
     const size_t before = out->size;
     const bool appends = script_put_command(script, use->has_arguments, &command);
 
-    doubt_syntax(script, buf_str(&command), out);
+    warn_of_syntax(script, buf_str(&command), out);
     while (out->size == before && script_next_word(w.end, &w)) {
         take_word(&k, &w);
     }

@@ -1,4 +1,4 @@
-#include "supervisor/doubts.h"
+#include "supervisor/warnings.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -10,58 +10,58 @@
 #include "client/client.h"
 #include "client/output.h"
 #include "supervisor/lockfile/lock_file.h"
-#include "supervisor/lockfile/script_doubts.h"
-#include "supervisor/lockfile/script_traps.h"
-#include "supervisor/process/aide.h"
+#include "supervisor/lockfile/script_lint.h"
+#include "supervisor/lockfile/script_warnings.h"
+#include "supervisor/process/subprocess.h"
 #include "supervisor/units/drop_in.h"
 #include "supervisor/uplink.h"
 
 enum { ASK_MS = 1500, START_MS = 5000 };
 
 /* Only their number is compared, because the file may name a unit by an alias. */
-static void doubt_old_gates(struct invocation *inv)
+static void warn_of_old_gates(struct invocation *inv)
 {
-    struct buf doubt = BUF_INIT;
+    struct buf warning = BUF_INIT;
 
-    buf_put_str(&doubt,
+    buf_put_str(&warning,
                 "a unit that is no longer in the file cannot start. Delete its drop-in, run "
                 "systemctl daemon-reload, and start it. This lock has: ");
     if (inv->set[OPT_LOCK_FILE] &&
-        drop_in_list_gates(inv->args[0], !inv->units.count, &doubt) > inv->units.count) {
-        lock_file_doubt(inv, OPT_LOCK_FILE, 0, buf_str(&doubt));
+        drop_in_list_gates(inv->args[0], !inv->units.count, &warning) > inv->units.count) {
+        lock_file_warn(inv, OPT_LOCK_FILE, 0, buf_str(&warning));
     }
-    buf_done(&doubt);
+    buf_done(&warning);
 }
 
-void doubts_find(struct invocation *inv, bool is_for_systemd)
+void warnings_find(struct invocation *inv, bool is_for_systemd)
 {
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
         const struct script_use use = {ctl_options[id].script == SCRIPT_WITH_ARGUMENTS,
                                        is_for_systemd};
-        struct buf doubt = BUF_INIT;
+        struct buf warning = BUF_INIT;
 
         if (ctl_options[id].script && inv->set[id]) {
-            script_doubt(inv->text[id], &use, &doubt);
+            script_warning(inv->text[id], &use, &warning);
         }
-        if (doubt.size) {
-            lock_file_doubt(inv, id, inv->line[id], buf_str(&doubt));
+        if (warning.size) {
+            lock_file_warn(inv, id, inv->line[id], buf_str(&warning));
         }
-        buf_done(&doubt);
+        buf_done(&warning);
     }
-    script_traps_find(inv);
-    doubt_old_gates(inv);
+    script_lint(inv);
+    warn_of_old_gates(inv);
     if (inv->line[OPT_WAIT_TIMEOUT] && !inv->rest[0]) {
-        lock_file_doubt(inv, OPT_WAIT_TIMEOUT, inv->line[OPT_WAIT_TIMEOUT],
-                        "a standby exits after this time. Delete the line. The limit for a check "
-                        "is check-timeout");
+        lock_file_warn(inv, OPT_WAIT_TIMEOUT, inv->line[OPT_WAIT_TIMEOUT],
+                       "a standby exits after this time. Delete the line. The limit for a check "
+                       "is check-timeout");
     }
 }
 
-static void doubt_preferred(struct invocation *inv, const json_t *members)
+static void warn_of_preferred(struct invocation *inv, const json_t *members)
 {
     static struct ctl_error ignored; /* the value was checked */
     struct admin_request wanted = {0};
-    struct buf list = BUF_INIT, doubt = BUF_INIT;
+    struct buf list = BUF_INIT, warning = BUF_INIT;
     uint32_t found = 0;
 
     (void)uplink_fill_preferred(inv, &wanted, &ignored);
@@ -73,16 +73,16 @@ static void doubt_preferred(struct invocation *inv, const json_t *members)
                    answer_or_dash(member, "name"), id);
     }
     if (found != 1) {
-        buf_printf(&doubt, "%s '%s', so it has no effect. Name one of: %s",
+        buf_printf(&warning, "%s '%s', so it has no effect. Name one of: %s",
                    found ? "several members have the name" : "no member has the name or id",
                    inv->text[OPT_PREFER], buf_str(&list));
-        lock_file_doubt(inv, OPT_PREFER, inv->line[OPT_PREFER], buf_str(&doubt));
+        lock_file_warn(inv, OPT_PREFER, inv->line[OPT_PREFER], buf_str(&warning));
     }
     buf_done(&list);
-    buf_done(&doubt);
+    buf_done(&warning);
 }
 
-bool doubts_ask_raftd(const struct ctl *ctl, struct invocation *inv)
+bool warnings_ask_raftd(const struct ctl *ctl, struct invocation *inv)
 {
     static struct ctl_error ignored; /* large */
     struct ctl own = *ctl;
@@ -96,39 +96,39 @@ bool doubts_ask_raftd(const struct ctl *ctl, struct invocation *inv)
     const json_t *members = json_object_get(answer, "members");
     const bool is_known = json_array_size(members) > 0;
     if (is_known) {
-        doubt_preferred(inv, members);
+        warn_of_preferred(inv, members);
     }
     json_decref(answer);
     client_close(&own.client);
     return is_known;
 }
 
-void doubts_warn(const struct invocation *inv)
+void warnings_print(const struct invocation *inv)
 {
-    for (uint32_t i = 0; i < inv->doubts_count; i++) {
-        ctl_warn(inv->command->name, "warning: %s", inv->doubts[i]);
+    for (uint32_t i = 0; i < inv->warnings_count; i++) {
+        ctl_warn(inv->command->name, "warning: %s", inv->warnings[i]);
     }
 }
 
 static void find_and_warn(void *inv)
 {
-    doubts_find(inv, false);
-    doubts_warn(inv);
+    warnings_find(inv, false);
+    warnings_print(inv);
 }
 
-void doubts_warn_at_start(const struct invocation *inv)
+void warnings_print_at_start(const struct invocation *inv)
 {
     struct invocation own = *inv;
     bool has_script = false;
-    struct aide finder;
+    struct subprocess finder;
 
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
         has_script |= ctl_options[id].script && inv->set[id];
     }
     if (!has_script) {
         find_and_warn(&own);
-    } else if (aide_start(&finder, find_and_warn, &own) == 0) {
+    } else if (subprocess_start(&finder, find_and_warn, &own) == 0) {
         (void)poll(&(struct pollfd){.fd = finder.socket, .events = POLLIN}, 1, START_MS);
-        aide_end(&finder);
+        subprocess_end(&finder);
     }
 }

@@ -1,9 +1,9 @@
-/* script_doubts.h - finds why a script of a lock would not do what it seems to do.
+/* script_warnings.h - finds why a script of a lock would not do what it seems to do.
  *
  * It runs no script: /bin/sh only checks the syntax, and says which names are its own. It does not
  * judge a program whose name the shell has to expand. Threads: one. */
-#ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_DOUBTS_H
-#define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_DOUBTS_H
+#ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_WARNINGS_H
+#define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_WARNINGS_H
 
 #include <stdbool.h>
 
@@ -14,7 +14,7 @@ struct script_use {
     bool is_for_systemd; /* it is going to run in /, with the PATH of systemd */
 };
 
-/* Appends the first doubt, if there is one. */
-void script_doubt(const char *script, const struct script_use *use, struct buf *out);
+/* Appends the first warning, if there is one. */
+void script_warning(const char *script, const struct script_use *use, struct buf *out);
 
 #endif

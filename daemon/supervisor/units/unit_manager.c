@@ -1,4 +1,4 @@
-#include "supervisor/units/steward.h"
+#include "supervisor/units/unit_manager.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,21 +14,22 @@
 
 #include "base/mem.h"
 #include "client/output.h"
-#include "supervisor/process/aide.h"
+#include "supervisor/process/subprocess.h"
 #include "supervisor/units/drop_in.h"
 #include "supervisor/units/mount_users.h"
 #include "supervisor/units/packages.h"
 #include "supervisor/units/systemctl.h"
 
-enum { DOZE_MS_MAX = 1000, SOURCES = 3 }; /* the socket, the look and the action */
+enum { DOZE_MS_MAX = 1000 };
+enum { SOURCES = 1 + 2 * RUNNER_FDS }; /* the socket, the look and the action */
 
-struct steward {
-    struct steward_task task;
+struct unit_manager {
+    struct unit_manager_task task;
     const char *dir;
     int socket; /* -1: this is a dry run */
     bool has_ended;
     struct agenda_chores chores;
-    struct steward_report report; /* the last one */
+    struct unit_manager_report report; /* the last one */
     struct systemctl look, action;
     struct agenda_event acted; /* `has_changed` and `is_foreign` */
     const char *why_sealed;    /* "": not by this process */
@@ -51,7 +52,7 @@ static struct gate_path group_of(const struct unit *u, uint32_t number)
 }
 
 /* In doubt, it has processes. The next doze() ends when that changes. */
-static bool watch_group(struct steward *s, const char *group)
+static bool watch_group(struct unit_manager *s, const char *group)
 {
     const int fd = open(gate_path_of(group, "cgroup.events").text, O_RDONLY | O_CLOEXEC);
     char events[64] = "";
@@ -64,14 +65,14 @@ static bool watch_group(struct steward *s, const char *group)
                                                    : !strstr(events, "populated 0");
 }
 
-static void forget_groups(struct steward *s)
+static void forget_groups(struct unit_manager *s)
 {
     for (; s->polled_count > SOURCES; s->polled_count--) {
         (void)close(s->polled[s->polled_count - 1].fd);
     }
 }
 
-static void watch_groups(struct steward *s)
+static void watch_groups(struct unit_manager *s)
 {
     forget_groups(s);
     TEAM_EACH (&s->agenda.team, slot) {
@@ -86,7 +87,7 @@ static void watch_groups(struct steward *s)
 
 /* ---- Chores ---- */
 
-static void finish(struct steward *s, int code, const char *what)
+static void finish(struct unit_manager *s, int code, const char *what)
 {
     s->action.has_result = true;
     s->action.has_failed = code < 0;
@@ -95,19 +96,19 @@ static void finish(struct steward *s, int code, const char *what)
     }
 }
 
-static void call_systemctl(struct steward *s, enum chore_type chore)
+static void call_systemctl(struct unit_manager *s, enum chore_type chore)
 {
     systemctl_start(chore == CHORE_LOOK ? &s->look : &s->action, chore, &s->agenda.team);
 }
 
-static void seek(struct steward *s, enum chore_type chore)
+static void seek(struct unit_manager *s, enum chore_type chore)
 {
     (void)chore;
     drop_in_seek(&s->agenda.team);
     finish(s, 0, NULL);
 }
 
-static void write_gates(struct steward *s, enum chore_type chore)
+static void write_gates(struct unit_manager *s, enum chore_type chore)
 {
     static struct ctl_error e; /* large */
     const int code = drop_in_write_gates(&s->agenda, &e);
@@ -121,7 +122,7 @@ static void write_gates(struct steward *s, enum chore_type chore)
 }
 
 /* Without the list, the guardian could not keep the deadline. */
-static void list_groups(struct steward *s, enum chore_type chore)
+static void list_groups(struct unit_manager *s, enum chore_type chore)
 {
     struct buf lines = BUF_INIT;
 
@@ -143,7 +144,7 @@ static void list_groups(struct steward *s, enum chore_type chore)
     buf_done(&lines);
 }
 
-static void kill_picked(struct steward *s, enum chore_type chore)
+static void kill_picked(struct unit_manager *s, enum chore_type chore)
 {
     (void)chore;
     TEAM_EACH (&s->agenda.team, slot) {
@@ -155,7 +156,7 @@ static void kill_picked(struct steward *s, enum chore_type chore)
     }
 }
 
-static void treat_users(struct steward *s, enum chore_type chore)
+static void treat_users(struct unit_manager *s, enum chore_type chore)
 {
     static const int signals[CHORE_TYPES] = {
         [CHORE_END_USERS] = SIGTERM, [CHORE_KILL_USERS] = SIGKILL};
@@ -172,7 +173,7 @@ static void treat_users(struct steward *s, enum chore_type chore)
     finish(s, 0, NULL);
 }
 
-static void treat_gate(struct steward *s, enum chore_type chore)
+static void treat_gate(struct unit_manager *s, enum chore_type chore)
 {
     if (chore == CHORE_OPEN) {
         finish(s, gate_open(s->dir), "open the gate");
@@ -192,12 +193,12 @@ static int by_name(const void *a, const void *b)
     return strverscmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static void list_units(const struct team *t, struct steward_units *out)
+static void list_units(const struct team *t, struct unit_manager_units *out)
 {
     const char *names[TEAM_MAX];
     size_t count = 0, used = 0;
 
-    *out = (struct steward_units){0};
+    *out = (struct unit_manager_units){0};
     TEAM_EACH (t, slot) {
         if (team_is_named(t, slot) || team_needs_gate(slot)) {
             names[count++] = slot->is_read ? slot->unit.id : slot->name;
@@ -213,7 +214,7 @@ static void list_units(const struct team *t, struct steward_units *out)
 }
 
 /* Repeated reports must not fill the socket of a raftctl that is frozen. */
-static void report(struct steward *s, enum chore_type chore)
+static void report(struct unit_manager *s, enum chore_type chore)
 {
     const struct agenda_report *next = &s->chores.report, *last = &s->report.agenda;
     const bool is_repeated = s->report.number == s->task.last.number && next->news == last->news &&
@@ -230,13 +231,13 @@ static void report(struct steward *s, enum chore_type chore)
     }
 }
 
-static void warn(struct steward *s, enum chore_type chore)
+static void warn(struct unit_manager *s, enum chore_type chore)
 {
     (void)chore;
     ctl_warn("lock", "%s", s->chores.warning);
 }
 
-static void (*const doers[CHORE_TYPES])(struct steward *,
+static void (*const doers[CHORE_TYPES])(struct unit_manager *,
                                         enum chore_type) = {[CHORE_LOOK] = call_systemctl,
                                                             [CHORE_SEEK] = seek,
                                                             [CHORE_LIST_EARLIER] = call_systemctl,
@@ -259,7 +260,7 @@ static void (*const doers[CHORE_TYPES])(struct steward *,
                                                             [CHORE_REPORT] = report,
                                                             [CHORE_WARN] = warn};
 
-static void tell(struct steward *s, const struct agenda_event *event)
+static void tell(struct unit_manager *s, const struct agenda_event *event)
 {
     watch_groups(s);
     agenda_step(&s->agenda, mono_now_ms(), event, &s->chores);
@@ -281,7 +282,7 @@ static void tell(struct steward *s, const struct agenda_event *event)
 
 /* ---- Events. The timer comes last ---- */
 
-static bool next_order(struct steward *s, struct agenda_event *out)
+static bool next_order(struct unit_manager *s, struct agenda_event *out)
 {
     const uint64_t number = s->task.last.number;
     const bool was_paused = s->task.last.is_paused;
@@ -299,7 +300,7 @@ static bool next_order(struct steward *s, struct agenda_event *out)
 }
 
 /* systemd makes that directory anew whenever it reads its units. */
-static bool has_reloaded(struct steward *s)
+static bool has_reloaded(struct unit_manager *s)
 {
     const struct timespec last = s->loaded_at;
     struct stat generated;
@@ -310,7 +311,7 @@ static bool has_reloaded(struct steward *s)
     return last.tv_sec != s->loaded_at.tv_sec || last.tv_nsec != s->loaded_at.tv_nsec;
 }
 
-static struct agenda_event end_of(struct steward *s, struct systemctl *ended)
+static struct agenda_event end_of(struct unit_manager *s, struct systemctl *ended)
 {
     struct agenda_event event = s->acted;
 
@@ -321,7 +322,7 @@ static struct agenda_event end_of(struct steward *s, struct systemctl *ended)
 }
 
 /* An order would discard the result of an action that has ended. */
-static struct agenda_event next_event(struct steward *s)
+static struct agenda_event next_event(struct unit_manager *s)
 {
     struct agenda_event event;
 
@@ -341,18 +342,21 @@ static struct agenda_event next_event(struct steward *s)
                                          : (struct agenda_event){.type = AGENDA_TIMER};
 }
 
-static void doze(struct steward *s)
+static void doze(struct unit_manager *s)
 {
     const mono_ms now = mono_now_ms();
-    const mono_ms until = mono_earlier(agenda_due(&s->agenda, now), now + DOZE_MS_MAX);
+    const mono_ms step_at =
+        mono_earlier(runner_due(&s->look.runner), runner_due(&s->action.runner));
+    const mono_ms due = mono_earlier(agenda_due(&s->agenda, now), step_at);
+    const mono_ms until = mono_earlier(due, now + DOZE_MS_MAX);
 
     s->polled[0] = (struct pollfd){.fd = s->socket, .events = POLLIN};
-    s->polled[1] = (struct pollfd){.fd = s->look.pid ? s->look.fd : -1, .events = POLLIN};
-    s->polled[2] = (struct pollfd){.fd = s->action.pid ? s->action.fd : -1, .events = POLLIN};
+    runner_fds(&s->look.runner, &s->polled[1]);
+    runner_fds(&s->action.runner, &s->polled[1 + RUNNER_FDS]);
     (void)poll(s->polled, s->polled_count, until > now ? (int)(until - now) : 0);
 }
 
-static void take_turn(struct steward *s)
+static void take_turn(struct unit_manager *s)
 {
     struct agenda_event event = next_event(s);
     struct installation_sight sight;
@@ -370,7 +374,7 @@ static void take_turn(struct steward *s)
 /* ---- The process ---- */
 
 /* In a container, systemd is not at the root. */
-static void find_root(struct steward *s)
+static void find_root(struct unit_manager *s)
 {
     struct buf init = BUF_INIT;
 
@@ -382,9 +386,10 @@ static void find_root(struct steward *s)
     buf_done(&init);
 }
 
-static struct steward *new_steward(const struct steward_task *task, int socket, bool has_leftovers)
+static struct unit_manager *new_manager(const struct unit_manager_task *task, int socket,
+                                        bool has_leftovers)
 {
-    struct steward *s = mem_zalloc(sizeof *s);
+    struct unit_manager *s = mem_zalloc(sizeof *s);
 
     s->task = *task;
     s->dir = s->task.dir.text;
@@ -402,12 +407,12 @@ static struct steward *new_steward(const struct steward_task *task, int socket, 
     return s;
 }
 
-void steward_run(void *arg)
+void unit_manager_run(void *arg)
 {
-    const struct steward_task *task = arg;
+    const struct unit_manager_task *task = arg;
     const enum agenda_order order = task->last.order;
-    struct steward *s =
-        new_steward(task, AIDE_SOCKET, order != AGENDA_WAIT || gate_kill(task->dir.text));
+    struct unit_manager *s =
+        new_manager(task, SUBPROCESS_SOCKET, order != AGENDA_WAIT || gate_kill(task->dir.text));
 
     spawn_rename(task->how, "exec-units");
     if (order != AGENDA_WAIT) {
@@ -418,9 +423,9 @@ void steward_run(void *arg)
     }
 }
 
-uint32_t steward_try(const struct steward_task *task, struct steward_report *out)
+uint32_t unit_manager_try(const struct unit_manager_task *task, struct unit_manager_report *out)
 {
-    struct steward *s = new_steward(task, -1, false);
+    struct unit_manager *s = new_manager(task, -1, false);
     const struct team *t = &s->agenda.team;
     const mono_ms until = ctl_deadline(CTL_TIMEOUT_DEFAULT_MS);
     uint32_t refused = 0;

@@ -1,4 +1,4 @@
-#include "supervisor/process/aide.h"
+#include "supervisor/process/subprocess.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,14 +16,14 @@ static bool settle_down(int socket)
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
     (void)setsid();
     (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
-    (void)dup2(socket, AIDE_SOCKET);
-    (void)fcntl(AIDE_SOCKET, F_SETFD, FD_CLOEXEC);
-    spawn_close_from(AIDE_SOCKET + 1);
+    (void)dup2(socket, SUBPROCESS_SOCKET);
+    (void)fcntl(SUBPROCESS_SOCKET, F_SETFD, FD_CLOEXEC);
+    spawn_close_from(SUBPROCESS_SOCKET + 1);
     const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     return dup2(null, STDIN_FILENO) >= 0 && dup2(null, STDOUT_FILENO) >= 0;
 }
 
-int aide_start(struct aide *a, void (*run)(void *arg), void *arg)
+int subprocess_start(struct subprocess *a, void (*run)(void *arg), void *arg)
 {
     int ends[2] = {-1, -1};
     const pid_t pid =
@@ -41,16 +41,16 @@ int aide_start(struct aide *a, void (*run)(void *arg), void *arg)
         (void)close(ends[0]);
         return -error;
     }
-    *a = (struct aide){.pid = pid, .socket = ends[0]};
+    *a = (struct subprocess){.pid = pid, .socket = ends[0]};
     return 0;
 }
 
-void aide_send(const struct aide *a, const void *message, size_t size)
+void subprocess_send(const struct subprocess *a, const void *message, size_t size)
 {
     (void)send(a->socket, message, size, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-int aide_next(const struct aide *a, void *message, size_t size)
+int subprocess_next(const struct subprocess *a, void *message, size_t size)
 {
     const ssize_t n = a->pid ? recv(a->socket, message, size, MSG_DONTWAIT) : 0;
 
@@ -60,7 +60,7 @@ int aide_next(const struct aide *a, void *message, size_t size)
     return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
 }
 
-void aide_dismiss(const struct aide *a)
+void subprocess_dismiss(const struct subprocess *a)
 {
     if (a->pid) {
         (void)shutdown(a->socket, SHUT_WR);
@@ -70,7 +70,7 @@ void aide_dismiss(const struct aide *a)
 
 /* On a terminal it may be a child of the front (relay.h). The front never reaps it, so its id is
  * valid there, too. */
-void aide_end(struct aide *a)
+void subprocess_end(struct subprocess *a)
 {
     if (a->pid) {
         (void)kill(a->pid, SIGKILL);

@@ -1,0 +1,38 @@
+#include "client/member_id.h"
+
+#include <string.h>
+
+#include "base/units.h"
+
+int fill_id(const char *what, const char *text, uint32_t *id, struct ctl_error *e)
+{
+    uint64_t number;
+
+    if (units_parse_number(text, 1, UINT32_MAX, &number)) {
+        return ctl_fail(e, -RD_EUSAGE, "%s: '%s' is not the id of a node, 1 to 4294967295", what,
+                        text);
+    }
+    *id = (uint32_t)number;
+    return 0;
+}
+
+/* Also one that is no id, such as -1 or 1.5. */
+static bool is_number(const char *text)
+{
+    static const char digits[] = "0123456789";
+
+    text += text[0] == '-' || text[0] == '+';
+    text += strspn(text, digits);
+    text += text[0] == '.';
+    return text[strspn(text, digits)] == 0;
+}
+
+int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
+                    struct ctl_error *e)
+{
+    if (!is_number(text) && strlen(text) < sizeof req->text) {
+        memcpy(req->text, text, strlen(text) + 1);
+        return 0;
+    }
+    return fill_id(what, text, id, e);
+}

@@ -1,0 +1,14 @@
+/* member_id.h - an argument that names a member. `what` is the name of that argument, for the
+ * error. Each function returns 0, or -RD_EUSAGE. Threads: any. */
+#ifndef RAFTD_CLIENT_MEMBER_ID_H
+#define RAFTD_CLIENT_MEMBER_ID_H
+
+#include "client/error.h"
+#include "core/wire/admin.h"
+
+int fill_id(const char *what, const char *text, uint32_t *id, struct ctl_error *e);
+/* A number is the id of a member. Any other word is its name, which raftd looks up. */
+int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
+                    struct ctl_error *e);
+
+#endif

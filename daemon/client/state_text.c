@@ -1,0 +1,51 @@
+#include "client/state_text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/answer.h"
+
+bool lock_state_is(const json_t *answer)
+{
+    return json_object_get(answer, "lock") || json_object_get(answer, "lock_base64");
+}
+
+void state_put_words(struct buf *out, const char *name)
+{
+    size_t at = out->size;
+
+    terminal_safe(out, name);
+    for (; at < out->size; at++) {
+        out->data[at] = out->data[at] == '_' ? ' ' : out->data[at];
+    }
+}
+
+static bool is_outside(const char *state)
+{
+    return strcmp(state, "unconfigured") == 0 || strcmp(state, "forming") == 0 ||
+           strcmp(state, "joining") == 0 || strcmp(state, "removed") == 0;
+}
+
+void render_where(const json_t *answer, struct buf *out)
+{
+    const json_t *leader = json_object_get(answer, "leader");
+
+    if (lock_state_is(answer)) {
+        terminal_safe(out, answer_or_dash(answer, "reason"));
+        return;
+    }
+    buf_put_str(out, "this node is ");
+    state_put_words(out, answer_or_dash(answer, "state"));
+    buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
+    if (json_is_object(leader)) {
+        buf_printf(out, "node %" PRIu64 " leads", answer_number(leader, "id", 0));
+    } else {
+        const char *reason = answer_text(answer, "reason");
+
+        buf_put_str(out, "no leader is known");
+        /* Other reasons contain times, which are out of date here. */
+        if (reason && reason[0] && is_outside(answer_or_dash(answer, "state"))) {
+            terminal_printf(out, ": %s", reason);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+#include "supervisor/process/attach_runner.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "supervisor/process/runner.h"
+#include "supervisor/process/subprocess.h"
+
+struct attach_runner {
+    char *command;
+    sigset_t mask;
+    struct attach_runner_order order; /* the last one */
+    bool is_dismissed;
+    struct family family;
+};
+
+/* Waits for the first order unless `flags` say otherwise. Only the newest one counts. */
+static void read_orders(struct attach_runner *c, int flags)
+{
+    ssize_t n;
+
+    while ((n = recv(SUBPROCESS_SOCKET, &c->order, sizeof c->order, flags)) > 0) {
+        flags = MSG_DONTWAIT;
+    }
+    c->is_dismissed = n == 0 || (errno != EAGAIN && errno != EINTR);
+}
+
+/* Tells raftctl the process group, so that raftctl can kill the call if this process fails. */
+static void announce(void)
+{
+    const struct attach_runner_report begun = {.group = getpid()};
+
+    (void)send(SUBPROCESS_SOCKET, &begun, sizeof begun, MSG_NOSIGNAL);
+}
+
+/* A new order and the end of the claim cancel it. */
+static void run_script(struct attach_runner *c, struct runner *script)
+{
+    const uint64_t number = c->order.number;
+    const char *word = c->order.call == ATTACH_MOVE ? "move" : "where";
+    const struct runner_task task = {
+        .argv = (const char *[]){"/bin/sh", "-c", c->command, "attach", word, NULL},
+        .output = RUNNER_TWO_PIPES,
+        .blocked = c->mask,
+        .announce = announce,
+        .start_by = max_u64(c->order.claim_until, 1), /* 0 would mean no limit */
+        .limit_ms = max_u64(c->order.limit_ms, 1),
+        .family = &c->family};
+    struct pollfd orders = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
+
+    runner_start(script, &task);
+    while (!c->is_dismissed && c->order.number == number && !runner_step(script) &&
+           mono_now_ms() < c->order.claim_until) {
+        runner_wait(script, &orders, 1, c->order.claim_until);
+        read_orders(c, MSG_DONTWAIT);
+    }
+    runner_finish(script);
+}
+
+static bool says(const struct last_line *line, const char *word)
+{
+    const size_t size = strlen(word);
+
+    return strncmp(line->text, word, size) == 0 &&
+           size + strspn(line->text + size, " \t") == line->size;
+}
+
+static void take_answer(const struct runner *script, enum attach_answer *answer, struct buf *why)
+{
+    const struct last_line *out = &script->lines[RUNNER_OUT];
+
+    if (says(out, "here") || says(out, "elsewhere")) {
+        *answer = says(out, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE;
+    } else {
+        buf_put_str(why, "its standard output has neither here nor elsewhere");
+        last_line_quote(out->size ? out : &script->lines[RUNNER_ERR], why);
+    }
+}
+
+static void carry_out(struct attach_runner *c)
+{
+    const enum attach_call call = c->order.call;
+    struct attach_runner_report report = {.number = c->order.number};
+    struct buf why = BUF_INIT;
+    struct runner script;
+
+    run_script(c, &script);
+    if (!script.has_ended && mono_now_ms() >= c->order.claim_until) {
+        buf_put_str(&why, "the lock was not renewed in time");
+    } else if (script.end.status) {
+        runner_describe(&script, &why);
+    } else if (call == ATTACH_WHERE) {
+        take_answer(&script, &report.answer, &why);
+    }
+    (void)snprintf(report.why, sizeof report.why, "%s", buf_str(&why));
+    (void)send(SUBPROCESS_SOCKET, &report, sizeof report, MSG_NOSIGNAL);
+    buf_done(&why);
+}
+
+void attach_runner_run(void *task)
+{
+    static struct attach_runner c; /* large */
+    const struct attach_runner_task *t = task;
+
+    c.command = mem_strdup(t->command);
+    c.mask = t->how->mask;
+    spawn_rename(t->how, "exec-attach");
+    if (family_open(&c.family) != 0) {
+        return;
+    }
+    for (uint64_t done = 0; !c.is_dismissed;) {
+        if (c.order.number == done) {
+            read_orders(&c, 0);
+        } else {
+            done = c.order.number;
+            carry_out(&c);
+        }
+    }
+}

@@ -1,0 +1,19 @@
+/* warnings.h - the warnings about options of `lock` that are accepted, but would not do what they
+ * seem to do. --dry-run, the start and a reload report them. Threads: one. */
+#ifndef RAFTD_SUPERVISOR_WARNINGS_H
+#define RAFTD_SUPERVISOR_WARNINGS_H
+
+#include "client/ctl.h"
+#include "client/options.h"
+
+/* These add to inv->warnings, with lock_file_warn(). */
+void warnings_find(struct invocation *inv, bool is_for_systemd);
+/* Asks raftd for the members, for at most two seconds. False: raftd has not answered. */
+bool warnings_ask_raftd(const struct ctl *ctl, struct invocation *inv);
+
+void warnings_print(const struct invocation *inv);
+/* Finds and prints them in a subprocess with a time limit, because a script may name a path that
+ * hangs. */
+void warnings_print_at_start(const struct invocation *inv);
+
+#endif
