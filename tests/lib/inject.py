@@ -127,6 +127,11 @@ class Attached:
             self.strace.wait()
 
 
+def hung(node: Node) -> Attached:
+    """No sync of the node ends within this context."""
+    return Attached(node, "fdatasync:delay_enter=600000000")
+
+
 CALL = re.compile(r"^(\d*) *(\w+)\((.*)")
 
 

@@ -39,9 +39,9 @@ foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/cut_off', 
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc,
     c_args: name == 'state/model' ? [] : unit_args, build_by_default: false)
 endforeach
-foreach name : ['call/ties', 'etcd/leases', 'etcd/watches']
+foreach name : ['call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
-    '../unit/core' / name.replace('/', '/test_') + '.c',
+    '../unit/core' / name.replace('/', '/test_') + '.c', call_test_sources.get(fs.name(name), []),
     objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false),
       native_lib.extract_all_objects(recursive: false)],
     link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],

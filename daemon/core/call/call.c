@@ -483,3 +483,15 @@ void call_transfer(struct call *call, raft_id successor, call_step *next)
     call->successor = successor;
     ask_if_led(call, ASK_TRANSFER, next);
 }
+
+struct standby_facts call_standby_facts(const struct call *call)
+{
+    return standby_facts_of(call->calls->config.node, call->calls->now);
+}
+
+void call_refresh_facts(struct call *call, call_step *next)
+{
+    const mono_ms limit = call->calls->now + call->calls->config.election_timeout_ms;
+
+    call_ask(call, ASK_PROGRESS, mono_earlier(limit, call_deadline(call)), next);
+}

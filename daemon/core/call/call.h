@@ -14,6 +14,7 @@
 #include "core/call/heap.h"
 #include "core/call/pool.h"
 #include "core/call/seats.h"
+#include "core/call/standby.h"
 #include "core/call/ties.h"
 #include "core/node/node.h"
 #include "core/state/timers.h"
@@ -228,7 +229,7 @@ struct calls {
     struct call_slot {
         struct call *call; /* NULL: it is free */
         uint32_t next_free;
-    } * slots; /* by the numbers of the calls */
+    } *slots; /* by the numbers of the calls */
     uint32_t slots_count, slots_capacity;
     uint32_t first_free;     /* slots_count: none */
     struct heap heap;        /* of calls, and of call_own() */
@@ -276,7 +277,8 @@ void *call_request(const struct call *call);             /* the oldest one; NULL
 struct pool *call_request_pool(const struct call *call); /* is freed with that request */
 void call_drop_request(struct call *call);
 const struct state *call_state(const struct call *call);
-/* This node's id, for the mark of a contestant (core/state/own.h). 0: a member would show the mark. */
+/* This node's id, for the mark of a contestant (core/state/own.h). 0: a member would show the
+ * mark. */
 raft_id call_member_mark(const struct call *call);
 /* Its client means to renew its `lease`. ASK_RENEW notes this, too, but a read before it may fail. */
 void call_note_renewal(struct call *call);
@@ -307,6 +309,12 @@ void call_read(struct call *call, call_step *next); /* a failure ends the call i
 void call_try_read(struct call *call, call_step *next);
 void call_transfer(struct call *call, raft_id successor, call_step *next); /* of the leadership */
 void call_ask(struct call *call, enum call_ask ask, mono_ms deadline, call_step *next);
+
+struct standby_facts call_standby_facts(const struct call *call);
+/* Asks the leader again how the members are. The facts may be one election timeout old, so a member
+ * that has just returned still has a fault in them. If `next` finds an error, the old facts
+ * stay. */
+void call_refresh_facts(struct call *call, call_step *next);
 
 /* A ready watch of the call, or call_feed(), ends the first two early. */
 void call_wait(struct call *call, call_step *next);

@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "core/call/calls.h"
-#include "core/call/passing.h"
+#include "core/call/skip.h"
 #include "core/node/locks/lock_end.h"
 #include "core/state/own.h"
 
@@ -86,11 +86,11 @@ static void attempt(struct call *call)
     }
 }
 
-static void pass_and_attempt(struct call *call)
+static void skip_and_attempt(struct call *call)
 {
     const struct revocation *r = &((const struct work *)call->own)->revocation;
 
-    passing_stranded(call, cursor_over(r->name, r->name_size), attempt);
+    skip_unavailable(call, cursor_over(r->name, r->name_size), attempt);
 }
 
 static void begin(struct call *call)
@@ -103,7 +103,7 @@ static void begin(struct call *call)
     }
     tie->is_revoked = true; /* no renewal may succeed while this call waits */
     if (w->revocation.held) {
-        passing_catch_up(call, pass_and_attempt);
+        skip_catch_up(call, skip_and_attempt);
     } else {
         attempt(call);
     }

@@ -7,7 +7,7 @@
 #include "core/call/access.h"
 #include "core/call/calls.h"
 #include "core/call/contestant.h"
-#include "core/call/passing.h"
+#include "core/call/skip.h"
 #include "core/native/handlers.h"
 #include "core/native/report.h"
 #include "core/native/request.h"
@@ -33,7 +33,8 @@ static void reply_lease(struct call *call)
     }
 }
 
-/* A compare that always holds shows the leader that the lease is a contestant's (core/state/walk.h). */
+/* A compare that always holds shows the leader that the lease is a contestant's
+ * (core/state/walk.h). */
 void native_add_lease(struct call *call)
 {
     static const struct state_compare for_a_lock = {.type = STATE_COMPARE_VERSION,
@@ -134,19 +135,19 @@ static bool look_for_holder(void *search, const struct state_kv *kv)
     return !native_note_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
 }
 
-/* Whatever became of the contestants that were to be passed. */
+/* Whatever became of the contestants that were to be skipped. */
 static void release(struct call *call)
 {
     call_write(call, release_txn(call), revoked);
 }
 
 /* After the release, the next contestant may have been told that it holds the lock. So it can only
- * be passed before. */
-static void pass_and_release(struct call *call)
+ * be skipped before. */
+static void skip_and_release(struct call *call)
 {
     const struct blob *name = native_of(call)->released;
 
-    passing_stranded(call, cursor_over(name->data, name->size), release);
+    skip_unavailable(call, cursor_over(name->data, name->size), release);
 }
 
 static void revoke_now(struct call *call)
@@ -160,7 +161,7 @@ static void revoke_now(struct call *call)
     own->told = state_index(call_state(call));
     call->undo = yields ? repeat_release : NULL;
     if (yields && own->released) {
-        passing_catch_up(call, pass_and_release);
+        skip_catch_up(call, skip_and_release);
     } else {
         call_revoke(call, r->fence_set, reason_of(call), revoked);
     }

@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
-#include "core/call/passing.h"
 #include "core/native/report.h"
 #include "core/state/notes.h"
 #include "core/state/own.h"
@@ -44,22 +43,6 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
                    holder.create_revision);
     (void)snprintf(why, why_size, "%s, and the request has fence %" PRIu64 ": nothing was written",
                    holder.lease ? now : lock_is_free, fence);
-    return false;
-}
-
-bool lock_fails_check(const struct state *state, const struct state_kv *holder,
-                      const struct state_kv *contestant)
-{
-    const struct cursor name = cursor_over(holder->key, state_contestant_prefix(holder) - 1U);
-    struct state_kv at = *holder;
-    bool has_more = notes_find(state, name, contestant->lease).flags & NOTE_DOUBTFUL;
-
-    for (uint32_t i = 0; has_more && i <= LOCK_WAITING_MAX; i++) {
-        if (notes_find(state, name, at.lease).flags & NOTE_PROVEN) {
-            return true;
-        }
-        has_more = state_behind(state, at.key, at.key_size, &at);
-    }
     return false;
 }
 

@@ -1,5 +1,5 @@
-/* lock.h - raftd's own locks: contests (core/node/locks/contest.h) in which only contestants count. So
- * an application may keep its data under the name of its lock, and `a` and `a/b` are two locks.
+/* lock.h - raftd's own locks: contests (core/node/locks/contest.h) in which only contestants count.
+ * So an application may keep its data under the name of its lock, and `a` and `a/b` are two locks.
  *
  * Names have passed native_check_name(). Threads: that of the state. */
 #ifndef RAFTD_CORE_NATIVE_LOCK_H
@@ -21,11 +21,6 @@ uint64_t lock_mark(const struct state_kv *holder);
  * A state that lags may say no wrongly. The transaction checks a yes again. */
 bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size);
-
-/* Is this waiting contestant known to fail its check? A check may pass only on the holder, so its
- * failure counts only if it has passed on a standby: on one of those that are in the line now. */
-bool lock_fails_check(const struct state *state, const struct state_kv *holder,
-                      const struct state_kv *contestant);
 
 /* What the marks of a contestant's lease (core/state/own.h) and its note say. */
 struct lock_marks {

@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "core/call/contestant.h"
-#include "core/call/passing.h"
+#include "core/call/skip.h"
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/raft/membership.h"
@@ -23,7 +23,7 @@ struct move { /* the `memory` of the call */
     mono_ms chosen_at;                 /* at this time */
     uint64_t silent[LOCK_WAITING_MAX]; /* those that have not confirmed */
     uint32_t silent_count;
-    bool is_refreshed; /* passing_refresh() has run */
+    bool is_refreshed; /* call_refresh_facts() has run */
     raft_id drains;    /* the member that the lock has to leave; 0: none */
     bool is_removal;   /* that member is about to be removed, or has been */
 };
@@ -53,12 +53,12 @@ static bool only_checks(const struct call *call)
 }
 
 /* False: the call has ended. */
-static bool read_line(struct call *call, struct lock_line *line)
+static bool read_queue(struct call *call, struct lock_queue *queue)
 {
-    if (!native_find_holder(call, &line->holder)) {
+    if (!native_find_holder(call, &queue->holder)) {
         return false;
     }
-    passing_read_waiting(call, line);
+    skip_read_waiting(call, queue);
     return true;
 }
 
@@ -84,15 +84,15 @@ static bool look_for_outsider(void *outsider, const struct note *n)
     return !o->note.flags;
 }
 
-static void refuse_empty(struct call *call, const struct lock_line *line)
+static void refuse_empty(struct call *call, const struct lock_queue *queue)
 {
     raft_id wanted = native_request(call)->member_id;
     struct outsider o = {.wanted = wanted};
     struct buf *why = call_text(call);
 
     notes_each(call_state(call), native_lock_name(call), look_for_outsider, &o);
-    buf_put_str(why, line->has_more ? "none of the first 100 contestants waits"
-                                    : "no other contestant waits");
+    buf_put_str(why, queue->has_more ? "none of the first 100 contestants waits"
+                                     : "no other contestant waits");
     if (wanted) {
         buf_put_str(why, " on ");
         native_put_member(why, call, wanted);
@@ -134,57 +134,50 @@ static bool is_silent(const struct move *m, uint64_t lease)
     return i < m->silent_count;
 }
 
-/* NULL: it can take the lock now. A contestant that yields renews four times in each TTL, always
- * through its member. Others have their own habits. */
-static const char *trouble_of(const struct call *call, const struct lock_line *line,
+static bool is_on_drained(const struct call *call, const struct state_kv *contestant)
+{
+    return own_contestant(call_state(call), contestant->lease).member == move_of(call)->drains;
+}
+
+/* Why the contestant cannot take the lock now. NULL: it can. */
+static const char *trouble_of(const struct call *call, struct standby_facts *facts,
                               const struct state_kv *contestant)
 {
-    const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
-    uint64_t ttl_ms = state_lease(call_state(call), contestant->lease)->ttl_s * 1000;
-    bool has_habits = !passing_yields(call, contestant);
+    const struct move *m = move_of(call);
+    const uint64_t age =
+        is_silent(m, contestant->lease) ? UINT64_MAX : age_of(call, contestant->lease);
 
-    if (c.is_evicted) {
-        return "is evicted";
-    }
-    if (age_of(call, contestant->lease) >= (has_habits ? ttl_ms : ttl_ms / 2) ||
-        is_silent(move_of(call), contestant->lease)) {
-        return "has stopped renewing its lease";
-    }
-    if (move_of(call)->drains && c.member == move_of(call)->drains) {
+    if (m->drains && is_on_drained(call, contestant)) {
         return "is on the same member";
     }
-    if (has_habits) {
-        return NULL;
-    }
-    if (lock_fails_check(call_state(call), &line->holder, contestant)) {
-        return "fails its check";
-    }
-    return c.is_unfit ? "cannot run its program" : passing_member_trouble(call, c.member);
+    return standby_words_of(standby_obstacles(facts, contestant, age) & STANDBY_KNOWN).refusal;
 }
 
 /* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL:
  * none. */
-static const struct state_kv *first_in(const struct call *call, const struct lock_line *line,
+static const struct state_kv *first_in(const struct call *call, const struct lock_queue *queue,
                                        raft_id avoided, bool even_in_trouble)
 {
     raft_id wanted = native_request(call)->member_id;
+    struct standby_facts facts = call_standby_facts(call);
 
-    for (const struct state_kv *kv = line->waiting; kv < line->waiting + line->count; kv++) {
+    for (const struct state_kv *kv = queue->waiting; kv < queue->waiting + queue->count; kv++) {
         raft_id member = own_contestant(call_state(call), kv->lease).member;
 
         if ((wanted ? member == wanted : !avoided || member != avoided) &&
-            (even_in_trouble || !trouble_of(call, line, kv))) {
+            (even_in_trouble || !trouble_of(call, &facts, kv))) {
             return kv;
         }
     }
     return NULL;
 }
 
-static bool has_member_in_trouble(const struct call *call, const struct lock_line *line)
+static bool has_member_in_trouble(const struct call *call, const struct lock_queue *queue)
 {
-    for (const struct state_kv *kv = line->waiting; kv < line->waiting + line->count; kv++) {
-        if (passing_yields(call, kv) &&
-            passing_member_trouble(call, own_contestant(call_state(call), kv->lease).member)) {
+    struct standby_facts facts = call_standby_facts(call);
+
+    for (const struct state_kv *kv = queue->waiting; kv < queue->waiting + queue->count; kv++) {
+        if (standby_obstacles(&facts, kv, 0) & STANDBY_UNAVAILABLE) {
             return true;
         }
     }
@@ -192,32 +185,33 @@ static bool has_member_in_trouble(const struct call *call, const struct lock_lin
 }
 
 /* The first one ahead of it that has to keep its place, or NULL. */
-static const struct state_kv *obstacle_to(const struct call *call, const struct lock_line *line,
-                                          const struct state_kv *chosen)
+static const struct state_kv *blocker_of(const struct call *call, const struct lock_queue *queue,
+                                         const struct state_kv *chosen)
 {
-    for (const struct state_kv *kv = line->waiting; kv < chosen; kv++) {
-        if (!passing_is_allowed(call, kv)) {
+    for (const struct state_kv *kv = queue->waiting; kv < chosen; kv++) {
+        if (!skip_is_allowed(call, kv)) {
             return kv;
         }
     }
     return NULL;
 }
 
-static void refuse_unsuitable(struct call *call, const struct lock_line *line)
+static void refuse_unsuitable(struct call *call, const struct lock_queue *queue)
 {
-    const struct state_kv *troubled = first_in(call, line, 0, true);
+    const struct state_kv *troubled = first_in(call, queue, 0, true);
+    struct standby_facts facts = call_standby_facts(call);
     char rest[128];
 
     if (!troubled) {
-        refuse_empty(call, line);
+        refuse_empty(call, queue);
         return;
     }
-    (void)snprintf(rest, sizeof rest, "%s, %s", trouble_of(call, line, troubled),
+    (void)snprintf(rest, sizeof rest, "%s, %s", trouble_of(call, &facts, troubled),
                    consequence(call));
     native_refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
 }
 
-static void refuse_obstacle(struct call *call, uint64_t lease)
+static void refuse_blocker(struct call *call, uint64_t lease)
 {
     native_refuse_for(
         call, -RD_ENO_TARGET, "a contestant further ahead in the queue", lease,
@@ -229,37 +223,37 @@ static void refuse_obstacle(struct call *call, uint64_t lease)
 }
 
 /* A step-down leaves the holder's member if it can. NULL: the call has ended. */
-static const struct state_kv *choose(struct call *call, const struct lock_line *line)
+static const struct state_kv *choose(struct call *call, const struct lock_queue *queue)
 {
-    raft_id member = own_contestant(call_state(call), line->holder.lease).member;
-    const struct state_kv *chosen = first_in(call, line, member, false);
+    raft_id member = own_contestant(call_state(call), queue->holder.lease).member;
+    const struct state_kv *chosen = first_in(call, queue, member, false);
 
-    if (!chosen || obstacle_to(call, line, chosen)) {
-        chosen = first_in(call, line, 0, false);
+    if (!chosen || blocker_of(call, queue, chosen)) {
+        chosen = first_in(call, queue, 0, false);
     }
-    const struct state_kv *obstacle = chosen ? obstacle_to(call, line, chosen) : NULL;
+    const struct state_kv *blocker = chosen ? blocker_of(call, queue, chosen) : NULL;
     if (!chosen) {
-        refuse_unsuitable(call, line);
-    } else if (obstacle) {
-        refuse_obstacle(call, obstacle->lease);
+        refuse_unsuitable(call, queue);
+    } else if (blocker) {
+        refuse_blocker(call, blocker->lease);
     }
-    return obstacle ? NULL : chosen;
+    return blocker ? NULL : chosen;
 }
 
 /* ---- The move ---- */
 
-/* `chosen` may be NULL: then none is passed. */
-static struct blob *move_txn(const struct lock_line *line, const struct state_kv *chosen)
+/* `chosen` may be NULL: then none is skipped. */
+static struct blob *move_txn(const struct lock_queue *queue, const struct state_kv *chosen)
 {
     struct own_key mark;
     struct state_txn txn;
 
-    passing_begin(line, &txn);
-    contest_require(chosen ? chosen : &line->holder, &txn);
-    for (const struct state_kv *passed = line->waiting; chosen && passed < chosen; passed++) {
-        passing_add(passed, &txn);
+    skip_begin(queue, &txn);
+    contest_require(chosen ? chosen : &queue->holder, &txn);
+    for (const struct state_kv *skipped = queue->waiting; chosen && skipped < chosen; skipped++) {
+        skip_add(skipped, &txn);
     }
-    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &mark);
+    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, queue->holder.lease, &mark);
     return state_txn_blob(&txn);
 }
 
@@ -284,7 +278,7 @@ static void prepare_answer(struct call *call, const struct state_kv *from,
 
 static void look(struct call *call);
 
-/* After a conflict the line has changed. */
+/* After a conflict the queue has changed. */
 static void moved(struct call *call)
 {
     const struct blob *answer = native_request(call)->value;
@@ -297,14 +291,14 @@ static void moved(struct call *call)
     }
 }
 
-static void ask_holder(struct call *call, const struct lock_line *line,
+static void ask_holder(struct call *call, const struct lock_queue *queue,
                        const struct state_kv *chosen)
 {
-    prepare_answer(call, &line->holder, chosen ? chosen : &line->holder);
+    prepare_answer(call, &queue->holder, chosen ? chosen : &queue->holder);
     if (only_checks(call)) {
         moved(call);
     } else {
-        call_write(call, move_txn(line, chosen), moved);
+        call_write(call, move_txn(queue, chosen), moved);
     }
 }
 
@@ -346,36 +340,37 @@ static bool has_confirmed(struct call *call, uint64_t lease)
 
 static void move(struct call *call)
 {
-    struct lock_line line;
+    struct lock_queue queue;
 
-    if (call_failed(call) || !read_line(call, &line)) {
+    if (call_failed(call) || !read_queue(call, &queue)) {
         return;
     }
-    if (line.holder.create_revision != move_of(call)->fence) {
+    if (queue.holder.create_revision != move_of(call)->fence) {
         call_yield(call, look);
         return;
     }
-    if (!move_of(call)->is_refreshed && has_member_in_trouble(call, &line)) {
+    if (!move_of(call)->is_refreshed && has_member_in_trouble(call, &queue)) {
         move_of(call)->is_refreshed = true;
-        passing_refresh(call, look);
+        call_refresh_facts(call, look);
         return;
     }
-    const struct state_kv *chosen = choose(call, &line);
-    if (chosen && (!passing_yields(call, chosen) || has_confirmed(call, chosen->lease))) {
-        ask_holder(call, &line, chosen);
+    const struct state_kv *chosen = choose(call, &queue);
+    if (chosen &&
+        (!standby_yields(call_state(call), chosen) || has_confirmed(call, chosen->lease))) {
+        ask_holder(call, &queue, chosen);
     }
 }
 
-static void ask_times(struct call *call, const struct lock_line *line)
+static void ask_times(struct call *call, const struct lock_queue *queue)
 {
     struct move *m = move_of(call);
 
-    for (uint32_t i = 0; i < line->count; i++) {
-        m->leases[i] = line->waiting[i].lease;
+    for (uint32_t i = 0; i < queue->count; i++) {
+        m->leases[i] = queue->waiting[i].lease;
     }
-    m->fence = line->holder.create_revision;
+    m->fence = queue->holder.create_revision;
     call->leases = m->leases;
-    call->leases_count = line->count;
+    call->leases_count = queue->count;
     call_ask(call, ASK_TIME, call_deadline(call), move);
 }
 
@@ -384,28 +379,28 @@ static void ask_times(struct call *call, const struct lock_line *line)
 static void look(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    struct lock_line line;
+    struct lock_queue queue;
 
-    if (!read_line(call, &line)) {
+    if (!read_queue(call, &queue)) {
         return;
     }
     uint64_t first = move_of(call)->fence;
     const struct lock_marks holder =
-        lock_marks_of(call_state(call), native_lock_name(call), line.holder.lease);
+        lock_marks_of(call_state(call), native_lock_name(call), queue.holder.lease);
     bool is_leaving = holder.is_stopping || holder.is_evicted;
-    if (!r->member_id && first && first != line.holder.create_revision) {
+    if (!r->member_id && first && first != queue.holder.create_revision) {
         native_refuse_for(call, -RD_ETRANSFER, "the lock has moved meanwhile, and its new holder",
-                          line.holder.lease, "was not asked to step down");
+                          queue.holder.lease, "was not asked to step down");
     } else if (move_of(call)->drains &&
                runs_find(call_state(call), r->key->data, r->key->size).fence ==
-                   line.holder.create_revision) {
+                   queue.holder.create_revision) {
         call_fail(call, -RD_ECONFLICT, "the holder runs a job: try again when it has ended");
     } else if (r->member_id && r->member_id == holder.member && !is_leaving) {
-        prepare_answer(call, &line.holder, &line.holder);
+        prepare_answer(call, &queue.holder, &queue.holder);
         moved(call);
-    } else if (!passing_yields(call, &line.holder) && !is_leaving) {
+    } else if (!standby_yields(call_state(call), &queue.holder) && !is_leaving) {
         native_refuse_for(
-            call, -RD_ETRANSFER_FAILED, "the holder", line.holder.lease,
+            call, -RD_ETRANSFER_FAILED, "the holder", queue.holder.lease,
             node_hides_own_keys(node_of(call))
                 ? "cannot be asked to step down, because it is no raftctl lock of this "
                   "version. Stop that client. raftctl evict takes the lock from it, but "
@@ -413,13 +408,13 @@ static void look(struct call *call)
                 : "cannot be asked to step down while a member runs raftd 0.2.0. Finish "
                   "the upgrade, or stop that client");
     } else if (move_of(call)->drains && r->force) {
-        ask_holder(call, &line, NULL);
+        ask_holder(call, &queue, NULL);
     } else if (native_refuse_paused(call, -RD_ENO_TARGET, consequence(call))) {
         return;
-    } else if (line.count == 0) {
-        refuse_empty(call, &line);
+    } else if (queue.count == 0) {
+        refuse_empty(call, &queue);
     } else {
-        ask_times(call, &line);
+        ask_times(call, &queue);
     }
 }
 
@@ -443,24 +438,19 @@ static void name_member(struct call *call)
 
 /* ---- A member that is removed ---- */
 
-static bool is_on_drained(const struct call *call, const struct state_kv *contestant)
-{
-    return own_contestant(call_state(call), contestant->lease).member == move_of(call)->drains;
-}
-
 static void look_for_leavers(struct call *call)
 {
-    struct lock_line line;
+    struct lock_queue queue;
 
-    if (!read_line(call, &line)) {
+    if (!read_queue(call, &queue)) {
         return;
     }
-    if (is_on_drained(call, &line.holder) && is_member(call, move_of(call)->drains)) {
+    if (is_on_drained(call, &queue.holder) && is_member(call, move_of(call)->drains)) {
         look(call);
         return;
     }
-    for (const struct state_kv *kv = line.waiting; kv < line.waiting + line.count; kv++) {
-        if (is_on_drained(call, kv) && !passing_is_allowed(call, kv)) {
+    for (const struct state_kv *kv = queue.waiting; kv < queue.waiting + queue.count; kv++) {
+        if (is_on_drained(call, kv) && !skip_is_allowed(call, kv)) {
             native_refuse_for(
                 call, -RD_ENO_TARGET, "a waiting contestant", kv->lease,
                 "cannot be asked to give up its place. Unless its client uses another "
@@ -468,16 +458,16 @@ static void look_for_leavers(struct call *call)
             return;
         }
     }
-    prepare_answer(call, &line.holder, &line.holder);
+    prepare_answer(call, &queue.holder, &queue.holder);
     moved(call);
 }
 
-static void pass_leavers(struct call *call);
+static void skip_leavers(struct call *call);
 
-static void passed_leavers(struct call *call)
+static void skipped_leavers(struct call *call)
 {
     if (call->code == -RD_ECONFLICT) {
-        call_read(call, pass_leavers);
+        call_read(call, skip_leavers);
     } else if (!call_failed(call)) {
         call_read(call, look_for_leavers);
     }
@@ -485,19 +475,19 @@ static void passed_leavers(struct call *call)
 
 /* The contestants need not answer, so those of a dead member leave, too. The others find their keys
  * gone, and the mark keeps them from entering again. */
-static void pass_leavers(struct call *call)
+static void skip_leavers(struct call *call)
 {
-    struct lock_line line;
+    struct lock_queue queue;
     struct state_txn txn;
     struct own_key mark;
 
-    if (!read_line(call, &line)) {
+    if (!read_queue(call, &queue)) {
         return;
     }
-    passing_begin(&line, &txn);
-    for (const struct state_kv *kv = line.waiting; kv < line.waiting + line.count; kv++) {
-        if (is_on_drained(call, kv) && passing_is_allowed(call, kv)) {
-            passing_add(kv, &txn);
+    skip_begin(&queue, &txn);
+    for (const struct state_kv *kv = queue.waiting; kv < queue.waiting + queue.count; kv++) {
+        if (is_on_drained(call, kv) && skip_is_allowed(call, kv)) {
+            skip_add(kv, &txn);
         }
     }
     if (call->lease && call_member_mark(call) &&
@@ -505,7 +495,7 @@ static void pass_leavers(struct call *call)
         txn.ops[txn.ops_count++] = own_leaving_put(move_of(call)->drains, call->lease, &mark);
     }
     if (txn.ops_count && !only_checks(call)) {
-        call_write(call, state_txn_blob(&txn), passed_leavers);
+        call_write(call, state_txn_blob(&txn), skipped_leavers);
     } else {
         look_for_leavers(call);
     }
@@ -521,7 +511,7 @@ static void begin(struct call *call, raft_id drains, bool is_removal)
     move_of(call)->drains = drains;
     move_of(call)->is_removal = is_removal;
     if (contestant_begin(call, name->data, name->size)) {
-        call_read(call, is_removal ? pass_leavers : name_member);
+        call_read(call, is_removal ? skip_leavers : name_member);
     }
 }
 

@@ -1,7 +1,7 @@
 /* The pause of a lock (core/state/pauses.h), and its end. Neither waits: a client asks again with
  * `if_revision`, which changes nothing, until the answer says `settled`. */
 #include "base/err.h"
-#include "core/call/passing.h"
+#include "core/call/skip.h"
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/state/notes.h"
@@ -31,7 +31,7 @@ static struct noted noted_of(const struct call *call)
     return counts;
 }
 
-static struct state_line line_of(const struct call *call)
+static struct state_line queue_of(const struct call *call)
 {
     const struct cursor name = native_lock_name(call);
 
@@ -40,14 +40,14 @@ static struct state_line line_of(const struct call *call)
 
 static bool is_wanted(const struct call *call)
 {
-    return line_of(call).length || noted_of(call).all;
+    return queue_of(call).length || noted_of(call).all;
 }
 
 /* The lease of the first contestant that the test is true for, from the holder on. 0: none. */
 static uint64_t find_in_line(const struct call *call,
                              bool (*test)(const struct call *call, const struct state_kv *kv))
 {
-    struct state_kv at = line_of(call).first;
+    struct state_kv at = queue_of(call).first;
 
     while (at.lease && !test(call, &at)) {
         if (!state_behind(call_state(call), at.key, at.key_size, &at)) {
@@ -60,11 +60,12 @@ static uint64_t find_in_line(const struct call *call,
 /* A contestant that a pause keeps out does not say whether it is ready. */
 static bool may_take_lock(const struct call *call, raft_id member)
 {
-    const uint64_t holder = line_of(call).first.lease;
+    const uint64_t holder = queue_of(call).first.lease;
+    const struct standby_facts facts = call_standby_facts(call);
     struct noted counts = {.member = member};
 
     notes_each(call_state(call), native_lock_name(call), count_note, &counts);
-    return member && !passing_member_trouble(call, member) &&
+    return member && !(standby_member_obstacles(&facts, member) & STANDBY_UNAVAILABLE) &&
            (counts.has_member ||
             (holder && own_contestant(call_state(call), holder).member == member));
 }
@@ -81,7 +82,7 @@ static bool is_excluded(const struct call *call, const struct state_kv *contesta
 static bool is_settled(const struct call *call)
 {
     const struct cursor name = native_lock_name(call);
-    const uint64_t holder = line_of(call).first.lease;
+    const uint64_t holder = queue_of(call).first.lease;
     const struct lock_marks m = lock_marks_of(call_state(call), name, holder);
     const bool has_paused = notes_find(call_state(call), name, holder).flags & NOTE_PAUSED;
     const bool stays = !m.is_stopping && !m.is_evicted && !m.is_stuck;
@@ -94,13 +95,13 @@ static bool is_settled(const struct call *call)
 
 static void reply(struct call *call)
 {
-    const struct state_line line = line_of(call);
-    const struct state_lease *lease = state_lease(call_state(call), line.first.lease);
+    const struct state_line queue = queue_of(call);
+    const struct state_lease *lease = state_lease(call_state(call), queue.first.lease);
     struct jw json = jw_open(call_text(call));
 
-    lock_put_fields(&json, call->calls->config.node, native_request(call)->key, &line.first);
+    lock_put_fields(&json, call->calls->config.node, native_request(call)->key, &queue.first);
     jw_u64(&json, "ttl_ms", lease ? lease->ttl_s * 1000 : 0);
-    jw_u64(&json, "waiting", line.length ? line.length - 1 : 0);
+    jw_u64(&json, "waiting", queue.length ? queue.length - 1 : 0);
     jw_u64(&json, "outside", noted_of(call).outside);
     jw_u64(&json, "revision", native_pause_of(call).revision);
     jw_flag(&json, "expected", may_take_lock(call, native_pause_of(call).member));
@@ -121,7 +122,7 @@ static void look(struct call *call)
     }
 }
 
-/* After a conflict, the line or the record has changed. */
+/* After a conflict, the queue or the record has changed. */
 static void written(struct call *call)
 {
     struct native *own = native_of(call);
@@ -162,7 +163,7 @@ static void refuse_unknown(struct call *call)
 
 static bool is_unaware(const struct call *call, const struct state_kv *contestant)
 {
-    return !passing_yields(call, contestant) ||
+    return !standby_yields(call_state(call), contestant) ||
            !own_contestant(call_state(call), contestant->lease).is_aware;
 }
 
@@ -180,7 +181,7 @@ static void refuse_member(struct call *call, raft_id id)
 static bool may_pause(struct call *call)
 {
     const raft_id earlier = node_member_without_pauses(call->calls->config.node);
-    const uint64_t holder = line_of(call).first.lease, unaware = find_in_line(call, is_unaware);
+    const uint64_t holder = queue_of(call).first.lease, unaware = find_in_line(call, is_unaware);
     const bool stops = native_request(call)->force;
 
     if (!is_wanted(call) && !native_pause_of(call).revision) {
@@ -207,7 +208,7 @@ static bool may_pause(struct call *call)
 
 static raft_id last_holder(const struct call *call, const struct pause *pause)
 {
-    const uint64_t holder = line_of(call).first.lease;
+    const uint64_t holder = queue_of(call).first.lease;
     const struct lock_record *r = lock_history_find(node_lock_history(call->calls->config.node),
                                                     pause->name.data, pause->name.left);
 
@@ -221,10 +222,10 @@ static raft_id last_holder(const struct call *call, const struct pause *pause)
 }
 
 /* The others lose their places at once, so one on a dead host neither delays the command, nor
- * blocks the line when the holder returns. */
+ * blocks the queue when the holder returns. */
 static void write_pause(struct call *call)
 {
-    struct lock_line line = {.holder = line_of(call).first};
+    struct lock_queue queue = {.holder = queue_of(call).first};
     struct pause pause = native_pause_of(call);
     const bool stops = native_request(call)->force;
     struct state_txn txn;
@@ -237,17 +238,17 @@ static void write_pause(struct call *call)
         return;
     }
     pause.last = stops ? last_holder(call, &pause) : 0;
-    pause.member = stops ? 0 : own_contestant(call_state(call), line.holder.lease).member;
+    pause.member = stops ? 0 : own_contestant(call_state(call), queue.holder.lease).member;
     pause.since_ms = pause.revision ? pause.since_ms : node_wall_ms(call->calls->config.node);
     state_txn_init(&txn);
-    if (line.holder.lease) {
-        passing_begin(&line, &txn);
-        passing_read_waiting(call, &line);
+    if (queue.holder.lease) {
+        skip_begin(&queue, &txn);
+        skip_read_waiting(call, &queue);
     }
-    for (const struct state_kv *kv = line.waiting; kv < line.waiting + line.count; kv++) {
+    for (const struct state_kv *kv = queue.waiting; kv < queue.waiting + queue.count; kv++) {
         if (own_contestant(call_state(call), kv->lease).member != pause.member &&
-            passing_is_allowed(call, kv)) {
-            passing_add(kv, &txn);
+            skip_is_allowed(call, kv)) {
+            skip_add(kv, &txn);
         }
     }
     change(call, &pause, STATE_OP_PUT, &txn);
@@ -302,7 +303,7 @@ static void begin_resume(struct call *call)
 void native_resume(struct call *call)
 {
     if (native_request(call)->force && !native_request(call)->if_revision_set) {
-        passing_refresh(call, begin_resume);
+        call_refresh_facts(call, begin_resume);
     } else {
         begin_resume(call);
     }

@@ -3,7 +3,6 @@
 
 #include "base/minmax.h"
 #include "base/utf8.h"
-#include "core/call/passing.h"
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/node/locks/lock_verdict.h"
@@ -111,18 +110,18 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
     }
 }
 
-/* Does a contestant wait behind this one whose check passes? */
+/* Does a contestant wait behind this one that passes its check, and could take over? */
 static bool is_outdone(const struct call *call, struct state_kv at)
 {
     const struct state *state = call_state(call);
+    struct standby_facts facts = call_standby_facts(call);
 
     for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
          i++) {
-        const struct own_contestant c = own_contestant(state, at.lease);
         const uint32_t flags = notes_find(state, native_lock_name(call), at.lease).flags;
 
-        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL)) == NOTE_PROVEN && !c.is_evicted &&
-            !passing_member_trouble(call, c.member)) {
+        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL)) == NOTE_PROVEN &&
+            !(standby_obstacles(&facts, &at, 0) & STANDBY_KNOWN)) {
             return true;
         }
     }

@@ -219,9 +219,10 @@ const struct schema node_schemas[] = {
     {"UnreadyHost", "A host that wants a lock, but is not ready for it.", FIELDS(
         FIELD("member", INTEGER_OR_NULL, "The id of its member, or null if that is unknown.")
         FIELD("state", F_STRING, "Outside the queue: `out` or `drained`. In the queue: `evicted`; `unfit` if it cannot run its program or fails "
-              "its check; `doubtful` if that check has passed on no standby, so that this one still counts as a standby.")
+              "its check; `doubtful` if that check has passed on no standby, so that this one still counts as a standby; "
+              "`unavailable` if its member does not answer, cannot write, or is being removed.")
         FIELD("place", INTEGER_OR_NULL, "Its place among those that wait, from 1, or null if it is outside the queue.")
-        FIELD("why", F_STRING | F_ABSENT, "Its own reason, without the output of a script."))},
+        FIELD("why", F_STRING | F_ABSENT, "The reason, without the output of a script."))},
     {"HeldLock", "A lock that has a holder.", FIELDS(
         ALL_OF("ListedLock", 0)
         FIELD("value", F_STRING, "The holder's value, cut to 100 bytes.")
@@ -230,7 +231,7 @@ const struct schema node_schemas[] = {
         FIELD("ttl_ms", F_INTEGER, "The TTL of the holder's lease.")
         FIELD("waiting", F_INTEGER, "The number of contestants that wait.")
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
-        FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted or unfit, and not known to fail their check.")
+        FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted, unfit or unavailable.")
         FLAG("no_standby", "if the lock is a service's, is not paused, and `standbys` is 0.")
         FIELD("why", F_STRING | F_ABSENT, "Why the holder is starting, stopping or stuck, without the output of a script.")
         ALL_OF("HolderDetails", 0))},

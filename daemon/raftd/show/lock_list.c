@@ -87,7 +87,7 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
 {
     struct lock_hosts h;
 
-    lock_hosts_read(node_state(v->node), name, &h);
+    lock_hosts_read(v->node, v->now, name, &h);
     if (h.line.length) {
         jw_u64(j, "standbys", h.standbys);
     }
@@ -273,7 +273,7 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
     if (from.left == 0) {
         struct lock_survey survey;
 
-        lock_survey_take(v->node, v->now_ms, &survey);
+        lock_survey_take(v->node, v->now, v->now_ms, &survey);
         const struct choice free_locks = choose(&survey, ABANDONED, FREE);
         put_free_locks(j, v, &free_locks, 0);
     }
@@ -285,7 +285,7 @@ static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
 {
     struct lock_survey survey;
 
-    lock_survey_take(v->node, v->now_ms, &survey);
+    lock_survey_take(v->node, v->now, v->now_ms, &survey);
     const struct choice free_locks = choose(&survey, ABANDONED, FREE);
     uint64_t held = state_lines(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);

@@ -31,6 +31,7 @@ struct lock_view {
     const struct node *node;
     enum lock_list_access access;
     uint64_t now_ms; /* wall clock */
+    mono_ms now;
 };
 
 /* Appends fields of an object, without braces. Returns the number of steps that it took. */

@@ -1,7 +1,9 @@
 #include "raftd/show/lock_survey.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "core/call/standby.h"
 #include "core/native/lock.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/state/own.h"
@@ -34,31 +36,38 @@ static void add_unready(struct lock_hosts *h, struct lock_unready unready)
     }
 }
 
-static void read_line(const struct state *state, struct cursor name, struct reading *r)
+static void add_waiting(struct reading *r, const struct note *n, uint32_t obstacles,
+                        struct lock_unready host)
 {
-    struct lock_hosts *h = r->hosts;
-    struct state_kv at = h->line.first;
-    bool has_doubt = false, doubt_counts = false; /* it counts for all contestants, or for none */
+    const struct standby_words words = standby_words_of(obstacles);
 
-    h->units = notes_find(state, name, at.lease).units;
+    host.state = obstacles ? words.state : "doubtful";
+    host.why = words.why ? cursor_over(words.why, strlen(words.why)) : n->why;
+    r->hosts->standbys += !obstacles;
+    r->hosts->steps++;
+    (void)add_member(r, host.member);
+    if (obstacles || n->flags & NOTE_DOUBTFUL) {
+        add_unready(r->hosts, host);
+    }
+}
+
+static void read_queue(const struct node *node, mono_ms now, struct cursor name, struct reading *r)
+{
+    const struct state *state = node_state(node);
+    struct standby_facts facts = standby_facts_of(node, now);
+    const uint32_t counted =
+        facts.is_in_touch ? STANDBY_KNOWN : STANDBY_KNOWN & ~STANDBY_MEMBER_FAULTS;
+    struct state_kv at = r->hosts->line.first;
+
+    r->hosts->units = notes_find(state, name, at.lease).units;
     (void)add_member(r, own_contestant(state, at.lease).member);
     for (uint32_t place = 1;
          place <= LOCK_HOSTS_MAX && state_behind(state, at.key, at.key_size, &at); place++) {
-        const struct own_contestant c = own_contestant(state, at.lease);
         const struct note n = notes_find(state, name, at.lease);
-        const bool is_doubtful = n.flags & NOTE_DOUBTFUL;
+        const struct lock_unready host = {.member = own_contestant(state, at.lease).member,
+                                          .place = place};
 
-        doubt_counts |= is_doubtful && !has_doubt && lock_fails_check(state, &h->line.first, &at);
-        has_doubt |= is_doubtful;
-        const bool is_unfit = c.is_unfit || (is_doubtful && doubt_counts);
-        const char *word = c.is_evicted ? "evicted" : is_unfit ? "unfit" : "doubtful";
-
-        h->standbys += !c.is_evicted && !is_unfit;
-        h->steps++;
-        (void)add_member(r, c.member);
-        if (c.is_evicted || is_unfit || is_doubtful) {
-            add_unready(h, (struct lock_unready){word, c.member, place, n.why});
-        }
+        add_waiting(r, &n, standby_obstacles(&facts, &at, 0) & counted, host);
     }
 }
 
@@ -81,13 +90,15 @@ static bool read_note(void *reading, const struct note *n)
     return ++r->notes < LOCK_HOSTS_MAX;
 }
 
-void lock_hosts_read(const struct state *state, struct cursor name, struct lock_hosts *out)
+void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
+                     struct lock_hosts *out)
 {
+    const struct state *state = node_state(node);
     struct reading r = {.hosts = out};
 
     *out = (struct lock_hosts){.line = state_line(state, name.data, name.left)};
     if (out->line.length) {
-        read_line(state, name, &r);
+        read_queue(node, now, name, &r);
     }
     notes_each(state, name, read_note, &r);
     out->lacks_standby =
@@ -99,7 +110,8 @@ void lock_hosts_read(const struct state *state, struct cursor name, struct lock_
 
 struct search {
     const struct node *node;
-    uint64_t now_ms;
+    mono_ms now;
+    uint64_t now_ms; /* wall clock */
     struct lock_survey *survey;
     uint32_t notes;
     struct cursor last; /* the name that was added last */
@@ -121,7 +133,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
 
     notes_each(state, name, find_note, &has_note);
     if (has_note) {
-        lock_hosts_read(state, name, &h);
+        lock_hosts_read(s->node, s->now, name, &h);
     }
     const bool is_held = h.line.length > 0, is_paused = pauses_find(state, name).revision != 0;
     const bool is_blocked = !is_held && !is_paused && h.has_outsider;
@@ -192,10 +204,12 @@ static bool add_noted_lock(void *search, const struct note *n)
     return ++s->notes < LOCK_SURVEY_NOTES_MAX && s->survey->count < LOCK_SURVEY_MAX;
 }
 
-void lock_survey_take(const struct node *node, uint64_t now_ms, struct lock_survey *out)
+void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
+                      struct lock_survey *out)
 {
     const struct lock_history *h = node_lock_history(node);
-    struct search s = {.node = node, .now_ms = now_ms, .survey = out, .last = cursor_over("", 0)};
+    struct search s = {
+        .node = node, .now = now, .now_ms = now_ms, .survey = out, .last = cursor_over("", 0)};
 
     *out = (struct lock_survey){0};
     for (uint32_t i = 0; i < h->count; i++) {

@@ -34,7 +34,8 @@ struct lock_hosts {
     struct lock_unready unready[LOCK_UNREADY_MAX];
 };
 
-void lock_hosts_read(const struct state *state, struct cursor name, struct lock_hosts *out);
+void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
+                     struct lock_hosts *out);
 
 struct lock_facts {
     struct cursor name;
@@ -51,6 +52,8 @@ struct lock_survey { /* the locks that are held or were lately, have notes or ar
     struct lock_facts locks[LOCK_SURVEY_MAX];
 };
 
-void lock_survey_take(const struct node *node, uint64_t now_ms, struct lock_survey *out);
+/* `now_ms` is the wall clock. */
+void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
+                      struct lock_survey *out);
 
 #endif

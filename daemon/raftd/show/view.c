@@ -284,7 +284,7 @@ static void view_data(const struct server *s, struct report_status *out)
     out->history = state_history(state);
     out->history_max_bytes = s->config->history_bytes;
 
-    lock_survey_take(s->node, mono_wall_ms(), &survey);
+    lock_survey_take(s->node, s->now, mono_wall_ms(), &survey);
     out->locks = state_lines(state);
     out->abandoned_locks = survey.abandoned;
     out->flapping_locks = survey.flapping;

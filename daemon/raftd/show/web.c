@@ -211,7 +211,7 @@ static void put_metrics(void *server, struct buf *out)
     };
     run_list_fill(&view.jobs);
     if (s->config->http_show_locks) {
-        lock_survey_take(s->node, mono_wall_ms(), &view.locks);
+        lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
     }
     show_status(s, &view.status);
     show_told(s, &view.status.public);

@@ -6,8 +6,9 @@ import pytest
 from address_hosts import V4
 from admin_socket import AdminSocket
 from harness import CALM, WITH_PARENT, wait_until
+from inject import hung
 from lock_jobs import LONG, ONCE, holding, run, waiting
-from needs import needs_cgroups, needs_namespaces
+from needs import needs_cgroups, needs_namespaces, needs_strace
 from service_manager import Manager
 from viewing import STARTS, STOPPING, STUCK, as_contestant, contend, noted
 from views import sample
@@ -37,6 +38,27 @@ def test_a_service_whose_standby_is_out_and_then_drained(make_cluster, start, tm
     assert sample(two, "no_standby") == 0
     two.ok("drain")
     shows(two, "NO STANDBY", "m: n2 is drained")
+
+
+@needs_strace
+def test_a_standby_whose_disk_hangs_is_no_standby(brisk, start, tmp_path):
+    one = brisk.leader()
+    sick, other = brisk.others(one)
+    conf = tmp_path / "m.conf"
+    conf.write_text("ttl = 1h\n")
+    conf.chmod(0o644)
+    holding(start(one, "--config", conf))
+    start(sick, "--config", conf)
+    shows(other, "held")
+    with hung(sick):
+        one.ok("put", "k", "v")
+        for node in (one, other):
+            shows(node, "NO STANDBY", f"m: n{sick.id} is unavailable: its disk hangs")
+            assert node.ok("locks")["locks"][0]["standbys"] == 0 and sample(node, "no_standby") == 1
+        refusal = other.ctl("step-down", "--lock", "m")
+        assert refusal.error == "no_target" and "whose disk hangs" in refusal.message
+    shows(other, "held")
+    other.ok("step-down", "--lock", "m")
 
 
 @pytest.mark.smoke

@@ -4,14 +4,10 @@ import contextlib
 import pytest
 from gateway import Client
 from harness import wait_until
-from inject import Attached
+from inject import hung
 from needs import needs_strace
 
 pytestmark = needs_strace
-
-
-def hung(node):
-    return Attached(node, "fdatasync:delay_enter=600000000")
 
 
 def summaries(cluster):

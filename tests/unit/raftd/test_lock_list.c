@@ -105,7 +105,7 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
 static const char *lock_list(enum lock_list_access access)
 {
     json.size = 0;
-    assert_true(lock_list_put(&json, &(struct lock_view){node, access, 5}) <=
+    assert_true(lock_list_put(&json, &(struct lock_view){node, access, 5, 0}) <=
                 LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX +
                     LOCK_HISTORY_NAMES);
     for (size_t i = 0; i < json.size; i++) {
@@ -231,10 +231,10 @@ static void test_pages_continue_at_the_next_name(void **state)
     }
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "next"));
     struct jw j = jw_begin(&json);
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5}, cursor_over(NULL, 0));
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0}, cursor_over(NULL, 0));
     assert_non_null(strstr(buf_str(&json), "\"next\":\"100\""));
     json.size = 0;
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5}, cursor_over("100", 3));
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0}, cursor_over("100", 3));
     assert_non_null(strstr(buf_str(&json), "[{\"name\":\"100\""));
     assert_null(strstr(buf_str(&json), "next"));
 }
@@ -332,7 +332,7 @@ static void test_many_notes(void **state)
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'abandoned':true"));
     assert_true(json.size < LOCK_LIST_BYTES_MAX);
     struct lock_hosts hosts;
-    lock_hosts_read(s, cursor_over("0", 1), &hosts);
+    lock_hosts_read(node, 0, cursor_over("0", 1), &hosts);
     assert_int_equal(hosts.steps, LOCK_HOSTS_MAX);
     assert_int_equal(hosts.unready_count, LOCK_UNREADY_MAX);
 }

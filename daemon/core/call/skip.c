@@ -1,0 +1,101 @@
+#include "core/call/skip.h"
+
+#include "core/node/locks/contest.h"
+#include "core/state/own.h"
+
+void skip_read_waiting(const struct call *call, struct lock_queue *queue)
+{
+    struct state_kv next = queue->holder;
+
+    queue->count = 0;
+    while ((queue->has_more = state_behind(call_state(call), next.key, next.key_size, &next)) &&
+           queue->count < LOCK_WAITING_MAX) {
+        queue->waiting[queue->count++] = next;
+    }
+}
+
+/* May a call skip this contestant by deleting its key? Only if its client has promised to enter the
+ * queue again, as raftctl lock does. Another client would fail without its key, or even take the
+ * lock for its own. An evicted contestant stays, because it may have held the lock in lost
+ * entries. */
+bool skip_is_allowed(const struct call *call, const struct state_kv *contestant)
+{
+    return standby_yields(call_state(call), contestant) &&
+           !own_is_evicted(call_state(call), contestant->lease);
+}
+
+void skip_begin(const struct lock_queue *queue, struct state_txn *txn)
+{
+    state_txn_init(txn);
+    contest_require(&queue->holder, txn);
+}
+
+void skip_add(const struct state_kv *skipped, struct state_txn *txn)
+{
+    txn->compares[txn->compares_count++] =
+        (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                               .key = skipped->key,
+                               .key_size = skipped->key_size,
+                               .number = skipped->mod_revision};
+    txn->ops[txn->ops_count++] = (struct state_op){
+        .type = STATE_OP_DELETE, .key = skipped->key, .key_size = skipped->key_size};
+}
+
+/* ---- Before a release ---- */
+
+/* The last entries of a lost member may not be applied here yet. An ordinary release does not read,
+ * and one without a leader would wait anyway. */
+void skip_catch_up(struct call *call, call_step *next)
+{
+    const mono_ms limit = call->calls->now + call->calls->config.election_timeout_ms;
+    const struct standby_facts facts = call_standby_facts(call);
+    const bool may_read = facts.is_in_touch;
+    bool may_lag = call->calls->leaderless_since != 0;
+
+    for (uint32_t i = 0; i < facts.health.count; i++) {
+        may_lag = may_lag || node_has_just_lost(facts.node, facts.health.members[i].id, facts.now);
+    }
+    if (may_read && may_lag) {
+        call_ask(call, ASK_READ, mono_earlier(limit, call_deadline(call)), next);
+    } else {
+        next(call);
+    }
+}
+
+/* Does the release skip this contestant? Only for its member. A contestant that is unfit learns of
+ * its turn, and gives the lock up by itself. */
+static bool is_unavailable(const struct call *call, struct standby_facts *facts,
+                           const struct state_kv *contestant)
+{
+    return skip_is_allowed(call, contestant) && standby_obstacles(facts, contestant, 0) &
+                                                    (STANDBY_UNAVAILABLE | STANDBY_MEMBER_UNLINKED);
+}
+
+/* The last one is skipped, too: it would block each contestant that enters within its TTL. */
+static struct blob *unavailable_txn(const struct call *call, struct cursor name)
+{
+    struct lock_queue queue = {.holder = state_line(call_state(call), name.data, name.left).first};
+    struct standby_facts facts = call_standby_facts(call);
+    struct state_txn txn;
+
+    if (queue.holder.lease != call->lease || !facts.is_in_touch) {
+        return NULL;
+    }
+    skip_read_waiting(call, &queue);
+    skip_begin(&queue, &txn);
+    for (uint32_t i = 0; i < queue.count && is_unavailable(call, &facts, &queue.waiting[i]); i++) {
+        skip_add(&queue.waiting[i], &txn);
+    }
+    return txn.ops_count ? state_txn_blob(&txn) : NULL;
+}
+
+void skip_unavailable(struct call *call, struct cursor name, call_step *next)
+{
+    struct blob *txn = unavailable_txn(call, name);
+
+    if (txn) {
+        call_write(call, txn, next);
+    } else {
+        next(call);
+    }
+}

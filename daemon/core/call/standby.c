@@ -1,0 +1,134 @@
+#include "core/call/standby.h"
+
+#include "core/state/notes.h"
+#include "core/state/own.h"
+
+struct standby_facts standby_facts_of(const struct node *node, mono_ms now)
+{
+    struct standby_facts f = {.node = node, .now = now};
+
+    node_health_get(node, now, &f.health);
+    f.is_in_touch = f.health.tally.reachable >= f.health.need && !node_is_behind(node, now) &&
+                    !node_is_cut_off(node, now);
+    return f;
+}
+
+/* ---- The member ---- */
+
+static uint32_t member_fault(const struct node_health *health, raft_id id)
+{
+    for (uint32_t i = 0; i < health->count; i++) {
+        const struct node_member_health *m = &health->members[i];
+
+        if (m->id == id && m->answers) {
+            return m->ability == RAFT_STALLED   ? STANDBY_MEMBER_STALLED
+                   : raft_can_write(m->ability) ? 0
+                                                : STANDBY_MEMBER_BEHIND;
+        }
+    }
+    return STANDBY_MEMBER_SILENT;
+}
+
+uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id member)
+{
+    const bool leaves = own_leaving_lease(node_state(facts->node), member) != 0;
+    const bool is_unlinked = node_has_just_lost(facts->node, member, facts->now);
+
+    return member_fault(&facts->health, member) | (leaves ? STANDBY_MEMBER_LEAVES : 0U) |
+           (is_unlinked ? STANDBY_MEMBER_UNLINKED : 0U);
+}
+
+/* ---- The contestant ---- */
+
+/* The marks of its lease. If the lease is in several queues, only one contestant has made the
+ * promises in them. */
+static struct own_contestant marks_of(const struct state *state, const struct state_kv *contestant)
+{
+    struct own_contestant c = own_contestant(state, contestant->lease);
+
+    if (!own_is_named_by(&c, contestant->key, contestant->key_size)) {
+        c.yields = c.is_unfit = false;
+    }
+    return c;
+}
+
+bool standby_yields(const struct state *state, const struct state_kv *contestant)
+{
+    return marks_of(state, contestant).yields;
+}
+
+/* Has the check passed on a contestant of this queue while that one waited? */
+static bool finds_proof(const struct state *state, struct cursor name)
+{
+    struct state_kv at = state_line(state, name.data, name.left).first;
+    bool has_more = true;
+
+    for (uint32_t i = 0; has_more && i <= LOCK_WAITING_MAX; i++) {
+        if (notes_find(state, name, at.lease).flags & NOTE_PROVEN) {
+            return true;
+        }
+        has_more = state_behind(state, at.key, at.key_size, &at);
+    }
+    return false;
+}
+
+/* Is it known to fail its check? Some checks can pass only on the holder. So a failure counts only
+ * if the check has passed on a standby. */
+static bool fails_check(struct standby_facts *f, const struct state_kv *contestant)
+{
+    const struct state *state = node_state(f->node);
+    const struct cursor name =
+        cursor_over(contestant->key, state_contestant_prefix(contestant) - 1U);
+
+    if (!(notes_find(state, name, contestant->lease).flags & NOTE_DOUBTFUL)) {
+        return false;
+    }
+    if (!f->has_sought_proof) {
+        f->has_sought_proof = true;
+        f->has_proof = finds_proof(state, name);
+    }
+    return f->has_proof;
+}
+
+/* A contestant that yields renews four times in each TTL, and always through its member. Another
+ * client may renew at the last moment, and through any member. */
+uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *contestant,
+                           uint64_t unrenewed_ms)
+{
+    const struct state *state = node_state(facts->node);
+    const struct own_contestant c = marks_of(state, contestant);
+    const uint64_t ttl_ms = state_lease(state, contestant->lease)->ttl_s * 1000;
+    const bool is_overdue = unrenewed_ms >= (c.yields ? ttl_ms / 2 : ttl_ms);
+
+    return (c.is_evicted ? STANDBY_EVICTED : 0U) | (is_overdue ? STANDBY_NOT_RENEWING : 0U) |
+           (fails_check(facts, contestant) ? STANDBY_FAILS_CHECK : 0U) |
+           (c.is_unfit ? STANDBY_CANNOT_RUN : 0U) |
+           (c.yields ? standby_member_obstacles(facts, c.member) : 0U);
+}
+
+/* ---- Words ---- */
+
+static const struct standby_words words[] = {
+    {STANDBY_EVICTED, "is evicted", "evicted", NULL},
+    {STANDBY_NOT_RENEWING, "has stopped renewing its lease", "unavailable", NULL},
+    {STANDBY_FAILS_CHECK, "fails its check", "unfit", NULL},
+    {STANDBY_CANNOT_RUN, "cannot run its program", "unfit", NULL},
+    {STANDBY_MEMBER_LEAVES, "is on a member that is being removed", "unavailable",
+     "it is being removed"},
+    {STANDBY_MEMBER_SILENT, "is on a member that does not answer", "unavailable",
+     "its raftd does not answer"},
+    {STANDBY_MEMBER_STALLED, "is on a member whose disk hangs", "unavailable", "its disk hangs"},
+    {STANDBY_MEMBER_BEHIND, "is on a member that is far behind", "unavailable",
+     "its raftd is far behind"},
+    {0, NULL, NULL, NULL},
+};
+
+struct standby_words standby_words_of(uint32_t obstacles)
+{
+    const struct standby_words *w = words;
+
+    while (w->obstacle && !(w->obstacle & obstacles)) {
+        w++;
+    }
+    return *w;
+}
