@@ -60,3 +60,11 @@ struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms)
     (void)strftime(out.text, sizeof out.text, today ? "%T" : "%F %T", &at);
     return out;
 }
+
+void human_node(struct buf *out, uint64_t id, const char *name)
+{
+    buf_printf(out, "node %" PRIu64, id);
+    if (name && name[0]) {
+        buf_printf(out, " (%s)", name);
+    }
+}

@@ -360,7 +360,7 @@ static const char *widest(const struct config_list *list)
     return list->count ? best : "";
 }
 
-void config_api_url(const struct config *c, char *url, size_t size)
+void config_api_url(const struct config *c, const char *node_address, char *url, size_t size)
 {
     const char *address = widest(&c->api_listen);
     struct host_port port, node = {.host = "localhost"};
@@ -371,8 +371,8 @@ void config_api_url(const struct config *c, char *url, size_t size)
                        *address && c->api_advertise[0] ? c->api_advertise : address);
         return;
     }
-    if (c->advertise[0]) {
-        (void)units_parse_host_port(c->advertise, &node);
+    if (node_address[0]) {
+        (void)units_parse_host_port(node_address, &node);
     }
     node.port = port.port;
     address_text(units_is_wildcard(&port) ? &node : &port, text);

@@ -131,7 +131,7 @@ bool config_member_differs(const struct config *c, struct buf *why);
 /* May other hosts reach the [api] port? It checks its clients, or was opened on purpose. */
 bool config_api_may_be_remote(const struct config *c);
 /* The URL of the [api] port for clients. If it has none, its first address; "": it is off. */
-void config_api_url(const struct config *c, char *url, size_t size);
+void config_api_url(const struct config *c, const char *node_address, char *url, size_t size);
 
 /* Writes the configuration in force as a raftd.conf, with every key, its description and its
  * origin. `path` names the file that was loaded. Reading the text gives the same values. */

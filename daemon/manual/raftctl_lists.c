@@ -6,12 +6,13 @@
 #include "manual/manual.h"
 #include "raftctl/commands.h"
 
-/* ID, [PREFIX], HOST:PORT: as people write them. */
+/* ID, [PREFIX], HOST[:PORT]: as people write them. */
 static void put_args(struct buf *out, const char *args)
 {
     while (*args) {
         size_t size = strcspn(args, " ");
-        bool opens = args[0] == '[', closes = args[size - 1] == ']';
+        const bool opens = args[0] == '[';
+        const bool closes = args[size - 1] == ']' && (opens || !memchr(args, '[', size));
         char word[64];
         (void)snprintf(word, sizeof word, "%.*s", (int)size - opens - closes, args + opens);
         buf_put_str(out, opens ? " Oo Ar " : " Ar ");

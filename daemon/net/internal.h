@@ -25,6 +25,7 @@ enum {
     NET_HELLO_MS = 3000,   /* for the peer's hello */
     NET_CONNECT_MS = 3000, /* per address */
     NET_RESOLVE_MS = 3000,
+    NET_PROBE_MS = 1000, /* for this long a probe dials again, because the node may be starting */
     NET_STALE_CONNECT_MS = 100, /* when a peer dials us, an older dial to it is repeated */
     NET_REDIAL_MS = 10, /* for the peer's kernel to acknowledge the dial after a lost link */
     NET_BACKOFF_MIN_MS = 50,
@@ -64,7 +65,9 @@ struct link {
     TAILQ_ENTRY(link) entry; /* in net->links */
     SLIST_ENTRY(link) dead;  /* in net->dead_links */
     struct net *net;
-    raft_id id;
+    raft_id id;     /* 0: it is a probe, and in no list */
+    raft_id found;  /* by a probe */
+    mono_ms opened; /* a probe */
     char address[RAFT_ADDRESS_SIZE];
     struct host_port name;
     bool name_valid;

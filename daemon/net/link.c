@@ -81,8 +81,8 @@ static void link_log(struct link *l, const char *message, int code)
 {
     uint32_t suppressed;
 
-    if (log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, "", code, l->why),
-                         mono_now_ms(), &suppressed)) {
+    if (l->id && log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, "", code, l->why),
+                                  mono_now_ms(), &suppressed)) {
         log_notice("net", message, LOG_U64("peer", l->id), LOG_STR("address", l->address),
                    LOG_STR("why", l->why), LOG_U64("suppressed", suppressed));
         l->told_down = true;
@@ -159,7 +159,9 @@ static void link_refused_by_peer(struct link *l, const struct peer_refusal *refu
     link_set_why(l, "refused by %s (%s): %s", l->conn->peer, err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer, refusal->why);
     link_refused(l, refusal->code, sentence);
-    l->net->ops.refused(l->net->ops.arg, l->id, refusal);
+    if (l->id) {
+        l->net->ops.refused(l->net->ops.arg, l->id, refusal);
+    }
 }
 
 bool link_review(struct link *l)
@@ -195,11 +197,37 @@ static void link_up(struct link *l, const struct peer_hello *hello)
     }
 }
 
+static void probe_end(struct link *l, raft_id found)
+{
+    l->found = found;
+    link_let_go(l);
+    link_set_state(l, LINK_WAITING);
+}
+
+/* The certificate has the id, so the node gets no hello. */
+static void probe_read_certificate(struct link *l)
+{
+    char why[TLS_WHY_SIZE];
+    const raft_id id = tls_peer_id(l->conn->tls);
+    const int code = tls_peer_check(l->conn->tls, id, why, sizeof why);
+
+    if (code) {
+        link_set_why(l, "%s %s", l->conn->peer, why);
+        link_refused(l, code, l->why);
+    } else {
+        probe_end(l, id);
+    }
+}
+
 static void link_hello(struct link *l, const struct peer_hello *hello)
 {
     struct net *n = l->net;
     struct peer_refusal refusal = {.code = -RD_EINVALID};
 
+    if (!l->id) {
+        probe_end(l, hello->id);
+        return;
+    }
     if (hello->id != l->id) {
         (void)snprintf(refusal.why, sizeof refusal.why,
                        "%s answers as node %" PRIu32 ", not as node %" PRIu32, l->conn->peer,
@@ -254,6 +282,10 @@ static void link_connected(void *arg)
     struct link *l = arg;
     struct peer_refusal refusal;
 
+    if (!l->id && l->conn->tls) {
+        probe_read_certificate(l);
+        return;
+    }
     /* A node gets no hello from us before its certificate has shown that it is the one we dialled. */
     if (net_check_certificate(l->conn, l->id, &refusal)) {
         link_refuse(l, &(struct peer_hello){.id = l->id}, &refusal);
@@ -496,7 +528,9 @@ struct link *link_new(struct net *n, const struct node_target *target)
         link_log(l, "no link", -RD_EINVALID);
         link_owe_failed(l, -RD_EINVALID, l->why);
     }
-    TAILQ_INSERT_TAIL(&n->links, l, entry);
+    if (l->id) {
+        TAILQ_INSERT_TAIL(&n->links, l, entry);
+    }
     return l;
 }
 
@@ -504,6 +538,34 @@ void link_close(struct link *l)
 {
     link_let_go(l);
     l->state = LINK_WAITING;
-    TAILQ_REMOVE(&l->net->links, l, entry);
+    if (l->id) {
+        TAILQ_REMOVE(&l->net->links, l, entry);
+    }
     SLIST_INSERT_HEAD(&l->net->dead_links, l, dead);
+}
+
+/* ---- Probes ---- */
+
+struct link *net_probe_open(struct net *n, const char *address)
+{
+    struct node_target target = {0};
+
+    (void)snprintf(target.address, sizeof target.address, "%s", address);
+    struct link *l = link_new(n, &target);
+    l->opened = l->since;
+    link_dial(l);
+    return l;
+}
+
+struct net_found net_probe_result(const struct link *probe)
+{
+    const bool has_failed =
+        probe->refused || (probe->unreachable && probe->since >= probe->opened + NET_PROBE_MS);
+
+    return (struct net_found){probe->found, has_failed ? probe->failed_code : 0, probe->failed};
+}
+
+void net_probe_close(struct link *probe)
+{
+    link_close(probe);
 }

@@ -35,6 +35,7 @@
 #include "net/socket.h"
 #include "net/tls.h"
 
+struct link;
 struct net;
 
 struct net_ops {
@@ -104,6 +105,17 @@ void net_set_hello(struct net *n, const struct peer_hello *hello);
 
 /* Keeps links to exactly these nodes. Copied. */
 void net_set_targets(struct net *n, const struct node_target *targets, uint32_t count);
+
+/* A probe dials an address only to learn which node runs there. It calls nothing of net_ops but
+ * `greeting`. Close it before net_close(). */
+struct net_found {
+    raft_id id;      /* 0: not known */
+    int code;        /* as for net_ops.failed; 0: the probe has not failed */
+    const char *why; /* borrowed from the probe */
+};
+struct link *net_probe_open(struct net *n, const char *address);
+struct net_found net_probe_result(const struct link *probe);
+void net_probe_close(struct link *probe);
 
 /* Queues a message. It is encoded at once and stays the caller's. If there is no accepted link,
  * it is dropped. Heartbeats, votes and replies overtake entries between two frames. */

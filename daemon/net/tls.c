@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "net/tls_internal.h"
 
 enum { TLS_HANDSHAKE = 22, TLS_ALERT = 21 }; /* first byte of the first record */
@@ -336,14 +337,31 @@ bool tls_is_plain(const struct tls *t)
     return t->plain;
 }
 
-int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size)
+static void peer_name(const struct tls *t, char uri[TLS_URI_SIZE])
 {
-    char uri[TLS_URI_SIZE] = "";
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
 
+    uri[0] = 0;
     if (cert) {
         tls_name_of(cert, uri);
     }
+}
+
+raft_id tls_peer_id(const struct tls *t)
+{
+    char uri[TLS_URI_SIZE];
+    uint64_t id = 0;
+
+    peer_name(t, uri);
+    const char *slash = strrchr(uri, '/');
+    return slash && units_parse_number(slash + 1, 1, UINT32_MAX, &id) == 0 ? (raft_id)id : 0;
+}
+
+int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size)
+{
+    char uri[TLS_URI_SIZE];
+
+    peer_name(t, uri);
     return tls_name_check(uri, t->context->prefix, id, why, why_size);
 }
 

@@ -113,6 +113,7 @@ const char *tls_why(const struct tls *t);
 /* Did the other side not speak TLS at all? Then it may understand plain text. */
 bool tls_is_plain(const struct tls *t);
 
+raft_id tls_peer_id(const struct tls *t); /* that its certificate names, in any cluster; 0: none */
 /* After the handshake: does the certificate name this node of our cluster? 0; or
  * -RD_EWRONG_CLUSTER, -RD_EINVALID, with a phrase that follows the peer's name. */
 int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size);

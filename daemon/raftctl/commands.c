@@ -85,30 +85,6 @@ const struct command command_table[] = {
      .examples = "  raftctl history --lock mail\n",
      .fill = fill_history,
      .render = render_history},
-    {.name = "step-down",
-     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = CHECK_LEADER,
-     .progress = true,
-     .help = "let the leader, or the holder of a lock, hand over",
-     .details =
-         "The leader hands over to the voter that can lead soonest: it answers, has most of the "
-         "log, and has a "
-         "fast disk. The command waits until the new leader has committed an entry, and prints "
-         "how long writes had to wait.\n\n"
-         "With --lock, the holder stops its program with its --grace, releases the lock and exits "
-         "with 75. The next holder is the first suitable contestant, on another member if "
-         "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
-         "The command waits until the next program runs and "
-         "has passed its --check, if it has one. "
-         "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
-         "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
-         "--lock.",
-     .examples = "  raftctl step-down\n"
-                 "  raftctl step-down --lock mail\n",
-     .fill = fill_step_down,
-     .call = moves_hand_over,
-     .render = render_move},
     {.name = "pause",
      .args = "NAME",
      .names_lock = true,
@@ -207,6 +183,7 @@ const struct command command_table[] = {
      .examples = "  raftctl status\n",
      .render = render_status},
     {.name = "init",
+     .heading = "Members and the leader",
      .options = {OPT_NAME, OPT_ADVERTISE, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG},
      .required = {OPT_NAME, OPT_ADVERTISE},
      .help = "prepare this host as the first of a new cluster",
@@ -229,24 +206,113 @@ const struct command command_table[] = {
      .details = join_details,
      .examples = join_examples,
      .run = join_run},
+    {.name = "bootstrap",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = CHECK_FIRST,
+     .help = "form a cluster of this node alone",
+     .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
+                "list. Add the other nodes with add-server; they must not be bootstrapped. For a "
+                "cluster with TLS, use init instead.",
+     .examples = "  raftctl bootstrap\n",
+     .render = render_bootstrap},
     {.name = "add-server",
-     .args = "ID HOST:PORT",
+     .args = "[ID] HOST[:PORT]",
      .options = {OPT_LEARNER, OPT_NO_WAIT},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .progress = true,
      .help = "add a running node, as a voter once it has caught up",
      .details =
-         "ID is the id of the new node, and HOST:PORT is the address that the other members "
-         "connect to. The node has to run, with empty data and without a member list. The leader "
+         "HOST is the address that the other members connect to; the default port is 7400. With "
+         "ID, only the node with that id is added. "
+         "The node has to run, with empty data and without a member list. The leader "
          "connects to it first, and changes nothing if the node does not fit. The node joins as "
          "a learner and becomes a voter when it has caught up. This may take longer than the "
          "usual --timeout; it continues after the command has ended. With TLS, invite and join "
          "also prepare the host.",
-     .examples = "  raftctl add-server 4 10.0.0.4:7400\n",
+     .examples = "  raftctl add-server 10.0.0.4\n"
+                 "  raftctl add-server 5 10.0.0.5:7401 --learner\n",
      .fill = fill_add_server,
+     .call = changes_add,
      .render = render_member,
      .advise = advise_if_silent},
+    {.name = "promote",
+     .args = "ID",
+     .options = {OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "make a learner a voter",
+     .details =
+         "Refused while the learner has not caught up, because until then it would count for the "
+         "majority without helping to reach it. The error says how far it is.",
+     .examples = "  raftctl promote web4\n",
+     .fill = fill_member,
+     .render = render_member},
+    {.name = "demote",
+     .args = "ID",
+     .options = {OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "make a voter a learner",
+     .details =
+         "The node keeps its data and still receives the log. It stays a learner until it is "
+         "promoted. The last voter cannot be demoted. The exit status is 6 if too few of the "
+         "remaining voters would answer.",
+     .examples = "  raftctl demote web4\n",
+     .fill = fill_member,
+     .render = render_member,
+     .advise = advise_of_warnings},
+    {.name = "step-down",
+     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = CHECK_LEADER,
+     .progress = true,
+     .help = "let the leader, or the holder of a lock, hand over",
+     .details =
+         "The leader prefers a voter on which an exec waits, and which is not drained. Among "
+         "those, "
+         "it hands over to the one that can lead soonest. If a sidecar has a claim, the leader "
+         "first "
+         "lets that claim run out, for up to 0.8 election timeouts. "
+         "The command waits until the new leader has committed an entry, and prints "
+         "how long writes had to wait.\n\n"
+         "With --lock, the holder stops its program with its --grace, releases the lock and exits "
+         "with 75. The next holder is the first suitable contestant, on another member if "
+         "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
+         "The command waits until the next program runs and "
+         "has passed its --check, if it has one. "
+         "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
+         "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
+         "--lock.",
+     .examples = "  raftctl step-down\n"
+                 "  raftctl step-down --lock mail\n",
+     .fill = fill_step_down,
+     .call = hand_over_role,
+     .render = render_move,
+     .advise = advise_of_warnings},
+    {.name = "transfer",
+     .args = "ID",
+     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "move the leadership, or a lock, to this member",
+     .details =
+         "Waits until the new leader has committed an entry, and prints how long writes had to "
+         "wait. Nothing changes if the voter leads already.\n\n"
+         "With --lock, the holder stops its program, and the contestant on this member gets the "
+         "lock. "
+         "No other program starts in between: the contestants ahead of it go to the end of the "
+         "queue. Only raftctl lock can do that, so another client ahead of it prevents the move. "
+         "Nothing changes if the lock is held there already. --fence needs --lock.",
+     .examples = "  raftctl transfer 2\n"
+                 "  raftctl transfer web2 --lock mail\n",
+     .fill = fill_member,
+     .call = hand_over_role,
+     .render = render_move,
+     .advise = advise_of_warnings},
     {.name = "remove-server",
      .args = "ID",
      .options = {OPT_FORCE},
@@ -266,6 +332,61 @@ const struct command command_table[] = {
      .fill = fill_member,
      .call = removal_remove,
      .render = render_removed},
+    {.name = "replace-server",
+     .args = "OLD [NEW] HOST[:PORT]",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "add a node, then remove member OLD",
+     .details =
+         "OLD is an id or a name. NEW and HOST are the id and the address of the new node, as for "
+         "add-server. OLD is removed when that node is a voter, so the cluster never has a voter "
+         "less. Its locks move "
+         "in between, as with remove-server. Catching up may "
+         "take longer than the usual --timeout; it continues after the command has ended.",
+     .examples = "  raftctl replace-server web2 10.0.0.5\n",
+     .fill = fill_replace_server,
+     .call = removal_replace,
+     .render = render_replaced},
+    {.name = "set-address",
+     .args = "ID HOST[:PORT]",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "change the address of a member",
+     .details =
+         "This command is rarely needed. If a member starts with its own data at a new address, "
+         "the other members find it there, and the membership gets the new address when all of "
+         "them reach it. Use this command if one of them is down or runs an earlier version, and "
+         "use it after the move. If no member is reached at the address that you give, it is "
+         "replaced by the one that the member itself reports. If it is the address of another "
+         "member that is not reached there, the two exchange their addresses. If no majority can "
+         "connect any more, see raftctl recover --members.",
+     .examples = "  raftctl set-address web2 10.0.1.2:7400\n",
+     .fill = fill_set_address,
+     .render = render_address,
+     .advise = advise_if_silent},
+    {.name = "raise-level",
+     .args = "[LEVEL]",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .help = "after an upgrade, allow new features permanently",
+     .details =
+         "The level of a cluster says which features it may use. Level 2 has leases, locks and "
+         "watches, and needs raftd 0.2.0. Level 3 has keys above 480 bytes, and needs 0.4.0. An "
+         "upgrade does not change the level. The level rises by itself when a client first uses "
+         "such a feature, but that request fails if a member is down. So raise the level "
+         "beforehand, when you no longer need to go back.\n\n"
+         "Without LEVEL, the command raises the cluster to the highest level that this raftctl "
+         "knows. A level cannot be lowered. Earlier releases can then no longer join the cluster, "
+         "or read its data and its backups. No key is changed.\n\n"
+         "All members, learners too, have to be up and run a release that has the level. "
+         "Otherwise the command names the members that prevent it, and exits with 1. If the "
+         "cluster is at that level already, the command writes nothing and exits with 0.",
+     .examples = "  raftctl raise-level\n"
+                 "  raftctl raise-level 2\n",
+     .call = level_raise,
+     .render = render_level},
     {.name = "health",
      .heading = "More about the cluster's state",
      .options = {OPT_TOLERATES},
@@ -316,7 +437,8 @@ const struct command command_table[] = {
      .options = {OPT_LOCK},
      .help = "does this node lead: yes (exit 0) or no (exit 1)",
      .details = "The answer is yes only if this node may act as leader now, because its lease is "
-                "valid.\n\nWith --lock it is yes only if the lock is held through this node, and "
+                "valid. It is no as soon as a hand-over begins.\n\nWith --lock it is yes only if "
+                "the lock is held through this node, and "
                 "the holder is not stopping or evicted. That answer promises no time: "
                 "the lock may move right after it.",
      .examples = "  raftctl is-leader --lock mail && ./send-report\n",
@@ -372,26 +494,6 @@ const struct command command_table[] = {
      .fill = fill_holder,
      .render = render_holder,
      .run_watch = holders_watch},
-    {.name = "transfer",
-     .args = "ID",
-     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "move the leadership, or a lock, to this member",
-     .details =
-         "Waits until the new leader has committed an entry, and prints how long writes had to "
-         "wait. Nothing changes if the voter leads already.\n\n"
-         "With --lock, the holder stops its program, and the contestant on this member gets the "
-         "lock. "
-         "No other program starts in between: the contestants ahead of it go to the end of the "
-         "queue. Only raftctl lock can do that, so another client ahead of it prevents the move. "
-         "Nothing changes if the lock is held there already. --fence needs --lock.",
-     .examples = "  raftctl transfer 2\n"
-                 "  raftctl transfer web2 --lock mail\n",
-     .fill = fill_member,
-     .call = moves_hand_over,
-     .render = render_move},
     {.name = "evict",
      .args = "NAME",
      .names_lock = true,
@@ -409,7 +511,7 @@ const struct command command_table[] = {
          "after two TTLs and 10s. The exit status is 7 if there is no holder.",
      .examples = "  raftctl evict mail\n"
                  "  raftctl evict mail --fence 23 --no-wait\n",
-     .call = moves_evict,
+     .call = evict_holder,
      .render = render_evict},
     {.name = "forget",
      .args = "NAME",
@@ -592,98 +694,6 @@ const struct command command_table[] = {
          "lost.",
      .examples = "  printf 'put a 1\\nget a\\n' | raftctl batch\n",
      .run = batch_run},
-    {.name = "promote",
-     .heading = "More about members",
-     .args = "ID",
-     .options = {OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "make a learner a voter",
-     .details =
-         "Refused while the learner has not caught up, because until then it would count for the "
-         "majority without helping to reach it. The error says how far it is.",
-     .examples = "  raftctl promote web4\n",
-     .fill = fill_member,
-     .render = render_member},
-    {.name = "demote",
-     .args = "ID",
-     .options = {OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "make a voter a learner",
-     .details =
-         "The node keeps its data and still receives the log. It stays a learner until it is "
-         "promoted. The last voter cannot be demoted. The exit status is 6 if too few of the "
-         "remaining voters would answer.",
-     .examples = "  raftctl demote web4\n",
-     .fill = fill_member,
-     .render = render_member},
-    {.name = "replace-server",
-     .args = "OLD NEW HOST:PORT",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "add node NEW, then remove member OLD",
-     .details =
-         "OLD is an id or a name, NEW is an id. NEW has to run, with empty data and without a "
-         "member list. OLD is "
-         "removed when NEW is a voter, so the cluster never has a voter less. Its locks move "
-         "in between, as with remove-server. Catching up may "
-         "take longer than the usual --timeout; it continues after the command has ended.",
-     .examples = "  raftctl replace-server web2 5 10.0.0.5:7400\n",
-     .fill = fill_replace_server,
-     .call = removal_replace,
-     .render = render_replaced},
-    {.name = "set-address",
-     .args = "ID HOST:PORT",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "change the address of a member",
-     .details =
-         "This command is rarely needed. If a member starts with its own data at a new address, "
-         "the other members find it there, and the membership gets the new address when all of "
-         "them reach it. Use this command if one of them is down or runs an earlier version, and "
-         "use it after the move. If no member is reached at the address that you give, it is "
-         "replaced by the one that the member itself reports. If it is the address of another "
-         "member that is not reached there, the two exchange their addresses. If no majority can "
-         "connect any more, see raftctl recover --members.",
-     .examples = "  raftctl set-address web2 10.0.1.2:7400\n",
-     .fill = fill_set_address,
-     .render = render_address,
-     .advise = advise_if_silent},
-    {.name = "raise-level",
-     .args = "[LEVEL]",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .help = "after an upgrade, allow new features permanently",
-     .details =
-         "The level of a cluster says which features it may use. Level 2 has leases, locks and "
-         "watches, and needs raftd 0.2.0. Level 3 has keys above 480 bytes, and needs 0.4.0. An "
-         "upgrade does not change the level. The level rises by itself when a client first uses "
-         "such a feature, but that request fails if a member is down. So raise the level "
-         "beforehand, when you no longer need to go back.\n\n"
-         "Without LEVEL, the command raises the cluster to the highest level that this raftctl "
-         "knows. A level cannot be lowered. Earlier releases can then no longer join the cluster, "
-         "or read its data and its backups. No key is changed.\n\n"
-         "All members, learners too, have to be up and run a release that has the level. "
-         "Otherwise the command names the members that prevent it, and exits with 1. If the "
-         "cluster is at that level already, the command writes nothing and exits with 0.",
-     .examples = "  raftctl raise-level\n"
-                 "  raftctl raise-level 2\n",
-     .call = level_raise,
-     .render = render_level},
-    {.name = "bootstrap",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = CHECK_FIRST,
-     .help = "form a cluster of this node alone",
-     .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
-                "list. Add the other nodes with add-server; they must not be bootstrapped. For a "
-                "cluster with TLS, use init instead.",
-     .examples = "  raftctl bootstrap\n",
-     .render = render_bootstrap},
     {.name = "backup",
      .heading = "Backups and recovery",
      .args = "FILE",

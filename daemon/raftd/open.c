@@ -169,7 +169,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
     (void)snprintf(out->address, sizeof out->address, "%s", c->advertise);
     (void)snprintf(out->version, sizeof out->version, "%s", RAFTD_VERSION);
     (void)snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->cluster_name_sent);
-    config_api_url(c, out->api_url, sizeof out->api_url);
+    config_api_url(c, c->advertise, out->api_url, sizeof out->api_url);
     out->founders_count = c->members_count;
     for (uint32_t i = 0; i < c->members_count; i++) {
         out->founders[i].id = c->members[i].id;
@@ -330,11 +330,17 @@ static int open_net(struct server *s)
 static int open_admin(struct server *s)
 {
     static const struct admin_command *const tables[] = {
-        commands_status_table,     commands_claim_table,
-        commands_lock_state_table, commands_membership_table,
-        admin_native_commands,     commands_backup_table,
-        raftd_reload_commands,     commands_overview_table,
-        raftd_drain_commands,      NULL,
+        commands_status_table,
+        commands_claim_table,
+        commands_lock_state_table,
+        commands_membership_table,
+        admin_native_commands,
+        commands_backup_table,
+        raftd_reload_commands,
+        commands_overview_table,
+        raftd_drain_commands,
+        commands_identify_table,
+        NULL,
     };
     const struct admin_config config = server_admin_config(s->config);
     const struct admin_ops ops = {.server = s,
@@ -415,7 +421,7 @@ static void log_started(const struct server *s)
     char api[PEER_URL_SIZE];
     const char *tls = !s->certs ? "off" : s->config->tls_optional ? "optional" : "on";
 
-    config_api_url(s->config, api, sizeof api);
+    config_api_url(s->config, node_address(s->node), api, sizeof api);
     log_notice(
         "raftd", "ready", LOG_STR("version", RAFTD_VERSION), LOG_U64("id", s->config->node_id),
         LOG_STR("name", s->config->node_name), LOG_STR("data_dir", s->config->data_dir),

@@ -64,13 +64,20 @@ static mono_ms slow_watches_end(const struct server *s)
     return s->socket->resumed_at + s->config->election_timeout_ms;
 }
 
-/* After SIGTERM the open requests are finished, a leader hands over, and the process ends. */
+/* While the hand-over waits, the application here still runs, and needs its raftd. */
+static bool drain_is_due(const struct server *s)
+{
+    return s->drain_until && !s->draining && !node_waits_to_hand_over(s->node);
+}
+
+/* After SIGTERM a leader hands over, the open requests are finished, and the process ends. */
 static void drain_if_wanted(struct server *s)
 {
-    if (s->stop_wanted && !s->draining) {
-        s->draining = true;
+    if (s->stop_wanted && !s->drain_until) {
         s->drain_until = s->now + s->config->shutdown_transfer_timeout_ms;
         node_retire(s->node, s->drain_until);
+    } else if (drain_is_due(s)) {
+        s->draining = true;
         admin_drain(s->admin);
         api_drain(s->api);
         s->socket->resumed_at = s->now;
@@ -168,6 +175,7 @@ static int turn(struct server *s)
     dns_turn(s->dns);
     shared_read_ask(&s->shared_read);
     calls_ask(&s->calls);
+    node_set_host(s->node, s->calls.is_drained, admin_has_holders(s->admin));
     /* after raftd_commit_take(), because the commit may have ended just now */
     raftd_stall_turn(s);
     code = take_output(s, node_end(s->node)); /* 4 */
@@ -181,6 +189,7 @@ static int turn(struct server *s)
         calls_checkpoint(&s->calls);
     }
     commands_backups_turn(s);
+    commands_identify_turn(s);
     show_lock_log_lines(s);
     raftd_memos_turn(s);
     raftd_certs_turn(s);
@@ -237,7 +246,8 @@ static mono_ms next_turn(struct server *s)
         at = mono_earlier(at, s->drain_until);
         at = mono_earlier(at, slow_watches_end(s) > s->now ? slow_watches_end(s) : UINT64_MAX);
     }
-    bool has_work = net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s);
+    bool has_work =
+        net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s) || drain_is_due(s);
     return s->inbox_count || s->queries.count || s->from_web.count || has_work ? s->now : at;
 }
 

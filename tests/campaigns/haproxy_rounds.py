@@ -148,11 +148,12 @@ class Rounds:
         wait_until(lambda: self.connect(leader, former, until) == leader.id, 10,
                    "HAProxy finds the new leader")
         self.took.append(1000 * (time.monotonic() - began))
-        for _ in range(10):
-            assert self.connect(leader) == leader.id
-        kept.settimeout(10)
+        # HAProxy checks each node by itself, so it may find the new leader before it drops the former one.
+        kept.settimeout(max(until - time.monotonic(), 0.001))
         assert kept.recv(1) == b"", "the session with the former leader is cut"
         kept.close()
+        for _ in range(10):
+            assert self.connect(leader) == leader.id
         return former
 
     def step_down(self):

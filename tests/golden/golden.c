@@ -540,6 +540,7 @@ static void status_more(const struct golden *g, const struct raft_view *v, struc
         buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer,
                    v->transfer_sent    ? ",told"
                    : v->transfer_holds ? ",holding"
+                   : v->transfer_waits ? ",waiting"
                                        : "");
     }
     if (v->claims_after > g->now) {
@@ -565,6 +566,9 @@ void golden_status(struct golden *g, raft_id id)
     }
     raft_view_get(c->raft, &v);
     status_more(g, &v, &more);
+    if (raft_claim_to_tell(c->raft, g->now) != raft_claim_remaining(c->raft, g->now)) {
+        buf_printf(&more, " for-sidecars=%" PRIu32, raft_claim_to_tell(c->raft, g->now));
+    }
     golden_say(g,
                "%" PRIu32 " %s term=%" PRIu64 " vote=%" PRIu32 " leader=%" PRIu32 " commit=%" PRIu64
                " last=%" PRIu64 "/%" PRIu64 " saved=%" PRIu64 " lease=%" PRIu32 " claim=%" PRIu32

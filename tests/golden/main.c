@@ -14,38 +14,13 @@
 #include "core/raft/membership.h"
 #include "golden.h"
 #include "msgs.h"
-
-enum { WORDS_MAX = 24 };
-
-struct words {
-    char *word[WORDS_MAX];
-    uint32_t count;
-};
+#include "script.h"
 
 struct command {
     const char *name;
     uint32_t words_min; /* with the name */
     void (*run)(struct golden *g, const struct words *w);
 };
-
-static const char *script_name;
-static uint32_t script_line;
-
-_Noreturn static void bad(const char *what, const char *word)
-{
-    (void)fprintf(stderr, "%s:%" PRIu32 ": %s: %s\n", script_name, script_line, what, word);
-    exit(2);
-}
-
-static uint64_t number(const char *text)
-{
-    uint64_t n;
-
-    if (units_parse_number(text, 0, UINT64_MAX, &n)) {
-        bad("not a number", text);
-    }
-    return n;
-}
 
 static raft_id core_id(const struct golden *g, const char *text)
 {
@@ -65,26 +40,6 @@ static struct golden_core *running(struct golden *g, const char *text)
         bad("is not running", text);
     }
     return c;
-}
-
-/* The value of key=value, or NULL. */
-static char *value_of(const struct words *w, const char *key)
-{
-    size_t size = strlen(key);
-
-    for (uint32_t i = 1; i < w->count; i++) {
-        if (strncmp(w->word[i], key, size) == 0 && w->word[i][size] == '=') {
-            return w->word[i] + size + 1;
-        }
-    }
-    return NULL;
-}
-
-static uint64_t number_of(const struct words *w, const char *key, uint64_t otherwise)
-{
-    const char *text = value_of(w, key);
-
-    return text ? number(text) : otherwise;
 }
 
 static struct golden_filter filter(const struct golden *g, const struct words *w)
@@ -387,9 +342,16 @@ static void run_transfer(struct golden *g, const struct words *w)
 {
     bool best = strcmp(w->word[2], "best") == 0;
     struct raft_event e = {.type = RAFT_EV_TRANSFER,
-                           .transfer = {.target = best ? 0 : core_id(g, w->word[2])}};
+                           .transfer = {.target = best ? 0 : core_id(g, w->word[2]),
+                                        .patience_ms = (uint32_t)number_of(w, "patience", 0)}};
 
     golden_step(g, running(g, w->word[1])->id, &e);
+}
+
+static void run_rank(struct golden *g, const struct words *w)
+{
+    raft_set_rank(running(g, w->word[1])->raft, core_id(g, w->word[2]),
+                  (uint8_t)number(w->word[3]));
 }
 
 static void run_removed(struct golden *g, const struct words *w)
@@ -648,21 +610,8 @@ static const struct command commands[] = {
     {"needs", 2, run_needs},         {"held", 3, run_held},
     {"released", 2, run_released},   {"shortest", 3, run_shortest},
     {"stuck", 3, run_stuck},         {"gone", 3, run_gone},
-    {"told", 4, run_told},
+    {"told", 4, run_told},           {"rank", 4, run_rank},
 };
-
-static void split(char *line, struct words *w)
-{
-    char *save = NULL;
-
-    w->count = 0;
-    for (char *p = strtok_r(line, " ", &save); p; p = strtok_r(NULL, " ", &save)) {
-        if (w->count == WORDS_MAX) {
-            bad("too many words", p);
-        }
-        w->word[w->count++] = p;
-    }
-}
 
 static void run_words(struct golden *g, const struct words *w)
 {

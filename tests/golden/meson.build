@@ -1,5 +1,5 @@
 # One test per trace. `golden --accept FILE` writes the new trace into FILE: read it before you commit it.
-golden_sources = files('golden.c', 'main.c', 'states.c', '../lib/msgs.c', '../lib/vdisk.c')
+golden_sources = files('golden.c', 'main.c', 'script.c', 'states.c', '../lib/msgs.c', '../lib/vdisk.c')
 golden_inc = [inc, include_directories('../lib')]
 golden = executable('golden', golden_sources,
   dependencies: [base, raft], include_directories: golden_inc, c_args: warnings)
@@ -52,6 +52,11 @@ foreach script : [
   'rule-claims-of-two-predecessors',
   'rule-claims-released-after',
   'rule-claims-released-before-timeout-now',
+  'rule-hand-over-prefers-a-low-rank',
+  'rule-hand-over-wait-ends-at-a-fault',
+  'rule-hand-over-wait-is-cut-short',
+  'rule-hand-over-wait-outlasts-its-target',
+  'rule-hand-over-waits-for-claims',
   'rule-claims-released-in-an-earlier-hand-over',
   'rule-claims-told-are-not-released',
   'rule-clocks-are-rounded-down',

@@ -10,7 +10,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
-        'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml'),
+        'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -30,7 +30,7 @@ unit_mutants = []
 foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
     'node/lag', 'node/leases', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
-    'node/space', 'node/targets', 'node/transactions', 'node/trust',
+    'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/summary']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
     '../unit/core' / name.replace('/', '/test_') + '.c',

@@ -253,7 +253,7 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
     struct node_public p;
 
     node_public_get(h->node, host_clock(s, h), &p);
-    uint32_t claim = raft_claim_remaining(node_raft(h->node), host_clock(s, h));
+    uint32_t claim = raft_claim_to_tell(node_raft(h->node), host_clock(s, h));
     if (p.is_leader != (claim > 1) || p.lease_remaining_ms + (claim > 0) > claim) {
         sim_violation(s, h, "says is_leader %d with %u ms left, the claim is %u ms", p.is_leader,
                       p.lease_remaining_ms, claim);

@@ -69,6 +69,13 @@ static void settle(struct sim *s)
     }
 }
 
+/* The leader may hand over at once, if `away` has not noticed yet that its third link is dead. */
+static bool work_together(const struct sim_host *back, const struct sim_host *away)
+{
+    return away->view.leader == back->id ||
+           (away->view.state == RAFT_LEADER && back->view.leader == away->id);
+}
+
 /* With TLS, a node that has the removal has to ask for the operator, and to wait for the answer. */
 static void await_leader(struct sim *s, const struct sim_host *back, struct sim_host *away,
                          bool needs_operator)
@@ -76,7 +83,7 @@ static void await_leader(struct sim *s, const struct sim_host *back, struct sim_
     const sim_us until = s->now + patience(s);
     bool has_asked = false;
 
-    while (away->view.leader != back->id || away->force.index != members_now(s)->index) {
+    while (!work_together(back, away) || away->force.index != members_now(s)->index) {
         if (s->now > until) {
             sim_violation(s, away, "no recovery: it does not follow node %u, which was added again",
                           back->id);

@@ -38,7 +38,7 @@ static bool hold(struct sim *s, struct sim_host *h, struct sim_exec *x)
     struct node_public p;
 
     host_begin(s, h);
-    node_public_get(h->node, now, &p);
+    node_public_for_holder(h->node, now, &p);
     if (p.is_leader) {
         if (!holders_hold(&h->holders, x->client, now, now + p.lease_remaining_ms)) {
             sim_violation(s, h, "%u holders are too many", h->holders.count);

@@ -77,6 +77,10 @@ static void step_down(struct sim *s, struct sim_host *leader)
     host_begin(s, leader);
     node_retire(leader->node, host_clock(s, leader) + s->knobs.timeout_ms * 4);
     host_end(s, leader);
+    const sim_us claims_end = s->now + sim_timeouts(s, 1);
+    while (leader->view.transfer_waits && s->now < claims_end) {
+        (void)sim_run_until(s, s->now + 1000, NULL);
+    }
     (void)sim_run_until(s, s->now + sim_timeouts(s, 0.5), NULL);
     if (!hints_leader_after(s, term)) {
         sim_breaks(s, leader, 34, "hands over to a voter that is not elected");

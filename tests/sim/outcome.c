@@ -187,8 +187,6 @@ static bool reason_holds(const struct sim_members *m, const struct peer_change *
     bool without_other = want->replaces && m->of[want->replaces - 1].role == 0;
 
     switch (-code) {
-    case RD_EALREADY_MEMBER:
-        return role != 0;
     case RD_ENOT_FOUND:
         return want->kind == PEER_CHANGE_ADD ? without_other : role == 0;
     case RD_ELAST_VOTER:
@@ -199,13 +197,12 @@ static bool reason_holds(const struct sim_members *m, const struct peer_change *
     }
 }
 
-/* Is the node a member for any host? Only the leader knows a membership that is in force and not
- * on disk yet. */
-static bool any_host_has_it_in_force(const struct sim *s, raft_id id)
+/* Was the node in a committed membership between request and answer? */
+static bool was_a_member(const struct sim *s, const struct sim_change *c)
 {
-    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
-        const struct sim_host *h = &s->hosts[i];
-        if (host_is_up(h) && membership_find(raft_membership(node_raft(h->node)), id)) {
+    for (uint32_t i = c->committed_before ? c->committed_before - 1 : 0; i < s->committed_count;
+         i++) {
+        if (s->committed[i].of[c->want.id - 1].role) {
             return true;
         }
     }
@@ -215,8 +212,8 @@ static bool any_host_has_it_in_force(const struct sim *s, raft_id id)
 /* Was the reason true for a membership that was recently in force on any host? */
 static bool reason_was_true(const struct sim *s, const struct sim_change *c, int code)
 {
-    if (code == -RD_EALREADY_MEMBER && any_host_has_it_in_force(s, c->want.id)) {
-        return true;
+    if (code == -RD_EALREADY_MEMBER) {
+        return was_a_member(s, c);
     }
     if (code == -RD_ETOO_LARGE || code == -RD_EWRONG_CLUSTER) {
         return false; /* neither is possible in the simulation */

@@ -23,7 +23,7 @@ def form(hosts: Hosts) -> None:
 
 
 def formation(hosts: Hosts) -> str:
-    """web1 and web2 are as the package left them. On web3, raftd has run before."""
+    """web1 and web2 are as the package left them. On web3, an empty raftd may run."""
     began = time.monotonic()
     form(hosts)
     took = time.monotonic() - began

@@ -47,9 +47,6 @@ def first_start(hosts: Hosts) -> str:
     limits = host.run("sh", "-c", f"cat /proc/{host.show('MainPID')}/limits")
     expect(re.search(r"^Max core file size +0 +0 ", limits, re.M), limits)
     expect(ms < READY_MS_MAX, ms)
-    said = host.fails("raftctl init --name prod --advertise 10.0.0.3")
-    expect("systemctl stop raftd" in said, said)
-    host.run("systemctl", "stop", "raftd")
     return f"unconfigured, ready after {ms} ms"
 
 

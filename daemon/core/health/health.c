@@ -58,10 +58,8 @@ static void put_state(const char *state, const char *why, struct buf *out)
 
 static void put_name(const char *before, const struct health_member *m, struct buf *out)
 {
-    buf_printf(out, "%snode %" PRIu64, before, m->id);
-    if (text_of(m->name)[0]) {
-        buf_printf(out, " (%s)", m->name);
-    }
+    buf_put_str(out, before);
+    human_node(out, m->id, m->name);
 }
 
 static void put_node(const struct health_member *m, struct buf *out)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "core/node/internal.h"
 
 enum { CHANGES_MAX = 64 }; /* open on this node */
@@ -208,6 +209,7 @@ static void ask(struct node *n, struct node_change_slot *s, const struct raft_vi
     s->was_asked = true;
     s->retry_at = n->now + n->config.raft.election_timeout_ms;
     struct peer_change change = s->change;
+    change.patience_ms = (uint32_t)min_u64(s->deadline - n->now, UINT32_MAX);
     change.term = view->term;       /* a later leader ignores it, and is asked again */
     *output_send(n, view->leader) = /* the leader may be this node */
         (struct peer_msg){.type = PEER_CHANGE, .change = mem_dup(&change, sizeof change)};
@@ -445,4 +447,12 @@ mono_ms change_client_deadline(const struct node *n)
         deadline = mono_earlier(at, deadline);
     }
     return deadline;
+}
+
+mono_ms change_client_interval(const struct node *n, raft_id origin)
+{
+    const struct peer_hello *hello = node_peer_hello(n, origin);
+    uint32_t own = n->config.raft.election_timeout_ms;
+
+    return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
 }

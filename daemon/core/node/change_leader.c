@@ -32,15 +32,6 @@ static void task_close(struct node *n, struct node_task *t)
     *t = n->tasks.items[--n->tasks.count];
 }
 
-/* The asking node repeats its question after its own election timeout, which may be longer. */
-static mono_ms question_interval(const struct node *n, raft_id origin)
-{
-    const struct peer_hello *hello = node_peer_hello(n, origin);
-    uint32_t own = n->config.raft.election_timeout_ms;
-
-    return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
-}
-
 /* ---- Answers to the asking node ---- */
 
 static void tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply)
@@ -61,7 +52,7 @@ static bool finish(struct node *n, struct node_task *t, struct peer_change_reply
     t->state = NODE_TASK_OVER;
     t->hands_over = false;
     t->told = *reply;
-    t->alive_until = n->now + KEEP_TIMEOUTS * question_interval(n, t->origin);
+    t->alive_until = n->now + KEEP_TIMEOUTS * change_client_interval(n, t->origin);
     t->retry_at = t->alive_until;
     tell(n, t, reply);
     return false;
@@ -136,6 +127,12 @@ static bool may_pass(const struct node *n, const struct node_task *t, int code)
            (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS);
 }
 
+/* No refusal may rest on a membership that is not committed, so the task waits. */
+static bool may_be_undone(const struct node *n)
+{
+    return view_of(n).change_pending;
+}
+
 static bool refused_by_core(struct node *n, struct node_task *t)
 {
     char why[PEER_WHY_SIZE];
@@ -158,7 +155,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
 {
     char why[PEER_WHY_SIZE];
     raft_id target = 0;
-    int code = handover_begin(n, &target, why, sizeof why);
+    int code = handover_begin(n, &target, t->asked_at + t->change.patience_ms, why);
 
     if (may_be_early(n, t, code)) {
         task_retry_soon(n, t);
@@ -391,16 +388,16 @@ static const char *other_role(const struct peer_change *want, const struct raft_
 static bool add_member(struct node *n, struct node_task *t, const struct raft_member *member)
 {
     const char *other = other_role(&t->change, member);
-    const struct raft_view view = view_of(n);
+    const bool is_elsewhere = !units_same_address(member->address, t->change.address);
 
-    if (!units_same_address(member->address, t->change.address)) {
+    if ((other || is_elsewhere || refusals_why(n, member->id)) && may_be_undone(n)) {
+        return true;
+    }
+    if (is_elsewhere) {
         return refuse(n, t, -RD_EALREADY_MEMBER,
                       "node %" PRIu32 " is a member already, at %s: use another id, or set-address "
                       "if it has moved",
                       member->id, member->address);
-    }
-    if (other && view.change_pending) {
-        return true; /* an uncommitted change may be undone: no final answer yet */
     }
     if (other) {
         return refuse(n, t, -RD_EALREADY_MEMBER, "node %" PRIu32 " %s", member->id, other);
@@ -456,7 +453,8 @@ static bool turn_add(struct node *n, struct node_task *t)
     }
     /* another operator removed it: do not add it again */
     if (!member && t->state == NODE_TASK_BEGUN) {
-        return refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
+        return may_be_undone(n) ||
+               refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
                       t->change.id);
     }
     int code = names_check_change(n, &t->change, why);
@@ -520,8 +518,8 @@ static bool turn_address(struct node *n, struct node_task *t)
     const struct raft_member *other = address_owner(n, &t->change);
     /* if it does not work, the two exchange their addresses */
     if (other && address_works(n, other)) {
-        return refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s", other->id,
-                      other->address);
+        return may_be_undone(n) || refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s",
+                                          other->id, other->address);
     }
     memcpy(c.address, t->change.address, sizeof c.address);
     return propose(n, t, &c);
@@ -544,7 +542,8 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     if (t->state == NODE_TASK_BEGUN) {
         return true; /* change_leader_handed_over() ends it */
     }
-    if (t->change.id == n->config.raft.id) { /* it already leads */
+    if (t->change.id == n->config.raft.id && !view.transfer_waits) { /* it leads, and goes on */
+        handover_note_named(n, view.term);
         reply = handed_to(n, PEER_CHANGE_DONE, n->config.raft.id, view.term);
         return finish(n, t, &reply);
     }
@@ -553,7 +552,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
                       n->config.raft.id, view.term);
     }
     raft_id target = t->change.id;
-    int code = handover_begin(n, &target, why, sizeof why);
+    int code = handover_begin(n, &target, t->asked_at + t->change.patience_ms, why);
     if (may_be_early(n, t, code)) {
         task_retry_soon(n, t);
         return true;
@@ -672,7 +671,7 @@ static bool leads_still(const struct node *n, const struct node_task *t,
  * while: a new task would need a new proof for leads_still(), which may be as late as this one. */
 static void rest_or_close(struct node *n, struct node_task *t)
 {
-    t->retry_at = t->alive_until + KEEP_TIMEOUTS * question_interval(n, t->origin);
+    t->retry_at = t->alive_until + KEEP_TIMEOUTS * change_client_interval(n, t->origin);
     if (t->state != NODE_TASK_NEW || n->now >= t->retry_at) {
         task_close(n, t);
     }
@@ -746,7 +745,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
 void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change *change)
 {
     struct node_task *t = task_find(n, from, change);
-    mono_ms alive_until = n->now + ALIVE_TIMEOUTS * question_interval(n, from);
+    mono_ms alive_until = n->now + ALIVE_TIMEOUTS * change_client_interval(n, from);
     struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED};
 
     if (t) {

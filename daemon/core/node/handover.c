@@ -1,5 +1,5 @@
 /* Hand-overs of leadership: on request, before the process stops, when the disk has no space,
- * and when another voter reaches more members. */
+ * when another voter reaches more members, and when only other voters have an exec. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -22,30 +22,35 @@ static mono_ms patience(const struct node *n)
 static void follow(struct node *n, raft_term term, raft_id target)
 {
     if (n->handover.current.phase != NODE_HANDOVER_UNDER_WAY) {
-        n->handover.current =
-            (struct node_handover){.phase = NODE_HANDOVER_UNDER_WAY, .term = term};
+        n->handover.current = (struct node_handover){
+            .phase = NODE_HANDOVER_UNDER_WAY, .term = term, .had_exec = n->host.has_exec};
     }
     n->handover.current.target = target;
 }
 
-static int begin(struct node *n, raft_id target, bool needs_space)
+static int begin(struct node *n, struct raft_transfer request)
 {
     const struct raft_view view = view_of(n);
 
-    core_step(n, &(struct raft_event){.type = RAFT_EV_TRANSFER,
-                                      .transfer = {.target = target, .needs_space = needs_space}});
+    core_step(n, &(struct raft_event){.type = RAFT_EV_TRANSFER, .transfer = request});
     if (n->fx.request_code == 0) {
         follow(n, view.term, n->fx.transfer_target);
     }
     return n->fx.request_code;
 }
 
-int handover_begin(struct node *n, raft_id *target, char *why, size_t why_size)
+static uint32_t left_until(const struct node *n, mono_ms deadline)
 {
-    int code = begin(n, *target, false);
+    return (uint32_t)min_u64(deadline - mono_earlier(n->now, deadline), UINT32_MAX);
+}
+
+int handover_begin(struct node *n, raft_id *target, mono_ms deadline, char why[PEER_WHY_SIZE])
+{
+    int code =
+        begin(n, (struct raft_transfer){.target = *target, .patience_ms = left_until(n, deadline)});
 
     if (code) {
-        core_reason_text(n, &n->fx.refusal, why, why_size);
+        core_reason_text(n, &n->fx.refusal, why, PEER_WHY_SIZE);
         return code;
     }
     *target = n->handover.current.target;
@@ -67,6 +72,7 @@ static void tell(struct node *n, int code, raft_id to, raft_term term, const cha
     n->out.handover.code = code;
     n->out.handover.to = to;
     n->out.handover.term = term;
+    n->out.handover.had_exec = n->handover.current.had_exec;
     (void)snprintf(n->out.handover.why, sizeof n->out.handover.why, "%s", code ? why : "");
 }
 
@@ -170,6 +176,14 @@ void node_retire(struct node *n, mono_ms deadline)
     n->handover.retire_deadline = deadline;
     n->handover.retry_at = n->now;
     core_step(n, &(struct raft_event){.type = RAFT_EV_RETIRE});
+    if (view_of(n).transfer_waits) { /* that wait may be too long now */
+        (void)begin(n, (struct raft_transfer){.patience_ms = left_until(n, deadline)});
+    }
+}
+
+bool node_waits_to_hand_over(const struct node *n)
+{
+    return view_of(n).transfer_waits;
 }
 
 /* Does this node lead, and is there another voter? */
@@ -208,7 +222,8 @@ void handover_retire_turn(struct node *n)
     } else if (n->now >= n->handover.retry_at) {
         n->handover.retry_at = n->now + n->config.raft.heartbeat_ms / 2 + 1;
         raft_id target = 0;
-        n->handover.refused = handover_begin(n, &target, n->handover.why, sizeof n->handover.why);
+        n->handover.refused =
+            handover_begin(n, &target, n->handover.retire_deadline, n->handover.why);
     }
 }
 
@@ -264,7 +279,7 @@ void handover_space_turn(struct node *n)
         return;
     }
     if (has_voter_with_space(n, false)) {
-        int code = begin(n, 0, true);
+        int code = begin(n, (struct raft_transfer){.needs_space = true});
         bool soon = code == -RD_ENOT_READY || code == -RD_ECHANGE_PENDING;
         n->handover.space_retry_at = n->now + (soon   ? n->config.raft.heartbeat_ms
                                                : code ? timeout
@@ -301,7 +316,7 @@ static void give_way(struct node *n, const struct link_gain *gain, mono_ms limit
 {
     struct handover_links *h = &n->handover.links;
 
-    if (begin(n, gain->voter, false) == 0) {
+    if (begin(n, (struct raft_transfer){.target = gain->voter}) == 0) {
         h->doublings = n->now < h->retry_at + CALM_LIMITS * limit
                            ? min_u32(h->doublings + (h->retry_at != 0), DOUBLINGS_MAX)
                            : 0;
@@ -331,6 +346,75 @@ void handover_links_turn(struct node *n)
     h->member = gain.member;
     if (gain.member && n->now >= h->since + limit && n->now >= h->retry_at) {
         give_way(n, &gain, limit);
+    }
+}
+
+/* ---- A leader without an exec ---- */
+
+/* An exec that has lost its raftd or the leadership is usually back within 2 s. */
+enum { EXEC_GRACE_MS = 5000 };
+
+/* No other rule may move the leadership away from that voter again. 0: there is none. */
+static raft_id find_voter_with_exec(const struct node *n, bool is_drained)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const raft_id id = m->members[i].id;
+        const struct peer_host host = node_member_host(n, id);
+        struct raft_peer_view view;
+
+        if (host.has_exec && host.is_drained == is_drained && has_space(n, &m->members[i]) &&
+            can_write(n, id, &view) && link_reports_gain(n, id).voter) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+void handover_note_named(struct node *n, raft_term term)
+{
+    n->handover.stays_in = max_u64(n->handover.stays_in, term);
+}
+
+/* On slow disks or links, the removal of the former leader can outlast the grace. If that node
+ * got the leadership back, it would have to hand over again. */
+static bool takes_a_voter_out(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->tasks.count; i++) {
+        const struct node_task *t = &n->tasks.items[i];
+
+        if (t->state != NODE_TASK_OVER && n->now < t->alive_until &&
+            (t->change.kind == PEER_CHANGE_REMOVE || t->change.kind == PEER_CHANGE_DEMOTE)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only the start of a term counts. An exec that ends later may have finished a job, which must not
+ * run on each other host as well. It has no deadline: each heartbeat brings a turn. */
+void handover_exec_turn(struct node *n)
+{
+    struct handover *h = &n->handover;
+    const raft_term term = view_of(n).term;
+
+    if (term <= h->stays_in || h->retiring || h->current.phase != NODE_HANDOVER_NONE ||
+        !leads_voters(n)) {
+        return;
+    }
+    if (!n->host.has_exec && (n->now < n->led_since + EXEC_GRACE_MS || takes_a_voter_out(n))) {
+        return;
+    }
+    const raft_id voter = n->host.has_exec ? 0 : find_voter_with_exec(n, false);
+    if (!voter && !n->host.has_exec && find_voter_with_exec(n, true)) {
+        return; /* until that voter is no longer drained */
+    }
+    if (!voter) {
+        h->stays_in = term;
+    } else if (begin(n, (struct raft_transfer){.target = voter, .patience_ms = UINT32_MAX}) == 0) {
+        h->stays_in = term + 1; /* if the hand-over fails, this node leads that term */
+        n->out.exec_successor = voter;
     }
 }
 

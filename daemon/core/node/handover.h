@@ -1,6 +1,6 @@
 /* handover.h - hand-overs of this leader: from the request until the successor has committed an
- * entry. A leader also hands over before the process stops, when its disk has no space, and when
- * another voter reaches more members. */
+ * entry. A leader also hands over before the process stops, when its disk has no space, when
+ * another voter reaches more members, and when only other voters have an exec. */
 #ifndef RAFTD_CORE_NODE_HANDOVER_H
 #define RAFTD_CORE_NODE_HANDOVER_H
 
@@ -19,6 +19,7 @@ struct node_handover {
     enum node_handover_phase phase;
     raft_term term; /* the term of the leadership that ends */
     raft_id target;
+    bool had_exec;      /* this node, when the hand-over began */
     mono_ms held_since; /* writes have waited since then; 0: they do not wait yet */
     mono_ms given_until;
 };
@@ -50,11 +51,15 @@ struct handover {
     char why[PEER_WHY_SIZE]; /* the reason as a sentence */
     mono_ms space_retry_at;  /* a hand-over for lack of disk space may begin at this time */
     struct handover_links links;
+    raft_term stays_in; /* up to this term, the lack of an exec causes no hand-over */
 };
 
 /* Begin a hand-over to `target` (0: the best successor), or join one that is under way. 0, and
- * `target` is set. Else a negative code, with the reason in `why`. */
-int handover_begin(struct node *n, raft_id *target, char *why, size_t why_size);
+ * `target` is set. Else a negative code, with the reason in `why`. The wait for the claims leaves
+ * time to finish before the deadline. */
+int handover_begin(struct node *n, raft_id *target, mono_ms deadline, char why[PEER_WHY_SIZE]);
+/* A request has named this node as the leader of that term. */
+void handover_note_named(struct node *n, raft_term term);
 /* call this when the core may have begun a hand-over itself */
 void handover_notice(struct node *n);
 /* the core reports the end: 0, or why it failed */
@@ -66,6 +71,7 @@ bool handover_is_idle(const struct node *n);
 void handover_retire_turn(struct node *n); /* hands over before the process stops */
 void handover_space_turn(struct node *n);  /* hands over when the disk has no space */
 void handover_links_turn(struct node *n);  /* hands over to a voter that reaches more members */
+void handover_exec_turn(struct node *n);   /* hands over to a voter on which an exec waits */
 /* Will a voter with disk space lead soon? Then a write that needs space can wait. */
 bool handover_finds_space(const struct node *n);
 void handover_turn(struct node *n); /* looks for the successor's first commit */

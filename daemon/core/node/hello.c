@@ -29,7 +29,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
     memcpy(out->name, n->config.name, sizeof out->name);
     memcpy(out->uri, n->config.uri, sizeof out->uri);
     memcpy(out->api_url, n->config.api_url, sizeof out->api_url);
-    memcpy(out->address, n->config.address, sizeof out->address);
+    (void)snprintf(out->address, sizeof out->address, "%s", node_address(n));
     memcpy(out->version, n->config.version, sizeof out->version);
     memcpy(out->cluster_name, n->config.cluster_name, sizeof out->cluster_name);
     /* a node that is or was in a cluster forms no other one */
@@ -80,12 +80,18 @@ uint64_t hello_mark(const struct node *n)
         mark = hash64(hash64_mix(mark, id), address, strlen(address));
     }
     mark = address_mark(n, hash64_mix(mark, n->promises.met));
+    mark = hash64(mark, n->config.api_url, strlen(n->config.api_url));
     return hash64(mark, n->config.uri, strlen(n->config.uri));
 }
 
 void node_set_uri(struct node *n, const char *uri)
 {
     (void)snprintf(n->config.uri, sizeof n->config.uri, "%s", uri);
+}
+
+void node_set_api_url(struct node *n, const char *url)
+{
+    (void)snprintf(n->config.api_url, sizeof n->config.api_url, "%s", url);
 }
 
 /* ---- Hellos of others ---- */
@@ -128,6 +134,7 @@ void node_hello(struct node *n, const struct peer_hello *hello)
         if (!same) { /* what the earlier process did does not count for this one */
             peer->up = false;
             peer->heard = 0;
+            peer->host = (struct peer_host){0};
             promises_meet(n, peer, hello);
             address_met(n, hello->id);
         }

@@ -27,6 +27,7 @@
 #include "core/node/names.h"
 #include "core/node/slowness.h"
 #include "core/node/contact.h"
+#include "core/node/hosts.h"
 #include "core/node/self.h"
 #include "core/node/lag.h"
 #include "core/node/output.h"
@@ -87,6 +88,7 @@ struct node {
     struct state *state;
     struct node_out out;
     struct disk_facts disk;
+    struct peer_host host; /* node_set_host() */
     struct saving saving;
     struct buf scratch;
 

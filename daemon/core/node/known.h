@@ -2,7 +2,7 @@
  * is up.
  *
  * Each node has one row (struct node_peer). These files change the rows, each of them the fields
- * that it is responsible for: hello.c, links.c, targets.c, contact.c, promises.c and
+ * that it is responsible for: hello.c, links.c, targets.c, contact.c, hosts.c, promises.c and
  * slowness.c. */
 #ifndef RAFTD_CORE_NODE_KNOWN_H
 #define RAFTD_CORE_NODE_KNOWN_H
@@ -23,6 +23,7 @@ struct node_peer {
     mono_ms answered; /* when it last answered a leader, as that leader reported; 0: not known */
     struct peer_memory seen; /* what its data directory has promised to this node (promises.c) */
     struct slowness slowness;
+    struct peer_host host;
 };
 
 struct known {

@@ -59,6 +59,7 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     out->members[at].disk = contact_disk(n, id);
     out->members[at].ability = raft_ability_to_store(n->raft, id, n->now);
     out->members[at].links = link_reports_of(n, id);
+    out->members[at].host = node_member_host(n, id);
     out->members[at].id = id;
     out->members_count++;
 }
@@ -71,6 +72,7 @@ void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask 
         return;
     }
     link_reports_take(n, from, &ask->links);
+    hosts_take(n, from, ask->host);
     const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER) {
         (void)link_reports_own(n, NULL); /* for its own row */
@@ -121,6 +123,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
             contact_told(n, p, i);
             if (p->members[i].id != n->config.raft.id) {
                 link_reports_take(n, p->members[i].id, &p->members[i].links);
+                hosts_take(n, p->members[i].id, p->members[i].host);
             }
         }
     }
@@ -192,7 +195,8 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         n->report.refresh_at = n->now + n->config.raft.election_timeout_ms;
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
-            .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now))}};
+            .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now)),
+                             n->host}};
     }
 }
 
@@ -212,7 +216,7 @@ void report_turn(struct node *n)
     }
 }
 
-void report_links_changed(struct node *n)
+void report_has_news(struct node *n)
 {
     n->report.refresh_at = n->now;
 }

@@ -33,7 +33,7 @@ struct leader_report {
 void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask *ask);
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p);
 void report_turn(struct node *n);
-void report_links_changed(struct node *n); /* the leader is told at once */
+void report_has_news(struct node *n); /* the leader is told at once */
 void report_lost(struct node *n, raft_id peer);
 bool report_cancel(struct node *n, uint64_t token);
 void report_free(struct node *n);

@@ -23,7 +23,7 @@ void node_link_up(struct node *n, raft_id id, const char *address)
         writes_lost(n, id); /* what was sent over the old link may be lost */
         writes_link_up(n);
         link_reports_up(n, id);
-        report_links_changed(n);
+        report_has_news(n);
     }
 }
 
@@ -35,7 +35,7 @@ void node_link_down(struct node *n, raft_id id)
         peer->lost = n->now;
         peer->up = false;
         address_lost(n, id);
-        report_links_changed(n);
+        report_has_news(n);
     }
     node_messages_lost(n, id);
 }

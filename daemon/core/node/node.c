@@ -95,6 +95,9 @@ static void note_offer(struct node *n, const struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW && m->term >= n->offer.term) {
         n->offer = (struct leader_history_offer){.term = m->term, .to = n->config.raft.id};
+        if (!m->transfer) {
+            handover_note_named(n, m->term + 1);
+        }
     } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term > n->offer.term + 1) {
         n->offer = (struct leader_history_offer){.term = m->term - 1, .to = m->from};
     }
@@ -285,6 +288,16 @@ void node_set_disk(struct node *n, enum peer_disk disk)
     n->disk.state = disk;
 }
 
+void node_set_host(struct node *n, bool is_drained, bool has_exec)
+{
+    const struct peer_host host = {.is_told = true, .is_drained = is_drained, .has_exec = has_exec};
+
+    if (memcmp(&host, &n->host, sizeof host) != 0) {
+        n->host = host;
+        report_has_news(n);
+    }
+}
+
 void node_cancel(struct node *n, uint64_t token)
 {
     (void)(bootstrap_cancel(n, token) || writes_cancel(n, token) || reads_cancel(n, token) ||
@@ -391,6 +404,7 @@ typedef void turn_step(struct node *n);
 static turn_step *const steps[] = {
     known_update_lease_base, /* first: leases depend on it, and the membership may have changed */
     contact_tell_disks,
+    hosts_tell_ranks,
     formation_turn,
     tick,               /* before requests are sent to a leader whose time is over */
     change_client_turn, /* sends changes to the leader, which may be this node */
@@ -400,6 +414,7 @@ static turn_step *const steps[] = {
     handover_retire_turn,
     handover_space_turn,
     handover_links_turn,
+    handover_exec_turn,
     keepalives_turn,       /* before leases expire: this node may be the leader */
     leases_turn,           /* revocations go before the writes that wait */
     writes_turn,           /* after hand-overs have begun, because these hold writes back */
@@ -443,8 +458,9 @@ static mono_ms public_deadline(const struct node *n)
     if (n->seen.is_leader) {
         return n->now + n->seen.lease_remaining_ms;
     }
-    if (raft_claim_remaining(n->raft, n->now)) { /* the last millisecond, which no client gets */
-        return n->now + 1;
+    const uint32_t untold = raft_claim_remaining(n->raft, n->now);
+    if (untold) { /* its last millisecond, or what is left of it in a hand-over */
+        return n->now + untold;
     }
     const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER && view.claims_after > n->now) {

@@ -117,11 +117,13 @@ struct node_out {
         int code;  /* 0: another node leads */
         raft_id to;
         raft_term term;
+        bool had_exec;           /* this node, when it began */
         char why[PEER_WHY_SIZE]; /* why the hand-over failed */
     } handover;
     struct { /* a hand-over has begun, because only the successor reaches this member; 0: none */
         raft_id member, successor;
     } stranded;
+    raft_id exec_successor; /* the same, because an exec waits there and not here */
     struct {
         enum node_snapshot_end how; /* 0: none ended. If several ended in one turn: the last one */
         raft_id to;
@@ -329,6 +331,8 @@ void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline);
  * turns. */
 void node_cancel(struct node *n, uint64_t token);
 void node_set_uri(struct node *n, const char *uri);
+void node_set_api_url(struct node *n, const char *url);
+void node_set_host(struct node *n, bool is_drained, bool has_exec); /* see struct peer_host */
 /* A client received the claim that node_public_get() shows now, and may act on it until the
  * claim expires. A successor waits for that. Call this whenever is_leader or its lease leaves
  * the process. */
@@ -343,6 +347,8 @@ void node_claims_released(struct node *n);
  * deadline has passed. */
 void node_retire(struct node *n, mono_ms deadline);
 bool node_is_retired(const struct node *n);
+/* A hand-over waits for the end of the claims. Meanwhile this node serves everything. */
+bool node_waits_to_hand_over(const struct node *n);
 
 /* ---- View ---- */
 
@@ -370,7 +376,10 @@ extern const char node_cut_off_text[];
 void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
-const char *node_member_name(const struct node *n, raft_id id); /* "": not known. Borrowed */
+const char *node_member_name(const struct node *n, raft_id id);      /* "": not known. Borrowed */
+struct peer_host node_member_host(const struct node *n, raft_id id); /* as it has told last */
+/* The advertised address, or else the one in the membership; "": it has neither. Borrowed. */
+const char *node_address(const struct node *n);
 /* The member with this name; 0: there is none, or more than one. */
 raft_id node_member_named(const struct node *n, const char *name);
 /* The sentence for a name for which node_member_named() has returned 0. */
@@ -382,9 +391,11 @@ enum { NODE_NAMES_BYTES_MAX = 8 << 10 };
 uint64_t node_names_edits(const struct node *n);
 void node_save_names(const struct node *n, struct buf *out);
 bool node_restore_names(struct node *n, const void *data, size_t size);
-/* False: a member is known to run a raftd that shows the keys of core/state/own.h to its clients. */
+/* False: a member is known to run a raftd that shows the keys of core/state/own.h to its
+ * clients. */
 bool node_hides_own_keys(const struct node *n);
-/* A member that is known to run a raftd that ignores the records of core/state/pauses.h; 0: none. */
+/* A member that is known to run a raftd that ignores the records of core/state/pauses.h; 0:
+ * none. */
 raft_id node_member_without_pauses(const struct node *n);
 uint64_t node_wall_ms(const struct node *n);   /* as given to node_begin() */
 bool node_misses_member(const struct node *n); /* its link to one is down */
@@ -439,6 +450,8 @@ struct node_public { /* what an application beside raftd needs */
     char reason[NODE_REASON_SIZE]; /* why the node is not healthy; "": it is */
 };
 void node_public_get(const struct node *n, mono_ms now, struct node_public *out);
+/* The same for a holder, whose claim stays whole while a hand-over waits. */
+void node_public_for_holder(const struct node *n, mono_ms now, struct node_public *out);
 
 /* Tells the history what the last turn has shown of the leadership. After each node_end(). */
 void node_witness(const struct node *n, struct leader_history *c);
@@ -483,7 +496,5 @@ uint32_t node_voters_reachable(const struct node *n, mono_ms now);
 /* A majority answers, but too few of it can store a write. Reads may still work. */
 bool node_is_unwritable(const struct node *n, mono_ms now);
 extern const char node_unwritable_text[];
-
-/* For the simulator, which checks that no request is left behind. */
 
 #endif

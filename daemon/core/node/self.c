@@ -9,6 +9,13 @@ const struct raft_member *self_member(const struct node *n)
     return self && uuid_equal(&self->store, &n->config.raft.store) ? self : NULL;
 }
 
+const char *node_address(const struct node *n)
+{
+    const struct raft_member *self = self_member(n);
+
+    return self && !n->config.address[0] ? self->address : n->config.address;
+}
+
 bool self_is_learner(const struct node *n)
 {
     const struct raft_member *self = self_member(n);

@@ -219,10 +219,18 @@ struct peer_links {
     raft_id ids[PEER_LINKS_MAX];
 };
 
+/* Whether the application of the leader could run on the host of a member. */
+struct peer_host {
+    bool is_told; /* false: nothing is known, as of a release before 0.6.0 */
+    bool is_drained;
+    bool has_exec; /* a holder, such as raftctl exec, waits for a claim there or has one */
+};
+
 /* Asks the leader for the state and the progress of the members. */
 struct peer_progress_ask {
     uint64_t seq; /* from 1; the answer repeats it */
     struct peer_links links;
+    struct peer_host host;
 };
 
 /* The leader's answer to it. */
@@ -241,6 +249,7 @@ struct peer_progress {
         /* provided that it answers. A leader before 0.4.0 says RAFT_SOUND of all */
         enum raft_ability ability;
         struct peer_links links;
+        struct peer_host host;
     } members[RAFT_MEMBERS_MAX];
 };
 
@@ -267,7 +276,8 @@ struct peer_change {
     /* TRANSFER: the leadership that is to end. Else: the term in which the leader is asked; a
      * later leader is asked again */
     raft_term term;
-    bool learner; /* ADD: it stays a learner */
+    uint32_t patience_ms; /* until the deadline of its client; 0: not told, as before 0.6.0 */
+    bool learner;         /* ADD: it stays a learner */
     bool no_wait; /* ADD: done when it is a learner. TRANSFER: done when the hand-over has begun */
     bool force;   /* as in struct raft_change */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS, INVITE: host:port */

@@ -227,7 +227,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .is_cut_off = node_is_cut_off(n, now),
         .leader = self_known_leader(n, now),
         .term = view.term,
-        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now)),
+        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_to_tell(n->raft, now)),
         .contact_ms = view.state == RAFT_LEADER ? 0
                       : led_last(n, &view)      ? now - led_last(n, &view)
                                                 : UINT64_MAX,
@@ -238,6 +238,13 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     if (out->role) {
         refusals_append_conflict(n, now, out->reason, sizeof out->reason);
     }
+}
+
+void node_public_for_holder(const struct node *n, mono_ms now, struct node_public *out)
+{
+    node_public_get(n, now, out);
+    out->lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now));
+    out->is_leader = out->lease_remaining_ms > 0;
 }
 
 /* The founder writes one or two entries in its own term, and the first leader appends the next. */
@@ -291,7 +298,7 @@ void node_witness(const struct node *n, struct leader_history *c)
 
 void node_claim_told(struct node *n)
 {
-    uint32_t remaining = raft_claim_remaining(n->raft, n->now);
+    uint32_t remaining = raft_claim_to_tell(n->raft, n->now);
 
     if (remaining) {
         raft_claim_told(n->raft, n->now + remaining);

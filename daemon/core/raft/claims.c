@@ -15,6 +15,14 @@ uint32_t raft_claim_remaining(const struct raft *r, mono_ms now)
     return may_claim ? raft_lease_remaining(r, now) : 0;
 }
 
+uint32_t raft_claim_to_tell(const struct raft *r, mono_ms now)
+{
+    const uint32_t whole = raft_claim_remaining(r, now);
+    const mono_ms end = r->transfer.phase != TRANSFER_NONE ? r->transfer.claims_end : 0;
+
+    return end ? (uint32_t)min_u64(whole, end - mono_earlier(now, end)) : whole;
+}
+
 void raft_claim_told(struct raft *r, mono_ms until)
 {
     r->claim_told = mono_later(r->claim_told, until);

@@ -76,6 +76,7 @@ struct progress {
     char address[RAFT_ADDRESS_SIZE];
     enum progress_state state;
     enum raft_ability disk; /* raft_set_disk() */
+    uint8_t rank;           /* raft_set_rank() */
     raft_index match;       /* the follower has stored the entries up to here */
     raft_index next;        /* first entry to send */
     raft_index probed;      /* PROBE: the entry before the first one sent */
@@ -163,8 +164,11 @@ struct transfer {
     raft_id target;
     mono_ms deadline; /* CATCH_UP and HOLD share one deadline; SENT has its own */
     uint64_t seq;     /* of the TimeoutNow to this target; 0: it has not been sent */
-    bool is_named;    /* a request has named the target, so no other voter replaces it */
-    bool needs_space; /* a voter with a low disk is no target */
+    /* Until then, the leader stays in CATCH_UP and waits for the end of its claims. */
+    mono_ms waits_until;
+    mono_ms claims_end; /* of all claims to clients that do not report back; 0: no such limit */
+    bool is_named;      /* a request has named the target, so no other voter replaces it */
+    bool needs_space;   /* a voter with a low disk is no target */
     uint32_t tried_count;
     raft_id tried[RAFT_VOTERS_MAX]; /* the earlier targets of this hand-over */
 };
@@ -465,13 +469,14 @@ void change_request(struct raft *r, const struct raft_change *c);
 void change_auto_promote(struct raft *r);
 
 /* transfer.c */
-void transfer_request(struct raft *r, raft_id target, bool needs_space);
+void transfer_request(struct raft *r, const struct raft_transfer *request);
 /* This leader cannot commit: hand over to a voter that has all entries. Writes are refused from
  * now on. False: there is no voter to hand over to. */
 bool transfer_give_way(struct raft *r, const char *reason, uint64_t number);
 /* Steps down without a successor, because nothing is committed. The others stand first. */
 void transfer_stand_back(struct raft *r, const char *reason);
 void transfer_advance(struct raft *r);
+bool transfer_waits(const struct raft *r); /* for the end of its claims */
 void transfer_tick(struct raft *r);
 void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m);
 void transfer_on_reply(struct raft *r, const struct raft_msg *m);

@@ -362,7 +362,7 @@ static int on_change(struct raft *r, const struct raft_event *e)
 
 static int on_transfer(struct raft *r, const struct raft_event *e)
 {
-    transfer_request(r, e->transfer.target, e->transfer.needs_space);
+    transfer_request(r, &e->transfer);
     return 0;
 }
 
@@ -493,6 +493,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .removed = r->removed,
         .change_pending = raft_in_force(r)->index > r->commit,
         .transfer = r->transfer.phase ? r->transfer.target : 0,
+        .transfer_waits = transfer_waits(r),
         .transfer_holds = r->transfer.phase >= TRANSFER_HOLD,
         .transfer_sent = r->transfer.phase == TRANSFER_SENT,
         .claims_after = claims_after(r),

@@ -104,6 +104,14 @@ struct raft_piece { /* a piece of a snapshot */
     struct blob *data; /* borrowed; the core takes its own reference */
 };
 
+struct raft_transfer {
+    raft_id target;   /* 0: the core chooses the voter */
+    bool needs_space; /* it chooses no voter with a low disk */
+    /* The time that the hand-over may take. The leader uses a part of it to wait for the end of its
+     * claims. 0: it does not wait. */
+    uint32_t patience_ms;
+};
+
 struct raft_event {
     enum raft_event_type type;
     union {
@@ -126,10 +134,7 @@ struct raft_event {
         } disk;
         raft_id peer;
         const struct raft_change *change; /* borrowed */
-        struct {
-            raft_id target;   /* 0: the core chooses the voter that can lead soonest */
-            bool needs_space; /* it chooses no voter with a low disk */
-        } transfer;
+        struct raft_transfer transfer;
         struct {
             const struct uuid *cluster;
             const struct raft_membership *membership; /* FOUND only; borrowed */
@@ -304,6 +309,7 @@ struct raft_view {
     bool removed;        /* another member proved it, and no leader has contacted this node since */
     bool change_pending; /* the membership in force is not committed yet */
     raft_id transfer;    /* leader: the target of a hand-over; 0: there is none */
+    bool transfer_waits; /* for the end of its claims. The leader still serves everything */
     bool transfer_holds; /* proposals get -RD_ETRANSFER until the hand-over has ended */
     bool transfer_sent;  /* TimeoutNow was sent: no lease, no claim, and it cannot be taken back */
     /* no claim before this time, because claims of earlier leaders may be valid; 0: none are */
@@ -343,6 +349,8 @@ uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now);
 /* Milliseconds for which this node may claim to lead. It needs a lease, a committed entry of its
  * own term, and the expiry of all claims of earlier leaders. Never longer than the lease. */
 uint32_t raft_claim_remaining(const struct raft *r, mono_ms now);
+/* The same for a client that does not report back. During a hand-over it may be shorter. */
+uint32_t raft_claim_to_tell(const struct raft *r, mono_ms now);
 
 /* A client was told that this node leads. That has ended when the clock shows `until`. After a
  * hand-over the new leader waits for that time. */
@@ -364,6 +372,8 @@ bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out
 /* What a member has said of its disk, this node included: RAFT_SOUND, RAFT_LOW or RAFT_STALLED.
  * Only a leader keeps that of others, for its term. */
 void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk);
+/* For a leader: a hand-over prefers the voters with the lowest rank. It is 0 in a new term. */
+void raft_set_rank(struct raft *r, raft_id id, uint8_t rank);
 /* For a leader: the links that its followers lack. */
 void raft_set_mesh(struct raft *r, const struct mesh *mesh);
 /* Leader: 0, unless a missing link keeps it from promoting this learner. -RD_ENOT_READY: that link

@@ -2,7 +2,10 @@
  * writes wait, the leader gives up its lease and sends TimeoutNow. This cannot be taken back,
  * because the target may be elected at any later time in spite of the voters' refusals. So if
  * the hand-over fails, the old lease does not continue: a new term begins (trap 50). Before that,
- * the leader tries the other voters. All targets stand for one term, so at most one wins. */
+ * the leader tries the other voters. All targets stand for one term, so at most one wins.
+ *
+ * The successor makes no claim while one of ours is valid. So a planned hand-over first waits until
+ * ours are about to end, while their clients still act. Safety does not rest on that wait. */
 
 #include "base/err.h"
 #include "base/minmax.h"
@@ -15,6 +18,8 @@ enum {
     TRANSFER_HEARD_BEATS = 3,
     /* election timeouts for which a leader that gave way does not stand again */
     STUCK_TIMEOUTS = 4,
+    /* The wait ends this long before the claims, which is about the time of the election. */
+    TRANSFER_LEAD_MS = 5,
 };
 
 static const char *const decline_texts[RAFT_DECLINE_COUNT] = {
@@ -143,12 +148,32 @@ static uint64_t slowness(const struct raft *r, const struct progress *p)
     return (time_to_store(r, p) + time_for_rest(r, p)) / (r->config.election_timeout_ms / 4 + 1);
 }
 
-/* Prefers the voter with the most links, then the one that can lead soonest, then the one with more
- * entries. */
+void raft_set_rank(struct raft *r, raft_id id, uint8_t rank)
+{
+    struct progress *p = peers_find(r, id);
+
+    if (p) {
+        p->rank = rank;
+    }
+}
+
+/* A rank is of no use to a voter that would get no majority. */
+static unsigned rank_of(const struct raft *r, const struct progress *p)
+{
+    struct raft_reason why;
+
+    return reach_check_successor(r, p->id, &why) ? UINT8_MAX + 1U : p->rank;
+}
+
+/* Prefers the voter with the lowest rank, then the one with the most links, then the one that can
+ * lead soonest, then the one with more entries. */
 static bool is_better(const struct raft *r, const struct progress *p, const struct progress *than)
 {
     if (!than) {
         return true;
+    }
+    if (rank_of(r, p) != rank_of(r, than)) {
+        return rank_of(r, p) < rank_of(r, than);
     }
     if (reach_of(r, p->id) != reach_of(r, than->id)) {
         return reach_of(r, p->id) > reach_of(r, than->id);
@@ -225,10 +250,46 @@ static int choose_target(const struct raft *r, const struct transfer *t, raft_id
     return 0;
 }
 
-void transfer_request(struct raft *r, raft_id target, bool needs_space)
+/* ---- The wait for the claims ---- */
+
+bool transfer_waits(const struct raft *r)
 {
+    return r->transfer.phase == TRANSFER_CATCH_UP && r->now < r->transfer.waits_until;
+}
+
+/* The hand-over itself keeps half of the patience, and at least the time of an election. */
+static mono_ms latest_start(const struct raft *r, uint32_t patience_ms)
+{
+    const mono_ms kept =
+        max_u64(patience_ms / 2, takeover_time(r, peers_find(r, r->transfer.target)));
+
+    return r->now + patience_ms - min_u64(kept, patience_ms);
+}
+
+/* The target's time counts from the end of the wait. */
+static void wait_until(struct raft *r, mono_ms end)
+{
+    struct transfer *t = &r->transfer;
+
+    t->waits_until = mono_later(r->now, end);
+    t->deadline = t->waits_until + takeover_time(r, peers_find(r, t->target));
+}
+
+static void begin_wait(struct raft *r, uint32_t patience_ms)
+{
+    const mono_ms left = patience_ms ? left_until(r, r->claim_told) : 0;
+
+    r->transfer.claims_end = left ? r->claim_told : 0;
+    wait_until(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
+}
+
+/* ---- Beginning ---- */
+
+void transfer_request(struct raft *r, const struct raft_transfer *request)
+{
+    raft_id target = request->target;
     struct transfer t = {
-        .phase = TRANSFER_CATCH_UP, .is_named = target != 0, .needs_space = needs_space};
+        .phase = TRANSFER_CATCH_UP, .is_named = target != 0, .needs_space = request->needs_space};
     struct raft_reason why = {0};
     bool joins = r->transfer.phase && (target == 0 || target == r->transfer.target);
 
@@ -240,8 +301,11 @@ void transfer_request(struct raft *r, raft_id target, bool needs_space)
     }
     if (code == 0 && !joins) {
         t.target = target;
-        t.deadline = r->now + takeover_time(r, peers_find(r, target));
         r->transfer = t;
+        begin_wait(r, request->patience_ms);
+    }
+    if (code == 0 && transfer_waits(r)) {
+        wait_until(r, mono_earlier(r->transfer.waits_until, latest_start(r, request->patience_ms)));
     }
     if (joins && t.is_named) {
         r->transfer.is_named = true;
@@ -293,6 +357,7 @@ static void send_timeout_now(struct raft *r)
     m->seq = r->transfer.seq = ++r->seq;
     m->stamp = r->now;
     m->session = p->session;
+    m->transfer = !r->transfer.is_named;
     m->index = r->log.last;
     m->log_term = rlog_last_term(&r->log);
     claims_hand_over(r, m);
@@ -320,7 +385,7 @@ void transfer_advance(struct raft *r)
 {
     const struct progress *p = r->transfer.phase ? peers_find(r, r->transfer.target) : NULL;
 
-    if (!p) {
+    if (!p || transfer_waits(r)) {
         return;
     }
     if (r->transfer.phase == TRANSFER_CATCH_UP && p->state == PROGRESS_REPLICATE &&
@@ -359,7 +424,7 @@ static void turn_to(struct raft *r, const struct progress *p)
     t->target = p->id;
     t->seq = 0;
     if (t->phase == TRANSFER_CATCH_UP) {
-        t->deadline = r->now + takeover_time(r, p);
+        wait_until(r, t->waits_until);
     }
     transfer_advance(r);
 }
@@ -408,6 +473,9 @@ static void fail(struct raft *r, int code, const struct raft_reason *why)
 
 mono_ms transfer_deadline(const struct raft *r)
 {
+    if (transfer_waits(r)) {
+        return r->transfer.waits_until;
+    }
     return r->transfer.phase ? r->transfer.deadline : UINT64_MAX;
 }
 

@@ -232,9 +232,11 @@ struct raft_msg {
     uint64_t offset; /* bytes of the snapshot before this piece, or received */
     bool done;
     bool reject;
-    bool behind;   /* not sent: this message must not overtake earlier ones */
-    bool transfer; /* the leader asked for this election: voters ignore the lease (thesis 4.2.3) */
-    bool early;    /* the sender follows the rules of early elections (loyalty.c) */
+    bool behind; /* not sent: this message must not overtake earlier ones */
+    /* The leader asked for this election: voters ignore the lease (thesis 4.2.3). In TIMEOUT_NOW:
+     * the leader has chosen the receiver, and no request has named it. */
+    bool transfer;
+    bool early;       /* the sender follows the rules of early elections (loyalty.c) */
     uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */
     struct raft_entry *entries; /* owned, with one reference per payload; NULL when none */
     uint32_t entries_count;

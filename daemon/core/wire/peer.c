@@ -183,6 +183,19 @@ static struct peer_links links_decode(const Raftd__Peer__Links *m)
     return links;
 }
 
+enum { HOST_TOLD = 1, HOST_DRAINED = 2, HOST_EXEC = 4 };
+
+static uint32_t host_encode(struct peer_host host)
+{
+    return (host.is_told ? HOST_TOLD : 0U) | (host.is_drained ? HOST_DRAINED : 0U) |
+           (host.has_exec ? HOST_EXEC : 0U);
+}
+
+static struct peer_host host_decode(uint32_t bits)
+{
+    return (struct peer_host){bits & HOST_TOLD, bits & HOST_DRAINED, bits & HOST_EXEC};
+}
+
 static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *out)
 {
     Raftd__Peer__ProgressAsk m = RAFTD__PEER__PROGRESS_ASK__INIT;
@@ -191,6 +204,7 @@ static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *o
     rd_assert(a->seq > 0 && field_is_number(a->seq));
     m.seq = a->seq;
     m.links = links_encode(&a->links, &links);
+    m.host = host_encode(a->host);
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK, &m.base, 0, out));
 }
 
@@ -201,8 +215,9 @@ static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct f
         !links_are_valid(m->links)) {
         return -RD_EPROTOCOL;
     }
-    *out = (struct peer_msg){.type = PEER_PROGRESS_ASK,
-                             .progress_ask = {m->seq, links_decode(m->links)}};
+    *out =
+        (struct peer_msg){.type = PEER_PROGRESS_ASK,
+                          .progress_ask = {m->seq, links_decode(m->links), host_decode(m->host)}};
     return 0;
 }
 
@@ -255,6 +270,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].disk = (Raftd__Peer__Disk)p->members[i].disk;
         members[i].ability = (Raftd__Peer__Ability)p->members[i].ability;
         members[i].links = links_encode(&p->members[i].links, &links[i]);
+        members[i].host = host_encode(p->members[i].host);
         pointers[i] = &members[i];
     }
     m.seq = p->seq;
@@ -284,6 +300,7 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
         p->members[i].silent_ms = m->members[i]->silent_ms;
         p->members[i].disk = peer_disk_unpack(m->members[i]->disk);
         p->members[i].links = links_decode(m->members[i]->links);
+        p->members[i].host = host_decode(m->members[i]->host);
         uint32_t ability = (uint32_t)m->members[i]->ability;
         p->members[i].ability = ability < RAFT_SILENT ? (enum raft_ability)ability : RAFT_BEHIND;
     }

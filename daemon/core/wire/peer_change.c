@@ -25,7 +25,7 @@ SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
 /* ---- The change ---- */
 
 #define CHANGE_FIELDS(X)                                                                           \
-    X(incarnation) X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force)
+    X(incarnation) X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(patience_ms)
 
 static bool change_is_valid(const Raftd__Peer__Change *m)
 {

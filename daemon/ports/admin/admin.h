@@ -133,6 +133,7 @@ bool admin_call_may(const struct admin_call *call, enum admin_permission permiss
 /* From now on this client reports when it stops acting on a claim. */
 void admin_call_hold(struct admin_call *call);
 bool admin_call_is_holders(const struct admin_call *call); /* was that called for it? */
+bool admin_has_holders(const struct admin *a);             /* or for any open connection? */
 
 /* The server's own number for a call, to find it again in cancel(). */
 void admin_call_set(struct admin_call *call, uint64_t token);

@@ -116,7 +116,7 @@ struct admin {
     TAILQ_HEAD(, admin_conn) queue; /* requests are taken from these next, in this order */
     struct mem_cache blocks;        /* of calls */
     uint64_t conns_ever;
-    uint32_t conns_count;
+    uint32_t conns_count, holders_count;
     uint32_t conns_queued;
     uint32_t calls_open;
     size_t stream_bytes; /* for ADMIN_STREAM_BYTES_MAX */

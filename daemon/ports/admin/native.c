@@ -175,10 +175,7 @@ static const char *check_remove_lease(const struct admin_request *r)
     return r->fence_set ? native_check_contestant(r) : native_check_lease(r);
 }
 
-#define ROW(name, kind, check, op)                                                                 \
-    {                                                                                              \
-        name, ADMIN_CHANGE, kind, check, NULL, &native_methods[op]                                 \
-    }
+#define ROW(name, kind, check, op) {name, ADMIN_CHANGE, kind, check, NULL, &native_methods[op]}
 
 /* Writes with a lease or a lock have names of their own, because an earlier raftd ignores unknown
  * fields. It would store a key that never ends, or take the fence for a term. */

@@ -48,6 +48,7 @@ uint64_t admin_call_client(const struct admin_call *call)
 
 void admin_call_hold(struct admin_call *call)
 {
+    call->conn->admin->holders_count += !call->conn->holds;
     call->conn->holds = true;
 }
 

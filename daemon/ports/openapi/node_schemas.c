@@ -26,6 +26,7 @@ const struct schema node_schemas[] = {
         FIELD("term", F_INTEGER, "The node's current term.")
         FIELD("leader", F_OBJECT | F_NULL, "The leader, or null if the node knows none.")
         FIELD("leader.id", F_INTEGER, "Its id.")
+        FIELD("leader.name", STRING_OR_NULL, "Its name.")
         FIELD("leader.address", STRING_OR_NULL, "Its HOST:PORT for other members.")
         FIELD("leader.uri", STRING_OR_NULL, "Its `uri` from raftd.conf, for the clients of an application.")
         FIELD("leader_contact_ms", INTEGER_OR_NULL, "The time since the node last heard from the leader."))},
@@ -60,6 +61,8 @@ const struct schema node_schemas[] = {
         FIELD("silent_ms", INTEGER_OR_NULL, "How long it has not answered, or 0.")
         FIELD("disk", STRING_OR_NULL, "The state of its disk: `ok`, `low`, `slow` or `stalled`.")
         FIELD("ability", STRING_OR_NULL, "Whether it can store a write. It can if this is `sound` or `low`, and not if it is `behind`, `needs_snapshot`, `stalled` or `silent`.")
+        FIELD("drained", F_BOOLEAN | F_NULL, "True from `raftctl drain` or `maintain` until its end. Null if the member has not reported it.")
+        FIELD("exec", F_BOOLEAN | F_NULL, "True if a `raftctl exec` waits or runs there. Null if the member has not reported it.")
         FIELD("cannot_reach", F_INTEGER | F_LIST, "The ids of the members to which it has had no link for 2 s, although both are known to run."))},
     {"MemberList", "The membership.", FIELDS(
         FIELD("index", F_INTEGER, "The index of the entry with this membership.")
@@ -252,6 +255,7 @@ const struct schema node_schemas[] = {
         FIELD("at_ms", F_INTEGER, "Its time on the node's wall clock.")
         FIELD("term", F_INTEGER, "The node's term.")
         FIELD("leader", INTEGER_OR_NULL, "The id of the leader from then on, or null if the node knew none.")
+        FIELD("leader_name", STRING_OR_NULL, "The name of the member with that id, or null if there is none now.")
         FIELD("previous", INTEGER_OR_NULL, "The last leader that it knew before.")
         FIELD("cause", F_STRING, "A stable word, such as `hand_over`. The file monitoring.md of raftd's documentation lists them.")
         REASON

@@ -44,10 +44,7 @@ struct schema {
 #define FIELDS(...)                                                                                \
     (const struct field[])                                                                         \
     {                                                                                              \
-        __VA_ARGS__                                                                                \
-        {                                                                                          \
-            0                                                                                      \
-        }                                                                                          \
+        __VA_ARGS__{0}                                                                             \
     }
 #define FIELD(name, type, help) {name, type, help, NULL},
 #define FIELD_OF(name, type, of, help) {name, type, help, of},

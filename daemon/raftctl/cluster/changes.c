@@ -14,6 +14,7 @@
 #include "client/member_id.h"
 #include "client/output.h"
 #include "client/terminal.h"
+#include "raftctl/cluster/endpoint.h"
 
 _Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
                "what was checked fits");
@@ -47,19 +48,94 @@ static void fill_options(const struct invocation *inv, struct admin_request *req
     req->force = inv->set[OPT_FORCE];
 }
 
+/* An id without its address, or an IPv6 address with the usual port and without brackets. */
+static bool is_likely_a_mistake(const char *host)
+{
+    const char *last = strrchr(host, ':');
+
+    return !host[strspn(host, "0123456789")] ||
+           (last && host[0] != '[' && last != strchr(host, ':') && strcmp(last, ":7400") == 0);
+}
+
+int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
+{
+    struct host_port address;
+
+    if (is_likely_a_mistake(text) || strlen(text) >= UNITS_ADDRESS_SIZE ||
+        endpoint_parse(text, ENDPOINT_PORT, &address)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "'%s' is not HOST[:PORT], as in 10.0.0.4, web4:7400 or [fd00::4]:7400",
+                        text);
+    }
+    if (units_parse_host_port(text, &(struct host_port){0}) == 0) {
+        return changes_take_address(text, out, e);
+    }
+    endpoint_text(&address, out);
+    return changes_take_address(out, out, e);
+}
+
+/* From this argument on: [ID] HOST[:PORT]. */
+static int fill_newcomer(const struct invocation *inv, uint32_t at, const char *what,
+                         struct admin_request *req, struct ctl_error *e)
+{
+    const bool has_id = inv->args_count > at + 1;
+    const int code = has_id ? fill_id(what, inv->args[at], &req->member_id, e) : 0;
+
+    return code ? code : changes_take_host(inv->args[at + has_id], req->address, e);
+}
+
 int fill_add_server(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    int code = fill_id("ID", inv->args[0], &req->member_id, e);
-
     fill_options(inv, req);
-    return code ? code : changes_take_address(inv->args[1], req->address, e);
+    return fill_newcomer(inv, 0, "ID", req, e);
+}
+
+static const char *advice_on(const struct ctl_error *e)
+{
+    if (e->code == -RD_EUNREACHABLE || e->code == -RD_ETIMEOUT) {
+        return ". Check that raftd runs there, and that no firewall blocks its port";
+    }
+    if (strstr(e->message, "lacks its data")) {
+        return ". But if that member still runs on another host, keep it, and give the new node "
+               "another id in its raftd.conf";
+    }
+    return strstr(e->message, "older than raftctl") ? ", or give the id before the address" : "";
+}
+
+int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
+{
+    static const struct command identify = {.name = "identify", .needs = NEEDS_OPERATOR};
+    struct admin_request ask = {.timeout_ms = req->timeout_ms};
+
+    if (req->member_id) {
+        return 0;
+    }
+    memcpy(ask.address, req->address, sizeof ask.address);
+    json_t *answer = command_ask_json(ctl, &identify, &ask, e);
+    if (!answer) {
+        return ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
+                        e->message, advice_on(e));
+    }
+    req->member_id = (uint32_t)answer_number(answer, "id", 0);
+    json_decref(answer);
+    return 0;
+}
+
+int changes_add(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = inv->command->fill(inv, &req, e);
+
+    code = code ? code : changes_identify(ctl, &req, e);
+    return code ? code : command_ask(ctl, inv->command, &req, answer, e);
 }
 
 int fill_set_address(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     int code = fill_member(inv, req, e);
 
-    return code ? code : changes_take_address(inv->args[1], req->address, e);
+    return code ? code : changes_take_host(inv->args[1], req->address, e);
 }
 
 int fill_member(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
@@ -73,14 +149,14 @@ int fill_replace_server(const struct invocation *inv, struct admin_request *req,
 {
     int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
 
-    code = code ? code : fill_id("NEW", inv->args[1], &req->member_id, e);
-    if (code == 0 && req->replaces == req->member_id) {
+    code = code ? code : fill_newcomer(inv, 1, "NEW", req, e);
+    if (code == 0 && req->member_id && req->replaces == req->member_id) {
         code = ctl_fail(e, -RD_EUSAGE,
                         "node %" PRIu32 " cannot replace itself: give the new node another id, or "
                         "reset node %" PRIu32 " (remove-server, reset --force, add-server)",
                         req->member_id, req->member_id);
     }
-    return code ? code : changes_take_address(inv->args[2], req->address, e);
+    return code;
 }
 
 int fill_step_down(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
@@ -93,6 +169,17 @@ int fill_step_down(const struct invocation *inv, struct admin_request *req, stru
 /* ---- Answers ---- */
 
 #define NONE UINT64_MAX
+
+static void put_node(const json_t *object, const char *id_key, const char *name_key,
+                     struct buf *out)
+{
+    const char *name = answer_text(object, name_key);
+
+    buf_printf(out, "node %s", answer_digits(object, id_key).text);
+    if (name && name[0]) {
+        terminal_printf(out, " (%s)", name);
+    }
+}
 
 static void end_change(const json_t *answer, const char *more, struct buf *out)
 {
@@ -116,28 +203,30 @@ void render_member(const struct result *r, struct buf *out)
     const bool joins = r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] &&
                        answer_is(r->answer, "role", "learner");
 
-    terminal_printf(out, "node %s is a %s", answer_digits(r->answer, "id").text,
-                    role ? role : "member");
+    put_node(r->answer, "id", "name", out);
+    terminal_printf(out, " is a %s", role ? role : "member");
     end_change(r->answer, joins ? ", a voter once it has caught up" : "", out);
 }
 
 void render_address(const struct result *r, struct buf *out)
 {
-    terminal_printf(out, "node %s has the address %s", answer_digits(r->answer, "id").text,
-                    answer_or_dash(r->answer, "address"));
+    put_node(r->answer, "id", "name", out);
+    terminal_printf(out, " has the address %s", answer_or_dash(r->answer, "address"));
     end_change(r->answer, "", out);
 }
 
 void render_removed(const struct result *r, struct buf *out)
 {
-    buf_printf(out, "node %s removed", answer_digits(r->answer, "id").text);
+    put_node(r->answer, "id", "name", out);
+    buf_put_str(out, " removed");
     end_change(r->answer, "", out);
 }
 
 void render_replaced(const struct result *r, struct buf *out)
 {
-    buf_printf(out, "node %s replaces node %s", answer_digits(r->answer, "added").text,
-               answer_digits(r->answer, "removed").text);
+    put_node(r->answer, "added", "added_name", out);
+    buf_put_str(out, " replaces ");
+    put_node(r->answer, "removed", "removed_name", out);
     end_change(r->answer, "", out);
 }
 
@@ -148,14 +237,15 @@ void render_hand_over(const struct result *r, struct buf *out)
     uint64_t gap_ms = answer_number(r->answer, "gap_ms", NONE);
     bool begun = term == NONE; /* the answer came before the hand-over was done */
 
+    put_node(r->answer, "from", "from_name", out);
     if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
-        buf_printf(out, "node %" PRIu64 " leads already\n", to);
+        buf_put_str(out, " leads already\n");
         return;
     }
-    buf_printf(out, "node %s %s", answer_digits(r->answer, "from").text,
-               begun ? "is handing over" : "handed over");
+    buf_put_str(out, begun ? " is handing over" : " handed over");
     if (to != NONE) {
-        buf_printf(out, " to node %" PRIu64, to);
+        buf_put_str(out, " to ");
+        put_node(r->answer, "to", "to_name", out);
     }
     if (!begun) {
         buf_printf(out, ", term %" PRIu64, term);
@@ -164,6 +254,16 @@ void render_hand_over(const struct result *r, struct buf *out)
         buf_printf(out, ", writes waited %s", human_duration_text(gap_ms).text);
     }
     buf_put_u8(out, '\n');
+}
+
+void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    (void)ctl;
+    ANSWER_FOREACH (warning, json_object_get(answer, "warnings")) {
+        if (json_is_string(warning)) {
+            ctl_warn(inv->command->name, "%s", json_string_value(warning));
+        }
+    }
 }
 
 /* ---- Members that do not answer ---- */
@@ -201,7 +301,7 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
         ctl_note(ctl,
                  "node %" PRIu64 " does not answer at %s: start raftd there, or correct the "
                  "address with raftctl set-address; raftctl status shows the cause",
-                 id, inv->args[1]);
+                 id, inv->args[inv->args_count - 1]);
     }
 }
 
@@ -217,24 +317,14 @@ static bool cannot_reach(const json_t *from, const json_t *to)
     return false;
 }
 
-static void put_node(const json_t *member, struct buf *out)
-{
-    const char *name = answer_text(member, "name");
-
-    buf_printf(out, "node %s", answer_digits(member, "id").text);
-    if (name && name[0]) {
-        terminal_printf(out, " (%s)", name);
-    }
-}
-
 static void warn_of_pair(const char *command, const json_t *successor, const json_t *member)
 {
     const bool is_outward = cannot_reach(successor, member);
     struct buf pair = BUF_INIT;
 
-    put_node(is_outward ? successor : member, &pair);
+    put_node(is_outward ? successor : member, "id", "name", &pair);
     buf_put_str(&pair, " cannot reach ");
-    put_node(is_outward ? member : successor, &pair);
+    put_node(is_outward ? member : successor, "id", "name", &pair);
     ctl_warn(command,
              "%s: while node %s leads, node %s has no leader, and its locks stop. Repair that link",
              buf_str(&pair), answer_digits(successor, "id").text, answer_digits(member, "id").text);
@@ -280,7 +370,7 @@ static bool lacks_a_link(struct ctl *ctl, struct admin_request ask)
 }
 
 /* The leader prefers a successor that strands no member. It asks for `status` only if it must,
- * because that answer has the leader's claim, for whose end the successor then waits. */
+ * because that answer has the leader's claim, for whose end the hand-over then waits. */
 void warn_if_stranding(struct ctl *ctl, const struct invocation *inv,
                        const struct admin_request *req)
 {

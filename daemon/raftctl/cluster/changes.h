@@ -25,4 +25,12 @@ void warn_if_stranding(struct ctl *ctl, const struct invocation *inv,
  * -RD_EUSAGE and the reason. */
 int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 
+/* The same as changes_take_address(), but the port is optional. */
+int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
+/* If the request has no `member_id`, it gets that of the node at its address. */
+int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e);
+call_fn changes_add;
+/* Prints the `warnings` of raftd's answer. */
+void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+
 #endif

@@ -10,8 +10,8 @@ run_fn version_run;
 call_fn level_raise;
 render_fn render_level;
 
-/* moves.c: evict, and step-down and transfer, which move the leadership without --lock. */
-call_fn moves_evict, moves_hand_over;
+/* step_down.c: evict, and step-down and transfer, which move the leadership without --lock. */
+call_fn evict_holder, hand_over_role;
 render_fn render_evict, render_move;
 
 /* pauses.c: pause and resume. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
@@ -131,10 +132,8 @@ static void put_obstacle(const struct raising *r, const json_t *member, const ch
     if (!is_old && !is_named(named, id)) {
         return;
     }
-    buf_printf(out, "%snode %" PRIu64, out->size ? ", and " : "", id);
-    if (name) {
-        buf_printf(out, " (%s)", name);
-    }
+    buf_put_str(out, out->size ? ", and " : "");
+    human_node(out, id, name);
     if (is_old) {
         buf_printf(out, " runs a raftd before %s", levels[r->wanted].release);
     } else {

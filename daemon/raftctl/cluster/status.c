@@ -412,6 +412,29 @@ static void put_lock_troubles(const json_t *status, struct buf *out)
     buf_put_str(out, out->size > begin ? ": see raftctl locks\n" : "");
 }
 
+/* As with the locks, the verdict on the cluster does not include it. */
+static void put_missing_exec(const json_t *status, struct buf *out)
+{
+    const uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
+    struct buf waiting = BUF_INIT;
+    const char *lacking = NULL;
+
+    ANSWER_FOREACH (m, json_object_get(status, "members")) {
+        if (answer_number(m, "id", 0) == leader) {
+            lacking = json_is_false(json_object_get(m, "exec")) ? answer_or_dash(m, "name") : NULL;
+        } else if (answer_says(m, "exec") && answer_says(m, "answers")) {
+            buf_printf(&waiting, "%s%s", waiting.size ? ", " : "", answer_or_dash(m, "name"));
+        }
+    }
+    if (lacking && waiting.size) {
+        terminal_printf(out,
+                        "exec      runs nowhere: it waits on %s, but %s leads. Start it on the "
+                        "leader, or move the leadership with raftctl transfer\n",
+                        buf_str(&waiting), lacking);
+    }
+    buf_done(&waiting);
+}
+
 /* With two members, each link is one of the leader. */
 static void put_unreported_links(const json_t *members, struct buf *out)
 {
@@ -439,6 +462,7 @@ void render_status(const struct result *r, struct buf *out)
     put_health(r->answer, out);
     put_unreported_links(members, out);
     put_lock_troubles(r->answer, out);
+    put_missing_exec(r->answer, out);
     status_put_node(r->answer, out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);
@@ -519,7 +543,9 @@ void render_leader(const struct result *r, struct buf *out)
         return;
     }
     put_leader_words(r->answer, out);
-    buf_printf(out, "  term %" PRIu64 "\n", answer_number(r->answer, "term", 0));
+    const char *name = answer_text(json_object_get(r->answer, "leader"), "name");
+    terminal_printf(out, "  term %" PRIu64 "%s%s\n", answer_number(r->answer, "term", 0),
+                    name ? "  " : "", name ? name : "");
 }
 
 void render_is_leader(const struct result *r, struct buf *out)

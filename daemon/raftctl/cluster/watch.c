@@ -84,7 +84,7 @@ static bool is_voter(const json_t *change)
 static bool leads(const json_t *change)
 {
     if (json_is_boolean(json_object_get(change, "is_leader"))) {
-        return answer_says(change, "is_leader");
+        return answer_says(change, "is_leader") && !answer_is(change, "state", "handing_over");
     }
     return answer_is(change, "state", "leader") &&
            answer_number(change, "lease_remaining_ms", 0) > 0;

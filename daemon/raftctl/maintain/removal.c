@@ -12,6 +12,7 @@
 #include "client/call.h"
 #include "client/interruption.h"
 #include "client/output.h"
+#include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/quorum.h"
 #include "raftctl/maintain/drain.h"
 
@@ -399,6 +400,7 @@ static int take_out(struct ctl *ctl, const struct invocation *inv, bool replaces
     int code = inv->command->fill(inv, &req, e);
 
     d->is_removal = true;
+    code = code || !replaces ? code : changes_identify(ctl, &req, e);
     code = code ? code : prepare(&r, &req, replaces, e);
     json_t *done = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
     code = done ? 0 : e->code;

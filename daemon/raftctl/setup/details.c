@@ -1,10 +1,12 @@
 #include "raftctl/setup/commands.h"
 
+#define STOPS_IDLE "If the service raftd runs in no cluster, the command stops it first."
+
 const char init_details[] =
-    "Run this on the first host, while raftd is stopped. It makes an authority and this node's "
+    "Run this on the first host. It makes an authority and this node's "
     "certificate in tls/ beside the configuration, adds the missing settings to that file, and "
     "makes the data directory. The node leads as soon as raftd starts. Add the other hosts with "
-    "invite.\n\n"
+    "invite. " STOPS_IDLE "\n\n"
     "Comments and your own settings stay. The RAFTD_ variables that the command uses are written "
     "to the file. If a setting contradicts the command, or if the host has "
     "a certificate or data already, nothing changes. If the command was interrupted, repeat it. "
@@ -41,13 +43,13 @@ const char invite_examples[] =
     "  raftctl invite web2 --renew | ssh web2 raftctl join\n";
 
 const char join_details[] =
-    "Run this on the invited host, while raftd is stopped. It reads the invitation from standard "
+    "Run this on the invited host. It reads the invitation from standard "
     "input, or from a terminal without showing it, and asks a member whether it is still open. "
     "Then "
     "it writes the certificate and the missing settings of raftd.conf. When raftd starts, the "
     "leader "
     "connects to it. The node gets the cluster's heartbeat_interval, election_timeout and "
-    "state_max_bytes, unless you have set them.\n\n"
+    "state_max_bytes, unless you have set them. " STOPS_IDLE "\n\n"
     "Nothing changes if the invitation is for another host, was used or withdrawn, or if this host "
     "has "
     "data of a cluster. If the command was interrupted, repeat it. If the host is this node "

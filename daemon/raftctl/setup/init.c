@@ -10,10 +10,10 @@
 #include "base/typed.h"
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/authority.h"
 #include "raftctl/setup/certificate.h"
-#include "raftctl/setup/endpoint.h"
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/next_step.h"
 #include "raftctl/setup/secret.h"
@@ -239,7 +239,7 @@ static int check_hosts(struct init *i, struct ctl_error *e)
     return code;
 }
 
-static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
+static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
     int code = check_address(i, e);
 
@@ -247,6 +247,7 @@ static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
     code = code ? code : check_identity(i->site, e);
     code = code ? code : site_plan(i->site, &i->node, e);
     code = code ? code : issue(i, e);
+    code = code ? code : site_stop_idle(ctl, i->site, e);
     code = code ? code : write_all(i, e);
     if (code == 0 && !endpoint_is_here(&i->own)) {
         ctl_note(ctl,
@@ -257,7 +258,7 @@ static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
     return code;
 }
 
-static int init_site(const struct ctl *ctl, struct init *i, struct ctl_error *e)
+static int init_site(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
     const struct site *s = i->site;
 

@@ -19,7 +19,6 @@
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/setup/authority.h"
-#include "raftctl/setup/endpoint.h"
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/roster.h"
 #include "raftctl/setup/secret.h"
@@ -56,7 +55,6 @@ static int take_renewal_arguments(struct invite *v, struct ctl_error *e)
 static int take_arguments(struct invite *v, struct ctl_error *e)
 {
     const char *name = v->inv->args[0];
-    struct host_port address;
 
     if (!isalpha((unsigned char)name[0]) || !invitation_is_plain(name)) {
         return ctl_fail(e, -RD_EUSAGE,
@@ -70,15 +68,8 @@ static int take_arguments(struct invite *v, struct ctl_error *e)
                         "--renew",
                         name);
     }
-    if (endpoint_parse(v->inv->args[1], ENDPOINT_PORT, &address)) {
-        return ctl_fail(e, -RD_EUSAGE,
-                        "'%s' is not HOST[:PORT], as in 10.0.0.2, web2.example:7400 or "
-                        "[fd00::2]:7400",
-                        v->inv->args[1]);
-    }
     memcpy(v->in.name, name, strlen(name) + 1);
-    endpoint_text(&address, v->in.address);
-    return changes_take_address(v->in.address, v->in.address, e);
+    return changes_take_host(v->inv->args[1], v->in.address, e);
 }
 
 /* ---- This host ---- */

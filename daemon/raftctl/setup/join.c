@@ -6,9 +6,9 @@
 #include "base/check.h"
 #include "base/typed.h"
 #include "client/output.h"
+#include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/certificate.h"
-#include "raftctl/setup/endpoint.h"
 #include "raftctl/setup/inquiry.h"
 #include "raftctl/setup/line_input.h"
 #include "raftctl/setup/next_step.h"
@@ -335,6 +335,7 @@ static int prepare(struct join *j, struct ctl_error *e)
     }
     code = code ? code : ask_cluster(j, !j->force, e);
     code = code ? code : check_former_invitation(j, e);
+    code = code ? code : site_stop_idle(j->ctl, j->site, e);
     return code ? code : write_all(j, e);
 }
 

@@ -1,13 +1,17 @@
 #include "raftctl/setup/node_data.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "base/check.h"
 #include "base/entropy.h"
 #include "base/mem.h"
 #include "client/answer.h"
 #include "client/call.h"
+#include "client/client.h"
+#include "client/output.h"
 #include "core/state/txn.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
@@ -70,6 +74,15 @@ static int run(const char *data_dir, child_job *job, const void *arg, struct nod
     return code;
 }
 
+/* 0: not known, as for a process in another namespace. */
+static pid_t process_of(const struct client *client)
+{
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+
+    return getsockopt(client_fd(client), SOL_SOCKET, SO_PEERCRED, &peer, &size) ? 0 : peer.pid;
+}
+
 static void ask_raftd(struct ctl *ctl, struct node_data *out)
 {
     struct ctl_error ignored;
@@ -83,6 +96,7 @@ static void ask_raftd(struct ctl *ctl, struct node_data *out)
         out->kind = strcmp(state, "removed") == 0 ? DATA_REMOVED
                     : is_empty                    ? DATA_UNUSED
                                                   : DATA_MEMBER;
+        out->idle = strcmp(state, "unconfigured") == 0 ? process_of(ctl->client) : 0;
     }
     json_decref(status);
 }
@@ -96,6 +110,29 @@ int node_data_look(struct ctl *ctl, const char *data_dir, struct node_data *out,
         ask_raftd(ctl, out);
     }
     return code;
+}
+
+/* ---- Stopping ---- */
+
+enum { STOP_LOOK_MS = 10 };
+
+/* Not by systemctl: the signal goes to the very process that has said that it is in no cluster. */
+int node_data_stop_idle(struct ctl *ctl, const char *data_dir, struct node_data *data,
+                        struct ctl_error *e)
+{
+    const mono_ms deadline = ctl_deadline(ctl->timeout_ms);
+    const int code = node_data_look(ctl, data_dir, data, e);
+
+    if (code || !data->idle) {
+        return code;
+    }
+    ctl_note(ctl, "raftd runs, but is in no cluster: stopping it");
+    client_close(&ctl->client);
+    (void)kill(data->idle, SIGTERM);
+    while (kill(data->idle, 0) == 0 && mono_now_ms() < deadline) {
+        (void)poll(NULL, 0, STOP_LOOK_MS);
+    }
+    return node_data_look(ctl, data_dir, data, e);
 }
 
 /* ---- Discarding ---- */

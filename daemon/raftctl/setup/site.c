@@ -16,8 +16,8 @@
 #include "base/typed.h"
 #include "client/node_config.h"
 #include "net/tls_x509.h"
+#include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/place.h"
-#include "raftctl/setup/endpoint.h"
 #include "raftctl/setup/next_step.h"
 #include "raftctl/setup/secret.h"
 
@@ -442,7 +442,7 @@ static int plan_settings(struct site *s, const struct site_node *node, struct ct
 
 /* ---- Checks ---- */
 
-int site_check_data(const struct site *s, struct ctl_error *e)
+static int check_data(const struct site *s, bool may_run, struct ctl_error *e)
 {
     const enum node_data_kind kind = s->data.kind;
     struct buf text = BUF_INIT;
@@ -464,7 +464,7 @@ int site_check_data(const struct site *s, struct ctl_error *e)
         buf_printf(&text,
                    "raftctl restore was interrupted in %s. Repeat it, or empty that directory",
                    s->data_dir);
-    } else if (s->data.is_running) {
+    } else if (s->data.is_running && !may_run) {
         code = -RD_ENOT_READY;
         buf_printf(&text, "raftd runs on %s%s. Stop it%s, and repeat the command", s->data_dir,
                    kind == DATA_UNUSED ? ", in no cluster" : "",
@@ -472,6 +472,27 @@ int site_check_data(const struct site *s, struct ctl_error *e)
     }
     code = text.size ? ctl_fail(e, code, "%s", buf_str(&text)) : 0;
     buf_done(&text);
+    return code;
+}
+
+/* The service is enabled, so an empty raftd runs on each host that has booted since the
+ * installation. */
+int site_check_data(const struct site *s, struct ctl_error *e)
+{
+    return check_data(s, s->is_service && s->data.idle, e);
+}
+
+int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e)
+{
+    if (!s->data.is_running) {
+        return 0;
+    }
+    int code = node_data_stop_idle(ctl, s->data_dir, &s->data, e);
+    code = code ? code : check_data(s, false, e);
+    if (code && !s->data.is_running) {
+        return ctl_fail(e, code, "%s. raftd is stopped now: systemctl start raftd starts it again",
+                        e->message);
+    }
     return code;
 }
 

@@ -62,8 +62,11 @@ bool site_uses(const struct site *s, const char *path);
 /* Reads a file into an empty buf, for secret_done(). `st` may be NULL. */
 int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e);
 
-/* Refuses a data directory that raftd uses, or that has data of a cluster. */
+/* Refuses a data directory that raftd uses, or that has data of a cluster. The service may run
+ * if it is in no cluster. */
 int site_check_data(const struct site *s, struct ctl_error *e);
+/* Stops such a service. Call it after all checks, just before site_begin(). */
+int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e);
 
 /* Completes s->plan, and checks that everything can be written. Changes nothing. */
 int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e);

@@ -34,6 +34,18 @@ static void leader_cell(struct table *t, const json_t *overview, const json_t *c
     }
 }
 
+/* Scripts read the columns of `history`, which has no overview. So there the name comes last. */
+static void reason_cell(struct table *t, const json_t *overview, const json_t *change)
+{
+    const char *name = overview ? NULL : answer_text(change, "leader_name");
+
+    if (name) {
+        table_cell(t, "%s; %s leads", answer_or_dash(change, "reason"), name);
+    } else {
+        table_cell(t, "%s", answer_or_dash(change, "reason"));
+    }
+}
+
 /* ---- Tables ---- */
 
 static void fill_members(const json_t *overview, const json_t *rows, struct table *t)
@@ -72,7 +84,7 @@ static void fill_changes(const json_t *overview, const json_t *rows, struct tabl
         answer_number_cell(t, change, "term");
         leader_cell(t, overview, change);
         answer_duration_cell(t, change, "gap_ms");
-        table_cell(t, "%s", answer_or_dash(change, "reason"));
+        reason_cell(t, overview, change);
     }
 }
 

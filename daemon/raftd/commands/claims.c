@@ -39,8 +39,15 @@ static void answer_leader(struct server *s, struct slot *slot)
 
 static void answer_is_leader(struct server *s, struct slot *slot)
 {
-    tell_claim(s, slot->call, &s->view);
-    report_is_leader(&s->json, &s->view);
+    struct node_public now = s->view;
+
+    /* A script may trust the exit status alone for one short command. */
+    if (now.state == NODE_HANDING_OVER) {
+        now.is_leader = false;
+        now.lease_remaining_ms = 0;
+    }
+    tell_claim(s, slot->call, &now);
+    report_is_leader(&s->json, &now);
     commands_reply(s, slot, &s->json);
 }
 
@@ -48,9 +55,10 @@ static void answer_is_leader(struct server *s, struct slot *slot)
 
 static void answer_hold(struct server *s, struct slot *slot)
 {
-    struct node_public now = s->view;
+    struct node_public now;
     const struct uuid cluster = calls_cluster(&s->calls);
 
+    node_public_for_holder(s->node, s->now, &now);
     if (s->draining) { /* a new claim would have to be released before the process can stop */
         now.is_leader = false;
         now.lease_remaining_ms = 0;

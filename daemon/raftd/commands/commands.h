@@ -24,6 +24,13 @@ struct slot_lock {     /* a request for the state of a lock */
     uint64_t told;     /* the mark of the last answer; 0: none */
 };
 
+struct slot_change { /* of the membership or the leader, with what was known when it began */
+    struct report_asked asked;
+    char leaving[PEER_NAME_SIZE]; /* the name of the member that it removes */
+    raft_id leader;
+    bool had_exec; /* that leader */
+};
+
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
  * replies. `s->json` is empty. */
 typedef void commands_answer_fn(struct server *s, struct slot *slot);
@@ -35,12 +42,13 @@ struct slot {                   /* an open request that is not a call of the eng
     commands_answer_fn *answer; /* NULL: the slot is free */
     uint32_t generation;        /* a token of an earlier request does not find the slot */
     uint32_t next_free;
-    bool is_change;                        /* of the membership or the leader */
-    bool is_view;                          /* is answered even if the node reports an error */
-    bool is_watching;                      /* watch: the first line was sent */
-    struct admin_call *call;               /* the client's request on the admin socket, */
-    struct monitor_call *web;              /* or over HTTP */
-    struct report_asked change;            /* changes of the membership or the leader */
+    bool is_change;           /* of the membership or the leader */
+    bool is_view;             /* is answered even if the node reports an error */
+    bool is_watching;         /* watch: the first line was sent */
+    struct admin_call *call;  /* the client's request on the admin socket, */
+    struct monitor_call *web; /* or over HTTP */
+    struct slot_change change;
+    struct link *probe;                    /* identify; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
     struct backup *backup;                 /* backup; owned */
     struct slot_lock lock;
@@ -52,6 +60,7 @@ extern const struct admin_command commands_overview_table[];   /* status.c */
 extern const struct admin_command commands_claim_table[];      /* claims.c */
 extern const struct admin_command commands_lock_state_table[]; /* lock_state.c */
 extern const struct admin_command commands_membership_table[]; /* membership.c */
+extern const struct admin_command commands_identify_table[];   /* identify.c */
 extern const struct admin_command commands_backup_table[];     /* backup.c */
 
 /* slots.c. Returns the token of the new slot. `call` is NULL for a request over HTTP. */
@@ -89,6 +98,8 @@ void commands_status_forget(struct server *s);
 void commands_web_status(void *server, struct monitor_call *call);
 void commands_web_members(void *server, struct monitor_call *call);
 void commands_web_ask(struct server *s); /* within a turn: passes those two on to the node */
+
+void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 
 /* backup.c: sends the rows on disk to a client, as fast as the client reads. */
 void commands_backups_turn(struct server *s);

@@ -1,4 +1,5 @@
 /* The commands that change the membership or the leader. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
@@ -32,16 +33,50 @@ static void run_bootstrap(void *server, struct admin_call *call, struct admin_re
 
 /* ---- Changes ---- */
 
+/* The leader that has taken over because of this change; 0: none. */
+static raft_id successor_of(const struct server *s, const struct slot_change *c,
+                            const struct peer_change_reply *done)
+{
+    struct raft_view view;
+
+    if (c->asked.kind == PEER_CHANGE_TRANSFER) {
+        return done->to != done->from ? done->to : 0;
+    }
+    raft_view_get(node_raft(s->node), &view);
+    const bool names_leader =
+        c->leader && (c->asked.id == c->leader || c->asked.replaces == c->leader);
+    return names_leader && view.leader != c->leader ? view.leader : 0;
+}
+
+static void put_result(struct server *s, const struct slot_change *c,
+                       const struct peer_change_reply *done)
+{
+    struct report_words words = {.name = node_member_name(s->node, c->asked.id),
+                                 .old_name = c->leaving};
+    struct buf warning = BUF_INIT;
+
+    if (c->asked.kind == PEER_CHANGE_TRANSFER) {
+        words.name = node_member_name(s->node, done->to);
+        words.old_name = node_member_name(s->node, done->from);
+    } else if (c->asked.kind == PEER_CHANGE_REMOVE) {
+        words.name = c->leaving;
+    }
+    show_warn_of_successor(s, successor_of(s, c, done), c->had_exec, &warning);
+    words.warning = buf_str(&warning);
+    report_change(&s->json, &c->asked, done, &words);
+    buf_done(&warning);
+}
+
 static void answer_change(struct server *s, struct slot *slot)
 {
     const struct node_answer *answer = slot->node_answer;
 
     if (answer->more) {
-        report_progress(&s->json, &slot->change, answer->change);
+        report_progress(&s->json, &slot->change.asked, answer->change);
         (void)admin_answer_more(slot->call, s->json.data, s->json.size);
         return;
     }
-    report_change(&s->json, &slot->change, answer->change);
+    put_result(s, &slot->change, answer->change);
     commands_reply(s, slot, &s->json);
 }
 
@@ -49,11 +84,15 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
                 const struct peer_change *change)
 {
     uint64_t token = open_change(s, answer_change, call);
-    struct report_asked *asked = &commands_slot_find(s, token)->change;
+    struct slot_change *c = &commands_slot_find(s, token)->change;
 
-    *asked =
-        (struct report_asked){.kind = change->kind, .id = change->id, .replaces = change->replaces};
-    memcpy(asked->address, change->address, sizeof asked->address);
+    *c = (struct slot_change){
+        .asked = {.kind = change->kind, .id = change->id, .replaces = change->replaces},
+        .leader = s->known_leader,
+        .had_exec = node_member_host(s->node, s->known_leader).has_exec};
+    memcpy(c->asked.address, change->address, sizeof c->asked.address);
+    (void)snprintf(c->leaving, sizeof c->leaving, "%s",
+                   node_member_name(s->node, change->replaces ? change->replaces : change->id));
     node_change(s->node, token, change, s->now + r->timeout_ms);
 }
 

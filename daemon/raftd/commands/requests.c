@@ -28,7 +28,7 @@ const char *request_check_member(const struct admin_request *r)
     return r->text[0] ? NULL : check_id(r);
 }
 
-static const char *check_address(const struct admin_request *r)
+const char *request_check_address(const struct admin_request *r)
 {
     struct host_port address;
 
@@ -47,14 +47,14 @@ const char *request_check_add(const struct admin_request *r)
 {
     const char *wrong = check_id(r);
 
-    return wrong ? wrong : check_address(r);
+    return wrong ? wrong : request_check_address(r);
 }
 
 const char *request_check_moved(const struct admin_request *r)
 {
     const char *wrong = request_check_member(r);
 
-    return wrong ? wrong : check_address(r);
+    return wrong ? wrong : request_check_address(r);
 }
 
 const char request_replaces_itself[] =

@@ -9,6 +9,7 @@
 
 const char *request_check_level(const struct admin_request *r);
 const char *request_check_member(const struct admin_request *r); /* an id or a name */
+const char *request_check_address(const struct admin_request *r);
 const char *request_check_add(const struct admin_request *r);
 const char *request_check_moved(const struct admin_request *r);
 const char *request_check_replace(const struct admin_request *r);

@@ -40,6 +40,10 @@ void commands_slot_close(struct server *s, struct slot *slot)
     s->backups -= slot->backup != NULL;
     s->lock_states.count -= slot->lock.name != NULL;
     blob_unref(slot->lock.name);
+    if (slot->probe) {
+        s->probes--;
+        net_probe_close(slot->probe);
+    }
     if (slot->backup) {
         if (slot->backup->snapshot) {
             server_snapshot_close(s, slot->backup->snapshot);

@@ -37,6 +37,16 @@ void server_address_advise(const struct config *config, const char *path, struct
     }
 }
 
+/* Without `advertise`, only the membership says at which host clients find a port that listens on
+ * all addresses. */
+static void review_api_url(struct server *s)
+{
+    char url[PEER_URL_SIZE];
+
+    config_api_url(s->config, node_address(s->node), url, sizeof url);
+    node_set_api_url(s->node, url);
+}
+
 void server_address_review(struct server *s)
 {
     const struct raft_membership *m = raft_membership(node_raft(s->node));
@@ -47,6 +57,7 @@ void server_address_review(struct server *s)
     for (uint32_t i = 0; i < m->members_count; i++) {
         elsewhere = elsewhere || !units_is_loopback(m->members[i].address);
     }
+    review_api_url(s);
     s->only_local = elsewhere && net_is_local(s->net);
     if (s->only_local && !was_logged) {
         log_warning("raftd", only_local, LOG_STR("listen", s->bound),

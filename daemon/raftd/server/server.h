@@ -148,7 +148,7 @@ struct server {
     uint32_t watches;
     struct server_lock_states lock_states;
     struct prng lease_ids;
-    uint32_t backups;
+    uint32_t backups, probes;
     struct holders holders;
 
     bool batch_in_flight;
@@ -174,9 +174,9 @@ struct server {
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
 
-    bool ran;      /* raftd_open() succeeded */
-    bool draining; /* stopping: no new requests are accepted, open ones are finished */
-    mono_ms drain_until;
+    bool ran;            /* raftd_open() succeeded */
+    bool draining;       /* stopping: no new requests are accepted, open ones are finished */
+    mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
     struct server_health health;
     struct node_public seen; /* as logged last */
@@ -197,7 +197,7 @@ struct server {
 
 /* addresses.c: appends a warning if `listen` is a loopback address that other hosts have to reach. */
 void server_address_advise(const struct config *config, const char *path, struct buf *out);
-/* Sets `only_local`, and logs that warning. At the start and when the membership changes. */
+/* Sets `only_local`, logs that warning, and tells the node the URL of the [api] port. At the start and when the membership changes. */
 void server_address_review(struct server *s);
 
 /* groups.c: [api] lease_cgroup. Appends a warning for each group that has no effect. */

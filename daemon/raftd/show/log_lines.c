@@ -61,6 +61,20 @@ static void log_public(struct server *s, const struct node_out *out)
     show_status_line(s);
 }
 
+static void log_successor(const struct server *s, const struct node_out *out)
+{
+    struct buf warning = BUF_INIT;
+
+    log_notice("raft", "handed over", LOG_U64("to", out->handover.to),
+               LOG_U64("term", out->handover.term));
+    show_warn_of_successor(s, out->handover.to, out->handover.had_exec, &warning);
+    if (warning.size) {
+        log_warning("raft", "the new leader does not suit the application",
+                    LOG_STR("why", buf_str(&warning)));
+    }
+    buf_done(&warning);
+}
+
 static void log_handover(struct server *s, const struct node_out *out)
 {
     if (out->handover.code) {
@@ -70,8 +84,7 @@ static void log_handover(struct server *s, const struct node_out *out)
     } else {
         s->counts.handovers++;
         if (out->handover.to) {
-            log_notice("raft", "handed over", LOG_U64("to", out->handover.to),
-                       LOG_U64("term", out->handover.term));
+            log_successor(s, out);
         } else { /* the successor is not known */
             log_notice("raft", "handed over, and removed", LOG_U64("term", out->handover.term));
         }
@@ -147,6 +160,10 @@ void show_log_lines_turn(struct server *s, const struct node_out *out)
         log_warning("raft", "no link to a member: handing over to a voter that reaches it",
                     LOG_U64("member", out->stranded.member),
                     LOG_U64("to", out->stranded.successor));
+    }
+    if (out->exec_successor) {
+        log_notice("raft", "no exec waits on this leader: handing over to a voter that has one",
+                   LOG_U64("to", out->exec_successor));
     }
     if (out->handover.over) {
         log_handover(s, out);

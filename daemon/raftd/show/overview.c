@@ -78,8 +78,10 @@ void show_locks(const struct server *s, bool has_rights, const struct blob *from
 void show_history(void *server, struct buf *out)
 {
     const struct server *s = server;
+    struct report_members members;
 
-    report_history(out, &s->leaders, mono_wall_ms());
+    show_members(s, &members);
+    report_history(out, &s->leaders, &members, mono_wall_ms());
 }
 
 bool show_lock_history(const struct server *s, bool has_rights, struct cursor name, struct buf *out)

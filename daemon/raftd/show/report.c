@@ -36,6 +36,7 @@ static void put_leader(struct jw *j, const struct node_public *p, const struct r
     jw_u64(j, "id", p->leader);
     jw_str_or_null(j, "address", l->address);
     jw_str_or_null(j, "uri", l->uri);
+    jw_str_or_null(j, "name", l->name);
     jw_object_end(j);
 }
 
@@ -64,6 +65,17 @@ static void put_answers(struct jw *j, const struct report_member *m)
     jw_array_end(j);
 }
 
+static void put_host(struct jw *j, struct peer_host host)
+{
+    if (host.is_told) {
+        jw_bool(j, "drained", host.is_drained);
+        jw_bool(j, "exec", host.has_exec);
+    } else {
+        jw_null(j, "drained");
+        jw_null(j, "exec");
+    }
+}
+
 static void put_member(struct jw *j, const struct report_member *m)
 {
     jw_object(j, NULL);
@@ -83,6 +95,7 @@ static void put_member(struct jw *j, const struct report_member *m)
     jw_str_or_null(j, "version", m->version);
     put_nonzero(j, "protocol", m->protocol);
     put_answers(j, m);
+    put_host(j, m->host);
     jw_object_end(j);
 }
 
@@ -317,8 +330,18 @@ void report_members(struct buf *out, const struct report_members *m)
 
 /* ---- overview, history ---- */
 
+static const char *name_in(const struct report_members *m, raft_id id)
+{
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (m->rows[i].id == id) {
+            return m->rows[i].name;
+        }
+    }
+    return "";
+}
+
 static void put_changes(struct jw *j, const char *key, const struct leader_history *c,
-                        uint32_t most)
+                        const struct report_members *m, uint32_t most)
 {
     struct buf reason = BUF_INIT;
 
@@ -336,19 +359,21 @@ static void put_changes(struct jw *j, const char *key, const struct leader_histo
         jw_str(j, "cause", leader_history_word(change));
         jw_str(j, "reason", buf_str(&reason));
         put_known(j, "gap_ms", change->gap_ms);
+        jw_str_or_null(j, "leader_name", name_in(m, change->leader));
         jw_object_end(j);
     }
     jw_array_end(j);
     buf_done(&reason);
 }
 
-void report_history(struct buf *out, const struct leader_history *c, uint64_t now_ms)
+void report_history(struct buf *out, const struct leader_history *c, const struct report_members *m,
+                    uint64_t now_ms)
 {
     struct jw j = jw_open(out);
 
     jw_u64(&j, "now_ms", now_ms);
     jw_u64(&j, "since_ms", c->count ? leader_history_get(c, 0)->at_ms : now_ms);
-    put_changes(&j, "changes", c, LEADER_HISTORY_MAX);
+    put_changes(&j, "changes", c, m, LEADER_HISTORY_MAX);
     jw_object_end(&j);
 }
 
@@ -366,7 +391,7 @@ void report_overview(struct buf *out, const struct report_overview *o)
     jw_object_end(&j);
     buf_put_u8(out, ',');
     buf_put(out, o->lock_list->data, o->lock_list->size);
-    put_changes(&j, "history", o->leader_history, REPORT_RECENT_CHANGES);
+    put_changes(&j, "history", o->leader_history, &o->status->members, REPORT_RECENT_CHANGES);
     jw_object_end(&j);
 }
 
@@ -476,16 +501,20 @@ static void put_hand_over(struct jw *j, const struct peer_change_reply *done)
 }
 
 void report_change(struct buf *out, const struct report_asked *asked,
-                   const struct peer_change_reply *done)
+                   const struct peer_change_reply *done, const struct report_words *words)
 {
     struct jw j = jw_open(out);
 
     if (asked->kind == PEER_CHANGE_TRANSFER) {
         put_hand_over(&j, done);
+        jw_str_or_null(&j, "from_name", words->old_name);
+        jw_str_or_null(&j, "to_name", words->name);
     } else if (asked->replaces) {
         jw_u64(&j, "added", asked->id);
         jw_u64(&j, "removed", asked->replaces);
         jw_u64(&j, "index", done->index);
+        jw_str_or_null(&j, "added_name", words->name);
+        jw_str_or_null(&j, "removed_name", words->old_name);
     } else {
         jw_u64(&j, "id", asked->id);
         if (done->role) {
@@ -495,6 +524,12 @@ void report_change(struct buf *out, const struct report_asked *asked,
             jw_str(&j, "address", asked->address);
         }
         jw_u64(&j, "index", done->index);
+        jw_str_or_null(&j, "name", words->name);
+    }
+    if (words->warning && words->warning[0]) {
+        jw_array(&j, "warnings");
+        jw_str(&j, NULL, words->warning);
+        jw_array_end(&j);
     }
     jw_object_end(&j);
 }

@@ -39,6 +39,7 @@ struct report_member {
     enum raft_ability ability;
     const char *disk;                       /* as it reports; NULL: not known */
     raft_id cannot_reach[RAFT_MEMBERS_MAX]; /* members that are known to run; 0 ends the list */
+    struct peer_host host;
     bool connected;
     char trouble[REPORT_TROUBLE_SIZE]; /* why there is no link; "": there is one */
 };
@@ -51,7 +52,7 @@ struct report_members {
 };
 
 struct report_leader {
-    const char *address, *uri; /* of public.leader; "": not known or none */
+    const char *address, *uri, *name; /* of public.leader; "": not known or none */
 };
 
 struct report_tls {
@@ -143,6 +144,12 @@ struct report_asked { /* the parts of a requested change that its result repeats
     char address[RAFT_ADDRESS_SIZE]; /* ADDRESS */
 };
 
+struct report_words {     /* of the result of a change. NULL or "": there is none */
+    const char *name;     /* of the member that is changed, or of the new leader */
+    const char *old_name; /* of the member that is replaced, or of the previous leader */
+    const char *warning;
+};
+
 void report_status(struct buf *out, const struct report_status *s);
 void report_members(struct buf *out, const struct report_members *m);
 void report_leader(struct buf *out, const struct node_public *p, const struct report_leader *l);
@@ -162,7 +169,8 @@ struct report_overview {
     const struct leader_history *leader_history;
 };
 void report_overview(struct buf *out, const struct report_overview *o);
-void report_history(struct buf *out, const struct leader_history *c, uint64_t now_ms);
+void report_history(struct buf *out, const struct leader_history *c, const struct report_members *m,
+                    uint64_t now_ms);
 
 struct report_web { /* what /v1/leader has besides */
     struct uuid cluster;
@@ -176,7 +184,7 @@ void report_web(struct buf *out, const struct node_public *p, const struct repor
 void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes);
 void report_bootstrap(struct buf *out, const struct uuid *cluster);
 void report_change(struct buf *out, const struct report_asked *asked,
-                   const struct peer_change_reply *done);
+                   const struct peer_change_reply *done, const struct report_words *words);
 /* The progress of a change that is not done yet. */
 void report_progress(struct buf *out, const struct report_asked *asked,
                      const struct peer_change_reply *reply);

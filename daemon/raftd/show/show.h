@@ -15,6 +15,9 @@ void show_members(const struct server *s, struct report_members *out);
 void show_steady(struct node_public *p);
 /* Call this with every state that leaves the process: a claim in it counts as told. */
 void show_told(struct server *s, const struct node_public *p);
+/* Appends a sentence if the application cannot or should not run on this next leader. `had_exec`:
+ * the previous leader had one. */
+void show_warn_of_successor(const struct server *s, raft_id id, bool had_exec, struct buf *out);
 void show_status(struct server *s, struct report_status *out);
 void show_certs(const struct server *s, struct report_tls *out);
 

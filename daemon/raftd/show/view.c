@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/human.h"
 #include "core/raft/membership.h"
 #include "core/state/permit.h"
 #include "raftd/show/lock_survey.h"
@@ -34,7 +35,23 @@ struct report_leader show_leader(const struct server *s, const struct node_publi
         membership_find(raft_membership(node_raft(s->node)), p->leader);
 
     return (struct report_leader){.address = member ? member->address : "",
-                                  .uri = p->leader ? words_of(s, p->leader).uri : ""};
+                                  .uri = p->leader ? words_of(s, p->leader).uri : "",
+                                  .name = node_member_name(s->node, p->leader)};
+}
+
+void show_warn_of_successor(const struct server *s, raft_id id, bool had_exec, struct buf *out)
+{
+    const struct peer_host host = node_member_host(s->node, id);
+
+    if (had_exec && host.is_told && !host.has_exec) {
+        buf_put_str(out, "no raftctl exec waits on ");
+        human_node(out, id, node_member_name(s->node, id));
+        buf_put_str(out, ", so its program runs nowhere while that node leads. Start it there");
+    } else if (host.is_drained) {
+        human_node(out, id, node_member_name(s->node, id));
+        buf_put_str(out, " is drained, but the applications of the leader run there now. Hand over "
+                         "again before you work on that host");
+    }
 }
 
 /* ---- Members ---- */
@@ -97,6 +114,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .version = words.version,
                                   .protocol = words.protocol,
                                   .invited = invited,
+                                  .host = node_member_host(s->node, member->id),
                                   .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
     view_progress(s, out);
@@ -455,7 +473,7 @@ void show_status(struct server *s, struct report_status *out)
     *out = (struct report_status){.cluster_name = s->config->cluster_name,
                                   .id = s->config->node_id,
                                   .name = s->config->node_name,
-                                  .address = s->config->advertise,
+                                  .address = node_address(s->node),
                                   .uri = s->config->uri,
                                   .listen = s->bound,
                                   .only_local = s->only_local,
@@ -468,7 +486,7 @@ void show_status(struct server *s, struct report_status *out)
     view_addresses(&s->config->http_listen, out->http);
     view_addresses(&s->config->api_listen, out->api);
     view_addresses(&s->config->dns_listen, out->dns);
-    config_api_url(s->config, out->api_url, sizeof out->api_url);
+    config_api_url(s->config, out->address, out->api_url, sizeof out->api_url);
     node_public_get(s->node, s->now, &out->public);
     out->leader = show_leader(s, &out->public);
     show_members(s, &out->members);

@@ -121,7 +121,7 @@ def test_refused_before_anything_is_logged(make_cluster):
     refused(cluster, through, ["add-server", 1, spare.address], "already_member")
     refused(cluster, through, ["replace-server", 8, 4, spare.address], "not_found", 7)
     refused(cluster, through, ["promote", "x"], "not_found", 7)  # no member has this name
-    for words in (["add-server", 4, "nonsense"], ["add-server", 0, spare.address],
+    for words in (["add-server", 4, "non:sense"], ["add-server", 0, spare.address],
                   ["add-server", 4, "0.0.0.0:7400"]):
         assert through.ctl(*words).code == 2, words
     with Load(lambda: list(cluster)[:3], 4) as load:

@@ -12,7 +12,7 @@ def test_leader_is_the_same_everywhere(make_cluster):
     leader = cluster.leader()
     for node in cluster:
         answer = node.ok("leader")
-        assert answer["leader"] == {"id": leader.id, "address": leader.address,
+        assert answer["leader"] == {"id": leader.id, "address": leader.address, "name": leader.status()["node"]["name"],
                                     "uri": "amqp://10.0.0.1:5672"}
         assert answer["term"] == answer["fence"] == leader.status()["term"]
         assert str(leader.id) in node.run("leader", text=True).stdout

@@ -20,7 +20,7 @@ static void assert_url(const char *text, const char *expected)
     struct config c = load_good(text, NULL);
     char url[sizeof c.api_advertise];
 
-    config_api_url(&c, url, sizeof url);
+    config_api_url(&c, c.advertise, url, sizeof url);
     assert_string_equal(url, expected);
 }
 

@@ -26,7 +26,8 @@ static void expect(struct buf *out, const char *text)
 
 /* ---- status ---- */
 
-static const struct report_leader leader_1 = {.address = "10.0.0.1:7400", .uri = "amqp://one"};
+static const struct report_leader leader_1 = {
+    .address = "10.0.0.1:7400", .uri = "amqp://one", .name = "n1"};
 
 static struct report_members sample_members(void)
 {
@@ -143,7 +144,8 @@ static void test_status_of_a_leader(void **state)
         "\"protocol\":{\"min\":4,\"max\":5}},"
         "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null,"
         "\"term\":7,\"fence\":7,\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\","
-        "\"uri\":\"amqp://one\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
+        "\"uri\":\"amqp://"
+        "one\",\"name\":\"n1\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
         "\"health\":{\"status\":\"healthy\",\"summary\":\"healthy: 3 voters\",\"tolerates\":1,"
         "\"told_by\":1,\"age_ms\":0},"
         "\"commit_index\":20,\"applied_index\":20,\"first_index\":1,\"last_index\":21,"
@@ -160,14 +162,14 @@ static void test_status_of_a_leader(void **state)
         "\"store_id\":\"01010101010101010101010101010101\",\"match_index\":21,\"lag\":0,"
         "\"contact_ms\":0,\"connected\":true,\"trouble\":null,\"version\":\"0.1.0\","
         "\"protocol\":2,\"answers\":true,\"silent_ms\":0,\"disk\":\"ok\",\"ability\":\"sound\","
-        "\"cannot_reach\":[]},"
+        "\"cannot_reach\":[],\"drained\":null,\"exec\":null},"
         "{\"id\":2,\"name\":null,\"address\":\"10.0.0.2:7400\",\"uri\":null,"
         "\"role\":\"learner\",\"auto_promote\":true,\"invited\":false,\"store_id\":null,\"match_"
         "index\":null,"
         "\"lag\":null,"
         "\"contact_ms\":null,\"connected\":false,\"trouble\":\"refused\",\"version\":null,"
         "\"protocol\":null,\"answers\":false,\"silent_ms\":1200,\"disk\":null,\"ability\":"
-        "\"silent\",\"cannot_reach\":[]}],"
+        "\"silent\",\"cannot_reach\":[],\"drained\":null,\"exec\":null}],"
         "\"tls\":{\"cert_not_after\":\"2027-01-01T00:00:00Z\",\"cert_expires_in_s\":86400,"
         "\"ca_not_after\":\"2026-12-30T00:00:00Z\",\"ca_expires_in_s\":-86400,\"https\":false,"
         "\"api_https\":false,"
@@ -288,7 +290,8 @@ static void test_leader(void **state)
 
     (void)state;
     report_leader(&out, &s.public, &leader_1);
-    expect(&out, "{\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\",\"uri\":\"amqp://one\"},"
+    expect(&out, "{\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\",\"uri\":\"amqp://"
+                 "one\",\"name\":\"n1\"},"
                  "\"term\":7,\"fence\":7}");
 }
 
@@ -329,6 +332,8 @@ static void test_bootstrap(void **state)
     expect(&out, "{\"cluster_id\":\"cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd\"}");
 }
 
+static const struct report_words names = {.name = "b", .old_name = "a"};
+
 /* The result of each kind of change, as raftctl(1) describes it. */
 static void test_membership_changes(void **state)
 {
@@ -336,17 +341,18 @@ static void test_membership_changes(void **state)
 
     (void)state;
     report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_ADD, .id = 4},
-                  &(struct peer_change_reply){.index = 12, .role = RAFT_VOTER});
-    expect(&out, "{\"id\":4,\"role\":\"voter\",\"index\":12}");
+                  &(struct peer_change_reply){.index = 12, .role = RAFT_VOTER}, &names);
+    expect(&out, "{\"id\":4,\"role\":\"voter\",\"index\":12,\"name\":\"b\"}");
     report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_DEMOTE, .id = 4},
-                  &(struct peer_change_reply){.index = 13, .role = RAFT_LEARNER});
-    expect(&out, "{\"id\":4,\"role\":\"learner\",\"index\":13}");
+                  &(struct peer_change_reply){.index = 13, .role = RAFT_LEARNER}, &names);
+    expect(&out, "{\"id\":4,\"role\":\"learner\",\"index\":13,\"name\":\"b\"}");
     report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_REMOVE, .id = 3},
-                  &(struct peer_change_reply){.index = 14});
-    expect(&out, "{\"id\":3,\"index\":14}");
+                  &(struct peer_change_reply){.index = 14}, &names);
+    expect(&out, "{\"id\":3,\"index\":14,\"name\":\"b\"}");
     report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
-                  &(struct peer_change_reply){.index = 15});
-    expect(&out, "{\"added\":5,\"removed\":3,\"index\":15}");
+                  &(struct peer_change_reply){.index = 15}, &names);
+    expect(&out,
+           "{\"added\":5,\"removed\":3,\"index\":15,\"added_name\":\"b\",\"removed_name\":\"a\"}");
 }
 
 static void test_hand_over(void **state)
@@ -356,11 +362,13 @@ static void test_hand_over(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_change(&out, &asked, &done);
-    expect(&out, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4}");
+    report_change(&out, &asked, &done, &names);
+    expect(&out,
+           "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"from_name\":\"a\",\"to_name\":\"b\"}");
     done.term = 0; /* --no-wait: the end is not known */
-    report_change(&out, &asked, &done);
-    expect(&out, "{\"from\":1,\"to\":2,\"term\":null,\"gap_ms\":null}");
+    report_change(&out, &asked, &done, &names);
+    expect(&out, "{\"from\":1,\"to\":2,\"term\":null,\"gap_ms\":null,\"from_name\":\"a\",\"to_"
+                 "name\":\"b\"}");
 }
 
 static void test_progress(void **state)

@@ -644,6 +644,46 @@ static void a_change_may_be_done_if_the_next_leader_cannot_be_asked(void **state
     rig_done(&g);
 }
 
+static void no_refusal_rests_on_an_addition_that_may_be_undone(void **state)
+{
+    (void)state;
+    struct rig g;
+    const struct peer_change first = rig_add(4);
+    struct peer_change elsewhere = rig_add(5);
+
+    elsewhere.id = 4;
+    rig_grow(&g, 4, 3);
+    held_above = committed(&g, 1);
+    g.drop = drop_memberships;
+    rig_change(&g, 2, 1, &first, 10000);
+    (void)rig_wait_step(&g, 1, PEER_CHANGE_COMMITTING);
+    rig_change(&g, 2, 2, &elsewhere, 10000);
+    rig_run(&g, 200);
+    assert_null(rig_answer(&g, 2));
+    g.drop = NULL;
+    assert_code(rig_wait(&g, 2), -RD_EALREADY_MEMBER);
+    rig_done(&g);
+}
+
+static void advertise_only_on_1(raft_id id, struct node_config *c)
+{
+    if (id != 1) {
+        c->address[0] = 0;
+    }
+}
+
+static void a_leader_that_advertises_nothing_adds_a_node(void **state)
+{
+    (void)state;
+    struct rig g;
+    const struct peer_change transfer = change_of(PEER_CHANGE_TRANSFER, 2);
+
+    rig_grow_with(&g, 3, 2, advertise_only_on_1);
+    assert_code(rig_do(&g, 1, &transfer), 0);
+    assert_code(add(&g, 1, 3), 0);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -673,6 +713,8 @@ int main(void)
         cmocka_unit_test(open_changes_are_limited),
         cmocka_unit_test(a_former_leader_does_not_answer_for_the_membership),
         cmocka_unit_test(a_change_may_be_done_if_the_next_leader_cannot_be_asked),
+        cmocka_unit_test(no_refusal_rests_on_an_addition_that_may_be_undone),
+        cmocka_unit_test(a_leader_that_advertises_nothing_adds_a_node),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

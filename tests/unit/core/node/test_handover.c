@@ -17,6 +17,16 @@ static const struct node_answer *hand_over(struct rig *g, raft_id via, raft_id t
     return rig_do(g, via, &c);
 }
 
+/* Its timeout leaves no time to wait for the claims. */
+static const struct node_answer *hand_over_at_once(struct rig *g, raft_id via, raft_id to)
+{
+    static uint64_t token = 900;
+    struct peer_change c = transfer(to);
+
+    rig_change(g, via, ++token, &c, 400);
+    return rig_wait(g, token);
+}
+
 static void settle(struct rig *g, uint32_t count, uint32_t voters)
 {
     rig_grow(g, count, voters);
@@ -196,7 +206,7 @@ static void claims_of_clients_delay_the_successors_claim(void **state)
     assert_true(p.is_leader);
     mono_ms until = g.now + p.lease_remaining_ms;
     node_claim_told(g.nodes[1]);
-    assert_code(hand_over(&g, 1, 2), 0);
+    assert_code(hand_over_at_once(&g, 1, 2), 0);
     mono_ms took = g.now;
     p = rig_public(&g, 2);
     assert_int_equal(p.state, NODE_LEADER);
@@ -283,7 +293,7 @@ static void other_claims_still_delay_the_successor(void **state)
     mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms;
     node_claim_told(g.nodes[1]);
     node_claim_held(g.nodes[1]);
-    assert_code(hand_over(&g, 1, 2), 0);
+    assert_code(hand_over_at_once(&g, 1, 2), 0);
     release(&g, 1);
     while (g.now < until) {
         assert_false(rig_public(&g, 2).is_leader);
@@ -323,7 +333,7 @@ static void claims_are_passed_on(void **state)
     settle(&g, 3, 3);
     mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms;
     node_claim_told(g.nodes[1]);
-    assert_code(hand_over(&g, 1, 2), 0);
+    assert_code(hand_over_at_once(&g, 1, 2), 0);
     assert_code(hand_over(&g, 1, 3), 0);
     assert_true(g.now < until);
     while (g.now < until) {
@@ -348,7 +358,7 @@ static void claims_that_are_passed_on_do_not_get_longer(void **state)
     node_claim_told(g.nodes[1]);
     for (int i = 0; i < 20; i++) {
         raft_id next = leader % 3 + 1;
-        assert_code(hand_over(&g, leader, next), 0);
+        assert_code(hand_over_at_once(&g, leader, next), 0);
         leader = next;
         assert_true(rig_view(&g, leader).claims_after <=
                     until + 2 * (mono_ms)(i + 1)); /* time of the messages, and the rounding */

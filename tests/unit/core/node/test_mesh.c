@@ -361,6 +361,31 @@ static void a_leader_stays_if_a_member_tells_no_links(void **state)
     }
 }
 
+static void an_exec_is_no_reason_for_a_leader_without_a_majority(void **state)
+{
+    struct rig *g = meshed(state, 5, 5);
+    const struct peer_change step_down = change_of(PEER_CHANGE_TRANSFER, 0);
+
+    for (raft_id id = 3; id <= 5; id++) {
+        block(g, 2, id);
+    }
+    node_set_host(g->nodes[2], false, true);
+    rig_run(g, 200);
+    assert_code(rig_do(g, 1, &step_down), 0);
+    assert_int_not_equal(rig_view(g, 3).leader, 2);
+}
+
+static void a_leader_without_an_exec_strands_no_member(void **state)
+{
+    struct rig *g = meshed(state, 3, 3);
+    const raft_term term = rig_view(g, 1).term;
+
+    block(g, 2, 3);
+    node_set_host(g->nodes[2], false, true);
+    rig_run(g, 8000);
+    assert_int_equal(rig_view(g, 1).term, term);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -383,6 +408,8 @@ int main(void)
         rig_test(a_leader_stays_if_each_voter_lacks_another_member),
         rig_test(a_leader_does_not_give_way_to_a_low_disk),
         rig_test(a_leader_stays_if_a_member_tells_no_links),
+        rig_test(an_exec_is_no_reason_for_a_leader_without_a_majority),
+        rig_test(a_leader_without_an_exec_strands_no_member),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

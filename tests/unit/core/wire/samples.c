@@ -273,6 +273,7 @@ static void sample_change(struct prng *p, struct peer_change *out)
         .learner = prng_chance(p, 500000),
         .no_wait = prng_chance(p, 500000),
         .force = prng_chance(p, 500000),
+        .patience_ms = (uint32_t)sample_number(p),
     };
     if (out->kind == PEER_CHANGE_TRANSFER && prng_chance(p, 500000)) {
         out->id = 0;
@@ -318,6 +319,15 @@ static struct peer_links sample_links(struct prng *p)
     return links;
 }
 
+static struct peer_host sample_host(struct prng *p)
+{
+    struct peer_host host = {.is_told = prng_chance(p, 700000)};
+
+    host.is_drained = host.is_told && prng_chance(p, 500000);
+    host.has_exec = host.is_told && prng_chance(p, 500000);
+    return host;
+}
+
 static void sample_progress(struct prng *p, struct peer_progress *out)
 {
     *out = (struct peer_progress){
@@ -332,6 +342,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         out->members[i].contact_ms = prng_chance(p, 200000) ? UINT64_MAX : sample_number(p);
         out->members[i].silent_ms = sample_number(p);
         out->members[i].links = sample_links(p);
+        out->members[i].host = sample_host(p);
         out->members[i].disk = (enum peer_disk)prng_range(p, 0, PEER_DISK_COUNT);
     }
 }
@@ -364,6 +375,7 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out)
     case PEER_PROGRESS_ASK:
         out->progress_ask.seq = number_from(p, 1);
         out->progress_ask.links = sample_links(p);
+        out->progress_ask.host = sample_host(p);
         return;
     case PEER_PROGRESS:
         out->progress = mem_alloc(sizeof *out->progress);
@@ -504,6 +516,7 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
         assert_int_equal(a->members[i].silent_ms, b->members[i].silent_ms);
         assert_int_equal(a->members[i].disk, b->members[i].disk);
         assert_memory_equal(&a->members[i].links, &b->members[i].links, sizeof(struct peer_links));
+        assert_memory_equal(&a->members[i].host, &b->members[i].host, sizeof(struct peer_host));
     }
 }
 
@@ -518,6 +531,7 @@ static void assert_change_equal(const struct peer_change *a, const struct peer_c
     assert_int_equal(a->learner, b->learner);
     assert_int_equal(a->no_wait, b->no_wait);
     assert_int_equal(a->force, b->force);
+    assert_int_equal(a->patience_ms, b->patience_ms);
     assert_string_equal(a->address, b->address);
 }
 
@@ -574,7 +588,10 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_int_equal(a->refusal->index, b->refusal->index);
         return;
     case PEER_PROGRESS_ASK:
-        assert_memory_equal(&a->progress_ask, &b->progress_ask, sizeof a->progress_ask);
+        assert_int_equal(a->progress_ask.seq, b->progress_ask.seq);
+        assert_memory_equal(&a->progress_ask.links, &b->progress_ask.links,
+                            sizeof(struct peer_links));
+        assert_memory_equal(&a->progress_ask.host, &b->progress_ask.host, sizeof(struct peer_host));
         return;
     case PEER_PROGRESS:
         assert_progress_equal(a->progress, b->progress);

@@ -330,7 +330,7 @@ static void test_numbers_and_ids(void **arg)
 }
 
 #define LIMIT(field, size)                                                                         \
-    ACCEPTS(#field " at its limit", hello.field.len = (size)-1);                                   \
+    ACCEPTS(#field " at its limit", hello.field.len = (size) - 1);                                 \
     REFUSES(#field " above its limit", hello.field.len = (size))
 
 static void test_text(void **arg)

@@ -245,10 +245,7 @@ static void test_a_value_is_sent_whole_or_not_at_all(void **state)
 
 #define HEADER(flags, questions) "\xab\xcd" flags "\0\0" questions "\0\0\0\0\0\0"
 #define LEADER_A "\6leader\5raftd\0\0\1\0\1"
-#define ROW(bytes, result)                                                                         \
-    {                                                                                              \
-        bytes, sizeof(bytes) - 1, result                                                           \
-    }
+#define ROW(bytes, result) {bytes, sizeof(bytes) - 1, result}
 
 static void test_odd_packets(void **state)
 {

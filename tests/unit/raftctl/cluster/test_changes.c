@@ -55,7 +55,7 @@ static void the_answer_passes_unchanged_as_json(void **state)
 }
 
 #define NO_ID " is not the id of a node, 1 to 4294967295\n"
-#define NO_ADDRESS " is not HOST:PORT, as in 10.0.0.4:7400, n4.example:7400 or [fd00::4]:7400\n"
+#define NO_ADDRESS " is not HOST[:PORT], as in 10.0.0.4, web4:7400 or [fd00::4]:7400\n"
 #define TO_LISTEN " is an address to listen on; give the one that the other members connect to\n"
 
 /* line, and what stderr begins with */
@@ -65,7 +65,7 @@ static const char *const mistakes[][2] = {
     {"add-server 4294967296 a:1", "raftctl: add-server: ID: '4294967296'" NO_ID},
     {"add-server -- -4 a:1", "raftctl: add-server: ID: '-4'" NO_ID},
     {"add-server '' a:1", "raftctl: add-server: ID: ''" NO_ID},
-    {"add-server 4 10.0.0.4", "raftctl: add-server: '10.0.0.4'" NO_ADDRESS},
+    {"add-server 4", "raftctl: add-server: '4'" NO_ADDRESS},
     {"add-server 4 10.0.0.4:0", "raftctl: add-server: '10.0.0.4:0'" NO_ADDRESS},
     {"add-server 4 10.0.0.4:65536", "raftctl: add-server: '10.0.0.4:65536'" NO_ADDRESS},
     {"add-server 4 :7400", "raftctl: add-server: ':7400'" NO_ADDRESS},
@@ -81,7 +81,7 @@ static const char *const mistakes[][2] = {
     {"replace-server 3 3 a:1", "raftctl: replace-server: node 3 cannot replace itself: give "
                                "the new node another id, or reset node 3 (remove-server, "
                                "reset --force, add-server)\n"},
-    {"replace-server 3 5 a", "raftctl: replace-server: 'a'" NO_ADDRESS},
+    {"replace-server 3 5", "raftctl: replace-server: '5'" NO_ADDRESS},
     {"replace-server 3 5 [0::0]:1", "raftctl: replace-server: '[0::0]:1'" TO_LISTEN},
 };
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
+#include "raftctl/cluster/endpoint.h"
 #include "raftctl/setup/conf_text.h"
-#include "raftctl/setup/endpoint.h"
 
 #define COUNT(rows) (sizeof(rows) / sizeof((rows)[0]))
 #define BOM "\xef\xbb\xbf"

@@ -1,4 +1,4 @@
-#include "raftctl/setup/endpoint.h"
+#include "raftctl/cluster/endpoint.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

@@ -1,3 +1,4 @@
+/* `step-down`, `transfer` and `evict`: the commands that end the time of a leader or a holder. */
 #include "raftctl/cluster/commands.h"
 
 #include <inttypes.h>
@@ -167,8 +168,8 @@ static int await_next(struct wait *w, const struct invocation *inv, struct ctl_e
 
 /* ---- evict ---- */
 
-int moves_evict(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                struct ctl_error *e)
+int evict_holder(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                 struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = fill_holder(inv, &req, e);
@@ -263,8 +264,8 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
     return code;
 }
 
-int moves_hand_over(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                    struct ctl_error *e)
+int hand_over_role(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                   struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);

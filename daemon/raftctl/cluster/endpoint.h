@@ -1,6 +1,6 @@
 /* endpoint.h - the address of a node, compared with others and with this host. Threads: one. */
-#ifndef RAFTD_RAFTCTL_SETUP_ENDPOINT_H
-#define RAFTD_RAFTCTL_SETUP_ENDPOINT_H
+#ifndef RAFTD_RAFTCTL_CLUSTER_ENDPOINT_H
+#define RAFTD_RAFTCTL_CLUSTER_ENDPOINT_H
 
 #include "base/units.h"
 

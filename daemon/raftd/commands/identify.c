@@ -1,0 +1,74 @@
+/* `identify`: which node runs at an address. With it, add-server needs no id. */
+#include <inttypes.h>
+
+#include "base/err.h"
+#include "raftd/commands/commands.h"
+#include "raftd/commands/requests.h"
+
+enum { PROBES_MAX = 32 };
+
+static void reply(struct server *s, struct slot *slot, raft_id id)
+{
+    commands_text_reset(&s->json);
+    buf_printf(&s->json, "{\"id\":%" PRIu32 "}", id);
+    commands_reply(s, slot, &s->json);
+}
+
+static void answer_if_ended(struct server *s, struct slot *slot)
+{
+    const struct net_found found = net_probe_result(slot->probe);
+
+    if (found.id) {
+        reply(s, slot, found.id);
+    } else if (found.code) {
+        commands_reply_error(s, slot, found.code, found.why);
+    }
+}
+
+/* A member without a link does not count, because another node may have its address now. */
+static raft_id linked_member_at(const struct server *s, const char *address)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+
+    for (const struct raft_member *each = m->members; each < m->members + m->members_count;
+         each++) {
+        const bool is_self = each->id == s->config->node_id;
+
+        if (units_same_address(is_self ? each->address : net_address(s->net, each->id), address)) {
+            return each->id;
+        }
+    }
+    return 0;
+}
+
+static void run(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct server *s = server;
+    struct slot *slot = commands_slot_find(s, commands_slot_open(s, answer_if_ended, call));
+    const raft_id member = linked_member_at(s, r->address);
+
+    if (member) {
+        reply(s, slot, member);
+    } else if (s->probes == PROBES_MAX) {
+        commands_reply_error(s, slot, -RD_ENOT_READY,
+                             "this node asks 32 addresses for their ids, the limit: try again");
+    } else {
+        slot->probe = net_probe_open(s->net, r->address);
+        s->probes++;
+    }
+}
+
+/* It has no deadline: each event of a probe brings a turn. */
+void commands_identify_turn(struct server *s)
+{
+    for (uint32_t i = 0; s->probes && i < s->slots_count; i++) {
+        if (s->slots[i].probe) {
+            answer_if_ended(s, &s->slots[i]);
+        }
+    }
+}
+
+const struct admin_command commands_identify_table[] = {
+    {"identify", ADMIN_CHANGE, ADMIN_ONCE, request_check_address, run, NULL},
+    {0},
+};

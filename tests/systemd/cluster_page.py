@@ -1,0 +1,101 @@
+"""The commands of docs/cluster.md and the README's first example run as they are written, and print what they show."""
+import re
+import subprocess
+
+import members
+import readme
+from harness import ROOT
+from hosts import Host, Hosts, expect, wait_until
+from package_tests import install_anew
+
+BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(console[^\n]*)\n(.*?)^```$", re.M | re.S)
+
+
+def await_health(host: Host) -> None:
+    wait_until(lambda: host.run("raftctl", "health", check=False).startswith("healthy: "), 60, "the cluster is healthy")
+
+
+def web3_dies(hosts: Hosts) -> None:
+    await_health(hosts[0])
+    hosts[2].run("systemctl", "stop", "raftd")
+    wait_until(lambda: int(hosts[0].ctl("status")["quorum"]["reachable"]) == 2, 30, "web3 is missed")
+
+
+def web4_moves(hosts: Hosts) -> None:
+    hosts[3].shell("ip address del 10.0.0.4/24 dev host0; ip address add 10.0.0.14/24 dev host0")
+    hosts[3].run("systemctl", "restart", "raftd")
+
+
+EVENTS = {"web3 dies": web3_dies, "web4 moves": web4_moves}
+
+
+def type_in(host: Host, command: str, shown: str) -> None:
+    """Any number may differ, and `...` is any text. Of a command that succeeds, the page shows only standard output."""
+    done = subprocess.run(host.command("bash", "-o", "pipefail", "-c", command), capture_output=True, text=True,
+                          check=False, timeout=180, stdin=subprocess.DEVNULL)
+    is_refused = shown.startswith("raftctl: ")
+    printed = done.stderr.strip().rpartition("\n")[2] if is_refused else done.stdout.strip()
+    pattern = re.sub(r"\d+(ms)?", r"\\d+(?:ms|\\.\\ds)?", ".*".join(map(re.escape, shown.strip().split("..."))))
+    expect(bool(done.returncode) == is_refused and re.fullmatch(pattern, printed, re.S),
+           f"{host.name}# {command}: {done.returncode} {done.stdout} {done.stderr}")
+
+
+def follow(hosts: Hosts, kind: str) -> int:
+    """Runs the blocks of one kind. Returns the number of commands."""
+    count = 0
+    for event, its_kind, text in BLOCK.findall((ROOT / "docs/cluster.md").read_text()):
+        if its_kind != kind:
+            continue
+        if event:
+            EVENTS[event](hosts)
+        for number, command, shown in re.findall(r"^web(\d)# (.*)\n((?:(?!web\d# ).*\n)*)", text, re.M):
+            if command == "raftctl step-down":  # a busy machine may have caused an election
+                hosts[0].ctl("transfer", "web1")
+            type_in(hosts[int(number) - 1], command, shown)
+            count += 1
+    return count
+
+
+def page_with_tls(hosts: Hosts) -> str:
+    """An empty raftd runs on each host, as after a boot. The page begins with the README's lines."""
+    install_anew(hosts)
+    for host in hosts:
+        host.run("systemctl", "start", "raftd")
+    page = (ROOT / "docs/cluster.md").read_text()
+    expect(all(f"web1# {line}\n" in page for line in readme.block("raftctl init")), "the README has the same lines")
+    idle = hosts[1].show("MainPID")
+    hosts[1].fails("raftctl init --name prod --advertise 10.0.0.2 --ca-key /etc/hostname")
+    expect(hosts[1].show("MainPID") == idle, "a command that is refused stops nothing")
+    count = follow(hosts, "console tls")
+    members.await_voters([*hosts[:2], hosts[3]])
+    return f"{count} commands"
+
+
+def page_without_tls(hosts: Hosts) -> str:
+    install_anew(hosts)
+    count = follow(hosts, "console")
+    await_health(hosts[0])
+    return f"{count} commands"
+
+
+def readme_example(hosts: Hosts) -> str:
+    """web2 leads, and has no `advertise`. reboots.py runs the line with `maintain`."""
+    web1, web2, web3, web4 = hosts
+    install_anew([web3])
+    web3.run("systemctl", "start", "raftd")
+    web1.ctl("replace-server", "web4", web3.address)
+    install_anew([web4])
+    web4.shell("ip address flush dev host0; ip address add 10.0.0.4/24 dev host0")
+    web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
+    web4.shell("systemctl enable --now raftd-api.socket; systemctl start raftd")
+    web1.ctl("transfer", web2.name)
+    for line in readme.block("raftctl add-server")[1:]:
+        web1.shell(line)
+    web4.shell(readme.line("systemctl disable"))
+    web4.fails("curl -s 127.0.0.1:2379/version")
+    expect(web4.show("ActiveState") == "inactive", "no client starts the removed node")
+    members.await_voters(hosts[:3])
+    return "web4 is added by its address, and removed"
+
+
+TESTS = [page_with_tls, page_without_tls, readme_example]
