@@ -131,7 +131,7 @@ struct call {
     uint64_t token;
     mono_ms began;
 
-    /* A transport may set the last eight before calls_start(). */
+    /* A transport may set the last nine before calls_start(). */
     const struct sink *sink;
     void *client;            /* NULL: it has left */
     const struct user *user; /* NULL: it may use all keys */
@@ -141,6 +141,7 @@ struct call {
     bool needs_level_2;   /* as METHOD_LEVEL_2 */
     bool is_duplex;       /* its client reads while it sends, and shares the stream among users */
     bool is_guest;        /* its connection is above the limit of the transport */
+    bool moves_on;        /* its client repeats a failed request at once, on any of its endpoints */
     uint32_t connection;  /* any number that tells it from the others */
 
     struct owner *owner; /* call_set_owner() */
@@ -224,6 +225,9 @@ struct calls {
     struct call_count counts[CALL_KINDS];
     struct call_delays delays;
     struct timers renewals; /* when the next one of each holder of a lock is due */
+    /* For each lease whose renewal this node has just turned away: until when another attempt counts
+     * as a repetition, and when its client has to give up. */
+    struct timers repeats, give_ups;
     struct entrance entrances[CALLS_ENTRANCES_MAX];
     uint32_t entrances_count;
     struct call_slot {

@@ -97,6 +97,8 @@ void calls_done(struct calls *calls)
     calls_each(calls, cut_at_stop);
     ties_done(&calls->ties);
     timers_clear(&calls->renewals);
+    timers_clear(&calls->repeats);
+    timers_clear(&calls->give_ups);
     mem_free(calls->slots);
     heap_done(&calls->heap);
     pool_done(&calls->scratch);

@@ -3,6 +3,7 @@
 #include <stddef.h>
 
 #include "base/err.h"
+#include "core/call/call.h"
 
 #define ETCD "etcdserver: "
 
@@ -61,6 +62,7 @@ static const struct {
     [ETCD_TTL_TOO_LARGE] = {RD_EINVALID, CODE_OUT_OF_RANGE, ETCD "too large lease TTL"},
     [ETCD_TIMED_OUT] = {RD_EUNKNOWN_OUTCOME, CODE_UNAVAILABLE, ETCD "request timed out"},
     [ETCD_NO_LEADER] = {RD_ENO_LEADER, CODE_UNAVAILABLE, ETCD "no leader"},
+    [ETCD_REMOVED] = {RD_EREMOVED, CODE_UNAVAILABLE, node_removed_text},
     [ETCD_NOT_CAPABLE] = {RD_ENOT_READY, CODE_UNAVAILABLE, ETCD "not capable"},
     [ETCD_NO_HOLDER] = {RD_ENOT_FOUND, CODE_UNKNOWN, "election: no leader"},
     [ETCD_NOT_HOLDER] = {RD_ECONFLICT, CODE_UNKNOWN, "election: not leader"},
@@ -73,7 +75,7 @@ struct call_error etcd_error(enum etcd_failure failure)
         .code = -errors[failure].code, .why = errors[failure].text, .detail = failure};
 }
 
-/* All other codes become a time-out, after which clients try another member. "no leader" would end
+/* All other codes become a time-out, which clients repeat. "no leader" would end
  * a LavinMQ whose lease is safe. */
 static enum etcd_failure failure_of(int code)
 {

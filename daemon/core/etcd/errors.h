@@ -55,6 +55,7 @@ enum etcd_failure {
     ETCD_TTL_TOO_LARGE,
     ETCD_TIMED_OUT,
     ETCD_NO_LEADER,
+    ETCD_REMOVED,
     ETCD_NOT_CAPABLE,
     ETCD_NO_HOLDER,
     ETCD_NOT_HOLDER,

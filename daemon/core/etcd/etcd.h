@@ -15,6 +15,7 @@ enum etcd_flag {
     /* Its errors have CODE_UNKNOWN, as in etcd. But gRPC keeps CODE_UNAVAILABLE, at which a client asks
      * another member. */
     ETCD_CONTEST = 2,
+    ETCD_RENEWS = 4,
 };
 
 struct etcd_method {
@@ -41,6 +42,11 @@ struct etcd_context {  /* the `context` of the entrance */
 /* What the client is told. `method` and `call` are NULL if the request has not become a call. */
 struct etcd_status etcd_status_of(const struct etcd_method *method, const struct call *call,
                                   const struct call_error *error);
+
+/* What runs for a request in JSON: the method, or a refusal that sends the client to another member.
+ * `moves_on` is as in struct call. */
+const struct method *etcd_admit(const struct calls *calls, const struct etcd_method *method,
+                                bool moves_on);
 
 bool etcd_is_healthy(const struct calls *calls); /* for /health, and gRPC's own health check */
 void etcd_health_turn(struct entrance *port);    /* wakes the streams that watch it */

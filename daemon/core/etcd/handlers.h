@@ -33,4 +33,9 @@ call_step etcd_members, etcd_status, etcd_nothing, etcd_authenticate; /* cluster
 call_step etcd_move_leader;
 call_step etcd_check_health, etcd_watch_health; /* health.c */
 
+/* away.c, for the `lease` of a call. */
+mono_ms etcd_hold_ends(const struct call *call);
+bool etcd_turns_renewal_away(struct call *call);              /* true: the step is over */
+void etcd_forget_search(struct calls *calls, uint64_t lease); /* it was renewed */
+
 #endif

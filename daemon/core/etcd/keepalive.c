@@ -79,6 +79,7 @@ static void start_part(struct renewal *r)
     part->entrance->parts++;
     part->began = r->came;
     part->user = stream->user;
+    part->moves_on = stream->moves_on;
     part->lease = lease_of(r->input);
     if (stream->owner) {
         call_set_owner(part, stream->owner);

@@ -4,8 +4,6 @@
 #include "core/call/access.h"
 #include "core/etcd/handlers.h"
 
-enum { MARGIN_MS = 500, MARGIN_PART = 10 }; /* the margin is at most a tenth of the TTL */
-
 /* ---- Grant and revoke ---- */
 
 static uint64_t ttl_of(const struct call *call)
@@ -64,32 +62,27 @@ void etcd_revoke(struct call *call)
 
 /* ---- Questions to the leader ---- */
 
-/* A client waits for a leader until just before its lease could end, so that it can stop before
- * another one holds its lock. Without a known renewal, the client is assumed to renew after each
- * third of the TTL. 0: this node does not know the lease. */
-static mono_ms hold_ends(const struct call *call)
-{
-    const struct state_lease *lease = state_lease(call_state(call), call->lease);
-    mono_ms known = node_lease_lasts_until(call->calls->config.node, call->lease);
-
-    if (!lease) {
-        return 0;
-    }
-    mono_ms ttl = lease->ttl_s * 1000;
-    return (known ? known : call->began + ttl / 3 * 2) - min_u64(MARGIN_MS, ttl / MARGIN_PART);
-}
-
-/* Even a late client gets an election timeout for the answer. */
+/* Even a late client gets an election timeout for the answer. For a client that moves on, the first
+ * question ends when it is clear that this node has lost its leader. */
 static void ask(struct call *call, enum call_ask what, call_step *next)
 {
-    mono_ms now = call->calls->now, ends = hold_ends(call);
+    const mono_ms now = call->calls->now;
+    const mono_ms moves_at =
+        call->began + CALL_IMPATIENT_T * (mono_ms)call->calls->config.election_timeout_ms;
 
     if ((int64_t)call->lease <= 0) {
         call->time = (struct peer_lease){0};
         call_yield(call, next);
         return;
     }
+    if (etcd_turns_renewal_away(call)) {
+        return;
+    }
+    mono_ms ends = etcd_hold_ends(call);
     ends = ends > now ? ends : now + call->calls->config.election_timeout_ms;
+    if (call->moves_on && now < moves_at) {
+        ends = mono_earlier(ends, moves_at);
+    }
     call_ask(call, what, mono_earlier(ends, call_deadline(call)), next);
 }
 
@@ -97,7 +90,7 @@ static void ask(struct call *call, enum call_ask what, call_step *next)
 static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;
-    mono_ms ends = hold_ends(call);
+    mono_ms ends = etcd_hold_ends(call);
     bool is_patient = calls->now < call->began + call_patience(call);
 
     if (call->code != -RD_ENO_LEADER && call->code != -RD_ENO_QUORUM &&
@@ -120,6 +113,7 @@ static void renewed(struct call *call)
     if (is_answered(call, ASK_RENEW, renewed)) {
         const uint64_t ttl_s = call->time.is_outdated ? 0 : call->time.ttl_s;
 
+        etcd_forget_search(call->calls, call->lease);
         call_reply(call, &ttl_s);
     }
 }

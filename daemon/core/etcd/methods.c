@@ -3,18 +3,10 @@
 #include <string.h>
 
 #define TAKES(name) &etcd__##name##__descriptor
-#define RUN(step, kind, flags)                                                                     \
-    {                                                                                              \
-        step, CALL_##kind, METHOD_LEVEL_2 | (flags)                                                \
-    }
-#define LOCAL(step)                                                                                \
-    {                                                                                              \
-        step, CALL_UNCOUNTED, 0                                                                    \
-    }
+#define RUN(step, kind, flags) {step, CALL_##kind, METHOD_LEVEL_2 | (flags)}
+#define LOCAL(step) {step, CALL_UNCOUNTED, 0}
 #define LEFT_OUT(path, rpc, instead)                                                               \
-    {                                                                                              \
-        path, rpc, NULL, {0}, 0, "raftd does not have this call; " instead                         \
-    }
+    {path, rpc, NULL, {0}, 0, "raftd does not have this call; " instead}
 #define SERVER "/etcdserverpb."
 #define ELECTION "/v3electionpb.Election/"
 #define HEALTH "/grpc.health.v1.Health/"
@@ -40,7 +32,7 @@ const struct etcd_method etcd_methods[] = {
      "Makes a lease. Its TTL is at least 2 s and 4 election timeouts."},
     {"lease/revoke", SERVER "Lease/LeaseRevoke", TAKES(lease_id), RUN(etcd_revoke, WRITE, METHOD_URGENT), 0,
      "Ends a lease and deletes its keys."},
-    {"lease/keepalive", SERVER "Lease/LeaseKeepAlive", TAKES(lease_id), RUN(etcd_keep_alive, READ, METHOD_STREAM | METHOD_MANY | METHOD_URGENT), 0,
+    {"lease/keepalive", SERVER "Lease/LeaseKeepAlive", TAKES(lease_id), RUN(etcd_keep_alive, READ, METHOD_STREAM | METHOD_MANY | METHOD_URGENT), ETCD_RENEWS,
      "Renews a lease. For an unknown lease, the answer has no TTL."},
     {"lease/timetolive", SERVER "Lease/LeaseTimeToLive", TAKES(lease_time_to_live_request), RUN(etcd_time_to_live, READ, 0), 0,
      "The remaining seconds, rounded up. For an unknown lease, -1."},

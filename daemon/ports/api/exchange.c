@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/err.h"
 #include "base/jw.h"
 #include "base/minmax.h"
 #include "core/call/calls.h"
@@ -139,18 +140,19 @@ void exchange_cut(void *exchange, const struct call_error *why)
 
 void exchange_hold(void *exchange)
 {
-    const struct exchange *x = exchange;
+    struct exchange *x = exchange;
 
+    x->is_held = true;
     http_watch_end(x->request);
 }
 
-/* A contestant that has closed its side counts as gone, as it does while it waits. Otherwise raftd
- * would encode the holder's value, of up to 1 MiB, for each client that has left. */
+/* A contestant or a watcher that has closed its side counts as gone, as it does while it waits.
+ * Otherwise raftd would encode a value of up to 1 MiB for each client that has left. */
 bool exchange_has_room(void *exchange)
 {
     const struct exchange *x = exchange;
 
-    if (x->call && x->call->contestant && http_has_ended(x->request)) {
+    if ((x->is_held || (x->call && x->call->contestant)) && http_has_ended(x->request)) {
         return false;
     }
     return !has_backlog(x) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
@@ -346,6 +348,22 @@ static void v3_message(void *exchange, const void *message)
     }
 }
 
+bool exchange_is_patroni(const struct exchange *x)
+{
+    static const char name[] = "Patroni/";
+    const char *agent = http_header(x->request, "User-Agent");
+
+    return agent && strncmp(agent, name, strlen(name)) == 0;
+}
+
+/* Patroni tries another member only if the connection fails, and so may other clients. A removed
+ * node will never serve them. But LavinMQ has to understand "no leader". */
+static bool breaks_off(const struct exchange *x, const struct call_error *error)
+{
+    return !x->is_streaming &&
+           (error->code == -RD_EREMOVED || (x->status == 503 && exchange_is_patroni(x)));
+}
+
 static void v3_end(void *exchange, const void *answer, const struct call_error *error)
 {
     struct exchange *x = exchange;
@@ -358,7 +376,12 @@ static void v3_end(void *exchange, const void *answer, const struct call_error *
     } else if (answer) {
         (void)encode(x, answer, false);
     }
-    exchange_reply(x);
+    if (error && breaks_off(x, error)) {
+        http_reply_cut(x->request, x->status, HTTP_TYPE_JSON, x->body);
+        exchange_free(x);
+    } else {
+        exchange_reply(x);
+    }
 }
 
 const struct sink exchange_v3 = {v3_message,        v3_end,       exchange_cut, exchange_hold,

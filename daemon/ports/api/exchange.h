@@ -37,6 +37,7 @@ struct exchange {
     const struct etcd_method *method; /* NULL: the path is not a call of etcd */
     struct call *call;                /* NULL: it has not begun, or has ended */
     bool is_streaming;
+    bool is_held;           /* exchange_hold() */
     bool is_raw, is_ndjson; /* under /v1/ */
     bool has_etag;          /* the answer names a revision of one key */
     bool has_precondition;  /* its if_revision comes from a header */
@@ -101,5 +102,7 @@ void v1_start(struct entrance *entrance, struct exchange *x, const struct user *
 /* v1_reply.c */
 extern const struct sink exchange_v1;
 int v1_put_error(const struct call_error *error, struct buf *out); /* returns the status */
+
+bool exchange_is_patroni(const struct exchange *x);
 
 #endif

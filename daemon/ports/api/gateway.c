@@ -80,6 +80,14 @@ static bool is_from_browser(const struct http_request *r)
 
 /* ---- Calls ---- */
 
+/* LavinMQ writes its requests by hand, without the headers that libraries add. */
+static bool moves_on(const struct exchange *x)
+{
+    return exchange_is_patroni(x) ||
+           (!http_header(x->request, "User-Agent") && !http_header(x->request, "Accept-Encoding") &&
+            !http_header(x->request, "Content-Type"));
+}
+
 typedef int request_reader(const struct exchange *x, struct messages *out, struct buf *why);
 
 static int read_v3(const struct exchange *x, struct messages *out, struct buf *why)
@@ -132,7 +140,11 @@ static void start(struct exchange *x, const struct sink *sink, request_reader *r
     int code = headers_read(x->request, NULL, &why);
     code = code ? code : read(x, &requests, &why);
     if (code == 0) {
-        x->call = call_new(x->shared->entrance, &x->method->method, sink, x);
+        const bool moves = x->method->flags & ETCD_RENEWS && moves_on(x);
+
+        x->call =
+            call_new(x->shared->entrance, etcd_admit(x->shared->calls, x->method, moves), sink, x);
+        x->call->moves_on = moves;
         feed(x->call, &requests);
         exchange_start(x, user);
         return;

@@ -23,7 +23,7 @@ struct reader {
         ProtobufCMessage *message;
         const struct token *object;
         uint32_t depth;
-    } * unread;
+    } *unread;
 };
 
 /* ---- One value. Reading returns false if it is not of the field's type ---- */

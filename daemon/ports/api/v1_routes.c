@@ -12,10 +12,7 @@ enum { BEAT_MS = 5000 };
 
 enum argument { NONE, KEY, ID, NAME, NAME_WATCHED };
 
-#define IN_PATH(name, help)                                                                        \
-    {                                                                                              \
-        name, HTTP_STRING, help, HTTP_IN_PATH, true                                                \
-    }
+#define IN_PATH(name, help) {name, HTTP_STRING, help, HTTP_IN_PATH, true}
 #define SLASHES " A slash may be written as / or as %2F."
 
 /* clang-format off */

@@ -137,6 +137,17 @@ void http_reply(struct http_request *r, int status, const char *type, const stru
     finish(r);
 }
 
+void http_reply_cut(struct http_request *r, int status, const char *type, const struct buf *body)
+{
+    if (r->conn) {
+        r->message.keeps_alive = false;
+        put_head(r, status, type, body->size);
+        put_length(r->conn, body->size + 1);
+        http_conn_put(r->conn, body->data, body->size);
+    }
+    finish(r);
+}
+
 void http_reply_begin(struct http_request *r, const char *type, size_t size)
 {
     if (r->conn) {

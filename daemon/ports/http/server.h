@@ -174,6 +174,9 @@ const char *http_reason(int status); /* "Not Found" */
 void http_put_header(struct http_request *r, const char *name, const char *value);
 /* `type` and `body` are NULL for an answer without content. */
 void http_reply(struct http_request *r, int status, const char *type, const struct buf *body);
+/* The same, but the connection is closed one byte before the announced end. A person sees the body,
+ * and a program sees a failed connection. */
+void http_reply_cut(struct http_request *r, int status, const char *type, const struct buf *body);
 /* The answer may take long, so on_gone() has to report a client that leaves. */
 void http_watch_end(struct http_request *r);
 void http_stream_begin(struct http_request *r, const char *type);

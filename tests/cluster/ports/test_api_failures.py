@@ -1,5 +1,8 @@
 """The [api] port during elections, without a leader, at level 1, and when raftd stops (docs/etcd.md)."""
+import http.client
+import random
 import select
+import shutil
 import socket
 
 import pytest
@@ -7,6 +10,7 @@ from api_port import contestant, grant, is_cut, stored, until_metric
 from cost import cpu_share
 from gateway import Client, Stream, b64, failure, named, watching
 from harness import BUILD, CALM, SLOWDOWN, wait_until
+from lavinmq import Fatal, Pool, on_lease
 from releases import change_to, first_version
 from service_manager import start_on
 from views import metrics
@@ -138,3 +142,26 @@ def test_not_capable_beside_an_old_member(make_cluster, old, leads):
     wait_until(lambda: "not capable" in cluster[1].log_text(), 30, "the reason is logged")
     change_to(cluster[2], BUILD)
     wait_until(lambda: health(client) == 200, 60, "level 2 begins without a call")
+
+
+def test_a_removed_node_sends_its_clients_away(api_trio):
+    leader = api_trio.leader()
+    node = api_trio.others(leader)[0]
+    client = Client(node.api)
+    grant(client, 1)
+    leader.ok("remove-server", node.id)
+    wait_until(lambda: node.status()["state"] == "removed", 30, "the node knows it")
+    for path in ("kv/put", "kv/range", "lease/keepalive", "lease/grant", "watch", "election/campaign"):
+        with pytest.raises(http.client.IncompleteRead) as cut:
+            client.call(path, named("k", ID=1, serializable=True))
+        assert b"this node was removed" in cut.value.partial, path
+    assert client.ok("cluster/member/list")["members"] and client.call("/v1/keys/k", method="GET").status == 503
+
+    node.stop()
+    shutil.rmtree(node.data)
+    node.options["cluster.member"] = []
+    node.start()
+    with pytest.raises(http.client.IncompleteRead):
+        Client(node.api, {"User-Agent": "Patroni/3.0.2 Python/3.11.2 Linux"}).call("kv/range", named("k"))
+    with pytest.raises(Fatal, match="no leader"):
+        Pool([node.api], random.Random(1)).call(on_lease("keepalive", 1))

@@ -78,6 +78,18 @@ def test_a_contestant_that_has_left_is_not_sent_the_holder(node):
         assert s.recv(12) == b""
 
 
+def test_watchers_that_have_left_are_not_sent_the_values(node):
+    """raftd may serve the first ones before it has read their end."""
+    with contextlib.ExitStack() as stack:
+        node.pause()
+        sockets = [stack.enter_context(connect(node)) for _ in range(100)]
+        for s in sockets:
+            s.sendall(REQUESTS["changes"])
+            s.shutdown(socket.SHUT_WR)
+        node.resume()
+        assert b"" in [s.recv(12) for s in sockets]
+
+
 @pytest.mark.no_sanitizer("it measures memory, which a sanitizer keeps")
 def test_a_large_answer_is_encoded_while_its_client_reads(node):
     with Client(node.api) as client, Cost([node], memory=4 * MIB) as cost, connect(node) as s:

@@ -418,6 +418,81 @@ static void a_stop_cuts_a_waiter_and_it_keeps_its_place(void **state)
     assert_non_null(third.call);
 }
 
+/* ---- Clients of JSON that move on ---- */
+
+static unsigned renew_as_lavinmq(uint64_t lease)
+{
+    struct call *call =
+        call_new(desk.port, etcd_admit(&desk.calls, etcd_find("lease/keepalive"), true),
+                 desk_sink(note), &c);
+    struct pool pool = {0};
+    Etcd__LeaseId *request = etcd_new(&pool, &etcd__lease_id__descriptor);
+
+    request->id = (int64_t)lease;
+    call->moves_on = true;
+    call_feed(call, request, pool);
+    call_half_close(call);
+    desk_start(&c, call);
+    desk_until(!c.call);
+    return c.detail;
+}
+
+/* The client finds no other member. Returns the time until it has to give up. */
+static mono_ms search_in_vain(uint64_t lease, mono_ms pause_ms, unsigned failure)
+{
+    const mono_ms began = desk.rig->now;
+
+    assert_int_equal(renew_as_lavinmq(lease), failure);
+    assert_in_range(desk.rig->now - began, 0, 5);
+    do {
+        assert_in_range(desk.rig->now - began, 0, 10000);
+        desk_run(pause_ms);
+    } while (renew_as_lavinmq(lease) == failure);
+    assert_int_equal(c.detail, ETCD_NO_LEADER);
+    return desk.rig->now - began;
+}
+
+static void an_isolated_node_turns_a_renewal_away_while_there_is_time(void **state)
+{
+    open_desk(state);
+    for (uint64_t lease = 1; lease <= 2; lease++) {
+        grant_lease(lease, 10);
+        assert_int_equal(renew_as_lavinmq(lease), 0);
+        rig_cut(desk.rig, 2, true);
+        desk_run(3333);
+        /* The second client waits for two endpoints that do not answer. */
+        assert_in_range(search_in_vain(lease, lease == 1 ? 100 : 2100, ETCD_TIMED_OUT), 6000, 6200);
+        desk_run(4000); /* a third one has renewed elsewhere, and returns by chance */
+        assert_int_equal(renew_as_lavinmq(lease), ETCD_TIMED_OUT);
+        assert_in_range(search_in_vain(UNKNOWN, 100, ETCD_TIMED_OUT), 4900, 5100);
+        rig_cut(desk.rig, 2, false);
+        desk_run(3000);
+    }
+}
+
+static void a_renewal_that_waits_is_turned_away_too(void **state)
+{
+    open_desk(state);
+    grant_lease(1, 10);
+    rig_cut(desk.rig, 2, true);
+    const mono_ms began = desk.rig->now;
+    assert_int_equal(renew_as_lavinmq(1), ETCD_TIMED_OUT);
+    assert_in_range(desk.rig->now - began, 2000, 3100);
+    rig_cut(desk.rig, 2, false);
+    desk_until(renew_as_lavinmq(1) == 0);
+    assert_null(timers_first(&desk.calls.give_ups));
+}
+
+static void a_removed_node_ends_the_search_before_the_lease(void **state)
+{
+    open_desk(state);
+    grant_lease(1, 10);
+    assert_code(rig_do(desk.rig, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 2}), 0);
+    desk_until(node_is_removed(desk.rig->nodes[2]));
+    assert_in_range(search_in_vain(1, 100, ETCD_REMOVED), 3000, 6200);
+    assert_in_range(search_in_vain(UNKNOWN, 100, ETCD_REMOVED), 2500, 6200);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +513,9 @@ int main(void)
         desk_test(each_lease_is_tied_to_the_owner_of_the_stream),
         desk_test(a_reset_takes_a_waiter_out_of_the_line),
         desk_test(a_stop_cuts_a_waiter_and_it_keeps_its_place),
+        desk_test(an_isolated_node_turns_a_renewal_away_while_there_is_time),
+        desk_test(a_renewal_that_waits_is_turned_away_too),
+        desk_test(a_removed_node_ends_the_search_before_the_lease),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

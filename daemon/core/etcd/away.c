@@ -1,0 +1,130 @@
+/* A node that cannot serve for long turns the clients of JSON away. It cannot ask whether a client
+ * has other endpoints. So a renewal first gets an error that clients repeat. A client that keeps
+ * coming back has none that works, and gets "no leader" before its lease could end. */
+#include "base/minmax.h"
+#include "core/etcd/handlers.h"
+#include "core/raft/membership.h"
+
+enum {
+    MARGIN_MS = 500,
+    MARGIN_PART = 10, /* the margin is at most a tenth of the TTL */
+    /* These three are from LavinMQ. It renews 6.6 s before its lease ends. It pauses after an error,
+     * and then waits for each endpoint that does not answer. */
+    ASSUMED_LEFT_MS = 5000,
+    PAUSE_MS = 200,
+    CONNECT_MS = 1000,
+};
+
+/* ---- When a client has to give up ---- */
+
+static const struct timer *give_up_of(const struct call *call)
+{
+    const struct calls *calls = call->calls;
+    const struct timer *repeat = timers_find(&calls->repeats, call->lease);
+
+    return repeat && repeat->at >= calls->now ? timers_find(&calls->give_ups, call->lease) : NULL;
+}
+
+/* A client waits for a leader until just before its lease could end, so that it can stop before
+ * another one holds its lock. Without a known renewal, the client is assumed to renew after each
+ * third of the TTL. 0: this node does not know the lease. */
+mono_ms etcd_hold_ends(const struct call *call)
+{
+    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+    mono_ms known = node_lease_lasts_until(call->calls->config.node, call->lease);
+    const struct timer *give_up = give_up_of(call);
+
+    if (give_up || !lease) {
+        return give_up ? give_up->at : 0;
+    }
+    mono_ms ttl = lease->ttl_s * 1000;
+    return (known ? known : call->began + ttl / 3 * 2) - min_u64(MARGIN_MS, ttl / MARGIN_PART);
+}
+
+void etcd_forget_search(struct calls *calls, uint64_t lease)
+{
+    timers_remove(&calls->repeats, lease);
+    timers_remove(&calls->give_ups, lease);
+}
+
+/* The time until a client is back if it reaches no other member. A node without members assumes
+ * two others. */
+static mono_ms search_ms(const struct calls *calls)
+{
+    const struct raft_membership *m = raft_membership(node_raft(calls->config.node));
+    const uint32_t others = m->members_count - (membership_find(m, calls->config.id) != NULL);
+
+    return PAUSE_MS + (mono_ms)CONNECT_MS * max_u32(others, 2);
+}
+
+/* Notes the attempt. If the lease seems to have ended before the first one, its client has most
+ * likely renewed it through another member. */
+static bool has_time_to_search(const struct call *call)
+{
+    struct calls *calls = call->calls;
+    const mono_ms back_at = calls->now + search_ms(calls);
+    const struct timer *first;
+    mono_ms ends = etcd_hold_ends(call);
+
+    ends = give_up_of(call) || ends > call->began ? ends : call->began + ASSUMED_LEFT_MS;
+    while ((first = timers_first(&calls->repeats)) != NULL && first->at < calls->now) {
+        etcd_forget_search(calls, first->id);
+    }
+    timers_set(&calls->give_ups, call->lease, ends);
+    timers_set(&calls->repeats, call->lease, back_at + CALL_RETRY_MS);
+    return back_at < ends;
+}
+
+/* ---- A member that may recover ---- */
+
+static void turn_away(struct call *call)
+{
+    etcd_fail(call, node_is_removed(call->calls->config.node) ? ETCD_REMOVED : ETCD_TIMED_OUT);
+}
+
+static bool is_out_of_service(const struct calls *calls)
+{
+    return calls->is_behind || node_is_cut_off(calls->config.node, calls->now) ||
+           calls_lack_leader(calls, CALL_LEADERLESS_T);
+}
+
+/* Other clients may not repeat a renewal, so theirs waits for as long as it could succeed. */
+bool etcd_turns_renewal_away(struct call *call)
+{
+    if (!call->moves_on || !is_out_of_service(call->calls) || !has_time_to_search(call)) {
+        return false;
+    }
+    call_note_renewal(call);
+    call_yield(call, turn_away);
+    return true;
+}
+
+/* ---- A node without the cluster's data ---- */
+
+static void refuse_renewal(struct call *call)
+{
+    const Etcd__LeaseId *request = call_request(call);
+
+    call->lease = request ? (uint64_t)request->id : 0;
+    if (has_time_to_search(call)) {
+        turn_away(call);
+    } else {
+        etcd_fail(call, ETCD_NO_LEADER);
+    }
+}
+
+/* The keys of a removed node never change again, so it serves no serializable read either. A node
+ * that was emptied is at level 1 until it has joined. */
+const struct method *etcd_admit(const struct calls *calls, const struct etcd_method *method,
+                                bool moves_on)
+{
+    static const struct method renewal = {refuse_renewal, CALL_READ, METHOD_URGENT};
+    static const struct method other = {turn_away, CALL_UNCOUNTED, 0};
+    const bool is_removed = node_is_removed(calls->config.node);
+    const bool is_empty = state_level(node_state(calls->config.node)) < 2;
+
+    if (method->flags & ETCD_RENEWS && (is_removed || (moves_on && is_empty))) {
+        return &renewal;
+    }
+    return is_removed && method->method.flags & METHOD_LEVEL_2 ? &other : &method->method;
+}
