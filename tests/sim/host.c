@@ -320,6 +320,11 @@ void host_begin(struct sim *s, struct sim_host *h)
     check_turn_begins(s, h);
     expiry_turn_begins(s, h);
     node_begin(h->node, host_clock(s, h), SIM_EPOCH_MS + s->now / 1000);
+    if (s->is_dense) { /* it changes with each start of the host */
+        const uint64_t dice = hash64_mix(hash64_mix(s->seed, h->id), h->life);
+
+        node_set_host(h->node, dice % 4 == 0, dice >> 8 & 1);
+    }
 }
 
 static void leave(struct sim *s, struct sim_host *h, const struct node_out *out, uint32_t sends,

@@ -6,6 +6,8 @@
  *   --level-1                             with both: no leases, no watches and no upgrades
  *   --no-contests                         with both: no contestants
  *   --copies                              with both: only the simulation of supervisors (copies.h)
+ *   --dense                               with both: as --level-1, but dense in changes of the
+ *                                         members, ids that are added again, and hand-overs
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -48,9 +50,10 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [--level-1] [--no-contests] [--copies]\n"
-                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1] "
-                          "[--no-contests] [--copies]\n");
+    (void)fprintf(
+        stderr, "usage: sim --seed N [--verbose] [--level-1] [--no-contests] [--copies] [--dense]\n"
+                "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1] "
+                "[--no-contests] [--copies] [--dense]\n");
     return 2;
 }
 
@@ -85,6 +88,10 @@ static bool parse(int argc, char **argv, struct options *o)
         }
         if (strcmp(argv[i], "--copies") == 0) {
             o->run.only_copies = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--dense") == 0) {
+            o->run.is_dense = o->run.level_1 = true;
             continue;
         }
         if (strcmp(argv[i], "--level-1") == 0) {

@@ -5,7 +5,7 @@ sim_sources = files(
   'disks.c', 'engines.c', 'execs.c', 'expiry.c',
   'gate.c', 'grants.c', 'heap.c', 'hints.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'mesh.c', 'model.c',
   'nemesis.c',
-  'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sickness.c', 'sim.c',
+  'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'setup.c', 'sickness.c', 'sim.c',
   'states.c', 'stuck.c', 'subscriber.c', 'tenants.c',
   'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
   '../../daemon/raftd/server/stall.c')

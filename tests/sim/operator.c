@@ -111,7 +111,7 @@ static bool want_add(struct sim *s, struct peer_change *c)
     c->id = sim_chance(s, 850000) ? pick(s, (enum raft_role)0) : pick_any(s);
     struct sim_host *h = &s->hosts[c->id - 1];
 
-    address_of(s, c, sim_chance(s, 950000) ? c->id : pick_any(s));
+    address_of(s, c, sim_chance(s, s->is_dense ? 800000 : 950000) ? c->id : pick_any(s));
     c->learner = sim_chance(s, 250000);
     c->no_wait = sim_chance(s, 200000);
     if (!vdisk_is_pristine(&h->store->disk) && sim_chance(s, 800000) && disk_can_go(s, h)) {

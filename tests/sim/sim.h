@@ -1,9 +1,9 @@
 /* sim.h - a deterministic simulator of whole nodes: virtual time, network, disks and clients.
  *
  * One seed decides everything: the cluster, the settings, the faults, the clients. The nodes are
- * the product's own (daemon/core/node). The simulator replaces clocks, sockets and disks. After every
- * step it checks the invariants (invariants.c). The first violation ends the process and prints the
- * seed, the time and the node.
+ * the product's own (daemon/core/node). The simulator replaces clocks, sockets and disks. After
+ * every step it checks the invariants (invariants.c). The first violation ends the process and
+ * prints the seed, the time and the node.
  *
  * Time is in microseconds of the simulation ("true" time). Each host's clock has its own rate
  * and offset. Threads: one simulation, one thread. */
@@ -386,7 +386,7 @@ struct sim_slot { /* all entries ever saved at one index */
     struct {
         raft_term term;
         uint64_t chain;
-    } * seen;
+    } *seen;
     uint32_t count;
 };
 
@@ -438,10 +438,12 @@ struct sim_options {
     bool level_1; /* no leases, no watches and no upgrades */
     bool no_contests;
     bool only_copies; /* only an outage with copies.h */
+    bool is_dense;    /* in changes of the members and of the leader */
 };
 
 struct sim {
     uint64_t seed;
+    bool is_dense;
     bool verbose, level_1;
     bool is_founded_earlier; /* by a raftd that begins at level 1 */
     struct prng prng;
