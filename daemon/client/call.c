@@ -287,7 +287,9 @@ static int print(struct ctl *ctl, const struct invocation *inv, struct buf *answ
 int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf answer = BUF_INIT;
-    run_fn *run = inv->set[OPT_WATCH] ? inv->command->run_watch : inv->command->run;
+    run_fn *run = inv->set[OPT_WATCH]                              ? inv->command->run_watch
+                  : inv->set[OPT_DRY_RUN] && inv->command->run_dry ? inv->command->run_dry
+                                                                   : inv->command->run;
 
     if (run) {
         return run(ctl, inv, e);

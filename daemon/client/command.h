@@ -79,6 +79,7 @@ struct command {
     void (*advise)(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
     run_fn *run;       /* NULL: a plain command */
     run_fn *run_watch; /* instead, with --watch */
+    run_fn *run_dry;   /* instead of a plain command, with --dry-run */
 };
 
 struct command_args {

@@ -138,7 +138,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_LOCK_FILE] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
                        "read options from this file, with lines such as: ttl = 10s"},
     [OPT_DRY_RUN] = {"dry-run", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                     "show and check the options and the file, and take no lock"},
+                     "show what it would move, wait for or refuse, and change nothing"},
     [OPT_CLEAN_UP] =
         {"clean-up", 0, OPTION_FLAG, NULL, 0, 0, NULL,
          "for ExecStopPost= of raftd-lock@.service: end what a killed raftctl has left"},
@@ -206,6 +206,7 @@ static const struct {
     enum option_id option;
     const char *help;
 } own_helps[] = {
+    {"lock", OPT_DRY_RUN, "show and check the options and the file, and take no lock"},
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
     {"lock", OPT_CHECK_START,
      "failures count after the first success, or after this time (default 1m). If it is given, "
@@ -222,7 +223,8 @@ static const struct {
     {"maintain", OPT_CHECK,
      "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},
     {"maintain", OPT_WAIT_TIMEOUT, "give up if it cannot begin by then (default: never)"},
-    {"maintain", OPT_FORCE, "go without a spare voter or a standby, but not without the permit"},
+    {"maintain", OPT_FORCE,
+     "warn of obstacles and go on. It still waits for the permit and for jobs"},
     {"maintain", OPT_CLEAN_UP, "for raftd-maintain.service: end the maintenance after a boot"},
     {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
     {"once", OPT_WAIT_TIMEOUT,

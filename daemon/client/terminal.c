@@ -114,7 +114,7 @@ void terminal_printf(struct buf *out, const char *format, ...)
 }
 
 /* Scripts get all characters beyond ASCII as they are. */
-void terminal_escaped(struct buf *out, const void *data, size_t size)
+static void escape(struct buf *out, const void *data, size_t size, bool all_controls)
 {
     const uint8_t *p = data;
 
@@ -122,8 +122,8 @@ void terminal_escaped(struct buf *out, const void *data, size_t size)
         size_t n = utf8_sequence(p, size);
         if (*p == '\n' || *p == '\t' || *p == '\\') {
             buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
-        } else if (n == 0 ||
-                   (utf8_is_control(utf8_decode(p, n)) && (n == 1 || isatty(STDOUT_FILENO)))) {
+        } else if (n == 0 || (utf8_is_control(utf8_decode(p, n)) &&
+                              (n == 1 || all_controls || isatty(STDOUT_FILENO)))) {
             buf_printf(out, "\\x%02x", *p);
             n = 1;
         } else {
@@ -132,6 +132,16 @@ void terminal_escaped(struct buf *out, const void *data, size_t size)
         p += n;
         size -= n;
     }
+}
+
+void terminal_escaped(struct buf *out, const void *data, size_t size)
+{
+    escape(out, data, size, false);
+}
+
+void terminal_label(struct buf *out, const void *data, size_t size)
+{
+    escape(out, data, size, true);
 }
 
 /* ---- Tables ---- */

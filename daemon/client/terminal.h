@@ -17,6 +17,8 @@ void terminal_printf(struct buf *out, const char *format, ...)
 
 /* Append any bytes on one line, so that they can be read back: \n, \t, \\ and \xHH. */
 void terminal_escaped(struct buf *out, const void *data, size_t size);
+/* The same for a name in a message. It escapes U+0080 to U+009F also if stdout is no terminal. */
+void terminal_label(struct buf *out, const void *data, size_t size);
 
 /* Take the widths of characters from the user's locale. Before that, each takes one column. Call it
  * only while the process has one thread. */

@@ -1,6 +1,7 @@
 #include "raftctl/commands.h"
 
 #include "client/error.h"
+#include "client/lock_view.h"
 #include "core/node/locks/lock_words.h"
 #include "raftctl/bench/bench.h"
 #include "raftctl/cluster/changes.h"
@@ -16,6 +17,7 @@
 #include "raftctl/keys/commands.h"
 #include "raftctl/keys/keys.h"
 #include "raftctl/keys/leases.h"
+#include "raftctl/maintain/commands.h"
 #include "raftctl/setup/commands.h"
 #include "raftctl/top/top.h"
 #include "supervisor/commands.h"
@@ -122,16 +124,17 @@ const struct command command_table[] = {
     {.name = "maintain",
      .args = "[-- CMD...]",
      .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_REBOOT, OPT_CHECK, OPT_WAIT_TIMEOUT, OPT_FORCE, OPT_RELEASE, OPT_CLEAN_UP},
+     .options = {OPT_REBOOT, OPT_CHECK, OPT_WAIT_TIMEOUT, OPT_FORCE, OPT_DRY_RUN, OPT_RELEASE,
+                 OPT_CLEAN_UP},
      .unanswered = REPEAT_IT,
      .help = "reboot or upgrade one member at a time",
      .details =
          "Root can run it on all hosts at once. It waits until no other member is in maintenance "
-         "or drained, the other voters are a quorum, and each lock here has a standby. Then it "
+         "or drained, the other voters are a quorum, each lock here has a standby, and the checks "
+         "in /etc/raftd/maintain.d pass. Then it "
          "takes the cluster's one permit, drains this member, and runs CMD. It returns the permit "
-         "when raftd has caught up, --check passes, and the services here are back in the queues "
-         "of their locks. Without CMD and --reboot, the maintenance lasts until undrain, also if a "
-         "later "
+         "when raftd has caught up, all checks pass, and the applications here are back. "
+         "Without CMD and --reboot, the maintenance lasts until undrain, also if a later "
          "maintain runs a command.\n\n"
          "A reboot needs --reboot, because raftctl cannot see one that CMD leaves to a timer of "
          "its own. The permit does not expire. After a failure, repeat the command or run undrain. "
@@ -143,7 +146,7 @@ const struct command command_table[] = {
                  "  raftctl maintain --release web2\n",
      .run = maintain_run},
     {.name = "drain",
-     .options = {OPT_FORCE},
+     .options = {OPT_FORCE, OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .no_batch = true,
@@ -159,6 +162,7 @@ const struct command command_table[] = {
          "not change the exit status. So use maintain before you stop a voter.",
      .examples = "  raftctl drain\n",
      .call = drain_member,
+     .run_dry = preview_run,
      .judge = judge_drain,
      .render = render_drain},
     {.name = "undrain",
@@ -251,7 +255,7 @@ const struct command command_table[] = {
      .render = render_member},
     {.name = "demote",
      .args = "ID",
-     .options = {OPT_FORCE},
+     .options = {OPT_FORCE, OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .progress = true,
@@ -259,9 +263,11 @@ const struct command command_table[] = {
      .details =
          "The node keeps its data and still receives the log. It stays a learner until it is "
          "promoted. The last voter cannot be demoted. The exit status is 6 if too few of the "
-         "remaining voters would answer.",
+         "remaining voters would answer. A member in maintenance counts as down.",
      .examples = "  raftctl demote web4\n",
      .fill = fill_member,
+     .call = removal_demote,
+     .run_dry = preview_run,
      .render = render_member,
      .advise = advise_of_warnings},
     {.name = "step-down",
@@ -315,14 +321,15 @@ const struct command command_table[] = {
      .advise = advise_of_warnings},
     {.name = "remove-server",
      .args = "ID",
-     .options = {OPT_FORCE},
+     .options = {OPT_FORCE, OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .progress = true,
      .help = "remove a member",
      .details =
          "If the member is the leader, it hands over first. The last voter cannot be removed. "
-         "The exit status is 6 if too few of the remaining voters would answer. A removed node "
+         "The exit status is 6 if too few of the remaining voters would answer, or if a holder "
+         "there cannot stop. A member in maintenance counts as down. A removed node "
          "cannot return with its old data: stop it.\n\n"
          "First the member is drained, so its locks move. If a lock cannot move or loses its last "
          "standby, the command warns and goes on. It waits up to 2m for holders to stop, and up to "
@@ -331,9 +338,11 @@ const struct command command_table[] = {
      .examples = "  raftctl remove-server web4\n",
      .fill = fill_member,
      .call = removal_remove,
+     .run_dry = preview_run,
      .render = render_removed},
     {.name = "replace-server",
      .args = "OLD [NEW] HOST[:PORT]",
+     .options = {OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .progress = true,
@@ -347,6 +356,7 @@ const struct command command_table[] = {
      .examples = "  raftctl replace-server web2 10.0.0.5\n",
      .fill = fill_replace_server,
      .call = removal_replace,
+     .run_dry = preview_run,
      .render = render_replaced},
     {.name = "set-address",
      .args = "ID HOST[:PORT]",

@@ -1,14 +1,17 @@
 """Each scenario of lavinmq_rounds.py once on raftd. scripts/soak runs many rounds, and etcd beside them."""
 import contextlib
 import hashlib
+import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import lavinmq
-from harness import Cluster
-from lavinmq_rounds import SCENARIOS, describe, run_rounds
+from harness import Cluster, wait_until
+from lavinmq_rounds import SCENARIOS, Brokers, describe, run_rounds
+from maintenance import boot, maintain
+from proxy import behind_proxies, isolated
 
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
@@ -51,3 +54,70 @@ def test_the_client_misreads_what_lavinmq_misreads(answers):
         with pytest.raises(lavinmq.Misread):
             for _ in range(answers.count(b"HTTP/")):
                 connection.call(lavinmq.read_key("k"))
+
+
+# ---- A member that cannot serve, and is left running ----
+
+def remove(cluster, node):
+    wait_until(lambda: cluster.others(node)[0].ctl("remove-server", node.id).code == 0, 60, "the node is removed")
+
+
+@contextlib.contextmanager
+def serving(cluster, **options):
+    brokers = Brokers(cluster.formed(), "", seed=1, **options)
+    try:
+        assert brokers.recover() == 0
+        yield brokers
+    finally:
+        for life in brokers.current:
+            life.kill()
+    assert not brokers.overlaps() and not brokers.stale_confirms() and not brokers.events("misreads")
+
+
+@pytest.mark.parametrize("how", ["removed", "cut off"])
+def test_a_leader_with_one_endpoint_ends_before_its_lease(make_cluster, how):
+    cluster = make_cluster(3, api=True)
+    proxies = behind_proxies(cluster)
+    with serving(cluster, is_local=True) as brokers, contextlib.ExitStack() as stack:
+        leader = brokers.leader()
+        node = cluster.nodes[brokers.current.index(leader)]
+        if how == "removed":
+            remove(cluster, node)
+        else:
+            stack.enter_context(isolated(proxies, node.id))
+        brokers.until(lambda: len(brokers.events("wins")) > 1, "another node wins")
+        leader.read()
+        assert [event.detail for event in leader.events["exits"]] == [lavinmq.LEASE_LOST]
+
+
+@pytest.mark.parametrize("how", ["removed", "cut off"])
+def test_nodes_with_all_endpoints_go_on(make_cluster, how):
+    cluster = make_cluster(3, api=True)
+    proxies = behind_proxies(cluster)
+    with serving(cluster) as brokers, contextlib.ExitStack() as stack:
+        node = cluster.others(cluster.leader())[0]
+        if how == "removed":
+            remove(cluster, node)
+        else:
+            stack.enter_context(isolated(proxies, node.id))
+        brokers.run_for(1.5 * lavinmq.TTL_S)
+        assert not brokers.events("exits") and brokers.recover() == 0
+
+
+# ---- Planned work ----
+
+def test_the_hosts_take_turns_to_reboot(make_cluster):
+    cluster = make_cluster(3, api=True)
+    with serving(cluster, is_local=True) as brokers:
+        commands = {node: maintain(node, "--reboot") for node in cluster}
+        while commands:
+            (node,) = wait_until(lambda: [x for x in commands if commands[x].process.poll() == 0], 60, "a host's turn")
+            del commands[node]
+            life = brokers.current[cluster.nodes.index(node)]
+            life.halt(signal.SIGTERM)
+            life.process.wait(60)
+            booted = boot(node).says("a contestant under 'lavinmq/leader/' is missing")
+            brokers.restart(life)
+            brokers.until(lambda: booted.process.poll() is not None, "the host is back")
+            booted.ends(0, "this member is back")
+        assert brokers.recover() == 0

@@ -10,8 +10,9 @@ import pytest
 import etcd
 from databases import LEADER_KEY, Databases, eventually
 from gateway import Client, b64
-from harness import WITH_PARENT, new_network
-from shaped import can_make_namespaces
+from harness import ROOT, WITH_PARENT
+from maintenance import add_check, boot, maintain
+from proxy import behind_proxies, isolated
 
 USER, SECRET = "patroni", "0123456789abcdef0123456789abcdef01234567"
 VIP = "10.77.1.1"
@@ -27,14 +28,6 @@ def guarded(make_cluster):
     return cluster.formed()
 
 
-@pytest.fixture
-def own_network():
-    if not can_make_namespaces():
-        pytest.skip("this user cannot make network namespaces")
-    with new_network():
-        yield
-
-
 def hosts(cluster):
     return {"hosts": [node.api for node in cluster]}
 
@@ -45,7 +38,7 @@ def login(cluster):
 
 def ask(cluster, call, request):
     """Retries, because a loaded machine can cause an election at any time."""
-    with Client(cluster.running()[0].api, {"Authorization": "Basic " + b64(f"{USER}:{SECRET}")}) as client:
+    with Client(cluster.running()[-1].api, {"Authorization": "Basic " + b64(f"{USER}:{SECRET}")}) as client:
         return eventually(lambda: (answer := client.call(call, request)).status == 200 and answer.obj, call)
 
 
@@ -101,6 +94,55 @@ def test_the_primary_changes_only_on_request_or_when_it_dies(guarded):
 
         primary.kill()
         assert b64(databases.primary().name) == leader_key(guarded)["value"]
+
+
+def test_the_primary_outlasts_the_removal_of_each_member(guarded):
+    """Each removed raftd is left running. Patroni is configured with only those three."""
+    with Databases(2, login(guarded)) as databases:
+        primary = databases.start()
+        key, since = leader_key(guarded), started(primary)
+        for old in list(guarded):
+            new = guarded.add_node()
+            eventually(lambda: old.ctl("add-server", new.id, new.address).code == 0, "the new node votes")
+            eventually(lambda: new.ctl("remove-server", old.id).code == 0, "the old node is removed")
+            for _ in range(2):
+                wait_for_renewal(guarded, key["lease"])
+            assert (databases.primary(), leader_key(guarded), started(primary)) == (primary, key, since), old.id
+
+
+def test_the_primary_goes_only_when_its_rebooted_replica_streams(api_trio):
+    def allow_replication(word):
+        assert primary.sql(f"alter role replicator {word}")
+
+    with Databases(2, hosts(api_trio)) as databases:
+        primary = databases.start()
+        replica = next(database for database in databases if database is not primary)
+        first, second, _ = api_trio
+        for node, database in ((first, replica), (second, primary)):
+            add_check(node, f"PATRONICTL_CONFIG_FILE={database.conf} {ROOT}/conf/examples/patroni-check.py $1")
+        maintain(first, "--reboot").ends()
+        waiting = maintain(second, "--reboot")
+        replica.end_patroni(signal.SIGTERM)
+        assert primary.sql("create table confirmed as select 1")
+        allow_replication("nologin")
+        booted = boot(first).says("is missing, or has not been renewed")
+        replica.start()
+        eventually(lambda: "does not stream yet" in booted.text, "the key has lasted, and the check fails")
+        maintain(second, "--dry-run").ends(1, "no replica streams")
+        assert waiting.process.poll() is None
+        allow_replication("login")
+        booted.ends(0, "this member is back")
+        waiting.ends()
+        primary.end_patroni(signal.SIGTERM)
+        assert databases.primary().sql("select * from confirmed") == "1"
+
+
+def test_patroni_starts_on_a_member_that_is_cut_off(make_cluster):
+    cluster = make_cluster(3, api=True)
+    proxies = behind_proxies(cluster)
+    node = cluster.formed().others(cluster.leader())[0]
+    with isolated(proxies, node.id), Databases(1, {"hosts": [node.api]}) as databases:
+        databases.start()
 
 
 @contextlib.contextmanager

@@ -99,16 +99,17 @@ class Life:
 
 
 class Brokers:
-    """Three LavinMQ nodes. Their logs are in the coordinator's directory."""
+    """Three LavinMQ nodes. Their logs are in the coordinator's directory. With `is_local`, each has one endpoint."""
 
-    def __init__(self, cluster: Coordinator, user: str, seed: int) -> None:
+    def __init__(self, cluster: Coordinator, user: str, seed: int, is_local: bool = False) -> None:
         self.dir = cluster.dir
         self.chance = random.Random(seed)
         self.lives: list[Life] = []
         address = free_address()
-        endpoints = ",".join(f"{user}@{node.api}".removeprefix("@") for node in cluster)
-        self.current = [self.start([str(self.chance.randrange(1, 1 << 31)), f"{address}:{port}", endpoints])
-                        for port in free_ports(address, 3)]
+        endpoints = [f"{user}@{node.api}".removeprefix("@") for node in cluster]
+        self.current = [self.start([str(self.chance.randrange(1, 1 << 31)), f"{address}:{port}",
+                                    local if is_local else ",".join(endpoints)])
+                        for port, local in zip(free_ports(address, 3), endpoints)]
 
     def start(self, arguments: list[str]) -> Life:
         log = self.dir / f"lavinmq-{len(self.lives)}-{arguments[0]}.log"

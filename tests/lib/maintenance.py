@@ -8,8 +8,10 @@ import subprocess
 from harness import RAFTCTL, SLOWDOWN, wait_until
 
 KEY = "raftd-maintenance"
-FAKES = {"systemctl": 'if [ "$1" = is-system-running ]; then cat {dir}/system; else echo "$@" >>{dir}/calls; fi',
-         "busctl": "cat {dir}/logind"}
+FAKES = {"systemctl": "case $1 in is-system-running) cat {dir}/system;; show) cat {dir}/soft-reboots;; "
+                      '*) echo "$@" >>{dir}/calls;; esac',
+         "busctl": "cat {dir}/logind",
+         "lslocks": 'test -e {dir}/lock-frontend && /usr/bin/lslocks "$@" | grep -F {dir}'}
 
 
 def environment(node) -> dict[str, str]:
@@ -19,7 +21,8 @@ def environment(node) -> dict[str, str]:
         for name, text in FAKES.items():
             (fakes / name).write_text(f"#!/bin/sh\n{text.format(dir=fakes)}\n")
             (fakes / name).chmod(0o755)
-    return {**os.environ, "PATH": f"{fakes}:{os.environ['PATH']}", "RAFTCTL_MAINTAIN_DIR": str(record(node).parent)}
+    return {**os.environ, "PATH": f"{fakes}:{os.environ['PATH']}", "RAFTCTL_MAINTAIN_DIR": str(record(node).parent),
+            "RAFTCTL_MAINTAIN_CHECKS": str(node.dir / "checks")}
 
 
 def record(node) -> pathlib.Path:
@@ -34,6 +37,23 @@ def holder(node) -> int | None:
 
 def is_drained(node) -> bool:
     return node.status()["node"]["drained"]
+
+
+def line(node) -> list[int]:
+    node.ctl("get", KEY)
+    return [member for lock in node.ok("locks")["locks"] for member in (lock.get("member"), *lock["waiting_members"])]
+
+
+def is_untouched(node) -> bool:
+    return not is_drained(node) and not record(node).exists() and holder(node) != node.id
+
+
+def add_check(node, script: str) -> pathlib.Path:
+    check = pathlib.Path(environment(node)["RAFTCTL_MAINTAIN_CHECKS"], "check")
+    check.parent.mkdir()
+    check.write_text(f"#!/bin/sh\n{script}\n")
+    check.chmod(0o755)
+    return check
 
 
 class Command:

@@ -65,7 +65,7 @@ foreach name, sources : rules_test_sources
     link_whole: mutated, dependencies: [base, cmocka], include_directories: inc, c_args: traces_args,
     build_by_default: false)
 endforeach
-foreach name : ['maintenance']
+foreach name : ['absence', 'departure', 'maintenance']
   unit_mutants += executable('core-health-' + name + '-mutants', '../unit/core/health/test_' + name + '.c',
     woven['health'], 'switch.c', dependencies: [base, cmocka], include_directories: inc,
     c_args: ['-O0', '-U_FORTIFY_SOURCE'], build_by_default: false)

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "core/state/answer.h"
 #include "core/state/own.h"
+#include "core/state/permit.h"
 
 struct branch {
     uint32_t txn; /* its position in the list */
@@ -144,8 +145,8 @@ static bool has_keys(const struct state *state, const struct span *keys)
     return has;
 }
 
-/* Keeps the last compare away from raftd's own keys. An empty span is compared as a missing key, so
- * one of two parts that is empty now only has to stay empty. */
+/* Keeps the last compare away from the internal keys. An empty span is compared as a missing key,
+ * so one of two parts that is empty now only has to stay empty. */
 static enum etcd_failure cut_compare(struct compiler *c, struct state_txn *txn)
 {
     const struct state_compare whole = txn->compares[txn->compares_count - 1];
@@ -255,7 +256,7 @@ static enum etcd_failure compile_delete(struct compiler *c, const Etcd__DeleteRa
 }
 
 uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
-                            struct span parts[2])
+                            struct span parts[COMPILE_PARTS_MAX])
 {
     const Etcd__DeleteRangeRequest *r = op->request_delete_range;
 
@@ -263,22 +264,25 @@ uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct po
         return 0;
     }
     const struct span keys = shorten(r->key, r->range_end, key_max, pool);
-    return own_cut(&keys, parts);
+    parts[0] = keys;
+    const uint32_t last = own_cut(&keys, parts) == 2;
+    const struct span upper = parts[last];
+    return last + 1 + (permit_cut(&upper, &parts[last]) == 2);
 }
 
-/* Keeps the last operation of a branch away from raftd's own keys. */
+/* Keeps the last operation of a branch away from the keys of raftd. */
 static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *op,
                                     struct state_op *ops, uint32_t *ops_count)
 {
     struct state_op part = ops[*ops_count - 1];
-    struct span parts[2];
+    struct span parts[COMPILE_PARTS_MAX];
     uint32_t count = compile_cut_delete(op, c->out->key_max, c->in->pool, parts);
 
-    if (count == 2 && *ops_count == STATE_OPS_MAX) {
+    if (*ops_count + count > STATE_OPS_MAX + 1) {
         return ETCD_TOO_MANY_OPS;
     }
-    part.flags &= count == 2 ? STATE_PREVIOUS : UINT8_MAX;
-    c->elements += count == 2;
+    part.flags &= count > 1 ? STATE_PREVIOUS : UINT8_MAX;
+    c->elements += count ? count - 1 : 0;
     *ops_count -= count > 0;
     for (uint32_t i = 0; i < count; i++) {
         part.key = parts[i].key;

@@ -8,6 +8,8 @@
 #include "core/state/txn.h"
 #include "etcd.pb-c.h"
 
+enum { COMPILE_PARTS_MAX = 3 };
+
 struct compiled {
     bool writes;
     bool is_serializable; /* all of its ranges accept this node's own state */
@@ -29,10 +31,10 @@ struct compile_setting {
 /* Except in a put, keys and ends may have any length. */
 enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
                               struct compiled *out);
-/* As own_cut(), for a valid operation. A delete with two parts becomes two operations. The parts
- * borrow from the operation and from the pool. */
+/* Cuts a valid delete around the internal keys and the permit. Returns the number of its parts,
+ * which become an operation each; 0: it is no delete. They borrow from the operation and the pool. */
 uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
-                            struct span parts[2]);
+                            struct span parts[COMPILE_PARTS_MAX]);
 /* The span borrows the bytes. Long ones are refused. */
 enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
                                const struct user *user, struct span *out);

@@ -20,8 +20,8 @@ struct kv_call {
     size_t key_max;      /* the same */
     const uint8_t *read; /* the encoded transaction, if it only reads */
     size_t read_size;
-    struct state_answer *below; /* what the first of two deletes has found */
-    uint32_t deleted_below;
+    struct state_answer *below; /* what the earlier parts of a delete have found */
+    uint32_t deleted_below, parts_done;
 };
 
 static const Etcd__RequestOp *op_of(const struct call *call)
@@ -34,7 +34,8 @@ static bool is_shortened(const struct call *call)
     return ((const struct kv_call *)call->own)->key_max < STATE_KEY_MAX;
 }
 
-static uint32_t cut_delete(struct call *call, const Etcd__RequestOp *op, struct span parts[2])
+static uint32_t cut_delete(struct call *call, const Etcd__RequestOp *op,
+                           struct span parts[COMPILE_PARTS_MAX])
 {
     return compile_cut_delete(op, ((const struct kv_call *)call->own)->key_max,
                               &call->calls->scratch, parts);
@@ -144,12 +145,12 @@ static uint32_t add_step(const struct found *whole, struct level *in,
                       *step,
                       etcd_message(call, &etcd__response_header__descriptor),
                       whole->size};
-    struct span parts[2];
-    bool is_cut = cut_delete(call, f.op, parts) == 2;
+    struct span parts[COMPILE_PARTS_MAX];
+    const uint32_t steps = cut_delete(call, f.op, parts);
 
-    if (is_cut) {
-        f.step.count += step[1].count;
-        f.step.keys += step[1].keys;
+    for (uint32_t i = 1; i < steps; i++) {
+        f.step.count += step[i].count;
+        f.step.keys += step[i].keys;
     }
     answer->response_case = (Etcd__ResponseOp__ResponseCase)f.op->request_case;
     answer->response_txn = answers[step->type](&f); /* all members of the oneof share this place */
@@ -159,7 +160,7 @@ static uint32_t add_step(const struct found *whole, struct level *in,
     } else {
         f.header->revision = (int64_t)(changes_keys(&f.step) ? call->result.revision : revision);
     }
-    return is_cut ? 2 : 1;
+    return steps ? steps : 1;
 }
 
 /* Operations before the first change have the revision before that of the transaction. */
@@ -244,9 +245,9 @@ static void read_now(struct call *call)
 static void delete_part(struct call *call, uint32_t number, call_step *next)
 {
     bool wants_keys = op_of(call)->request_delete_range->prev_kv;
-    struct span parts[2];
+    struct span parts[COMPILE_PARTS_MAX];
 
-    rd_assert(cut_delete(call, op_of(call), parts) == 2);
+    rd_assert(number < cut_delete(call, op_of(call), parts));
     const struct state_op op = {.type = STATE_OP_DELETE,
                                 .flags =
                                     wants_keys ? STATE_IN_PARTS | STATE_PREVIOUS : STATE_IN_PARTS,
@@ -257,47 +258,43 @@ static void delete_part(struct call *call, uint32_t number, call_step *next)
     call_write(call, state_txn_of(is_shortened(call) ? &STATE_KEYS_ARE_SHORT : NULL, &op), next);
 }
 
-static void deleted_above(struct call *call)
+static void deleted_part(struct call *call)
 {
     struct kv_call *own = call->own;
-    struct state_answer *above = call->found;
+    struct span parts[COMPILE_PARTS_MAX];
 
-    if (call->code == 0) {
-        answer_add_keys_of(own->below, above);
+    if (call->code == 0 && own->below) {
+        answer_add_keys_of(own->below, call->found);
+        answer_free(call->found);
         call->found = own->below;
-        own->below = above;
+        own->below = NULL;
         call->result.deleted += own->deleted_below;
     }
-    reply(call, call->found);
-}
-
-static void deleted_below(struct call *call)
-{
-    struct kv_call *own = call->own;
-
-    if (!etcd_failed(call)) {
-        own->below = call->found;
-        own->deleted_below = call->result.deleted;
-        call->found = NULL;
-        delete_part(call, 1, deleted_above);
+    if (call->code || ++own->parts_done == cut_delete(call, op_of(call), parts)) {
+        reply(call, call->found);
+        return;
     }
+    own->below = call->found;
+    own->deleted_below = call->result.deleted;
+    call->found = NULL;
+    delete_part(call, own->parts_done, deleted_part);
 }
 
 static void compile_and_run(struct call *call);
 
-/* A delete that was cut around raftd's own keys is two operations, and only a single one may take
+/* A delete that was cut around the keys of raftd is several operations, and only a single one may take
  * several entries. */
 static void written(struct call *call)
 {
-    struct span parts[2];
+    struct span parts[COMPILE_PARTS_MAX];
 
     if (call->code == -RD_ETOO_LARGE && is_shortened(call) && state_level(call_state(call)) > 2) {
         call->code = 0;
         compile_and_run(call);
         return;
     }
-    if (call->code == -RD_ETOO_LARGE && cut_delete(call, op_of(call), parts) == 2) {
-        delete_part(call, 0, deleted_below);
+    if (call->code == -RD_ETOO_LARGE && cut_delete(call, op_of(call), parts) > 1) {
+        delete_part(call, 0, deleted_part);
         return;
     }
     if (call->code == 0 && call->result.succeeded && ((struct kv_call *)call->own)->marks_member) {

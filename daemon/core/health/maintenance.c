@@ -12,28 +12,48 @@ static bool has_to_undrain(const struct maintenance *m, const struct maintenance
     return f->is_drained && !m->was_drained;
 }
 
-/* A doubt is no reason to undo a drain. */
-enum maintenance_act maintenance_obstacle(const struct maintenance *m,
-                                          const struct maintenance_facts *f)
+/* Neither a doubt nor a job that may still end in time is a reason to undo a drain. */
+uint32_t maintenance_obstacles(const struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool has_begun = m->phase == MAINTENANCE_EMPTYING;
+    const uint32_t few = obstacle_if(f->lacks_peers, OBSTACLE_FEW_VOTERS);
 
     if (!f->is_current) {
-        return MAINTENANCE_AWAIT_RAFTD;
+        return few | obstacle_if(true, OBSTACLE_OUT_OF_TOUCH);
     }
-    if (f->permit == MAINTENANCE_TAKEN) {
-        return MAINTENANCE_AWAIT_PERMIT;
-    }
-    if (m->force) {
-        return MAINTENANCE_LOOK;
-    }
-    if (f->quorum < (has_begun ? MAINTENANCE_IN_DOUBT : MAINTENANCE_SPARE)) {
-        return MAINTENANCE_AWAIT_QUORUM;
-    }
-    if (f->other_is_drained) {
-        return MAINTENANCE_AWAIT_UNDRAIN;
-    }
-    return f->locks == MAINTENANCE_BLOCKED ? MAINTENANCE_AWAIT_STANDBY : MAINTENANCE_LOOK;
+    const bool is_needed = f->quorum < (has_begun ? MAINTENANCE_IN_DOUBT : MAINTENANCE_SPARE);
+    const bool awaits_job = has_begun && !f->is_late;
+
+    return (few ? few : obstacle_if(is_needed, OBSTACLE_QUORUM)) |
+           obstacle_if(f->permit == MAINTENANCE_TAKEN, OBSTACLE_PERMIT) |
+           obstacle_if(f->other_is_drained, OBSTACLE_DRAINED) |
+           (f->obstacles & ~obstacle_if(awaits_job, OBSTACLE_JOB) &
+            ~obstacle_if(has_begun, OBSTACLE_UNPROVEN));
+}
+
+/* The act for the first obstacle. MAINTENANCE_LOOK: there is none. */
+static enum maintenance_act face_obstacles(const struct maintenance *m,
+                                           const struct maintenance_facts *f)
+{
+    static const enum maintenance_act acts[OBSTACLES] = {
+        [OBSTACLE_FEW_VOTERS] = MAINTENANCE_REFUSE,
+        [OBSTACLE_OUT_OF_TOUCH] = MAINTENANCE_AWAIT_RAFTD,
+        [OBSTACLE_PERMIT] = MAINTENANCE_AWAIT_PERMIT,
+        [OBSTACLE_QUORUM] = MAINTENANCE_AWAIT_QUORUM,
+        [OBSTACLE_DRAINED] = MAINTENANCE_AWAIT_UNDRAIN,
+        [OBSTACLE_STUCK] = MAINTENANCE_AWAIT_STANDBY,
+        [OBSTACLE_LOCK] = MAINTENANCE_AWAIT_STANDBY,
+        [OBSTACLE_JOB] = MAINTENANCE_AWAIT_JOB,
+        [OBSTACLE_UNPROVEN] = MAINTENANCE_AWAIT_STANDBY,
+        [OBSTACLE_BUSY] = MAINTENANCE_AWAIT_HOST,
+        [OBSTACLE_CHECK] = MAINTENANCE_AWAIT_HOST};
+
+    return acts[obstacle_first(maintenance_obstacles(m, f), PLANNED_MAINTAIN, m->force)];
+}
+
+bool maintenance_has_ended(const struct maintenance_facts *f)
+{
+    return f->is_current && f->permit != MAINTENANCE_OWN && !f->is_drained;
 }
 
 /* A repeated command undoes nothing, because the first one may have left the host half done. */
@@ -60,15 +80,13 @@ static enum maintenance_act retreat(struct maintenance *m, const struct maintena
 
 static enum maintenance_act await_turn(struct maintenance *m, const struct maintenance_facts *f)
 {
-    const enum maintenance_act obstacle = maintenance_obstacle(m, f);
+    const enum maintenance_act obstacle = face_obstacles(m, f);
     const bool is_own = f->is_current && f->permit == MAINTENANCE_OWN;
 
-    if (f->is_current && !is_own && !f->is_drained) {
-        m->is_resumed = false; /* that maintenance has ended */
-    }
+    m->is_resumed = m->is_resumed && !maintenance_has_ended(f);
     m->is_by_hand = m->is_by_hand && m->is_resumed;
     m->was_drained = m->is_resumed ? m->was_drained : f->is_drained;
-    if (f->lacks_peers && !m->force) {
+    if (obstacle == MAINTENANCE_REFUSE) {
         return MAINTENANCE_REFUSE;
     }
     if (obstacle == MAINTENANCE_LOOK && !f->must_end) {
@@ -102,7 +120,7 @@ static enum maintenance_act begin_work(struct maintenance *m)
 
 static enum maintenance_act empty(struct maintenance *m, const struct maintenance_facts *f)
 {
-    const enum maintenance_act obstacle = maintenance_obstacle(m, f);
+    const enum maintenance_act obstacle = face_obstacles(m, f);
 
     m->is_confirmed |= m->last == MAINTENANCE_CONFIRM && f->succeeded;
     if (m->has_run && f->is_down) { /* the reboot takes nothing more from the cluster */
@@ -123,9 +141,7 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
     }
     if (f->locks != MAINTENANCE_CLEAR) {
         m->is_confirmed = false;
-        return f->locks == MAINTENANCE_MOVING ? MAINTENANCE_AWAIT_MOVES
-               : f->is_late                   ? retreat(m, f)
-                                              : MAINTENANCE_AWAIT_STANDBY;
+        return MAINTENANCE_AWAIT_MOVES;
     }
     if (!m->is_confirmed) {
         return MAINTENANCE_CONFIRM;
@@ -144,7 +160,12 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
 static enum maintenance_act after_work(struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool has_rebooted = m->last == MAINTENANCE_REBOOT;
+    const bool may_go_down = f->succeeded || f->shuts_down || f->must_end || f->was_killed;
 
+    if (has_rebooted && !may_go_down && !m->is_by_hand) {
+        m->lacks_reboot = true;
+        return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
+    }
     if (!f->succeeded && !(has_rebooted && f->shuts_down)) {
         /* The signal of a shutdown is like a power cut. */
         m->stays |= !(f->must_end && (f->shuts_down || has_rebooted));
@@ -186,7 +207,14 @@ static enum maintenance_act come_back(struct maintenance *m, const struct mainte
     if (has_to_undrain(m, f)) {
         return MAINTENANCE_UNDRAIN;
     }
-    return f->is_in_lines ? MAINTENANCE_RETURN : MAINTENANCE_AWAIT_LINES;
+    if (!f->is_in_lines) {
+        return MAINTENANCE_AWAIT_LINES;
+    }
+    if (f->lacks_clients) {
+        return MAINTENANCE_AWAIT_CLIENTS;
+    }
+    return obstacle_is_in(f->obstacles, OBSTACLE_CHECK) ? MAINTENANCE_AWAIT_HOST
+                                                        : MAINTENANCE_RETURN;
 }
 
 enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f)
@@ -199,6 +227,15 @@ enum maintenance_act maintenance_next(struct maintenance *m, const struct mainte
 
     m->last = phases[m->phase](m, f);
     return m->last;
+}
+
+/* The second look comes before the confirmation, so that the verdict on the quorum is the newest. */
+bool maintenance_needs_close_look(struct maintenance m, const struct maintenance_facts *f)
+{
+    const enum maintenance_act act = maintenance_next(&m, f);
+
+    return act == MAINTENANCE_TAKE || act == MAINTENANCE_CONFIRM ||
+           (act == MAINTENANCE_RETURN && m.phase == MAINTENANCE_RETURNING);
 }
 
 bool maintenance_after_boot(struct maintenance *m, bool is_new_boot)

@@ -2,14 +2,13 @@
  *
  * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
  * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
- * the rules M1 to M8.
+ * the rules M1 to M11.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_CORE_HEALTH_MAINTENANCE_H
 #define RAFTD_CORE_HEALTH_MAINTENANCE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "core/health/obstacle.h"
 
 enum maintenance_phase {
     MAINTENANCE_WAITING,    /* for its turn */
@@ -23,18 +22,14 @@ enum maintenance_phase {
 enum maintenance_permit { MAINTENANCE_FREE, MAINTENANCE_OWN, MAINTENANCE_TAKEN };
 /* Would the other voters write without this member? */
 enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_IN_DOUBT, MAINTENANCE_SPARE };
-/* The worst state among the locks of this member. */
-enum maintenance_locks {
-    MAINTENANCE_CLEAR, /* all have moved. Before the drain: all can move */
-    MAINTENANCE_MOVING,
-    MAINTENANCE_BLOCKED,
-    MAINTENANCE_LOST,
-};
+/* The worst state among the locks of this member. One that cannot move is an obstacle instead. */
+enum maintenance_locks { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST };
 
 struct maintenance_facts {
     bool is_late;     /* --wait-timeout has passed */
     bool must_end;    /* after a signal, or an error that will not pass */
     bool succeeded;   /* the last act */
+    bool was_killed;  /* its program */
     bool shuts_down;  /* a shutdown of the host is scheduled or under way */
     bool is_down;     /* its raftd does not answer */
     bool is_drained;  /* false if raftd does not answer */
@@ -47,6 +42,8 @@ struct maintenance_facts {
     enum maintenance_permit permit;
     enum maintenance_quorum quorum;
     enum maintenance_locks locks;
+    uint32_t obstacles; /* of those locks, and after a close look, of the host */
+    bool lacks_clients; /* after a close look: see absence.h */
 };
 
 enum maintenance_act {
@@ -57,8 +54,11 @@ enum maintenance_act {
     MAINTENANCE_AWAIT_QUORUM,
     MAINTENANCE_AWAIT_UNDRAIN, /* of another member */
     MAINTENANCE_AWAIT_STANDBY,
+    MAINTENANCE_AWAIT_JOB,
+    MAINTENANCE_AWAIT_HOST,
     MAINTENANCE_AWAIT_MOVES,
     MAINTENANCE_AWAIT_LINES,
+    MAINTENANCE_AWAIT_CLIENTS,
     /* It changes something */
     MAINTENANCE_TAKE, /* stores the record, and then writes the permit */
     MAINTENANCE_DRAIN,
@@ -93,12 +93,16 @@ struct maintenance {
     enum maintenance_phase phase;
     enum maintenance_act last;
     bool has_handed_over, is_confirmed, has_run, has_passed_check;
+    bool lacks_reboot; /* systemd has refused it */
 };
 
 enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f);
-/* What keeps this member from going, as the act that waits for it. MAINTENANCE_LOOK: nothing. */
-enum maintenance_act maintenance_obstacle(const struct maintenance *m,
-                                          const struct maintenance_facts *f);
+/* Some facts take long to find. Does the next act depend on them? */
+bool maintenance_needs_close_look(struct maintenance m, const struct maintenance_facts *f);
+/* The set of all that are in the way now, also of those that --force passes. */
+uint32_t maintenance_obstacles(const struct maintenance *m, const struct maintenance_facts *f);
+/* Is a record left over, although the member has neither the permit nor its drain? */
+bool maintenance_has_ended(const struct maintenance_facts *f);
 /* For a record that is found when raftd starts. False: there is nothing to do. */
 bool maintenance_after_boot(struct maintenance *m, bool is_new_boot);
 

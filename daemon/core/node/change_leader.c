@@ -205,8 +205,11 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
 
 static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_kind kind)
 {
-    const struct raft_change c = {
-        .kind = kind, .id = t->change.id, .force = t->change.force, .trial = t->trial};
+    const struct raft_change c = {.kind = kind,
+                                  .id = t->change.id,
+                                  .force = t->change.force,
+                                  .trial = t->trial,
+                                  .absent = node_in_maintenance(n, &(struct permit){0})};
 
     return propose(n, t, &c);
 }

@@ -228,3 +228,16 @@ bool node_is_unwritable(const struct node *n, mono_ms now)
     node_health_get(n, now, &health);
     return health.tally.reachable >= health.need && health.tally.able < health.need;
 }
+
+raft_id node_in_maintenance(const struct node *n, struct permit *out)
+{
+    const struct raft_membership *members = raft_membership(n->raft);
+    const struct raft_member *m =
+        permit_find(n->state, out) ? membership_find(members, out->member) : NULL;
+
+    if (!m || membership_is_invitation(&m->store)) {
+        return 0;
+    }
+    return permit_names(out, m->id, uuid_is_set(&m->store) ? UUID_TEXT(&m->store) : NULL) ? m->id
+                                                                                          : 0;
+}

@@ -17,6 +17,7 @@
 #include "core/node/types.h"
 #include "core/raft/raft.h"
 #include "core/state/answer.h"
+#include "core/state/permit.h"
 #include "core/state/state.h"
 #include "core/state/stream.h"
 
@@ -480,6 +481,8 @@ struct node_health {
     struct node_member_health members[RAFT_MEMBERS_MAX];
 };
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out);
+/* The member that has the permit, which is written to `out`. 0: there is none, or it is void. */
+raft_id node_in_maintenance(const struct node *n, struct permit *out);
 
 /* The links that are missing between members that are known to run, by the same view. */
 struct node_links {

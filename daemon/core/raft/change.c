@@ -147,6 +147,26 @@ static int check_silent(const struct raft *r, const struct raft_change *c,
         live, membership_voters(next), need);
 }
 
+/* A voter in maintenance may still answer, but it can stop at any time. */
+static int check_absent(const struct raft *r, const struct raft_change *c,
+                        const struct raft_membership *next, struct raft_reason *why)
+{
+    const struct raft_member *absent = membership_find(next, c->absent);
+    const bool loses_voter = membership_voters(next) < membership_voters(raft_in_force(r));
+
+    if (!absent || absent->role != RAFT_VOTER || !loses_voter || c->force) {
+        return 0;
+    }
+    const uint32_t others = ability_tally(r, next).able - raft_can_write(ability_of(r, c->absent));
+    if (others >= membership_quorum(next)) {
+        return 0;
+    }
+    return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM,
+                       "node # is in maintenance, so only # of the # voters that a write needs "
+                       "would remain: wait for the end of that maintenance",
+                       c->absent, others, membership_quorum(next));
+}
+
 /* A majority of the new voters has to be able to write. That also holds for a change that keeps
  * the voters: until it is committed, it blocks the change that would help. Only a new address may
  * itself bring a voter back. */
@@ -216,6 +236,7 @@ static int change(struct raft *r, const struct raft_change *c, struct raft_reaso
         membership_apply(next, c, r->log.last + 1);
         code = check_caught_up(r, c, why);
         code = code ? code : check_answers(r, c, why);
+        code = code ? code : check_absent(r, c, next, why);
         code = code ? code : check_quorum(r, c, next, why);
         code = code ? code : check_self(r, c, why);
         code = code ? code : check_claims(r, c, why);

@@ -72,6 +72,19 @@ uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms)
     return now_ms > p->since_ms ? now_ms - p->since_ms : 0;
 }
 
+uint32_t permit_cut(const struct span *span, struct span parts[2])
+{
+    static const uint8_t key[] = PERMIT_KEY; /* with its NUL, it is the next key */
+    const uint16_t size = sizeof key - 1;
+
+    if (!span_has(span, key, size) || span_order(span->key, span->key_size, key, size) == 0) {
+        return 0;
+    }
+    parts[0] = (struct span){span->key, key, span->key_size, size};
+    parts[1] = (struct span){key, span->end, sizeof key, span->end_size};
+    return span_has(span, key, sizeof key) ? 2 : 1;
+}
+
 void permit_drop(struct state *s, struct state_rows *rows)
 {
     const struct state_op drop = {.type = STATE_OP_DELETE,

@@ -29,6 +29,10 @@ bool permit_find(const struct state *s, struct permit *out);
 bool permit_names(const struct permit *p, uint64_t member, const char *store);
 uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms);
 
+/* As own_cut(), so that the delete of a range spares the permit. A span that begins with its key
+ * names it, and is not cut. */
+uint32_t permit_cut(const struct span *span, struct span parts[2]);
+
 /* For `restore` and `recover`. `rows` may be NULL. */
 void permit_drop(struct state *s, struct state_rows *rows);
 

@@ -1,76 +1,66 @@
 #include "raftctl/cluster/quorum.h"
 
-#include "client/answer.h"
+#include "base/minmax.h"
+#include "core/health/obstacle.h"
 #include "core/raft/mesh.h"
 
-bool quorum_can_write(const json_t *member)
+_Static_assert((int)CLUSTER_VIEW_MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "a view has all members");
+
+static struct mesh mesh_of(const struct cluster_view *v)
 {
-    return !answer_text(member, "ability") || answer_is(member, "ability", "sound") ||
-           answer_is(member, "ability", "low");
-}
+    struct mesh m = {.count = v->count};
 
-static uint32_t lacks_of(const struct mesh *m, const json_t *member)
-{
-    uint32_t lacks = 0;
-
-    ANSWER_FOREACH (id, json_object_get(member, "cannot_reach")) {
-        for (uint32_t i = 0; i < m->count; i++) {
-            lacks |= (uint32_t)(m->ids[i] == json_integer_value(id)) << i;
-        }
-    }
-    return lacks;
-}
-
-static struct mesh mesh_of(const json_t *members)
-{
-    struct mesh m = {0};
-
-    for (; m.count < json_array_size(members) && m.count < RAFT_MEMBERS_MAX; m.count++) {
-        m.ids[m.count] = (raft_id)answer_number(json_array_get(members, m.count), "id", 0);
-    }
-    for (uint32_t i = 0; i < m.count; i++) {
-        m.lacks[MESH_LASTING][i] = lacks_of(&m, json_array_get(members, i));
+    for (uint32_t i = 0; i < v->count; i++) {
+        m.ids[i] = v->members[i].id;
+        m.lacks[MESH_LASTING][i] = v->members[i].lacks;
     }
     return m;
 }
 
-static struct quorum quorum_without(const json_t *status, uint64_t member, bool is_removed,
-                                    uint64_t index)
+struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
 {
     static const struct mesh whole;
-    const json_t *members = json_object_get(status, "members");
-    const raft_id leader = (raft_id)answer_number(json_object_get(status, "leader"), "id", 0);
-    const struct mesh mesh = mesh_of(members);
+    const struct mesh mesh = mesh_of(v);
     struct mesh_voters left = {0};
-    uint32_t voters = 0;
+    uint32_t voters = 0, with_space = 0;
+    uint64_t last = 0;
 
-    ANSWER_FOREACH (m, members) {
-        const bool votes = answer_is(m, "role", "voter"),
-                   goes = answer_number(m, "id", 0) == member;
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        const bool votes = m->is_voter && m->id != c.removed;
 
-        voters += votes && !(goes && is_removed);
-        if (votes && !goes && quorum_can_write(m) && answer_number(m, "match_index", 0) >= index &&
+        voters += votes;
+        if (votes && m->id != c.stopped && m->can_write && m->match >= c.index &&
             left.count < RAFT_VOTERS_MAX) {
-            left.ids[left.count++] = (raft_id)answer_number(m, "id", 0);
+            left.ids[left.count++] = m->id;
+            with_space += !m->has_low_disk;
+            last = max_u64(last, m->match);
         }
     }
     left.need = voters / 2 + 1;
-    return (struct quorum){.writes = mesh_writes(&mesh, MESH_LASTING, &left, leader),
-                           .tolerates = mesh_tolerates(&mesh, MESH_LASTING, &left, leader),
-                           .with_all_links = mesh_tolerates(&whole, MESH_LASTING, &left, leader)};
+    return (struct quorum){.writes = mesh_writes(&mesh, MESH_LASTING, &left, v->leader),
+                           .tolerates = mesh_tolerates(&mesh, MESH_LASTING, &left, v->leader),
+                           .with_all_links = mesh_tolerates(&whole, MESH_LASTING, &left, v->leader),
+                           .able = left.count,
+                           .lacks_space = left.need - min_u32(with_space, left.need),
+                           .last = last};
 }
 
-struct quorum quorum_after_stop(const json_t *status, uint64_t member)
+static bool is_voter(const struct cluster_view *v, uint32_t id)
 {
-    return quorum_without(status, member, false, 0);
+    const struct member_view *m = cluster_view_find(v, id);
+
+    return m && m->is_voter;
 }
 
-struct quorum quorum_after_removal(const json_t *status, uint64_t member)
+uint32_t quorum_obstacles(const struct cluster_view *v, uint32_t removed)
 {
-    return quorum_without(status, member, true, 0);
-}
+    const uint32_t absent = v->in_maintenance;
+    const struct quorum now = quorum_in(v, (struct quorum_case){0});
+    const struct quorum next = quorum_in(v, (struct quorum_case){.removed = removed});
+    const bool needs_absent =
+        absent != removed && is_voter(v, absent) && is_voter(v, removed) &&
+        !quorum_in(v, (struct quorum_case){.stopped = absent, .removed = removed}).writes;
 
-bool quorum_has_stored(const json_t *status, uint64_t member, uint64_t index)
-{
-    return quorum_without(status, member, false, index).writes;
+    return obstacle_if(!next.writes || next.lacks_space > now.lacks_space, OBSTACLE_QUORUM) |
+           obstacle_if(needs_absent, OBSTACLE_NEEDS_ABSENT);
 }

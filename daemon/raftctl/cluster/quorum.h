@@ -1,25 +1,29 @@
-/* quorum.h - what an answer to `status` says about the cluster without one of its members. Threads:
- * one. */
+/* quorum.h - the cluster without one of its members. Threads: one. */
 #ifndef RAFTD_RAFTCTL_CLUSTER_QUORUM_H
 #define RAFTD_RAFTCTL_CLUSTER_QUORUM_H
 
-#include <jansson.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "client/cluster_view.h"
+
+struct quorum_case {  /* 0: no such member or entry */
+    uint32_t stopped; /* it still counts for the size of a majority */
+    uint32_t removed;
+    /* Only voters with this entry count. One that has just failed still looks able, but stores
+     * nothing. */
+    uint64_t index;
+};
 
 struct quorum {
     bool writes;
     uint32_t tolerates;      /* further failures */
     uint32_t with_all_links; /* it would tolerate so many if no link were missing */
+    uint32_t able;           /* voters that can write */
+    uint32_t lacks_space;    /* so many more of them would need a disk that is not low */
+    uint64_t last;           /* the highest index that one of them has */
 };
 
-bool quorum_can_write(const json_t *member); /* true if that is not known */
-
-/* A member that has stopped still counts for the size of a majority. Member 0 is none. */
-struct quorum quorum_after_stop(const json_t *status, uint64_t member);
-struct quorum quorum_after_removal(const json_t *status, uint64_t member);
-/* Would the others write if only those count that have the entry at `index`? A voter that has just
- * failed still looks able, but stores nothing. */
-bool quorum_has_stored(const json_t *status, uint64_t member, uint64_t index);
+struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c);
+/* Of a removal or demotion, as a set of core/health/obstacle.h. The rules are the leader's, in
+ * core/raft/change.c. */
+uint32_t quorum_obstacles(const struct cluster_view *v, uint32_t removed);
 
 #endif

@@ -99,6 +99,9 @@ static int parse(const struct command *commands, const struct words *words, stru
     if (inv->set[OPT_WATCH]) {
         return ctl_fail(e, -RD_EUSAGE, "--watch never ends, so it is not possible in a batch");
     }
+    if (inv->set[OPT_DRY_RUN]) {
+        return ctl_fail(e, -RD_EUSAGE, "--dry-run is not possible in a batch");
+    }
     if (inv->set[OPT_HELP] || inv->set[OPT_VERSION] || inv->set[OPT_SOCKET]) {
         return ctl_fail(e, -RD_EUSAGE, "--help, --version and --socket mean nothing in a batch");
     }

@@ -11,6 +11,7 @@
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/output.h"
+#include "core/state/permit.h"
 #include "raftctl/keys/key_text.h"
 #include "raftctl/keys/pipeline.h"
 
@@ -46,6 +47,19 @@ static int go_on(const json_t *page, struct blob **from, struct ctl_error *e)
     return 0;
 }
 
+/* Deleting it would let a second member go, and importing it later would block all. */
+static void leave_out_permit(json_t *pairs)
+{
+    for (size_t i = 0; i < json_array_size(pairs); i++) {
+        const json_t *pair = json_array_get(pairs, i);
+
+        if (answer_is(pair, "key", PERMIT_KEY) &&
+            json_string_length(json_object_get(pair, "key")) == strlen(PERMIT_KEY)) {
+            (void)json_array_remove(pairs, i);
+        }
+    }
+}
+
 static int each_page(struct ctl *ctl, const char *prefix, bool keys_only, page_fn *take, void *arg,
                      struct ctl_error *e)
 {
@@ -58,6 +72,9 @@ static int each_page(struct ctl *ctl, const char *prefix, bool keys_only, page_f
     do {
         json_t *page = ask(ctl, &req, e);
         code = page ? go_on(page, &req.from, e) : e->code;
+        if (strcmp(prefix, PERMIT_KEY) != 0) {
+            leave_out_permit(json_object_get(page, "kvs"));
+        }
         code = code ? code : take(arg, page, e);
         json_decref(page);
     } while (code == 0 && req.from);

@@ -1,44 +1,76 @@
-/* drain.h - takes the locks from a member: for `drain` from this one, and before a removal from
- * any. Threads: one. */
+/* drain.h - takes the locks from a member: for `drain` and `maintain` from this one, and before a
+ * removal from any. core/health/departure.h decides. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 #define RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 
-#include "client/command.h"
+#include "client/cluster_view.h"
+#include "client/lock_view.h"
+#include "core/health/departure.h"
 #include "core/health/maintenance.h"
 
 enum { DRAIN_LOOK_MS = 100 };    /* between two looks */
 enum { DRAIN_NOTICE_MS = 3000 }; /* a contestant has learnt by then that its member has changed */
+enum { DRAIN_REMAINS = 1, DRAIN_UNDER_WAY = 5 }; /* exit statuses */
 
-struct drain {
+struct drain_meaning {
+    const char *name, *text; /* for programs; the beginning of a message */
+    int status;
+    enum maintenance_locks outlook;
+    enum obstacle obstacle;
+};
+extern const struct drain_meaning drain_meanings[DEPARTURE_STATES];
+
+struct drain_row { /* a lock in which the member has taken part */
+    char *label, *message;
+    struct departure departure;
+    enum departure_state state;
+    bool is_shown; /* before the member is drained, only the locks that cannot move are */
+};
+
+struct drain { /* set the first three, and zero the others */
     struct ctl *ctl;
     const struct invocation *inv;
-    uint64_t member;
-    bool is_set;  /* the member is drained. Until then a look only checks */
-    json_t *seen; /* the rows of all looks, by the name of the lock as people see it */
-    json_t *rows; /* those of the last look, with `state` and `message` */
-    json_t *list; /* the answer to `locks` in the last look */
-    int status;   /* the highest of the rows */
-    enum maintenance_locks outlook; /* the worst of the rows */
+    enum planned_step step;
+    uint32_t member;
+    bool is_set; /* the member is drained. Until then a look only checks */
     mono_ms noticed_at;
 
-    bool is_removal;      /* the member is drained by a mark, and the caller prints the rows */
-    const char *obstacle; /* why no holder can be asked; NULL: they can */
-    uint64_t lease;       /* of that mark; 0: none */
+    struct locks_view list;
+    struct drain_row *rows;
+    uint32_t count, capacity;
+    json_t *places;                 /* in `rows`, by label */
+    int status;                     /* the highest of the rows that are shown */
+    enum maintenance_locks outlook; /* the worst of those */
+    uint32_t obstacles;
+    uint64_t later_fence; /* from this one on, holders have come after the first look */
+
+    /* In a removal, the member is drained by a mark, and the caller prints the rows. */
+    const char *why_unasked; /* why no holder can be asked; NULL: they can */
+    uint64_t lease;          /* of that mark; 0: none */
     mono_ms renew_at;
 };
 
-struct drain drain_begin(struct ctl *ctl, const struct invocation *inv);
+/* NOLINTBEGIN(bugprone-macro-parentheses): `row` is a name */
+#define DRAIN_FOREACH(row, d)                                                                      \
+    for (struct drain_row *row = (d)->rows; row && row < (d)->rows + (d)->count; row++)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+void drain_forget(struct drain *d); /* all rows */
 void drain_done(struct drain *d);
 
 /* Takes the key of the request. The caller owns the answer. NULL: see the error. */
 json_t *drain_ask(struct drain *d, struct admin_request req, struct ctl_error *e);
-/* The others return 0, or a negative code and the error. */
+/* The next six return 0, or a negative code and the error. */
 int drain_order(struct drain *d, struct admin_request req, struct ctl_error *e);
+int drain_status(struct drain *d, struct cluster_view *out, struct ctl_error *e);
+int drain_catch_up(struct drain *d, struct ctl_error *e);   /* a read, which needs a quorum */
 int drain_keep_lease(struct drain *d, struct ctl_error *e); /* adds it, or renews it if it is due */
 int drain_list(struct drain *d, struct ctl_error *e);       /* only sets `list` */
 /* Reads all locks, and asks the member's holders to step down. It waits for no program, so all
  * stop in parallel. */
 int drain_look(struct drain *d, struct ctl_error *e);
-bool drain_waits_in(const struct drain *d, const json_t *lock); /* a row of `list` */
+
+struct drain_row *drain_row_of(struct drain *d, const char *label); /* adds it if it is new */
+json_t *drain_row_json(const struct drain_row *row);                /* the caller owns it */
 
 #endif

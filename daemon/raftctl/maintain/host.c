@@ -2,11 +2,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,13 +15,16 @@
 #include "base/human.h"
 #include "client/interruption.h"
 #include "client/output.h"
+#include "config/config.h"
+#include "raftctl/follow/hook_list.h"
 #include "raftctl/maintain/record.h"
+#include "supervisor/process/runner.h"
 #include "supervisor/process/spawn.h"
 #include "supervisor/rules/supervisor.h"
 
 enum { POLL_MS = 10, ASK_MS = 30000 };
 
-static const int endings[] = {SIGHUP, SIGINT, SIGTERM};
+static const int endings[] = {SIGHUP, SIGINT, SIGTERM, 0};
 
 static int status_of(pid_t pid)
 {
@@ -75,7 +78,7 @@ static sigset_t awaited_signals(void)
     sigset_t set = ctl_signals((const int[]){SIGCHLD, 0});
     struct sigaction now;
 
-    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+    for (size_t i = 0; endings[i]; i++) {
         if (sigaction(endings[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN) {
             (void)sigaddset(&set, endings[i]);
         }
@@ -154,85 +157,167 @@ int host_run(char *const *argv)
     return status;
 }
 
-/* systemd also signals the processes that appear while it stops a unit. */
-static pid_t new_deaf_child(void)
+/* A script has no terminal, so it cannot ask the user, and Ctrl-C reaches only raftctl. */
+static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
 {
-    const sigset_t signals = awaited_signals();
-    sigset_t mask;
-
-    (void)pthread_sigmask(SIG_BLOCK, &signals, &mask);
-    const pid_t pid = new_child();
-    for (size_t i = 0; pid == 0 && i < sizeof endings / sizeof *endings; i++) {
-        (void)signal(endings[i], SIG_IGN);
-    }
-    (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
-    return pid;
+    return (struct runner_task){.argv = argv,
+                                .program = strcmp(argv[0], "sh") == 0 ? "/bin/sh" : NULL,
+                                .output = RUNNER_ONE_FILE,
+                                .group = RUNNER_NEW_SESSION,
+                                .limit_ms = limit_ms};
 }
 
-static _Noreturn void become_script(const char *script, int output)
+static bool passes(const char *const *argv, uint64_t limit_ms, struct buf *why)
 {
-    (void)setsid();
-    (void)dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
-    (void)dup2(output, STDOUT_FILENO);
-    (void)dup2(output, STDERR_FILENO);
-    (void)execl("/bin/sh", "sh", "-c", script, (char *)NULL);
-    _exit(spawn_status(errno));
-}
+    const struct runner_task task = task_of(argv, limit_ms);
+    struct runner r;
 
-/* It does not reap the process, so that the id of its group cannot be reused. */
-static bool ends_by(pid_t pid, mono_ms deadline, bool heeds_signal)
-{
-    while (!has_ended(pid)) {
-        if (mono_now_ms() >= deadline || (heeds_signal && interruption_signal())) {
-            return false;
-        }
-        (void)poll(NULL, 0, POLL_MS);
+    runner_start(&r, &task);
+    while (!runner_step(&r) && !interruption_signal()) {
+        runner_wait(&r, NULL, 0, ctl_deadline(POLL_MS));
     }
-    return true;
-}
-
-static bool passes(const char *script, uint64_t limit_ms, bool heeds_signal, struct buf *why)
-{
-    const int output = memfd_create("check", MFD_CLOEXEC);
-    const pid_t pid = heeds_signal ? new_child() : new_deaf_child();
-    char line[200] = "";
-
-    if (pid == 0) {
-        become_script(script, output);
-    }
-    const bool is_in_time = pid < 0 || ends_by(pid, ctl_deadline(limit_ms), heeds_signal);
-    if (pid > 0 && kill(-pid, SIGKILL)) {
-        (void)kill(pid, SIGKILL); /* it has no group yet */
-    }
-    const int status = status_of(pid);
-    (void)!pread(output, line, sizeof line - 1, 0);
-    line[strcspn(line, "\n")] = 0;
-    fd_close(output);
-    if (!is_in_time) {
+    runner_finish(&r);
+    if (r.end.is_late) {
         buf_printf(why, "it takes longer than --timeout, %s", human_duration_text(limit_ms).text);
-    } else if (status) {
-        buf_printf(why, "exit status %d%s%s%s", status, line[0] ? ", \"" : "", line,
-                   line[0] ? "\"" : "");
+    } else if (r.end.status) {
+        runner_describe(&r, why);
     }
-    return status == 0;
+    return r.end.status == 0;
 }
 
 bool host_passes(const char *script, uint64_t limit_ms, struct buf *why)
 {
-    return passes(script, limit_ms, true, why);
+    return passes((const char *[]){"sh", "-c", script, NULL}, limit_ms, why);
+}
+
+/* ---- Standing checks ---- */
+
+const char *host_checks_directory(void)
+{
+    static char usual[PATH_MAX];
+    const char *given =
+        getenv("RAFTCTL_MAINTAIN_CHECKS"); /* NOLINT(concurrency-mt-unsafe): one thread */
+
+    (void)snprintf(usual, sizeof usual, "%.*smaintain.d",
+                   (int)(sizeof CONFIG_DEFAULT_PATH - sizeof "raftd.conf"), CONFIG_DEFAULT_PATH);
+    return given && given[0] ? given : usual;
+}
+
+/* A check that cannot run must not count as passed. */
+static bool list_checks(struct hook_list *checks, struct buf *why)
+{
+    const char *directory = host_checks_directory();
+
+    if (access(directory, F_OK) && errno == ENOENT) {
+        return true;
+    }
+    if (hook_list_make(directory, checks, &(struct ctl_error){0})) {
+        buf_printf(why, "%s is no directory that this user can read", directory);
+        return false;
+    }
+    if (checks->idle) {
+        buf_printf(why, "the check %s is not executable: chmod +x it, or delete it", checks->idle);
+    }
+    return !checks->idle;
+}
+
+bool host_passes_checks(const char *argument, uint64_t limit_ms, struct buf *why)
+{
+    struct hook_list checks = {0};
+    bool has_passed = list_checks(&checks, why);
+
+    for (uint32_t i = 0; has_passed && i < checks.count; i++) {
+        why->size = 0;
+        buf_printf(why, "the check %s fails: ", checks.paths[i]);
+        has_passed = passes((const char *[]){checks.paths[i], argument, NULL}, limit_ms, why);
+    }
+    hook_list_done(&checks);
+    return has_passed;
+}
+
+bool host_has_checks(void)
+{
+    struct hook_list checks = {0};
+    const bool has_some =
+        hook_list_make(host_checks_directory(), &checks, &(struct ctl_error){0}) == 0 &&
+        checks.count;
+
+    hook_list_done(&checks);
+    return has_some;
+}
+
+/* ---- Questions to the system ---- */
+
+#define ASK_LOGIND                                                                                 \
+    "busctl --auto-start=no get-property org.freedesktop.login1 /org/freedesktop/login1 "          \
+    "org.freedesktop.login1.Manager "
+
+/* `output` may be NULL. systemd also signals the processes that appear while it stops a unit. */
+static bool ask(const char *script, struct buf *output)
+{
+    struct runner_task task = task_of((const char *[]){"sh", "-c", script, NULL}, ASK_MS);
+    struct runner r;
+
+    task.ignored = ctl_signals(endings);
+    task.output = RUNNER_ONE_PIPE;
+    task.text = output;
+    runner_run(&r, &task);
+    return r.end.status == 0;
+}
+
+/* A package manager that has started this process does not count, because it would wait for this
+ * process for ever. lslocks runs twice, because it can miss a lock while other locks change. */
+static bool installs_packages(struct buf *why)
+{
+    static const char script[] =
+        "for _ in 1 2; do lslocks --raw --notruncate -o PID,COMMAND,PATH; done 2>/dev/null | "
+        "grep -E '/(dpkg/lock|lock-frontend|[.]rpm[.]lock)$'";
+    struct buf text = BUF_INIT;
+    bool is_found = false;
+
+    for (const char *line = ask(script, &text) ? buf_str(&text) : ""; *line && !is_found;) {
+        char *rest;
+        const pid_t pid = (pid_t)strtol(line, &rest, 10);
+        const char *name = rest + strspn(rest, " "), *end = strchrnul(name, '\n');
+
+        is_found = !family_has_ancestor(pid);
+        if (is_found) {
+            buf_printf(why, "a reboot would interrupt the package manager: %.*s, process %d",
+                       (int)strcspn(name, " \n"), name, pid);
+        }
+        line = end + (*end != 0);
+    }
+    buf_done(&text);
+    return is_found;
+}
+
+bool host_is_busy(struct buf *why)
+{
+    if (installs_packages(why)) {
+        return true;
+    }
+    const bool is_inhibited = ask(ASK_LOGIND "BlockInhibited | grep -q shutdown", NULL);
+    buf_put_str(why, is_inhibited ? "a program blocks the shutdown: systemd-inhibit --list names it"
+                                  : "");
+    return is_inhibited;
+}
+
+uint64_t host_soft_reboots(void)
+{
+    struct buf text = BUF_INIT;
+    const uint64_t count = ask("systemctl show --value -p SoftRebootsCount", &text)
+                               ? strtoull(buf_str(&text), NULL, 10)
+                               : 0;
+
+    buf_done(&text);
+    return count;
 }
 
 /* While an inhibitor delays a shutdown, only logind knows of it. */
 bool host_shuts_down(void)
 {
-    static const char script[] =
-        "test -e /run/systemd/shutdown/scheduled || busctl --auto-start=no get-property "
-        "org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager "
-        "PreparingForShutdown | grep -qx 'b true' || systemctl is-system-running | grep -qx "
-        "stopping";
-    struct buf why = BUF_INIT;
-    const bool shuts_down = passes(script, ASK_MS, false, &why);
-
-    buf_done(&why);
-    return shuts_down;
+    return ask("test -e /run/systemd/shutdown/scheduled || " ASK_LOGIND
+               "PreparingForShutdown | grep -qx 'b true' || "
+               "systemctl is-system-running | grep -qx stopping",
+               NULL);
 }

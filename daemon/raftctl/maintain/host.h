@@ -15,6 +15,14 @@ int host_run(char *const *argv);
 /* False: the script has failed or taken too long, and `why` says so, as part of a sentence. A
  * signal that interruption.h catches ends it. */
 bool host_passes(const char *script, uint64_t limit_ms, struct buf *why);
-bool host_shuts_down(void); /* or is about to */
+/* The same for all standing checks of this host, which get the one argument. */
+bool host_passes_checks(const char *argument, uint64_t limit_ms, struct buf *why);
+bool host_has_checks(void);
+const char *host_checks_directory(void);
+
+bool host_is_busy(struct buf *why); /* with work that a reboot would interrupt */
+bool host_shuts_down(void);         /* or is about to */
+/* Since the boot of the kernel. 0 if systemd does not count them, as before its version 256. */
+uint64_t host_soft_reboots(void);
 
 #endif

@@ -1,5 +1,5 @@
 /* `maintain`: carries out the acts that core/health/maintenance.c decides on. */
-#include "raftctl/commands.h"
+#include "raftctl/maintain/commands.h"
 
 #include <ctype.h>
 #include <poll.h>
@@ -13,6 +13,7 @@
 #include "client/client.h"
 #include "client/interruption.h"
 #include "client/output.h"
+#include "raftctl/cluster/changes.h"
 #include "raftctl/maintain/host.h"
 #include "raftctl/maintain/maintain_look.h"
 #include "raftctl/maintain/record.h"
@@ -30,6 +31,9 @@ struct run {
     json_t *record;
     bool has_stored;  /* the record */
     bool has_drained; /* in this attempt */
+    bool is_back;     /* so it has tried to return the permit */
+    bool has_clients; /* the wait for them has ended */
+    uint32_t passed;  /* the obstacles of which it has warned */
     mono_ms late_at, began_at, remind_at;
     uint32_t back_off_ms;
     struct buf reason, told; /* of the last wait; the same without its numbers */
@@ -120,6 +124,7 @@ static bool take(struct run *r)
 
     if (!r->m.is_resumed && !r->has_stored) {
         (void)json_object_clear(r->look.lines);
+        (void)json_object_del(r->record, "clients");
     }
     look_add_lines(&r->look);
     if (!store(r, r->e)) {
@@ -135,12 +140,26 @@ static bool take(struct run *r)
     return has_worked(r, code, &e);
 }
 
+/* After earlier work, the clients that it has ended are still missing. */
+static int count_clients(struct run *r, struct ctl_error *e)
+{
+    if (r->m.is_resumed && json_object_get(r->record, "clients")) {
+        return 0;
+    }
+    if (leased_count(&r->look.clients, &r->look.drain, look_finds_exec(&r->look), e)) {
+        return e->code;
+    }
+    (void)json_object_set_new(r->record, "clients", leased_encode(&r->look.clients));
+    return 0;
+}
+
 static bool confirm(struct run *r)
 {
     struct ctl_error e;
 
     r->look.doubt_ends = 0;
-    return has_worked(r, permit_write(r->ctl, &r->look.view, &r->look.trial, &e), &e);
+    return has_worked(r, count_clients(r, &e), &e) &&
+           has_worked(r, permit_write(r->ctl, &r->look.view, &r->look.trial, &e), &e);
 }
 
 /* A member with a bad disk needs a maintenance, too. The flag is in force without its file. */
@@ -175,11 +194,14 @@ static bool undrain(struct run *r)
 static bool hand_over(struct run *r)
 {
     const struct admin_request req = {.command = "step-down"};
-    const bool is_done = drain_order(&r->look.drain, req, &(struct ctl_error){0}) == 0;
+    json_t *answer = drain_ask(&r->look.drain, req, &(struct ctl_error){0});
+    const bool is_done = answer != NULL;
 
     if (is_done) {
         ctl_note(r->ctl, "this member no longer leads");
     }
+    advise_of_warnings(r->ctl, r->inv, answer);
+    json_decref(answer);
     return is_done;
 }
 
@@ -187,6 +209,7 @@ static bool give_back(struct run *r)
 {
     struct ctl_error e;
 
+    r->is_back = r->m.phase == MAINTENANCE_RETURNING;
     return has_worked(r, permit_delete(r->ctl, &r->look.view, &e), &e);
 }
 
@@ -197,7 +220,7 @@ static bool back_off(struct run *r)
     r->look.trial = 0;
     if (r->has_drained) {
         r->back_off_ms = min_u32(max_u32(2 * r->back_off_ms, SLOW_MS), BACK_OFF_MAX_MS);
-        ctl_note(r->ctl, "this member cannot go after all, and is as it was before%s%s",
+        ctl_note(r->ctl, "this member cannot go after all, so it has returned the permit%s%s",
                  r->reason.size ? ": " : "", buf_str(&r->reason));
         pause_for(r, r->back_off_ms);
     }
@@ -205,22 +228,31 @@ static bool back_off(struct run *r)
     return true;
 }
 
+static void warn_without_check(const struct run *r)
+{
+    const char *directory = leased_of_application(&r->look.clients);
+
+    if (directory && !r->m.has_check && !host_has_checks()) {
+        ctl_warn("maintain",
+                 "an application has keys with a lease under '%s'. If it runs on this host, no "
+                 "check says whether its data is in sync: put one into %s",
+                 directory, host_checks_directory());
+    }
+}
+
 static void begin_work(struct run *r)
 {
-    const char *name;
-    json_t *row;
-
     if (r->began_at) {
         return;
     }
     r->began_at = mono_now_ms();
     r->late_at = UINT64_MAX;
-    json_object_foreach(r->look.drain.rows, name, row)
-    {
-        if (json_object_get(row, "had_standby")) {
-            ctl_note(r->ctl, "%s: %s", name, answer_or_dash(row, "message"));
+    DRAIN_FOREACH (row, &r->look.drain) {
+        if (row->departure.was_held && !drain_meanings[row->state].status) {
+            ctl_note(r->ctl, "%s: %s", row->label, row->message);
         }
     }
+    warn_without_check(r);
     look_warn_of_pauses(&r->look);
     store_or_warn(r);
     client_close(&r->ctl->client); /* the work may restart raftd */
@@ -237,6 +269,7 @@ static bool run_program(struct run *r, char *const *argv)
     ctl_note(r->ctl, "running%s", buf_str(&words));
     buf_done(&words);
     r->status = host_run(argv);
+    r->facts.was_killed = r->status > 128;
     r->facts.shuts_down = host_shuts_down();
     return r->status == 0;
 }
@@ -280,6 +313,10 @@ static int fail(struct run *r, int status)
 
 static const char *way_out(const struct run *r)
 {
+    if (r->facts.is_down) {
+        return "raftd does not answer, and no other member can go. First start raftd: journalctl "
+               "-u raftd says why it does not run. Then raftctl undrain ends the maintenance";
+    }
     return r->m.is_by_hand ? "No other member can go until you run raftctl undrain here"
                            : "No other member can go until you repeat this command, or run raftctl "
                              "undrain here";
@@ -287,9 +324,8 @@ static const char *way_out(const struct run *r)
 
 static int refuse(struct run *r)
 {
-    return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM,
-                    "with fewer than three voters, the cluster has no quorum while this one is "
-                    "down, and the services under locks stop. If you accept that, use --force");
+    return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use --force",
+                    buf_str(&r->reason));
 }
 
 static int give_up(struct run *r)
@@ -326,14 +362,11 @@ static int abandon(struct run *r)
 static int fail_lost(struct run *r)
 {
     struct buf names = BUF_INIT;
-    const char *name;
-    json_t *row;
 
     store_or_warn(r);
-    json_object_foreach(r->look.drain.rows, name, row)
-    {
-        if (answer_is(row, "state", "lost")) {
-            buf_printf(&names, "%s%s", names.size ? ", " : "", name);
+    DRAIN_FOREACH (row, &r->look.drain) {
+        if (drain_meanings[row->state].outlook == MAINTENANCE_LOST) {
+            buf_printf(&names, "%s%s", names.size ? ", " : "", row->label);
         }
     }
     (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED,
@@ -348,8 +381,11 @@ static int fail_lost(struct run *r)
 static int fail_command(struct run *r)
 {
     store_or_warn(r);
+    r->facts.is_down =
+        !r->facts.shuts_down && drain_status(&r->look.drain, &r->look.view.cluster, &r->look.error);
     (void)ctl_fail(r->e, -RD_ECONFLICT,
-                   "the command has failed with status %d, so this member stays drained. %s",
+                   "%s has failed with status %d, so this member stays drained. %s",
+                   r->m.has_command && !r->m.has_run ? "the command" : "systemctl reboot",
                    r->status, way_out(r));
     return fail(r, r->status);
 }
@@ -383,10 +419,15 @@ static int finish(struct run *r)
     struct buf text = BUF_INIT;
 
     forget(r);
+    if (r->m.lacks_reboot) {
+        (void)ctl_fail(r->e, -RD_ECONFLICT,
+                       "systemctl reboot has failed with status %d, so the maintenance has ended "
+                       "without a reboot",
+                       r->status);
+        return fail(r, r->status);
+    }
     buf_printf(&text, "%s after %s%s",
-               r->facts.is_in_lines && (r->m.has_passed_check || !r->m.has_check)
-                   ? "this member is back"
-                   : "another command has ended the maintenance",
+               r->is_back ? "this member is back" : "another command has ended the maintenance",
                human_duration_text(mono_now_ms() - r->began_at).text,
                r->m.was_drained && r->facts.is_drained ? ". It stays drained, as it was before"
                                                        : "");
@@ -398,18 +439,21 @@ static int finish(struct run *r)
 /* ---- The loop ---- */
 
 static const struct act {
-    look_reason_fn *reason;
+    look_reason_fn *reason; /* of a wait without an obstacle */
     uint32_t pause_ms;
     bool (*change)(struct run *r);
     int (*end)(struct run *r);
 } acts[MAINTENANCE_ACTS] = {
     [MAINTENANCE_AWAIT_RAFTD] = {.reason = look_put_raftd, .pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_PERMIT] = {.reason = look_put_permit, .pause_ms = LOOK_MS},
+    [MAINTENANCE_AWAIT_PERMIT] = {.pause_ms = LOOK_MS},
     [MAINTENANCE_AWAIT_QUORUM] = {.reason = look_put_quorum, .pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_UNDRAIN] = {.reason = look_put_drained, .pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_STANDBY] = {.reason = look_put_blocked, .pause_ms = SLOW_MS},
+    [MAINTENANCE_AWAIT_UNDRAIN] = {.pause_ms = LOOK_MS},
+    [MAINTENANCE_AWAIT_STANDBY] = {.pause_ms = SLOW_MS},
+    [MAINTENANCE_AWAIT_JOB] = {.pause_ms = SLOW_MS},
+    [MAINTENANCE_AWAIT_HOST] = {.reason = look_put_check, .pause_ms = SLOW_MS},
     [MAINTENANCE_AWAIT_MOVES] = {.pause_ms = DRAIN_LOOK_MS},
     [MAINTENANCE_AWAIT_LINES] = {.reason = look_put_lines, .pause_ms = LOOK_MS},
+    [MAINTENANCE_AWAIT_CLIENTS] = {.reason = look_put_clients, .pause_ms = SLOW_MS},
     [MAINTENANCE_TAKE] = {.change = take},
     [MAINTENANCE_DRAIN] = {.change = drain},
     [MAINTENANCE_HAND_OVER] = {.change = hand_over},
@@ -430,13 +474,91 @@ static const struct act {
     [MAINTENANCE_FINISH] = {.end = finish},
 };
 
-static void note_reason(struct run *r, enum maintenance_act act)
+static void look_for_clients(struct run *r)
 {
-    if (acts[act].reason) {
-        r->reason.size = 0;
-        acts[act].reason(&r->look, &r->reason);
+    struct leased *clients = &r->look.clients;
+    struct buf text = BUF_INIT;
+
+    if (!clients->began) {
+        leased_decode(clients, json_object_get(r->record, "clients"));
     }
-    if (act == MAINTENANCE_AWAIT_RAFTD && r->m.phase == MAINTENANCE_WAITING) {
+    r->facts.is_current =
+        leased_look(clients, &r->look.drain, look_finds_exec(&r->look), &r->look.error) == 0;
+    r->facts.lacks_clients = clients->worst && clients->worst->verdict > ABSENCE_OVERDUE;
+    r->has_clients = r->facts.is_current && !r->facts.lacks_clients;
+    if (r->has_clients && clients->worst) {
+        leased_put_worst(clients, &text);
+        ctl_warn("maintain", "%s. That may have been a job, so this command waits no longer",
+                 buf_str(&text));
+    }
+    buf_done(&text);
+}
+
+static void warn_of_passed(struct run *r)
+{
+    const uint32_t set = maintenance_obstacles(&r->m, &r->facts) & ~r->passed;
+    struct buf text = BUF_INIT;
+
+    for (enum obstacle o = OBSTACLE_NONE; o < OBSTACLES; o++) {
+        if (obstacle_is_in(set, o)) {
+            text.size = 0;
+            look_put_obstacle(&r->look, o, &text);
+            ctl_warn("maintain", "going on because of --force: %s", buf_str(&text));
+        }
+    }
+    r->passed |= set;
+    buf_done(&text);
+}
+
+static void look_closely(struct run *r)
+{
+    const bool returns = r->m.phase == MAINTENANCE_RETURNING;
+
+    if (returns && !r->has_clients) {
+        look_for_clients(r);
+    }
+    if (!returns || r->has_clients) {
+        look_at_host(&r->look, &r->m, &r->facts);
+    }
+    if (!returns && r->m.force) {
+        warn_of_passed(r);
+    }
+}
+
+static void look_at_command(struct run *r)
+{
+    if (is_for_good(r->look.error.code) && !r->e->code) {
+        *r->e = r->look.error;
+    }
+    r->facts.is_late = mono_now_ms() >= r->late_at;
+    r->facts.must_end = r->e->code || interruption_signal();
+}
+
+static void collect_facts(struct run *r)
+{
+    if (r->m.phase != MAINTENANCE_WORKING) {
+        look_at_cluster(&r->look, r->m.phase, &r->facts);
+    }
+    look_at_command(r);
+    if (maintenance_needs_close_look(r->m, &r->facts)) {
+        look_closely(r);
+        look_at_command(r);
+    }
+}
+
+/* A retreat keeps the reason for which it has begun. */
+static void note_obstacle(struct run *r)
+{
+    if (r->m.phase != MAINTENANCE_RETREATING) {
+        r->reason.size = 0;
+    }
+    if (r->m.phase > MAINTENANCE_EMPTYING) {
+        return;
+    }
+    const enum obstacle first =
+        obstacle_first(maintenance_obstacles(&r->m, &r->facts), PLANNED_MAINTAIN, r->m.force);
+    look_put_obstacle(&r->look, first, &r->reason);
+    if (first == OBSTACLE_OUT_OF_TOUCH && r->m.phase == MAINTENANCE_WAITING && !r->facts.is_down) {
         buf_put_str(&r->reason, ". If that lasts, it can get no permit: use raftctl drain --force");
     }
 }
@@ -447,24 +569,17 @@ static int carry_out(struct run *r)
     for (;;) {
         const enum maintenance_act before = r->m.last;
 
-        if (r->m.phase != MAINTENANCE_WORKING) {
-            look_at_cluster(&r->look, r->m.phase, &r->facts);
-            if (is_for_good(r->look.error.code) && !r->e->code) {
-                *r->e = r->look.error;
-            }
-        }
-        r->facts.is_late = mono_now_ms() >= r->late_at;
-        r->facts.must_end = r->e->code || interruption_signal();
-        if (r->m.phase <= MAINTENANCE_EMPTYING) {
-            r->reason.size = 0;
-            note_reason(r, maintenance_obstacle(&r->m, &r->facts));
-        }
+        collect_facts(r);
+        note_obstacle(r);
         const struct act *act = &acts[maintenance_next(&r->m, &r->facts)];
         if (act->end) {
             return act->end(r);
         }
-        note_reason(r, r->m.last);
-        if (act->reason && r->m.last == before) {
+        if (act->reason && (!r->reason.size || r->m.phase == MAINTENANCE_RETREATING)) {
+            r->reason.size = 0;
+            act->reason(&r->look, &r->reason);
+        }
+        if (act->pause_ms && r->reason.size && r->m.last == before) {
             tell_reason(r);
         }
         r->facts.succeeded = !act->change || act->change(r);
@@ -535,6 +650,7 @@ static int begin(struct run *r)
         (void)json_object_set_new(r->record, "check",
                                   inv->set[OPT_CHECK] ? json_string(inv->text[OPT_CHECK])
                                                       : json_null());
+        (void)json_object_set_new(r->record, "soft_reboots", ctl_number(host_soft_reboots()));
         interruption_catch(true);
     }
     if (!json_is_object(json_object_get(r->record, "lines"))) {
@@ -545,10 +661,37 @@ static int begin(struct run *r)
     return carry_out(r);
 }
 
+/* A soft reboot keeps the boot id. A record of 0.5.0 does not count such reboots. */
+static bool has_booted_since(const json_t *record)
+{
+    return !record_is_of_this_boot(record) ||
+           host_soft_reboots() > answer_number(record, "soft_reboots", UINT64_MAX);
+}
+
 static bool is_due_at_boot(struct run *r)
 {
     r->began_at = mono_now_ms();
-    return r->record && maintenance_after_boot(&r->m, !record_is_of_this_boot(r->record));
+    return r->record && maintenance_after_boot(&r->m, has_booted_since(r->record));
+}
+
+static bool has_ended(struct run *r)
+{
+    look_at_cluster(&r->look, r->m.phase, &r->facts);
+    return maintenance_has_ended(&r->facts);
+}
+
+/* A replaced member leaves such a record. A running command writes its record before the permit, so
+ * only a look under the lock is sure. The first look avoids holding that lock while raftd starts. */
+static void drop_ended_record(struct run *r)
+{
+    const int lock = r->record && has_ended(r) ? record_lock(&r->look.error) : -1;
+
+    if (lock >= 0 && has_ended(r)) {
+        ctl_note(r->ctl, "deleting the record of an earlier maintenance: this member has no "
+                         "permit, and is not drained");
+        forget(r);
+    }
+    fd_close(lock);
 }
 
 /* Each start of raftd runs --clean-up, also one by the command of a maintenance that has the lock. */
@@ -556,8 +699,12 @@ static int lock_and_begin(struct run *r)
 {
     const bool is_boot = r->inv->set[OPT_CLEAN_UP];
 
-    if (is_boot && (load(r) || !is_due_at_boot(r))) {
+    if (is_boot && load(r)) {
         return r->e->code;
+    }
+    if (is_boot && !is_due_at_boot(r)) {
+        drop_ended_record(r);
+        return 0;
     }
     const int lock = record_lock(r->e);
     int code = lock < 0 ? lock : record_check_idle(r->e);
@@ -575,7 +722,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
                     .m = {.force = inv->set[OPT_FORCE],
                           .has_command = inv->rest[0] != NULL,
                           .reboots = inv->set[OPT_REBOOT]},
-                    .look.drain = drain_begin(ctl, inv),
+                    .look.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_MAINTAIN},
                     .late_at = inv->set[OPT_WAIT_TIMEOUT]
                                    ? ctl_deadline(inv->number[OPT_WAIT_TIMEOUT])
                                    : UINT64_MAX,
@@ -585,12 +732,14 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
     int code = check_usage(inv, e);
     code = code ? code : check_program(inv->rest[0], e);
     code = code ? code : check_program(r.m.reboots ? "systemctl" : NULL, e);
-    code = code ? code : inv->set[OPT_RELEASE] ? permit_release(ctl, inv, e) : lock_and_begin(&r);
+    code = code                    ? code
+           : inv->set[OPT_DRY_RUN] ? preview_run(ctl, inv, e)
+           : inv->set[OPT_RELEASE] ? permit_release(ctl, inv, e)
+                                   : lock_and_begin(&r);
     if (code < 0 && !e->status) {
         e->status = SUPERVISOR_FAILED;
     }
-    drain_done(&r.look.drain);
-    permit_view_done(&r.look.view);
+    look_done(&r.look);
     json_decref(r.record);
     buf_done(&r.reason);
     buf_done(&r.told);

@@ -1,37 +1,36 @@
 #include "raftctl/maintain/maintain_look.h"
 
-#include <string.h>
-
+#include "base/minmax.h"
 #include "client/answer.h"
 #include "client/output.h"
 #include "raftctl/cluster/quorum.h"
 #include "raftctl/cluster/verdict.h"
+#include "raftctl/maintain/host.h"
 
-static const json_t *row_of(const struct look *l, uint64_t member)
+void look_done(struct look *l)
 {
-    ANSWER_FOREACH (m, json_object_get(l->view.status, "members")) {
-        if (answer_number(m, "id", 0) == member) {
-            return m;
-        }
-    }
-    return NULL;
+    drain_done(&l->drain);
+    permit_view_done(&l->view);
+    leased_done(&l->clients);
+    buf_done(&l->busy);
+    buf_done(&l->check);
 }
 
 /* ---- The quorum ---- */
 
 static enum maintenance_quorum judge_quorum(const struct look *l)
 {
-    const json_t *status = l->view.status, *health = json_object_get(status, "health");
+    const struct cluster_view *v = &l->view.cluster;
 
-    if (answer_is(status, "role", "learner")) {
+    if (v->is_learner) {
         return MAINTENANCE_SPARE;
     }
-    if (!quorum_after_stop(status, l->drain.member).writes) {
+    if (!quorum_in(v, (struct quorum_case){.stopped = v->self}).writes) {
         return MAINTENANCE_NEEDED;
     }
-    const bool is_sure = answer_number(health, "told_by", 0) && !answer_says(health, "unsettled") &&
-                         quorum_has_stored(status, l->drain.member, l->trial);
-    return is_sure ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
+    const bool has_stored =
+        quorum_in(v, (struct quorum_case){.stopped = v->self, .index = l->trial}).writes;
+    return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
 }
 
 static enum maintenance_quorum look_at_quorum(struct look *l)
@@ -46,69 +45,42 @@ static enum maintenance_quorum look_at_quorum(struct look *l)
     return mono_now_ms() < l->doubt_ends ? quorum : MAINTENANCE_NEEDED;
 }
 
-void look_put_quorum(const struct look *l, struct buf *out)
-{
-    if (l->doubt_ends) {
-        buf_put_str(out, "it is not known yet whether the other voters can write without this one");
-    } else {
-        buf_put_str(out, "the quorum needs this member (");
-        (void)verdict_of(l->view.status, out);
-        buf_put_u8(out, ')');
-    }
-}
-
 /* ---- The lines ---- */
 
-static const char *const lists[] = {"locks", "free_locks"};
-enum { LISTS = sizeof lists / sizeof *lists };
+enum standing { OUTSIDE, LISTED, STANDBY, PASSES_CHECK }; /* the numbers are in the record */
 
-static const json_t *outsider_of(const json_t *lock, uint64_t member)
+static enum standing standing_in(const struct listed_lock *lock, uint32_t member)
 {
-    ANSWER_FOREACH (host, json_object_get(lock, "unready")) {
-        if (answer_number(host, "member", 0) == member && !answer_number(host, "place", 0)) {
-            return host;
-        }
+    if (lock->holder == member) {
+        return PASSES_CHECK;
     }
-    return NULL;
+    if (!listed_standbys_on(lock, member)) {
+        return listed_waiting_on(lock, member) ? LISTED : OUTSIDE;
+    }
+    return listed_unready_on(lock, member) ? STANDBY : PASSES_CHECK;
 }
 
-static bool is_listed_in(const struct look *l, const json_t *lock)
-{
-    return answer_number(lock, "member", 0) == l->drain.member || drain_waits_in(&l->drain, lock);
-}
-
-/* Other contestants, such as jobs, are not expected to return. */
+/* Some checks can pass only on the holder. So a holder only has to return as a standby. Other
+ * contestants than services, such as jobs, are not expected to return. */
 void look_add_lines(struct look *l)
 {
-    ANSWER_FOREACH (lock, json_object_get(l->drain.list, "locks")) {
-        struct buf name = BUF_INIT;
+    for (uint32_t i = 0; i < l->drain.list.count; i++) {
+        const struct listed_lock *lock = &l->drain.list.locks[i];
+        const enum standing now = standing_in(lock, l->drain.member);
+        const enum standing wanted = lock->holder == l->drain.member ? STANDBY
+                                     : now == PASSES_CHECK           ? now
+                                                                     : LISTED;
 
-        if (answer_says(lock, "service") && is_listed_in(l, lock) &&
-            answer_escaped(lock, "name", &name)) {
-            (void)json_object_set_new(l->lines, buf_str(&name), json_true());
+        if (lock->is_service && now != OUTSIDE) {
+            (void)json_object_set_new(
+                l->lines, lock->label,
+                ctl_number(max_u64(wanted, answer_number(l->lines, lock->label, 0))));
         }
-        buf_done(&name);
     }
 }
 
-static const json_t *find_lock(const struct look *l, const char *wanted)
-{
-    const json_t *found = NULL;
-    struct buf name = BUF_INIT;
-
-    for (size_t i = 0; i < LISTS; i++) {
-        ANSWER_FOREACH (lock, found ? NULL : json_object_get(l->drain.list, lists[i])) {
-            name.size = 0;
-            if (answer_escaped(lock, "name", &name) && strcmp(buf_str(&name), wanted) == 0) {
-                found = lock;
-            }
-        }
-    }
-    buf_done(&name);
-    return found;
-}
-
-/* The list names only the first members of a long line, and none that a pause keeps out. NULL: it is in all of them. */
+/* The list names only the first members of a long line, and none that a pause keeps out. A record
+ * of 0.5.0 has no standings. NULL: the member is back in all of them. */
 static const char *missing_line(const struct look *l)
 {
     const char *name;
@@ -116,12 +88,12 @@ static const char *missing_line(const struct look *l)
 
     json_object_foreach(l->lines, name, value)
     {
-        const json_t *lock = find_lock(l, name);
-        const bool is_cut = json_object_get(lock, "paused") ||
-                            answer_number(lock, "waiting", 0) >
-                                json_array_size(json_object_get(lock, "waiting_members"));
+        const struct listed_lock *lock = locks_view_find(&l->drain.list, name);
+        const bool may_be_hidden =
+            (lock->is_paused || lock->is_cut) && !listed_unready_on(lock, l->drain.member);
 
-        if (!is_listed_in(l, lock) && (!is_cut || outsider_of(lock, l->drain.member))) {
+        if (standing_in(lock, l->drain.member) < answer_number(l->lines, name, LISTED) &&
+            !may_be_hidden) {
             return name;
         }
     }
@@ -133,102 +105,43 @@ bool look_is_in_lines(const struct look *l)
     return !missing_line(l);
 }
 
-void look_put_missing_line(const struct look *l, struct buf *out)
+static const struct listed_host *unready_in(const struct look *l, const char *name)
 {
-    const char *name = missing_line(l);
-    const json_t *host = outsider_of(find_lock(l, name), l->drain.member);
-
-    buf_printf(out, "this member is not back in the queue of %s", name);
-    if (!host) {
-        buf_put_str(out, ": no contestant runs here");
-    } else if (answer_text(host, "why")) {
-        terminal_printf(out, ": %s", answer_text(host, "why"));
-    }
-}
-
-void look_put_lines(const struct look *l, struct buf *out)
-{
-    look_put_missing_line(l, out);
-    if (!outsider_of(find_lock(l, missing_line(l)), l->drain.member)) {
-        buf_put_str(out, ". If that is intended, run raftctl undrain");
-    }
+    return listed_unready_on(locks_view_find(&l->drain.list, name), l->drain.member);
 }
 
 void look_warn_of_pauses(const struct look *l)
 {
-    for (size_t i = 0; i < LISTS; i++) {
-        ANSWER_FOREACH (lock, json_object_get(l->drain.list, lists[i])) {
-            const uint64_t member = answer_number(json_object_get(lock, "paused"), "member", 0);
-            struct buf name = BUF_INIT;
+    for (uint32_t i = 0; i < l->drain.list.count; i++) {
+        const struct listed_lock *lock = &l->drain.list.locks[i];
 
-            if (member && member == l->drain.member && answer_escaped(lock, "name", &name)) {
-                ctl_warn("maintain",
-                         "%s is paused on this member, so no other host takes it. After the "
-                         "maintenance, its units stay down until you start them or run raftctl "
-                         "resume %s",
-                         buf_str(&name), buf_str(&name));
-            }
-            buf_done(&name);
+        if (lock->paused_on && lock->paused_on == l->drain.member) {
+            ctl_warn("maintain",
+                     "%s is paused on this member, so no other host takes it. After the "
+                     "maintenance, its units stay down until you start them or run raftctl "
+                     "resume %s",
+                     lock->label, lock->label);
         }
     }
 }
 
-/* 0: there is none. */
-static uint64_t other_drained(const struct look *l)
+uint32_t look_finds_drained(const struct look *l)
 {
-    for (size_t i = 0; i < LISTS; i++) {
-        ANSWER_FOREACH (lock, json_object_get(l->drain.list, lists[i])) {
-            ANSWER_FOREACH (host, json_object_get(lock, "unready")) {
-                const uint64_t member = answer_number(host, "member", 0);
+    for (uint32_t i = 0; i < l->drain.list.count; i++) {
+        const struct listed_lock *lock = &l->drain.list.locks[i];
 
-                if (answer_is(host, "state", "drained") && member != l->drain.member &&
-                    row_of(l, member)) {
-                    return member;
-                }
+        for (const struct listed_host *h = lock->unready; h < lock->unready + lock->unready_count;
+             h++) {
+            if (h->fault == LISTED_DRAINED && h->member != l->drain.member &&
+                cluster_view_find(&l->view.cluster, h->member)) {
+                return h->member;
             }
         }
     }
     return 0;
 }
 
-void look_put_drained(const struct look *l, struct buf *out)
-{
-    const uint64_t member = other_drained(l);
-
-    permit_put_member(row_of(l, member), out);
-    buf_put_str(out, member == l->last_holder ? " was in maintenance, and is still drained"
-                                              : " is drained, so work may be under way there");
-}
-
-void look_put_blocked(const struct look *l, struct buf *out)
-{
-    const char *name, *separator = "";
-    json_t *row;
-
-    json_object_foreach(l->drain.rows, name, row)
-    {
-        if (answer_is(row, "state", "held") || answer_is(row, "state", "waiting")) {
-            buf_printf(out, "%s%s: %s", separator, name, answer_or_dash(row, "message"));
-            separator = "; ";
-        }
-    }
-}
-
 /* ---- All facts ---- */
-
-void look_put_raftd(const struct look *l, struct buf *out)
-{
-    if (l->error.code) {
-        buf_printf(out, "this member is not in touch with the cluster: %s", l->error.message);
-    } else {
-        buf_put_str(out, "this member has not caught up, or cannot write");
-    }
-}
-
-void look_put_permit(const struct look *l, struct buf *out)
-{
-    permit_put_holder(&l->view, out);
-}
 
 /* An earlier command may have moved the lock, or its holder may have failed since the drain. */
 static bool finds_lost_lines(struct look *l)
@@ -239,11 +152,12 @@ static bool finds_lost_lines(struct look *l)
 
     json_object_foreach(l->lines, name, value)
     {
-        const json_t *lock = find_lock(l, name);
+        const struct listed_host *host = unready_in(l, name);
 
-        if (!answer_number(lock, "fence", 0) && !l->drain.inv->set[OPT_FORCE] &&
-            answer_is(outsider_of(lock, l->drain.member), "state", "drained")) {
-            (void)json_object_set_new(l->drain.seen, name, json_pack("{s:b}", "had_standby", true));
+        if (!locks_view_find(&l->drain.list, name)->fence && !l->drain.inv->set[OPT_FORCE] &&
+            host && host->fault == LISTED_DRAINED) {
+            drain_row_of(&l->drain, name)->departure =
+                (struct departure){.was_held = true, .had_standby = true};
             is_found = true;
         }
     }
@@ -253,11 +167,14 @@ static bool finds_lost_lines(struct look *l)
 /* A look before the permit forgets the earlier ones, because it has moved nothing. */
 static int look_at_locks(struct look *l, enum maintenance_phase phase)
 {
+    if (phase != MAINTENANCE_EMPTYING) {
+        l->drain.obstacles = 0;
+    }
     if (phase == MAINTENANCE_RETURNING) {
         return drain_list(&l->drain, &l->error);
     }
     if (phase == MAINTENANCE_WAITING) {
-        (void)json_object_clear(l->drain.seen);
+        drain_forget(&l->drain);
         return l->view.whose == MAINTENANCE_TAKEN ? 0 : drain_look(&l->drain, &l->error);
     }
     if (phase != MAINTENANCE_EMPTYING) {
@@ -270,15 +187,16 @@ static int look_at_locks(struct look *l, enum maintenance_phase phase)
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f)
 {
     int code = permit_read(l->drain.ctl, false, &l->view, &l->error);
-    const json_t *status = l->view.status, *node = json_object_get(status, "node");
+    const struct cluster_view *v = &l->view.cluster;
+    const struct member_view *self = cluster_view_find(v, v->self);
 
     l->last_holder = l->view.whose == MAINTENANCE_TAKEN ? l->view.permit.member : l->last_holder;
-    f->is_down = !status;
-    l->drain.member = answer_number(node, "id", 0);
-    l->drain.is_set = f->is_drained = answer_says(node, "drained");
-    f->lacks_peers = answer_is(status, "role", "voter") &&
-                     answer_number(json_object_get(status, "quorum"), "voters", 0) < 3;
-    if (status && !json_object_get(node, "drained")) {
+    f->is_down = !v->status;
+    l->drain.member = v->self;
+    l->drain.is_set = f->is_drained = v->is_drained;
+    f->lacks_peers = v->is_voter && v->voters < 3;
+    f->lacks_clients = false;
+    if (v->status && !v->can_drain) {
         code = ctl_fail(&l->error, -RD_EINVALID,
                         "this raftd is older than 0.4.0, so it cannot be drained. upgrading.md has "
                         "the steps for it");
@@ -286,12 +204,152 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
     l->error.code = code ? code : look_at_locks(l, phase);
     f->is_current = l->error.code == 0;
     if (f->is_current) {
-        f->can_write = quorum_can_write(row_of(l, l->drain.member));
-        f->leads = answer_number(json_object_get(status, "leader"), "id", 0) == l->drain.member;
-        f->other_is_drained = other_drained(l) != 0;
+        f->can_write = !self || self->can_write;
+        f->leads = v->leader == v->self;
+        f->other_is_drained = look_finds_drained(l) != 0;
         f->is_in_lines = phase == MAINTENANCE_RETURNING && look_is_in_lines(l);
         f->permit = l->view.whose;
         f->quorum = look_at_quorum(l);
         f->locks = l->drain.outlook;
+        f->obstacles = l->drain.obstacles;
+    }
+}
+
+/* The command may have stopped an application for the reboot, so no check runs between the two. */
+void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f)
+{
+    const bool returns = m->phase == MAINTENANCE_RETURNING;
+
+    l->busy.size = l->check.size = 0;
+    if (m->reboots && !returns) {
+        f->obstacles |= obstacle_if(host_is_busy(&l->busy), OBSTACLE_BUSY);
+    }
+    if (returns || !m->has_run) {
+        const bool passes =
+            host_passes_checks(returns ? "after" : "before", l->drain.ctl->timeout_ms, &l->check);
+
+        f->obstacles |= obstacle_if(!passes, OBSTACLE_CHECK);
+    }
+}
+
+bool look_finds_exec(const struct look *l)
+{
+    const struct member_view *self = cluster_view_find(&l->view.cluster, l->drain.member);
+
+    return self && self->has_exec;
+}
+
+/* ---- Words ---- */
+
+static void put_few_voters(const struct look *l, struct buf *out)
+{
+    (void)l;
+    buf_put_str(out, "with fewer than three voters, the cluster has no quorum while this one is "
+                     "down, and the services under locks stop");
+}
+
+void look_put_raftd(const struct look *l, struct buf *out)
+{
+    if (l->error.code) {
+        buf_printf(out, "this member is not in touch with the cluster: %s", l->error.message);
+    } else {
+        buf_put_str(out, "this member has not caught up, or cannot write");
+    }
+}
+
+static void put_permit(const struct look *l, struct buf *out)
+{
+    permit_put_holder(&l->view, out);
+}
+
+static void put_absent(const struct look *l, struct buf *out)
+{
+    cluster_view_put_member(&l->view.cluster, l->view.cluster.in_maintenance, out);
+    buf_put_str(out,
+                " is in maintenance, and the remaining voters would have no quorum without it");
+}
+
+void look_put_quorum(const struct look *l, struct buf *out)
+{
+    if (l->doubt_ends) {
+        buf_put_str(out, "it is not known yet whether the other voters can write without this one");
+    } else {
+        buf_printf(out, "the quorum needs %s member (",
+                   l->drain.member == l->view.cluster.self ? "this" : "that");
+        (void)verdict_of(l->view.cluster.status, out);
+        buf_put_u8(out, ')');
+    }
+}
+
+static void put_drained(const struct look *l, struct buf *out)
+{
+    const uint32_t member = look_finds_drained(l);
+
+    cluster_view_put_member(&l->view.cluster, member, out);
+    buf_put_str(out, member == l->last_holder ? " was in maintenance, and is still drained"
+                                              : " is drained, so work may be under way there");
+}
+
+static void put_busy(const struct look *l, struct buf *out)
+{
+    buf_put(out, l->busy.data, l->busy.size);
+}
+
+void look_put_check(const struct look *l, struct buf *out)
+{
+    buf_put(out, l->check.data, l->check.size);
+}
+
+void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out)
+{
+    static look_reason_fn *const reasons[OBSTACLES] = {[OBSTACLE_FEW_VOTERS] = put_few_voters,
+                                                       [OBSTACLE_OUT_OF_TOUCH] = look_put_raftd,
+                                                       [OBSTACLE_PERMIT] = put_permit,
+                                                       [OBSTACLE_NEEDS_ABSENT] = put_absent,
+                                                       [OBSTACLE_QUORUM] = look_put_quorum,
+                                                       [OBSTACLE_DRAINED] = put_drained,
+                                                       [OBSTACLE_BUSY] = put_busy,
+                                                       [OBSTACLE_CHECK] = look_put_check};
+    const char *separator = "";
+
+    if (reasons[obstacle]) {
+        reasons[obstacle](l, out);
+    }
+    DRAIN_FOREACH (row, &l->drain) {
+        if (obstacle && drain_meanings[row->state].obstacle == obstacle) {
+            buf_printf(out, "%s%s: %s", separator, row->label, row->message);
+            separator = "; ";
+        }
+    }
+}
+
+void look_put_missing_line(const struct look *l, struct buf *out)
+{
+    const char *name = missing_line(l);
+    const struct listed_host *host = unready_in(l, name);
+
+    buf_printf(out, "this member is not %s %s",
+               host && host->fault < LISTED_OUT ? "fit for" : "back in the queue of", name);
+    if (!host) {
+        buf_put_str(out, ": no contestant runs here");
+    } else if (host->why) {
+        terminal_printf(out, ": %s", host->why);
+    }
+}
+
+void look_put_lines(const struct look *l, struct buf *out)
+{
+    look_put_missing_line(l, out);
+    if (!unready_in(l, missing_line(l))) {
+        buf_put_str(out, ". If that is intended, run raftctl undrain");
+    }
+}
+
+void look_put_clients(const struct look *l, struct buf *out)
+{
+    leased_put_worst(&l->clients, out);
+    if (l->clients.worst->verdict == ABSENCE_AWAY) {
+        buf_printf(out, ". The wait ends after %s, or with raftctl undrain",
+                   human_duration_text(ABSENCE_LIMIT_MS).text);
     }
 }

@@ -1,31 +1,40 @@
-/* maintain_look.h - collects the facts on which `maintain` decides, and says what it waits for.
- * Threads: one. */
+/* maintain_look.h - collects the facts on which `maintain` decides, and puts the obstacles of each
+ * planned step into words. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_MAINTAIN_LOOK_H
 #define RAFTD_RAFTCTL_MAINTAIN_MAINTAIN_LOOK_H
 
-#include "raftctl/maintain/drain.h"
+#include "raftctl/maintain/leased.h"
 #include "raftctl/maintain/permit.h"
 
 struct look {
     struct drain drain;
     struct permit_view view;
-    json_t *lines;          /* borrowed: an object with the names of the lines to return to */
-    uint64_t last_holder;   /* the other member that was last seen with the permit; 0: none */
+    struct leased clients;
+    json_t *lines;          /* borrowed: the standing to return to, by the name of each line */
+    uint32_t last_holder;   /* the other member that was last seen with the permit; 0: none */
     uint64_t trial;         /* a voter counts only if it has the entry at this index; 0: none */
     mono_ms doubt_ends;     /* then the quorum counts as needing this member; 0: no doubt */
     struct ctl_error error; /* why the facts are not current */
+    struct buf busy, check; /* why the host is an obstacle */
 };
+
+void look_done(struct look *l);
 
 /* Sets the facts about the cluster. While the member is drained, this also moves its locks. */
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
+/* Adds the obstacles of the host. That runs its standing checks. */
+void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
+bool look_finds_exec(const struct look *l);
+uint32_t look_finds_drained(const struct look *l); /* another member with a contestant; 0: none */
+
 void look_add_lines(struct look *l); /* those of services in which this member is now */
 bool look_is_in_lines(const struct look *l);
 void look_warn_of_pauses(const struct look *l); /* that tie a lock to this member */
 
-/* Each appends the reason for one kind of wait, by the last look. */
+/* Each appends the reason for a wait, by the last look. */
+void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out);
 typedef void look_reason_fn(const struct look *l, struct buf *out);
-look_reason_fn look_put_raftd, look_put_permit, look_put_quorum, look_put_drained, look_put_blocked,
-    look_put_lines;
+look_reason_fn look_put_raftd, look_put_quorum, look_put_lines, look_put_clients, look_put_check;
 look_reason_fn look_put_missing_line; /* look_put_lines() without its advice */
 
 #endif

@@ -1,7 +1,7 @@
 #include "raftctl/maintain/permit.h"
 
-#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/answer.h"
@@ -42,38 +42,33 @@ int permit_read(struct ctl *ctl, bool is_stale, struct permit_view *v, struct ct
 
     permit_view_done(v);
     const int code = read_key(ctl, is_stale, v, e);
-    v->status = command_query(ctl, "status", (struct admin_request){0}, code ? &later : e);
-    if (code || !v->status) {
+    cluster_view_take(&v->cluster,
+                      command_query(ctl, "status", (struct admin_request){0}, code ? &later : e));
+    if (code || !v->cluster.status) {
         return e->code;
     }
-    ANSWER_FOREACH (m, json_object_get(v->status, "members")) {
-        if (v->revision && !answer_says(m, "invited") &&
-            permit_names(&v->permit, answer_number(m, "id", 0), answer_text(m, "store_id"))) {
-            const uint64_t self = answer_number(json_object_get(v->status, "node"), "id", 0);
-
-            v->member = m;
-            v->whose = v->permit.member == self ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;
-        }
+    const struct member_view *m = cluster_view_find(&v->cluster, v->permit.member);
+    if (m && !m->is_invited && permit_names(&v->permit, m->id, m->store)) {
+        v->whose = m->id == v->cluster.self ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;
     }
     return 0;
 }
 
 void permit_view_done(struct permit_view *v)
 {
-    json_decref(v->status);
+    cluster_view_take(&v->cluster, NULL);
     *v = (struct permit_view){0};
 }
 
 int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index, struct ctl_error *e)
 {
-    const json_t *node = json_object_get(v->status, "node");
-    struct permit p = {.member = (uint32_t)answer_number(node, "id", 0),
+    struct permit p = {.member = v->cluster.self,
                        .since_ms =
                            v->whose == MAINTENANCE_OWN ? v->permit.since_ms : mono_wall_ms()};
     struct admin_request req = {.if_revision_set = true, .if_revision = v->revision};
     struct buf value = BUF_INIT;
 
-    (void)snprintf(p.store, sizeof p.store, "%s", answer_or_dash(node, "store_id"));
+    (void)snprintf(p.store, sizeof p.store, "%s", v->cluster.store ? v->cluster.store : "-");
     permit_encode(&p, &value);
     req.value = blob_copy(value.data, value.size);
     json_t *answer = ask_about_key(ctl, "put", req, e);
@@ -94,18 +89,9 @@ int permit_delete(struct ctl *ctl, const struct permit_view *v, struct ctl_error
     return code;
 }
 
-void permit_put_member(const json_t *row, struct buf *out)
-{
-    if (answer_text(row, "name")) {
-        terminal_safe(out, answer_text(row, "name"));
-    } else {
-        buf_printf(out, "node %" PRIu64, answer_number(row, "id", 0));
-    }
-}
-
 void permit_put_holder(const struct permit_view *v, struct buf *out)
 {
-    permit_put_member(v->member, out);
+    cluster_view_put_member(&v->cluster, v->permit.member, out);
     buf_printf(out, " is in maintenance, for %s",
                human_duration_text(permit_age_ms(&v->permit, mono_wall_ms())).text);
 }
@@ -113,22 +99,18 @@ void permit_put_holder(const struct permit_view *v, struct buf *out)
 /* ---- --release ---- */
 
 /* By its id, or else by its name. */
-static const json_t *find_member(const json_t *status, const char *word)
+static const struct member_view *find_member(const struct cluster_view *v, const char *word)
 {
-    const json_t *named = NULL;
+    const bool is_number = word[strspn(word, "0123456789")] == 0;
+    const struct member_view *found =
+        is_number ? cluster_view_find(v, strtoull(word, NULL, 10)) : NULL;
 
-    ANSWER_FOREACH (m, json_object_get(status, "members")) {
-        if (strcmp(answer_digits(m, "id").text, word) == 0) {
-            return m;
-        }
-        named = answer_is(m, "name", word) ? m : named;
-    }
-    return named;
+    return found ? found : cluster_view_named(v, word);
 }
 
 static int check_release(const struct permit_view *v, const char *word, struct ctl_error *e)
 {
-    const json_t *member = find_member(v->status, word);
+    const struct member_view *member = find_member(&v->cluster, word);
     struct buf holder = BUF_INIT;
 
     if (!member) {
@@ -137,7 +119,7 @@ static int check_release(const struct permit_view *v, const char *word, struct c
                         "removed member needs no release",
                         word);
     }
-    if (!v->member || v->member == member) {
+    if (v->whose == MAINTENANCE_FREE || v->permit.member == member->id) {
         return 0;
     }
     permit_put_holder(v, &holder);
@@ -154,7 +136,9 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 
     code = code ? code : check_release(&v, word, e);
     code = code || !v.revision ? code : permit_delete(ctl, &v, e);
-    if (code == 0 && answer_says(v.member, "answers")) {
+    const struct member_view *holder =
+        v.whose == MAINTENANCE_FREE ? NULL : cluster_view_find(&v.cluster, v.permit.member);
+    if (code == 0 && holder && holder->answers) {
         ctl_warn("maintain",
                  "%s still answers, so its work may still run. If it stops while another "
                  "member is in maintenance, both are down. raftctl undrain there ends a "
@@ -162,8 +146,8 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
                  word);
     }
     if (code == 0 && ctl->json) {
-        code = ctl_print_json(json_pack("{s:b}", "released", v.member != NULL), e);
-    } else if (code == 0 && v.member) {
+        code = ctl_print_json(json_pack("{s:b}", "released", holder != NULL), e);
+    } else if (code == 0 && holder) {
         code = ctl_printf(e,
                           "%s no longer has the permit, but is not undrained. While it has a "
                           "drained contestant, other members go only with --force\n",

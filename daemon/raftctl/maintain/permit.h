@@ -4,16 +4,16 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_PERMIT_H
 #define RAFTD_RAFTCTL_MAINTAIN_PERMIT_H
 
+#include "client/cluster_view.h"
 #include "client/command.h"
 #include "core/health/maintenance.h"
 #include "core/state/permit.h"
 
-struct permit_view { /* zeros: nothing has been read */
-    json_t *status;  /* owned. It is newer than the permit, also after an error. NULL: no answer */
+struct permit_view {             /* zeros: nothing has been read */
+    struct cluster_view cluster; /* it is newer than the permit, also after an error */
     struct permit permit;
     uint64_t revision;             /* of the key; 0: it is absent */
     enum maintenance_permit whose; /* a void permit is free */
-    const json_t *member;          /* its row in `status`; NULL: it is free */
 };
 
 int permit_read(struct ctl *ctl, bool is_stale, struct permit_view *v, struct ctl_error *e);
@@ -25,7 +25,6 @@ int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index,
                  struct ctl_error *e);
 int permit_delete(struct ctl *ctl, const struct permit_view *v, struct ctl_error *e);
 
-void permit_put_member(const json_t *row, struct buf *out);           /* "web1", or "node 1" */
 void permit_put_holder(const struct permit_view *v, struct buf *out); /* with the age */
 
 /* `maintain --release`. Returns the exit status. */

@@ -1,9 +1,8 @@
-/* `remove-server` and `replace-server` first drain the member that leaves. No failure of that
- * prevents the removal: only the leader refuses one. */
-#include "raftctl/commands.h"
+/* `remove-server` and `replace-server` first drain the member that leaves. A failure of that
+ * prevents the removal only if it would leave two copies of a service. */
+#include "raftctl/maintain/removal.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 
@@ -12,110 +11,84 @@
 #include "client/call.h"
 #include "client/interruption.h"
 #include "client/output.h"
+#include "client/wait.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/quorum.h"
-#include "raftctl/maintain/drain.h"
+#include "raftctl/maintain/commands.h"
 
 enum { STOP_MS = 120000 }; /* without --timeout. systemd gives a unit 90 s to stop */
 
 struct removal {
-    struct drain drain;
-    json_t *status; /* the last answer; NULL: none */
-    json_t *told;   /* what was said last about each lock */
+    struct look *look;
+    struct drain *drain; /* these two are those of the look */
+    struct cluster_view *cluster;
+    json_t *told; /* what was said last about each lock */
     json_t *warnings;
-    bool is_early; /* this raftd cannot drain another member */
+    uint32_t passed; /* the obstacles of which it has warned */
 };
+
+static struct removal removal_of(struct look *l)
+{
+    return (struct removal){.look = l, .drain = &l->drain, .cluster = &l->view.cluster};
+}
 
 /* ---- Will the leader agree? ---- */
 
 static bool ask_status(struct removal *r)
 {
-    json_decref(r->status);
-    r->status =
-        drain_ask(&r->drain, (struct admin_request){.command = "status"}, &(struct ctl_error){0});
-    return r->status;
+    return drain_status(r->drain, r->cluster, &r->look->error) == 0;
 }
 
-/* By its id, or else by its name. NULL: there is none, or more than one. */
-static const json_t *find_member(const struct removal *r, uint64_t id, const char *name)
+static void find_member(struct removal *r, uint32_t id, const char *name)
 {
-    const json_t *found = NULL;
-    uint32_t count = 0;
-
-    ANSWER_FOREACH (m, json_object_get(r->status, "members")) {
-        if (id ? answer_number(m, "id", 0) == id : answer_is(m, "name", name)) {
-            found = m;
-            count++;
-        }
-    }
-    return count == 1 ? found : NULL;
+    (void)ask_status(r);
+    const struct member_view *m =
+        id ? cluster_view_find(r->cluster, id) : cluster_view_named(r->cluster, name);
+    r->drain->member = m ? m->id : 0;
 }
 
-struct tally {
-    uint64_t voters, able, sound, stored;
-    uint64_t last; /* the highest index that one of them has */
-};
-
-static struct tally tally_of(const struct removal *r, uint64_t without, uint64_t index)
+static struct quorum quorum_after(const struct removal *r, uint64_t index)
 {
-    struct tally t = {0};
-
-    ANSWER_FOREACH (m, json_object_get(r->status, "members")) {
-        const uint64_t match = answer_number(m, "match_index", 0);
-
-        if (answer_is(m, "role", "voter") && answer_number(m, "id", 0) != without) {
-            t.voters++;
-            t.able += quorum_can_write(m);
-            t.sound += quorum_can_write(m) && !answer_is(m, "ability", "low");
-            t.stored += match >= index;
-            t.last = max_u64(t.last, match);
-        }
-    }
-    return t;
+    return quorum_in(r->cluster, (struct quorum_case){.removed = r->drain->member, .index = index});
 }
 
-static uint64_t lacking(const struct tally *t, uint64_t count)
-{
-    const uint64_t need = t->voters / 2 + 1;
-
-    return need - min_u64(count, need);
-}
-
-/* As check_quorum() in core/raft/change.c. Even with --force, a leader needs a successor. */
+/* Even with --force, a leader needs a successor. */
 static bool looks_acceptable(const struct removal *r)
 {
-    const struct tally now = tally_of(r, 0, 0), next = tally_of(r, r->drain.member, 0);
+    const struct drain *d = r->drain;
 
-    if (r->drain.inv->set[OPT_FORCE]) {
-        return next.able > 0;
-    }
-    return quorum_after_removal(r->status, r->drain.member).writes &&
-           lacking(&next, next.sound) <= lacking(&now, now.sound);
+    return quorum_after(r, 0).able && !obstacle_first(quorum_obstacles(r->cluster, d->member),
+                                                      d->step, d->inv->set[OPT_FORCE]);
 }
 
 /* A voter that has just failed still looks able. So, as in the leader's trial, a majority of the
- * remaining voters has to store an entry: that of the lease. */
+ * remaining voters has to store an entry: that of the lease. A link that has just gone down is not
+ * shown yet either, so the trial also waits for that verdict, but only until its deadline. */
 static bool passes_trial(struct removal *r)
 {
-    struct drain *d = &r->drain;
+    struct drain *d = r->drain;
     const mono_ms deadline = ctl_deadline(command_timeout(d->ctl, d->inv));
     int code;
 
-    while (ctl_may_pass(code = drain_keep_lease(d, &(struct ctl_error){0})) &&
-           mono_now_ms() < deadline) {
-        (void)poll(NULL, 0, DRAIN_LOOK_MS);
-    }
+    do {
+        code = drain_keep_lease(d, &(struct ctl_error){0});
+    } while (ctl_may_pass(code) && wait_again(deadline, DRAIN_LOOK_MS));
     if (code || !ask_status(r)) {
         return false;
     }
-    const uint64_t index = tally_of(r, 0, 0).last;
-    while (looks_acceptable(r) && mono_now_ms() < deadline) {
-        const struct tally next = tally_of(r, d->member, index);
+    const uint64_t index = quorum_in(r->cluster, (struct quorum_case){0}).last;
+    while (looks_acceptable(r)) {
+        const bool has_stored = quorum_after(r, index).writes;
 
-        if (d->inv->set[OPT_FORCE] || !lacking(&next, next.stored)) {
+        if (d->inv->set[OPT_FORCE] || (has_stored && r->cluster->is_settled)) {
             return true;
         }
-        (void)poll(NULL, 0, DRAIN_LOOK_MS);
+        if (!wait_again(deadline, DRAIN_LOOK_MS)) {
+            return has_stored;
+        }
+        if (has_stored) {
+            (void)drain_keep_lease(d, &(struct ctl_error){0});
+        }
         (void)ask_status(r);
     }
     return false;
@@ -126,101 +99,78 @@ static bool passes_trial(struct removal *r)
 /* Takes the text. */
 static void warn(struct removal *r, json_t *text)
 {
-    ctl_warn(r->drain.inv->command->name, "%s", json_string_value(text));
+    ctl_warn(r->drain->inv->command->name, "%s", json_string_value(text));
     (void)json_array_append_new(r->warnings, text);
 }
 
-static const struct telling {
-    const char *state;
-    bool is_trouble, is_awaited, is_quiet;
-} tellings[] = {
-    {"held", .is_trouble = true},     {"lost", .is_trouble = true},
-    {"stopping", .is_awaited = true}, {"starting", .is_awaited = true},
-    {"job", .is_awaited = true},      {"waiting", .is_awaited = true},
-    {"left", .is_quiet = true},       {.state = NULL},
-};
-
-static const struct telling *telling_of(const json_t *row)
+static bool is_awaited(const struct drain_row *row)
 {
-    const struct telling *t = tellings;
-
-    while (t->state && !answer_is(row, "state", t->state)) {
-        t++;
-    }
-    return t;
+    return row->is_shown && drain_meanings[row->state].outlook == MAINTENANCE_MOVING;
 }
 
-static void tell(struct removal *r, const char *name, const json_t *row)
+static bool is_trouble(const struct drain_row *row)
 {
-    const struct telling *t = telling_of(row);
-    const char *message = answer_or_dash(row, "message");
+    return drain_meanings[row->state].status && !is_awaited(row);
+}
 
-    if (answer_is(json_object_get(r->told, name), "message", message)) {
+static void tell(struct removal *r, const struct drain_row *row)
+{
+    if (!row->is_shown ||
+        answer_is(json_object_get(r->told, row->label), "message", row->message)) {
         return;
     }
-    (void)json_object_set_new(
-        r->told, name,
-        json_pack("{s:s,s:s}", "state", answer_or_dash(row, "state"), "message", message));
-    if (t->is_trouble) {
-        warn(r, json_sprintf("%s: %s", name, message));
-    } else if (!t->is_quiet) {
-        ctl_note(r->drain.ctl, "%s: %s%s", name, message, t->is_awaited ? " ..." : "");
+    (void)json_object_set_new(r->told, row->label, drain_row_json(row));
+    if (is_trouble(row)) {
+        warn(r, json_sprintf("%s: %s", row->label, row->message));
+    } else if (row->state != DEPARTURE_LEFT) {
+        ctl_note(r->drain->ctl, "%s: %s%s", row->label, row->message,
+                 is_awaited(row) ? " ..." : "");
     }
 }
 
 /* Returns how long the rows may be awaited. 0: none is under way. */
 static uint64_t tell_all(struct removal *r)
 {
-    const struct drain *d = &r->drain;
+    const struct drain *d = r->drain;
     uint64_t limit_ms = 0;
-    const char *name;
-    json_t *row;
 
-    json_object_foreach(d->rows, name, row)
-    {
-        const bool is_slow = answer_is(row, "state", "stopping") && !d->inv->set[OPT_TIMEOUT];
+    DRAIN_FOREACH (row, d) {
+        const bool is_slow = row->state == DEPARTURE_STOPPING && !d->inv->set[OPT_TIMEOUT];
 
-        tell(r, name, row);
-        if (telling_of(row)->is_awaited) {
+        tell(r, row);
+        if (is_awaited(row)) {
             limit_ms = max_u64(limit_ms, is_slow ? STOP_MS : command_timeout(d->ctl, d->inv));
         }
     }
     return limit_ms;
 }
 
-/* The holder and the standbys that are on this member. */
-static uint64_t copies_on(const json_t *lock, uint64_t member)
+/* The holder and the standbys that the lock would have left. One that is unavailable would be a
+ * standby again if its member recovered. UINT64_MAX: the lock loses none. */
+static uint64_t copies_without(const struct listed_lock *lock, uint32_t member)
 {
-    uint64_t count = answer_number(lock, "member", 0) == member, unfit = 0;
+    const struct listed_host *host = listed_unready_on(lock, member);
+    const uint64_t leaving = (lock->holder == member) + (uint64_t)listed_standbys_on(lock, member);
 
-    ANSWER_FOREACH (waiting, json_object_get(lock, "waiting_members")) {
-        count += (uint64_t)json_integer_value(waiting) == member;
-    }
-    ANSWER_FOREACH (host, json_object_get(lock, "unready")) {
-        unfit += answer_number(host, "member", 0) == member && answer_number(host, "place", 0) &&
-                 !answer_is(host, "state", "doubtful");
-    }
-    return count - min_u64(unfit, count);
+    return leaving || (host && host->fault == LISTED_UNAVAILABLE) ? 1 + lock->standbys - leaving
+                                                                  : UINT64_MAX;
 }
 
 static void warn_of_last_standbys(struct removal *r)
 {
-    ANSWER_FOREACH (lock, json_object_get(r->drain.list, "locks")) {
-        const uint64_t leaving = copies_on(lock, r->drain.member);
-        struct buf name = BUF_INIT;
+    const struct locks_view *list = &r->drain->list;
 
-        if (leaving && leaving == answer_number(lock, "standbys", 0) &&
-            answer_escaped(lock, "name", &name)) {
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (copies_without(&list->locks[i], r->drain->member) == 1) {
             warn(r, json_sprintf("%s: loses its last standby. Start raftctl lock on another host",
-                                 buf_str(&name)));
+                                 list->locks[i].label));
         }
-        buf_done(&name);
     }
 }
 
 static void warn_of_links(struct removal *r)
 {
-    const struct quorum next = quorum_after_removal(r->status, r->drain.member);
+    const struct quorum next = quorum_after(r, 0);
 
     if (next.writes && next.tolerates < next.with_all_links) {
         warn(r, json_sprintf(
@@ -232,27 +182,96 @@ static void warn_of_links(struct removal *r)
 
 static void warn_of_unfinished(struct removal *r)
 {
-    const char *name;
-    json_t *row;
-
-    json_object_foreach(r->told, name, row)
-    {
-        if (telling_of(row)->is_awaited) {
-            warn(r, json_sprintf("%s: %s. The removal waits no longer", name,
-                                 answer_or_dash(row, "message")));
+    DRAIN_FOREACH (row, r->drain) {
+        if (is_awaited(row)) {
+            warn(r, json_sprintf("%s: %s. The removal waits no longer", row->label, row->message));
         }
     }
 }
 
+/* ---- Refusals. The leader makes all others ---- */
+
+static bool is_silent(const struct removal *r)
+{
+    const struct member_view *m = cluster_view_find(r->cluster, r->drain->member);
+
+    return m && m->is_silent;
+}
+
+/* Takes the text. */
+static int react(struct removal *r, enum obstacle obstacle, struct buf *text, const char *advice,
+                 struct ctl_error *e)
+{
+    const struct drain *d = r->drain;
+    int code = 0;
+
+    if (obstacle_reaction(obstacle, d->step, d->inv->set[OPT_FORCE]) == REACTION_REFUSE) {
+        code = ctl_fail(e, -RD_EWOULD_LOSE_QUORUM, "%s. %s, or use %s--force", buf_str(text),
+                        advice, command_takes(d->inv->command, OPT_FORCE) ? "" : "remove-server ");
+        e->is_routine = obstacle == OBSTACLE_STUCK;
+    } else if (!obstacle_is_in(r->passed, obstacle)) {
+        warn(r, json_sprintf("going on because of --force: %s", buf_str(text)));
+        r->passed |= obstacle_if(true, obstacle);
+    }
+    buf_done(text);
+    return code;
+}
+
+static bool needs_absent(const struct removal *r)
+{
+    return obstacle_is_in(quorum_obstacles(r->cluster, r->drain->member), OBSTACLE_NEEDS_ABSENT);
+}
+
+/* A leader before 0.6.0 does not know this rule. The maintenance may just have ended. */
+static int check_maintenance(struct removal *r, struct ctl_error *e)
+{
+    struct buf text = BUF_INIT;
+
+    if (needs_absent(r) && !r->drain->inv->set[OPT_FORCE]) {
+        if (drain_catch_up(r->drain, e)) {
+            return e->code;
+        }
+        (void)ask_status(r);
+    }
+    if (!needs_absent(r)) {
+        return 0;
+    }
+    look_put_obstacle(r->look, OBSTACLE_NEEDS_ABSENT, &text);
+    return react(r, OBSTACLE_NEEDS_ABSENT, &text, "Wait for the end of that maintenance", e);
+}
+
+/* The end of a lease kills a program, but it does not free a mount that is in use. The lease of a
+ * silent member ends anyway. */
+static int check_stopped(struct removal *r, struct ctl_error *e)
+{
+    const struct drain *d = r->drain;
+    struct buf text = BUF_INIT;
+
+    DRAIN_FOREACH (row, d) {
+        const struct listed_lock *lock = locks_view_find(&d->list, row->label);
+        const bool is_late =
+            d->is_set && lock->holder == d->member && lock->has_units && is_awaited(row);
+
+        if ((row->state == DEPARTURE_STUCK || is_late) && !is_silent(r)) {
+            buf_printf(&text, "%s: %s. After the removal, a second copy would start beside it",
+                       row->label, row->message);
+            return react(r, OBSTACLE_STUCK, &text,
+                         "Repeat this command when that holder has stopped", e);
+        }
+    }
+    return 0;
+}
+
 /* ---- The locks ---- */
 
-static const char *obstacle_of(const struct removal *r)
+static const char *why_unasked(const struct removal *r)
 {
-    if (json_is_false(json_object_get(find_member(r, r->drain.member, ""), "answers"))) {
+    if (is_silent(r)) {
         return "its member does not answer. The lock is free when its lease expires";
     }
-    return r->is_early ? "raftd is older than raftctl. The lock is free when its lease expires"
-                       : NULL;
+    return r->cluster->status && !r->cluster->can_drain_others
+               ? "raftd is older than raftctl. The lock is free when its lease expires"
+               : NULL;
 }
 
 static void undrain(struct drain *d)
@@ -265,142 +284,204 @@ static void undrain(struct drain *d)
 
 static void await_moves(struct removal *r)
 {
-    struct drain *d = &r->drain;
+    struct drain *d = r->drain;
     const mono_ms began = mono_now_ms();
 
     d->is_set = true;
     interruption_catch(true);
     while (!interruption_signal()) {
         const int code = drain_look(d, &(struct ctl_error){0});
-        const uint64_t limit_ms =
-            ctl_may_pass(code) ? command_timeout(d->ctl, d->inv) : tell_all(r);
+        const uint64_t limit_ms = code == 0            ? tell_all(r)
+                                  : ctl_may_pass(code) ? command_timeout(d->ctl, d->inv)
+                                                       : 0;
 
-        if (mono_now_ms() >= began + limit_ms) {
+        if (!wait_again(began + limit_ms, DRAIN_LOOK_MS)) {
             break;
         }
-        (void)poll(NULL, 0, DRAIN_LOOK_MS);
         (void)ask_status(r);
-        d->obstacle = obstacle_of(r);
-        if (!d->obstacle) {
+        d->why_unasked = why_unasked(r);
+        if (!d->why_unasked) {
             (void)drain_keep_lease(d, &(struct ctl_error){0});
         }
     }
     interruption_catch(false);
     if (interruption_signal()) {
         undrain(d);
-        warn(r, json_sprintf("interrupted: node %" PRIu64 " stays a member, and takes locks again",
+        warn(r, json_sprintf("interrupted: node %" PRIu32 " stays a member, and takes locks again",
                              d->member));
         (void)raise(interruption_signal());
     }
-    warn_of_unfinished(r);
 }
 
 /* An election must not make it seem as if the member had none. */
 static bool finds_locks(struct removal *r)
 {
-    struct drain *d = &r->drain;
+    struct drain *d = r->drain;
     const mono_ms deadline = ctl_deadline(command_timeout(d->ctl, d->inv));
     struct ctl_error e = {0};
     int code;
 
-    d->obstacle = obstacle_of(r);
-    while (ctl_may_pass(code = drain_look(d, &e)) && mono_now_ms() < deadline) {
-        (void)poll(NULL, 0, DRAIN_LOOK_MS);
-    }
+    d->why_unasked = why_unasked(r);
+    do {
+        code = drain_look(d, &e);
+    } while (ctl_may_pass(code) && wait_again(deadline, DRAIN_LOOK_MS));
     if (code) {
-        warn(r, json_sprintf("cannot move the locks of node %" PRIu64 " first: %s", d->member,
+        warn(r, json_sprintf("cannot move the locks of node %" PRIu32 " first: %s", d->member,
                              e.message));
     }
-    return code == 0 && json_object_size(d->seen);
+    return code == 0 && d->count;
 }
 
-static void move_locks(struct removal *r)
+static int move_locks(struct removal *r, struct ctl_error *e)
 {
-    struct drain *d = &r->drain;
+    struct drain *d = r->drain;
 
-    if (!d->member || !looks_acceptable(r)) {
-        return;
-    }
     warn_of_links(r);
-    if (!finds_locks(r) || (!d->obstacle && !passes_trial(r))) {
-        return;
+    if (!finds_locks(r)) {
+        return 0;
+    }
+    if (check_stopped(r, e)) {
+        return e->code;
+    }
+    if (!d->why_unasked && !passes_trial(r)) {
+        return 0;
     }
     (void)tell_all(r);
     warn_of_last_standbys(r);
-    if (!d->obstacle) {
-        ctl_note(d->ctl, "taking the locks from node %" PRIu64 " ...", d->member);
-        await_moves(r);
+    if (d->why_unasked) {
+        return 0;
     }
+    ctl_note(d->ctl, "taking the locks from node %" PRIu32 " ...", d->member);
+    await_moves(r);
+    if (check_stopped(r, e)) {
+        return e->code;
+    }
+    warn_of_unfinished(r);
+    return 0;
+}
+
+/* Another maintenance may begin while the locks move. */
+static int clear_member(struct removal *r, struct ctl_error *e)
+{
+    int code = check_maintenance(r, e);
+
+    code = code || !r->drain->member || !looks_acceptable(r) ? code : move_locks(r, e);
+    return code ? code : check_maintenance(r, e);
 }
 
 /* Contestants still wait if their member was dead, or if it does not know the mark and has let them
  * enter again. A removed node can only read its own list. */
 static void clear_lines(struct removal *r)
 {
-    struct drain *d = &r->drain;
-    const char *name;
-    json_t *row;
+    struct drain *d = r->drain;
 
-    d->is_set =
-        !r->is_early && answer_number(json_object_get(r->status, "node"), "id", 0) != d->member;
-    d->obstacle = "its member is removed. The lock is free when its lease expires";
-    (void)json_object_clear(d->seen);
+    d->is_set = r->cluster->can_drain_others && r->cluster->self != d->member;
+    d->why_unasked = "its member is removed. The lock is free when its lease expires";
+    drain_forget(d);
     (void)drain_look(d, &(struct ctl_error){0});
-    json_object_foreach(d->rows, name, row)
-    {
-        if (telling_of(row)->is_trouble && !json_object_get(r->told, name)) {
-            tell(r, name, row);
+    DRAIN_FOREACH (row, d) {
+        if (is_trouble(row) && !json_object_get(r->told, row->label)) {
+            tell(r, row);
         }
     }
 }
 
 /* ---- The commands ---- */
 
+/* A service that would stop is worth a longer wait than one that would lose its last standby. */
+static uint64_t patience_ms(const struct drain *d)
+{
+    uint64_t fewest = UINT64_MAX;
+
+    for (uint32_t i = 0; i < d->list.count; i++) {
+        fewest = min_u64(fewest, copies_without(&d->list.locks[i], d->member));
+    }
+    return fewest == 0 ? command_timeout(d->ctl, d->inv) : fewest == 1 ? DRAIN_NOTICE_MS : 0;
+}
+
+/* The contestants of a new member enter their queues a moment after it has joined. */
+static void await_standbys(struct drain *d)
+{
+    const mono_ms began = mono_now_ms();
+
+    if (patience_ms(d)) {
+        ctl_note(d->ctl, "waiting for standbys on the new member ...");
+    }
+    while (wait_again(began + patience_ms(d), DRAIN_LOOK_MS)) {
+        (void)drain_list(d, &(struct ctl_error){0});
+    }
+}
+
+static bool has_holders(const struct locks_view *list)
+{
+    return list->count && list->locks[list->count - 1].fence;
+}
+
 /* The member is removed only when its successor votes, and that may fail or take long. So this is
  * awaited before the locks move. raftd then finds the first half done. */
 static int add_successor(struct removal *r, const struct admin_request *req, struct ctl_error *e)
 {
-    struct drain *d = &r->drain;
+    struct drain *d = r->drain;
     struct admin_request add = {.command = "add-server", .member_id = req->member_id};
 
-    if (drain_list(d, &(struct ctl_error){0}) ||
-        !json_array_size(json_object_get(d->list, "locks"))) {
+    if (drain_list(d, &(struct ctl_error){0}) || !has_holders(&d->list)) {
         return 0;
     }
     memcpy(add.address, req->address, sizeof add.address);
     const int code = drain_order(d, add, e);
-    if (code == 0 && ask_status(r)) {
-        move_locks(r);
+    if (code) {
+        return code == -RD_ETOO_LARGE ? 0 : code; /* replace-server has better advice for that */
     }
-    return code == -RD_ETOO_LARGE ? 0 : code; /* replace-server has better advice for that */
+    await_standbys(d);
+    return ask_status(r) ? clear_member(r, e) : 0;
 }
 
-static int prepare(struct removal *r, const struct admin_request *req, bool replaces,
-                   struct ctl_error *e)
+/* Without an id, one wrong digit in the address would cost the cluster a voter. */
+static int check_newcomer(const struct removal *r, const struct admin_request *req,
+                          struct ctl_error *e)
 {
-    const uint64_t id = replaces ? req->replaces : req->member_id;
+    const struct member_view *found = cluster_view_find(r->cluster, req->member_id);
 
-    (void)ask_status(r);
-    r->drain.member = answer_number(find_member(r, id, req->text), "id", 0);
-    r->is_early = strverscmp(answer_or_dash(r->status, "version"), "0.5.0") < 0;
-    if (!replaces) {
-        move_locks(r);
-        return 0;
+    if (r->drain->member == req->member_id) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "the node at %s has the id of the old member, %" PRIu32
+                        ": check the address, or give the new node another id in its raftd.conf",
+                        req->address, req->member_id);
     }
-    return r->drain.member && r->drain.member != req->member_id ? add_successor(r, req, e) : 0;
+    if (r->drain->member && found && found->is_voter) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "the node at %s has the id of a voter, %" PRIu32
+                        " (%s): check the address. If an earlier try has added it, finish with "
+                        "raftctl remove-server %" PRIu32,
+                        req->address, req->member_id, found->name ? found->name : "-",
+                        r->drain->member);
+    }
+    return 0;
+}
+
+static int prepare(struct removal *r, struct admin_request *req, bool replaces, struct ctl_error *e)
+{
+    find_member(r, replaces ? req->replaces : req->member_id, req->text);
+    if (!replaces) {
+        return clear_member(r, e);
+    }
+    if (!req->member_id && (changes_identify(r->drain->ctl, req, e) || check_newcomer(r, req, e))) {
+        return e->code;
+    }
+    return r->drain->member && r->drain->member != req->member_id ? add_successor(r, req, e) : 0;
 }
 
 static int take_out(struct ctl *ctl, const struct invocation *inv, bool replaces,
                     struct buf *answer, struct ctl_error *e)
 {
-    struct removal r = {
-        .drain = drain_begin(ctl, inv), .told = json_object(), .warnings = json_array()};
+    struct look l = {.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_REMOVE}};
+    struct removal r = removal_of(&l);
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
-    struct drain *d = &r.drain;
+    struct drain *d = r.drain;
     int code = inv->command->fill(inv, &req, e);
 
-    d->is_removal = true;
-    code = code || !replaces ? code : changes_identify(ctl, &req, e);
+    r.told = json_object();
+    r.warnings = json_array();
     code = code ? code : prepare(&r, &req, replaces, e);
     json_t *done = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
     code = done ? 0 : e->code;
@@ -408,6 +489,8 @@ static int take_out(struct ctl *ctl, const struct invocation *inv, bool replaces
         (void)ctl_fail(e, code, "%s. The old member stays until you repeat this command",
                        e->message);
     }
+    advise_of_warnings(ctl, inv, done);
+    (void)json_array_extend(r.warnings, json_object_get(done, "warnings"));
     if (done && d->member) {
         clear_lines(&r);
     }
@@ -421,8 +504,7 @@ static int take_out(struct ctl *ctl, const struct invocation *inv, bool replaces
     ctl_put_new_json(done, answer);
     json_decref(r.told);
     json_decref(r.warnings);
-    json_decref(r.status);
-    drain_done(d);
+    look_done(&l);
     return code;
 }
 
@@ -436,4 +518,62 @@ int removal_replace(struct ctl *ctl, const struct invocation *inv, struct buf *a
                     struct ctl_error *e)
 {
     return take_out(ctl, inv, true, answer, e);
+}
+
+int removal_demote(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                   struct ctl_error *e)
+{
+    struct look l = {.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_DEMOTE}};
+    struct removal r = removal_of(&l);
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = inv->command->fill(inv, &req, e);
+
+    if (code == 0) {
+        find_member(&r, req.member_id, req.text);
+        code = check_maintenance(&r, e);
+    }
+    look_done(&l);
+    return code ? code : command_ask(ctl, inv->command, &req, answer, e);
+}
+
+/* ---- --dry-run ---- */
+
+/* The successor of replace-server counts as a sound voter. */
+static uint32_t preview_quorum(struct cluster_view v, uint32_t member, bool replaces)
+{
+    if (replaces && v.count < CLUSTER_VIEW_MEMBERS_MAX) {
+        v.members[v.count++] =
+            (struct member_view){.id = UINT32_MAX, .is_voter = true, .can_write = true};
+    }
+    return quorum_obstacles(&v, member);
+}
+
+int removal_preview(struct look *l, uint32_t *obstacles, struct ctl_error *e)
+{
+    struct removal r = removal_of(l);
+    struct drain *d = r.drain;
+    struct admin_request req = {.id = 0};
+    const bool replaces = d->inv->command->call == removal_replace;
+
+    if (d->inv->command->fill(d->inv, &req, e) || drain_catch_up(d, e)) {
+        return e->code;
+    }
+    find_member(&r, replaces ? req.replaces : req.member_id, req.text);
+    if (!d->member) {
+        return ctl_fail(e, -RD_ENOT_FOUND,
+                        "'%s' is not the id or the name of one member: see raftctl members",
+                        d->inv->args[0]);
+    }
+    if (!replaces && !quorum_after(&r, 0).able) {
+        return ctl_fail(
+            e, r.cluster->voters == 1 ? -RD_ELAST_VOTER : -RD_EWOULD_LOSE_QUORUM,
+            "no other voter could lead, so not even --force would help: add a voter first");
+    }
+    d->why_unasked = why_unasked(&r);
+    if (d->step == PLANNED_REMOVE && drain_look(d, e)) {
+        return e->code;
+    }
+    *obstacles = preview_quorum(*r.cluster, d->member, replaces) |
+                 (d->obstacles & ~obstacle_if(is_silent(&r), OBSTACLE_STUCK));
+    return 0;
 }

@@ -6,6 +6,7 @@
 #include "base/human.h"
 #include "base/minmax.h"
 #include "client/answer.h"
+#include "client/cluster_view.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/top/details.h"

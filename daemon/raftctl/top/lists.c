@@ -154,11 +154,6 @@ json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t orde
     return sorted;
 }
 
-bool overview_has_leader(const json_t *overview)
-{
-    return json_is_object(json_object_get(json_object_get(overview, "status"), "leader"));
-}
-
 bool list_put_count(const struct list *l, const json_t *overview, struct buf *out)
 {
     size_t rows = json_array_size(list_rows(l, overview));

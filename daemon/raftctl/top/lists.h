@@ -49,6 +49,4 @@ json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t orde
 void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,
               struct buf *out);
 
-bool overview_has_leader(const json_t *overview);
-
 #endif

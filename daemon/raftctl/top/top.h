@@ -5,7 +5,6 @@
 #include "client/command.h"
 
 run_fn top_run;
-call_fn locks_list;
 fill_fn fill_history;
 render_fn render_locks, render_history;
 

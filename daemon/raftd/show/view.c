@@ -315,15 +315,12 @@ static void view_data(const struct server *s, struct report_status *out)
 static void view_maintenance(const struct server *s, struct report_status *out)
 {
     struct permit permit;
+    const raft_id id = node_in_maintenance(s->node, &permit);
 
-    if (!permit_find(node_state(s->node), &permit)) {
-        return;
-    }
     for (uint32_t i = 0; i < out->members.count; i++) {
         const struct report_member *m = &out->members.rows[i];
 
-        if (!m->invited &&
-            permit_names(&permit, m->id, uuid_is_set(&m->store) ? UUID_TEXT(&m->store) : NULL)) {
+        if (id && m->id == id) {
             out->maintenance = (struct report_maintenance){m->id, m->name, permit.since_ms,
                                                            permit_age_ms(&permit, mono_wall_ms())};
         }

@@ -8,7 +8,7 @@ import pytest
 from exec_jobs import Scanner
 from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import until_file
-from maintenance import KEY, Command, boot, holder, is_drained, maintain, record
+from maintenance import KEY, Command, boot, holder, is_drained, is_untouched, line, maintain, record
 from offline import recover, restored
 from proxy import behind_proxies
 from releases import VERSIONS, change_to, make_old, third_version, with_each
@@ -31,15 +31,6 @@ def _serve(start, tmp_path):
             wait_until(lambda: node.id in line(node), 30, f"n{node.id} is in the line")
         return copies
     return serve
-
-
-def line(node):
-    node.ctl("get", KEY)
-    return [member for lock in node.ok("locks")["locks"] for member in (lock.get("member"), *lock["waiting_members"])]
-
-
-def is_untouched(node):
-    return not is_drained(node) and not record(node).exists() and holder(node) != node.id
 
 
 @pytest.mark.smoke
@@ -295,7 +286,7 @@ def test_a_repeated_command_notices_a_lock_that_was_lost_meanwhile(trio, serve):
 def test_the_permit_stays_until_the_check_and_ready_pass(trio, serve, tmp_path):
     one, two, _ = trio
     copies = serve(one, two)
-    command = maintain(one, "--check", f"cat {tmp_path}/well", "--", "rm", tmp_path / "ready-1")
+    command = maintain(one, "--check", f"echo first; cat {tmp_path}/well", "--", "rm", tmp_path / "ready-1")
     command.says('waiting: --check fails: exit status 1, "cat: ')
     assert is_drained(one)
     (tmp_path / "well").touch()

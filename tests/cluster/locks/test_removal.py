@@ -10,7 +10,6 @@ from harness import CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import holding, leases, until_file, waiting
 from new_hosts import found, grow, host, run
 from releases import VERSIONS, make_old, with_each
-from viewing import STUCK, noted
 
 fourth_version = with_each(VERSIONS[3:4])  # the last one that cannot drain another member
 
@@ -84,6 +83,15 @@ def test_it_warns_before_it_acts(three, start):
     assert alone.wait() == LOST and lines(a) == {"apart": [a.id, b.id], "moves": [a.id], "stays": [b.id]}
 
 
+def test_it_warns_of_a_last_standby_on_a_dead_member(three, start):
+    a, _, c = three
+    holding(start(a))
+    waiting(start(c))
+    c.kill()
+    wait_until(lambda: a.ok("locks")["locks"][0].get("unready"), 30, "the standby is unavailable")
+    assert "m: loses its last standby" in remove(a, c.id)[1]
+
+
 def test_the_member_is_drained_for_as_long_as_the_command_runs(three, start, tmp_path):
     a, b, c = three
     slow_holder(start, c, tmp_path)
@@ -143,13 +151,12 @@ def test_the_last_voter_keeps_its_locks(node, start):
 def test_holders_that_do_not_leave_prevent_no_removal(make_cluster, start, tmp_path):
     a, b, c = make_cluster(3, options=CALM, api=True).formed().nodes
     slow_holder(start, c, tmp_path)
-    noted(c, "stuck", STUCK, "data.mount is active")
     with Client(c.api) as client:
         client.ok("/v1/locks/http?ttl=1h")
-    for name in ("m", "stuck", "http"):
+    for name in ("m", "http"):
         waiting(start(b, name=name))
     states, said = remove(a, c.id, timeout="3s")
-    assert states == {"m": "stopping", "stuck": "held", "http": "held"}
+    assert states == {"m": "stopping", "http": "held"}
     assert "m: its holder is stopping. The removal waits no longer" in said
 
 

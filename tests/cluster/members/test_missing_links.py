@@ -2,6 +2,7 @@
 import pytest
 from exec_jobs import Exec
 from harness import wait_until
+from lock_jobs import holding
 from proxy import behind_proxies
 from views import leader_of, metrics
 
@@ -35,11 +36,20 @@ def test_each_view_names_the_pair(walled):
     with Exec(leader, "sleep", "1d", lock="m"):
         fence = wait_until(lambda: leader.run("holder", "m").returncode == 0 and leader.ok("holder", "m"), 30,
                            "the lock is held")["fence"]
-        refusal = first.run("remove-server", leader.id)
+        refusal = first.run("remove-server", leader.id, timeout="60s")
         assert leader.ok("holder", "m")["fence"] == fence
     assert refusal.returncode and f"node {first.id} cannot reach node {second.id}" in str(refusal)
     proxy.cut_from = None
     wait_until(lambda: second.run("health").returncode == 0, 30, "the cluster is healthy again")
+
+
+def test_a_removal_stops_no_service_just_after_a_link_has_gone_down(walled, start):
+    leader, first, second, proxies = walled
+    holder = holding(start(leader))
+    proxies[second.id].cut(first.id)
+    wait_until(lambda: not first.status()["members"][second.id - 1]["connected"], 30, "the link is down")
+    assert first.run("remove-server", leader.id, timeout="60s").returncode
+    assert leader.ok("holder", "m")["fence"] == holder.fence and holder.commands()
 
 
 def test_health_waits_for_a_link_that_has_just_gone_down(walled):

@@ -1,4 +1,4 @@
-foreach file : ['health', 'maintenance']
+foreach file : ['absence', 'departure', 'health', 'maintenance']
   test('core/health/' + file,
     executable('test_health_' + file, 'test_' + file + '.c', dependencies: [health, cmocka], include_directories: inc,
       c_args: unit_args),

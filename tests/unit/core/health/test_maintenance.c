@@ -166,9 +166,38 @@ static void m3_each_lock_has_to_move(void **state)
     w.f.is_late = true;
     NEXT(&w, AWAIT_MOVES);
     w.f.is_late = false;
-    w.f.locks = MAINTENANCE_BLOCKED;
+    w.f.obstacles = obstacle_if(true, OBSTACLE_LOCK);
     expect_retreat(&w);
     NEXT(&w, AWAIT_STANDBY);
+}
+
+static void m3_a_job_is_awaited_until_the_limit(void **state)
+{
+    struct world w = drained((struct maintenance){.force = true});
+
+    (void)state;
+    w.f.locks = MAINTENANCE_MOVING;
+    w.f.obstacles = obstacle_if(true, OBSTACLE_JOB);
+    NEXT(&w, AWAIT_MOVES);
+    w.f.is_late = true;
+    NEXT(&w, UNDRAIN);
+    NEXT(&w, RETURN);
+    NEXT(&w, GIVE_UP);
+    w = world_of((struct maintenance){0});
+    w.f.obstacles = obstacle_if(true, OBSTACLE_JOB);
+    NEXT(&w, AWAIT_JOB);
+}
+
+static void m3_force_passes_a_lock_but_awaits_the_other_moves(void **state)
+{
+    struct world w = drained((struct maintenance){.force = true});
+
+    (void)state;
+    w.f.obstacles = obstacle_if(true, OBSTACLE_LOCK);
+    w.f.locks = MAINTENANCE_MOVING;
+    NEXT(&w, AWAIT_MOVES);
+    w.f.locks = MAINTENANCE_CLEAR;
+    NEXT(&w, CONFIRM);
 }
 
 static void m3_a_signal_undoes_the_drain(void **state)
@@ -258,6 +287,18 @@ static void m6_a_shutdown_counts_as_a_reboot(void **state)
     NEXT(&w, LEAVE_TO_BOOT);
 }
 
+static void m6_a_refused_reboot_ends_it(void **state)
+{
+    struct world w = drained((struct maintenance){.reboots = true});
+
+    (void)state;
+    NEXT(&w, CONFIRM);
+    NEXT(&w, REBOOT);
+    w.f.succeeded = false;
+    expect_return(&w);
+    assert_true(w.m.lacks_reboot);
+}
+
 static void m7_no_boot_ends_a_failure_or_work_by_hand(void **state)
 {
     struct world w = working((struct maintenance){.reboots = true});
@@ -335,6 +376,7 @@ static void m7_a_signal_during_the_reboot_is_no_failure_of_the_work(void **state
         NEXT(&w, CONFIRM);
         NEXT(&w, REBOOT);
         w.f.succeeded = false;
+        w.f.was_killed = true;
         w.f.must_end = has_signal;
         NEXT(&w, FAIL_COMMAND);
         assert_int_equal(maintenance_after_boot(&w.m, true), has_signal);
@@ -356,6 +398,39 @@ static void m8_a_plain_drain_counts(void **state)
     NEXT(&w, FINISH);
 }
 
+static void m9_the_permit_stays_until_the_clients_are_back_and_the_checks_pass(void **state)
+{
+    struct world w = working((struct maintenance){.force = true});
+
+    (void)state;
+    NEXT(&w, UNDRAIN);
+    assert_true(maintenance_needs_close_look(w.m, &w.f));
+    w.f.lacks_clients = true;
+    w.f.obstacles = obstacle_if(true, OBSTACLE_CHECK);
+    NEXT(&w, AWAIT_CLIENTS);
+    w.f.lacks_clients = false;
+    NEXT(&w, AWAIT_HOST);
+    w.f.obstacles = 0;
+    NEXT(&w, RETURN);
+}
+
+static void m10_the_host_is_examined_before_and_after_the_drain(void **state)
+{
+    (void)state;
+    for (enum obstacle o = OBSTACLE_BUSY; o <= OBSTACLE_CHECK; o++) {
+        struct world w = drained((struct maintenance){0});
+
+        assert_true(maintenance_needs_close_look(w.m, &w.f));
+        w.f.obstacles = obstacle_if(true, o);
+        expect_retreat(&w);
+        NEXT(&w, AWAIT_HOST);
+        w.f.obstacles = 0;
+        assert_true(maintenance_needs_close_look(w.m, &w.f));
+        w.f.permit = MAINTENANCE_TAKEN;
+        assert_false(maintenance_needs_close_look(w.m, &w.f));
+    }
+}
+
 static void the_record_of_an_ended_maintenance_is_ignored(void **state)
 {
     struct world w = working((struct maintenance){.is_resumed = true, .was_drained = true});
@@ -374,18 +449,23 @@ int main(void)
         cmocka_unit_test(m2_it_asks_again_after_the_drain),
         cmocka_unit_test(m2_it_asks_again_between_the_command_and_the_reboot),
         cmocka_unit_test(m3_each_lock_has_to_move),
+        cmocka_unit_test(m3_a_job_is_awaited_until_the_limit),
+        cmocka_unit_test(m3_force_passes_a_lock_but_awaits_the_other_moves),
         cmocka_unit_test(m3_a_signal_undoes_the_drain),
         cmocka_unit_test(m4_a_lost_lock_ends_the_drain_and_keeps_the_permit),
         cmocka_unit_test(m5_a_member_is_back_in_three_steps),
         cmocka_unit_test(m5_a_released_member_undrains_and_leaves_the_next_permit_alone),
         cmocka_unit_test(m6_a_reboot_ends_only_in_the_next_boot),
         cmocka_unit_test(m6_a_shutdown_counts_as_a_reboot),
+        cmocka_unit_test(m6_a_refused_reboot_ends_it),
         cmocka_unit_test(m7_no_boot_ends_a_failure_or_work_by_hand),
         cmocka_unit_test(m7_a_repeated_command_keeps_the_permit_until_it_succeeds),
         cmocka_unit_test(m7_no_command_ends_work_by_hand),
         cmocka_unit_test(m7_the_signal_of_a_shutdown_is_like_a_power_cut),
         cmocka_unit_test(m7_a_signal_during_the_reboot_is_no_failure_of_the_work),
         cmocka_unit_test(m8_a_plain_drain_counts),
+        cmocka_unit_test(m9_the_permit_stays_until_the_clients_are_back_and_the_checks_pass),
+        cmocka_unit_test(m10_the_host_is_examined_before_and_after_the_drain),
         cmocka_unit_test(the_record_of_an_ended_maintenance_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -261,6 +261,38 @@ static void a_named_leader_stays(void **state)
     assert_stays(g, 3);
 }
 
+/* ---- The voters that remain ---- */
+
+static void give_permit(struct rig *g, raft_id id, raft_id store_of)
+{
+    struct permit p = {.member = id};
+    struct buf value = BUF_INIT;
+
+    (void)uuid_text(&rig_member(g, 1, store_of)->store, p.store);
+    permit_encode(&p, &value);
+    rig_write(g, 1, g->now, PERMIT_KEY, buf_str(&value), 1000);
+    rig_run(g, 50);
+    buf_done(&value);
+}
+
+static void the_member_in_maintenance_counts_as_down(void **state)
+{
+    struct rig *g = elected(state, "---");
+    struct peer_change demote = change_of(PEER_CHANGE_DEMOTE, 3);
+    const struct peer_change remove = change_of(PEER_CHANGE_REMOVE, 3),
+                             own = change_of(PEER_CHANGE_REMOVE, 2);
+
+    give_permit(g, 2, 3);
+    assert_int_equal(node_in_maintenance(g->nodes[1], &(struct permit){0}), 0);
+    give_permit(g, 2, 2);
+    assert_code(rig_do(g, 1, &remove), -RD_EWOULD_LOSE_QUORUM);
+    assert_code(rig_do(g, 1, &demote), -RD_EWOULD_LOSE_QUORUM);
+    demote.force = true;
+    assert_code(rig_do(g, 1, &demote), 0);
+    assert_code(rig_do(g, 1, &remove), 0); /* a learner */
+    assert_code(rig_do(g, 1, &own), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -279,6 +311,7 @@ int main(void)
         rig_test(an_exec_that_has_ended_moves_nothing),
         rig_test(an_exec_long_after_the_election_moves_nothing),
         rig_test(a_named_leader_stays),
+        rig_test(the_member_in_maintenance_counts_as_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

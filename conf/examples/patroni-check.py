@@ -1,0 +1,87 @@
+#!/usr/bin/python3
+"""patroni-check.py before|after - a standing check of `raftctl maintain`, for each host with Patroni. See etcd.md.
+
+before  The primary may go if a replica streams that could replace it. A replica may go if there is a primary.
+after   The host is back if it is the primary, or if it streams.
+
+It asks the members themselves, because their keys can be one loop_wait old.
+"""
+import json
+import os
+import ssl
+import sys
+import urllib.request
+from typing import Any
+
+import yaml  # type: ignore[import]
+
+CONFIG = os.environ.get("PATRONICTL_CONFIG_FILE", "/etc/patroni/config.yml")
+PRIMARY = ("primary", "master", "standby_leader")
+TIMEOUT_S = 2
+
+Json = dict[str, Any]
+
+
+class Api:
+    """Patroni's REST API, with the settings for TLS that patronictl uses."""
+
+    def __init__(self, config: Json) -> None:
+        rest, ctl = config["restapi"], config.get("ctl") or {}
+        self.own = f"{'https' if rest.get('certfile') else 'http'}://{rest.get('connect_address') or rest['listen']}"
+        tls = ssl.create_default_context(cafile=ctl.get("cacert") or rest.get("cafile"))
+        if ctl.get("insecure"):
+            tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        if ctl.get("certfile"):
+            tls.load_cert_chain(ctl["certfile"], ctl.get("keyfile"), ctl.get("keyfile_password"))
+        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                                  urllib.request.HTTPSHandler(context=tls))
+
+    def get(self, url: str) -> Json:
+        try:
+            with self.opener.open(url, timeout=TIMEOUT_S) as answer:
+                return dict(json.load(answer))
+        except (OSError, ValueError) as error:
+            return {"error": f"{url}: {error}"}
+
+
+def streaming_from(member: Json) -> set[str]:
+    return {row["application_name"] for row in member.get("replication", []) if row.get("state") == "streaming"}
+
+
+def can_take_over(member: Json) -> bool:
+    tags = member.get("tags", {})
+    return member.get("state") == "running" and not tags.get("nofailover") and tags.get("failover_priority", 1) > 0
+
+
+def objection(name: str, members: dict[str, Json], is_before: bool) -> str | None:
+    primaries = [key for key, member in members.items() if member.get("role") in PRIMARY]
+    if len(primaries) != 1:
+        return f"Patroni has {len(primaries)} primaries"
+    if primaries != [name]:
+        streams = any(name in streaming_from(member) for member in members.values())
+        return None if is_before or streams else f"the replica {name} does not stream yet"
+    if is_before and members[name].get("pause"):
+        return "Patroni is paused, so no replica would take over"
+    if is_before and not any(can_take_over(members.get(other, {})) for other in streaming_from(members[name])):
+        return f"{name} is the primary, and no replica streams that could take over"
+    return None
+
+
+def main() -> str | None:
+    if sys.argv[1:] not in (["before"], ["after"]):
+        return __doc__
+    try:
+        with open(CONFIG, encoding="utf-8") as file:
+            config = yaml.safe_load(file)
+        api, name = Api(config), str(config["name"])
+    except (OSError, KeyError, TypeError, yaml.YAMLError) as error:
+        return f"cannot use {CONFIG}: {error!r}. Correct CONFIG in this script"
+    cluster = api.get(f"{api.own}/cluster")
+    if "error" in cluster:
+        return f"Patroni does not answer at {cluster['error']}"
+    members = {member["name"]: api.get(member["api_url"]) for member in cluster["members"]}
+    return objection(name, members, sys.argv[1] == "before")
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,111 @@
+#include "client/cluster_view.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "client/answer.h"
+
+static uint32_t id_in(const json_t *status, const char *object, const char *field)
+{
+    return (uint32_t)answer_number(json_object_get(status, object), field, 0);
+}
+
+static struct member_view member_of(const json_t *row)
+{
+    const bool is_low = answer_is(row, "ability", "low");
+
+    return (struct member_view){.id = (uint32_t)answer_number(row, "id", 0),
+                                .name = answer_text(row, "name"),
+                                .store = answer_text(row, "store_id"),
+                                .is_voter = answer_is(row, "role", "voter"),
+                                .is_invited = answer_says(row, "invited"),
+                                .answers = answer_says(row, "answers"),
+                                .is_silent = json_is_false(json_object_get(row, "answers")),
+                                .can_write = !answer_text(row, "ability") ||
+                                             answer_is(row, "ability", "sound") || is_low,
+                                .has_low_disk = is_low,
+                                .has_exec = answer_says(row, "exec"),
+                                .match = answer_number(row, "match_index", 0)};
+}
+
+static uint32_t lacks_of(const struct cluster_view *v, const json_t *row)
+{
+    uint32_t lacks = 0;
+
+    ANSWER_FOREACH (id, json_object_get(row, "cannot_reach")) {
+        for (uint32_t i = 0; i < v->count; i++) {
+            lacks |= (uint32_t)(v->members[i].id == json_integer_value(id)) << i;
+        }
+    }
+    return lacks;
+}
+
+void cluster_view_take(struct cluster_view *v, json_t *status)
+{
+    const json_t *node = json_object_get(status, "node"),
+                 *health = json_object_get(status, "health"),
+                 *rows = json_object_get(status, "members");
+
+    json_decref(v->status);
+    *v = (struct cluster_view){
+        .status = status,
+        .self = id_in(status, "node", "id"),
+        .leader = id_in(status, "leader", "id"),
+        .in_maintenance = id_in(status, "maintenance", "member"),
+        .store = answer_text(node, "store_id"),
+        .is_voter = answer_is(status, "role", "voter"),
+        .is_learner = answer_is(status, "role", "learner"),
+        .is_drained = answer_says(node, "drained"),
+        .can_drain = json_object_get(node, "drained"),
+        .can_drain_others = strverscmp(answer_or_dash(status, "version"), "0.5.0") >= 0,
+        .is_settled = answer_number(health, "told_by", 0) && !answer_says(health, "unsettled"),
+        .count = (uint32_t)min_u64(json_array_size(rows), CLUSTER_VIEW_MEMBERS_MAX)};
+    for (uint32_t i = 0; i < v->count; i++) {
+        v->members[i] = member_of(json_array_get(rows, i));
+        v->voters += v->members[i].is_voter;
+    }
+    for (uint32_t i = 0; i < v->count; i++) {
+        v->members[i].lacks = lacks_of(v, json_array_get(rows, i));
+    }
+}
+
+const struct member_view *cluster_view_find(const struct cluster_view *v, uint64_t id)
+{
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->id == id) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+const struct member_view *cluster_view_named(const struct cluster_view *v, const char *name)
+{
+    const struct member_view *found = NULL;
+    uint32_t count = 0;
+
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->name && strcmp(m->name, name) == 0) {
+            found = m;
+            count++;
+        }
+    }
+    return count == 1 ? found : NULL;
+}
+
+void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out)
+{
+    const struct member_view *m = cluster_view_find(v, id);
+
+    if (m && m->name) {
+        terminal_safe(out, m->name);
+    } else {
+        buf_printf(out, "node %" PRIu32, id);
+    }
+}
+
+bool overview_has_leader(const json_t *overview)
+{
+    return json_is_object(json_object_get(json_object_get(overview, "status"), "leader"));
+}

@@ -1,0 +1,48 @@
+/* cluster_view.h - an answer to `status`, decoded for the code that decides on it. Only this file
+ * knows what an older raftd leaves out. Threads: one. */
+#ifndef RAFTD_CLIENT_CLUSTER_VIEW_H
+#define RAFTD_CLIENT_CLUSTER_VIEW_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+enum { CLUSTER_VIEW_MEMBERS_MAX = 31 };
+
+struct member_view {
+    uint32_t id;
+    const char *name, *store; /* NULL: not known */
+    bool is_voter, is_invited;
+    bool answers, is_silent; /* neither: not known */
+    bool can_write;          /* true if that is not known */
+    bool has_low_disk, has_exec;
+    uint64_t match;
+    uint32_t lacks; /* a bit for the row of each member that it cannot reach */
+};
+
+struct cluster_view {                      /* all zeros: there is no answer */
+    json_t *status;                        /* owned, and all texts borrow from it */
+    uint32_t self, leader, in_maintenance; /* 0: none is known */
+    const char *store;                     /* of the node that has answered, as are the next five */
+    bool is_voter, is_learner, is_drained;
+    bool can_drain, can_drain_others;
+    bool is_settled; /* a leader has reported, and no missing link is too new to be shown */
+    uint32_t voters, count;
+    struct member_view members[CLUSTER_VIEW_MEMBERS_MAX];
+};
+
+/* Frees the last answer, and takes over this one, which may be NULL. */
+void cluster_view_take(struct cluster_view *v, json_t *status);
+
+const struct member_view *cluster_view_find(const struct cluster_view *v,
+                                            uint64_t id); /* or NULL */
+/* NULL: there is none, or more than one. */
+const struct member_view *cluster_view_named(const struct cluster_view *v, const char *name);
+/* "web1", or "node 1". */
+void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out);
+
+bool overview_has_leader(const json_t *overview); /* in its `status` */
+
+#endif

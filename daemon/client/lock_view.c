@@ -1,0 +1,237 @@
+#include "client/lock_view.h"
+
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/cluster_view.h"
+#include "client/output.h"
+
+/* ---- Asking ---- */
+
+/* An earlier raftd does not know the request, and has only the first locks in its overview. */
+static json_t *ask_first_locks(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct admin_request req = {.command = "overview", .timeout_ms = command_timeout(ctl, inv)};
+    json_t *overview = command_ask_json(ctl, inv->command, &req, e);
+    json_t *part =
+        overview ? json_pack("{s:O?, s:O?, s:O?, s:b}", "locks", json_object_get(overview, "locks"),
+                             "locks_count", json_object_get(overview, "locks_count"),
+                             "locks_partial", json_object_get(overview, "locks_partial"),
+                             "leader_known", overview_has_leader(overview))
+                 : NULL;
+
+    json_decref(overview);
+    return part;
+}
+
+/* The page after `last`, or the first one for NULL. */
+static json_t *ask_page(struct ctl *ctl, const struct invocation *inv, const json_t *last,
+                        struct ctl_error *e)
+{
+    struct admin_request req = {.command = "locks", .timeout_ms = command_timeout(ctl, inv)};
+    struct buf from = BUF_INIT;
+
+    if (answer_bytes(last, "next", &from)) {
+        req.from = blob_copy(from.data, from.size);
+    }
+    json_t *page = command_ask_json(ctl, inv->command, &req, e);
+    admin_request_done(&req);
+    buf_done(&from);
+    return page;
+}
+
+static bool has_next(const json_t *page)
+{
+    return json_object_get(page, "next") || json_object_get(page, "next_base64");
+}
+
+/* The first page, with the locks of all. NULL: see the error. */
+static json_t *ask_locks(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    json_t *all = ask_page(ctl, inv, NULL, e);
+    json_t *locks = json_object_get(all, "locks");
+
+    if (!all && e->code == -RD_EINVALID) {
+        *e = (struct ctl_error){0};
+        return ask_first_locks(ctl, inv, e);
+    }
+    json_t *page = json_incref(all);
+    while (has_next(page)) {
+        json_t *last = page;
+
+        page = ask_page(ctl, inv, last, e);
+        json_decref(last);
+        (void)json_array_extend(locks, json_object_get(page, "locks"));
+    }
+    if (!json_is_array(json_object_get(page, "locks"))) {
+        json_decref(all);
+        return page;
+    }
+    (void)json_object_del(all, "next");
+    (void)json_object_del(all, "next_base64");
+    (void)json_object_set_new(all, "locks_count", ctl_number(json_array_size(locks)));
+    json_decref(page);
+    return all;
+}
+
+int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+               struct ctl_error *e)
+{
+    json_t *all = ask_locks(ctl, inv, e);
+    int code = 0;
+
+    if (!all) {
+        return e->code;
+    }
+    if (json_is_array(json_object_get(all, "locks"))) {
+        ctl_put_json(all, answer);
+    } else {
+        code = ctl_fail(e, -RD_EPERMISSION,
+                        "raftd shows locks only to root, its own user and the group in [admin] "
+                        "group, unless [http] show_locks = yes");
+    }
+    json_decref(all);
+    return code;
+}
+
+/* ---- Decoding ---- */
+
+static struct listed_host host_of(const json_t *row)
+{
+    const enum listed_fault fault = answer_is(row, "state", "drained")       ? LISTED_DRAINED
+                                    : !answer_number(row, "place", 0)        ? LISTED_OUT
+                                    : answer_is(row, "state", "unavailable") ? LISTED_UNAVAILABLE
+                                    : answer_is(row, "state", "doubtful")    ? LISTED_DOUBTFUL
+                                                                             : LISTED_UNFIT;
+
+    return (struct listed_host){(uint32_t)answer_number(row, "member", 0), fault,
+                                answer_text(row, "why")};
+}
+
+static void read_hosts(struct listed_lock *lock, const json_t *row)
+{
+    const json_t *waiting = json_object_get(row, "waiting_members"),
+                 *unready = json_object_get(row, "unready");
+
+    lock->waiting_count = (uint32_t)min_u64(json_array_size(waiting), LISTED_HOSTS_MAX);
+    for (uint32_t i = 0; i < lock->waiting_count; i++) {
+        lock->waiting[i] = (uint32_t)json_integer_value(json_array_get(waiting, i));
+    }
+    lock->unready_count = (uint32_t)min_u64(json_array_size(unready), LISTED_HOSTS_MAX);
+    for (uint32_t i = 0; i < lock->unready_count; i++) {
+        lock->unready[i] = host_of(json_array_get(unready, i));
+    }
+    lock->is_cut = answer_number(row, "waiting", 0) > lock->waiting_count;
+    lock->standbys = answer_number(row, "standbys", answer_number(row, "waiting", 0));
+}
+
+static void read_name(struct listed_lock *lock, json_t *row)
+{
+    struct buf name = BUF_INIT, label = BUF_INIT;
+
+    if (json_object_get(row, "name_base64")) {
+        (void)json_object_del(row, "name"); /* it is not exact */
+    }
+    (void)answer_bytes(row, "name", &name);
+    terminal_label(&label, name.data, name.size);
+    lock->name = blob_copy(name.data, name.size);
+    lock->label = mem_strdup(buf_str(&label));
+    buf_done(&name);
+    buf_done(&label);
+}
+
+static uint64_t age_of(const json_t *row, uint64_t now_ms)
+{
+    const uint64_t since_ms = answer_number(row, "since_ms", 0);
+
+    if (!since_ms || !answer_number(row, "fence", 0) || answer_says(row, "since_bound")) {
+        return UINT64_MAX;
+    }
+    return max_u64(now_ms, since_ms) - min_u64(now_ms, since_ms);
+}
+
+/* If a lock was free on the first page and is held on a later one, the later row is found. */
+static void add_lock(struct locks_view *v, json_t *row)
+{
+    const json_t *pause = json_object_get(row, "paused");
+    struct listed_lock lock = {.row = row,
+                               .fence = answer_number(row, "fence", 0),
+                               .holder = (uint32_t)answer_number(row, "member", 0),
+                               .why = answer_or_dash(row, "why"),
+                               .is_service = answer_says(row, "service"),
+                               .has_units = json_object_get(row, "units"),
+                               .is_paused = pause,
+                               .age_ms = age_of(row, answer_number(v->answer, "now_ms", 0)),
+                               .is_stopping = answer_says(row, "stopping"),
+                               .is_starting = answer_says(row, "starting"),
+                               .is_stuck = answer_says(row, "stuck"),
+                               .paused_on = (uint32_t)answer_number(pause, "member", 0)};
+
+    read_name(&lock, row);
+    read_hosts(&lock, row);
+    (void)json_object_set_new(v->places, lock.label, ctl_number(v->count));
+    v->locks = mem_grow(v->locks, v->count, &v->capacity, sizeof *v->locks);
+    v->locks[v->count++] = lock;
+}
+
+void locks_view_take(struct locks_view *v, json_t *answer)
+{
+    for (uint32_t i = 0; i < v->count; i++) {
+        blob_unref(v->locks[i].name);
+        mem_free(v->locks[i].label);
+    }
+    mem_free(v->locks);
+    json_decref(v->places);
+    json_decref(v->answer);
+    *v = (struct locks_view){.answer = answer, .places = answer ? json_object() : NULL};
+    ANSWER_FOREACH (row, json_object_get(answer, "free_locks")) {
+        add_lock(v, row);
+    }
+    ANSWER_FOREACH (row, json_object_get(answer, "locks")) {
+        add_lock(v, row);
+    }
+}
+
+/* ---- Questions ---- */
+
+const struct listed_lock *locks_view_find(const struct locks_view *v, const char *label)
+{
+    static const struct listed_lock none;
+    const uint64_t place = answer_number(v->places, label, v->count);
+
+    return place < v->count ? &v->locks[place] : &none;
+}
+
+uint32_t listed_waiting_on(const struct listed_lock *lock, uint32_t member)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < lock->waiting_count; i++) {
+        count += lock->waiting[i] == member;
+    }
+    return count;
+}
+
+/* raftd has judged each contestant (core/call/standby.h). A doubtful one is still a standby. */
+uint32_t listed_standbys_on(const struct listed_lock *lock, uint32_t member)
+{
+    uint32_t count = listed_waiting_on(lock, member);
+
+    for (uint32_t i = 0; i < lock->unready_count && count; i++) {
+        const struct listed_host *host = &lock->unready[i];
+
+        count -= host->member == member &&
+                 (host->fault == LISTED_UNFIT || host->fault == LISTED_UNAVAILABLE);
+    }
+    return count;
+}
+
+const struct listed_host *listed_unready_on(const struct listed_lock *lock, uint32_t member)
+{
+    for (uint32_t i = 0; i < lock->unready_count; i++) {
+        if (lock->unready[i].member == member) {
+            return &lock->unready[i];
+        }
+    }
+    return NULL;
+}

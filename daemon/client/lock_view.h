@@ -1,0 +1,54 @@
+/* lock_view.h - the list of all locks, decoded for the code that decides on it. Only this file
+ * knows what an older raftd leaves out. Threads: one. */
+#ifndef RAFTD_CLIENT_LOCK_VIEW_H
+#define RAFTD_CLIENT_LOCK_VIEW_H
+
+#include "client/command.h"
+
+enum { LISTED_HOSTS_MAX = 8 }; /* raftd names no more in each list of a lock */
+
+enum listed_fault { LISTED_UNFIT, LISTED_DOUBTFUL, LISTED_UNAVAILABLE, LISTED_OUT, LISTED_DRAINED };
+
+struct listed_host { /* it is not ready for the lock. From LISTED_OUT on, it is outside the queue */
+    uint32_t member;
+    enum listed_fault fault;
+    const char *why; /* may be NULL */
+};
+
+struct listed_lock {
+    const json_t *row; /* only for printing */
+    struct blob *name;
+    char *label;     /* the name, as terminal_label() writes it */
+    uint64_t fence;  /* 0: it is free */
+    uint32_t holder; /* 0, here and for each other member: none, or not known */
+    const char *why; /* the holder is starting, stopping or stuck */
+    bool is_service, has_units, is_paused, is_stopping, is_starting, is_stuck;
+    uint64_t age_ms; /* of the holder, by the wall clocks of two hosts. UINT64_MAX: not known */
+    uint32_t paused_on;
+    uint64_t standbys;
+    bool is_cut; /* more contestants wait than `waiting` names */
+    uint32_t waiting[LISTED_HOSTS_MAX], waiting_count;
+    struct listed_host unready[LISTED_HOSTS_MAX];
+    uint32_t unready_count;
+};
+
+struct locks_view { /* all zeros: there is no answer. It owns all that its locks point to */
+    json_t *answer;
+    json_t *places;            /* in `locks`, by label */
+    struct listed_lock *locks; /* the free ones come first */
+    uint32_t count, capacity;
+};
+
+call_fn locks_list; /* the answer to `locks`, with all its pages */
+
+/* Frees the last answer, and takes over this one, which may be NULL. */
+void locks_view_take(struct locks_view *v, json_t *answer);
+/* For a lock that is not listed, this is a free one without a name. */
+const struct listed_lock *locks_view_find(const struct locks_view *v, const char *label);
+
+uint32_t listed_waiting_on(const struct listed_lock *lock, uint32_t member);
+uint32_t listed_standbys_on(const struct listed_lock *lock, uint32_t member); /* of those */
+const struct listed_host *listed_unready_on(const struct listed_lock *lock,
+                                            uint32_t member); /* or NULL */
+
+#endif

@@ -1,0 +1,151 @@
+#include "core/health/departure.h"
+
+/* ---- On the member that goes ---- */
+
+/* A holder that has left by itself meanwhile counts as stopping. The next look finds its
+ * successor. */
+static enum departure_state by_reply(const struct departure_facts *f, enum departure_reply reply)
+{
+    if (reply == DEPARTURE_UNHEARD && f->is_drained && f->step != PLANNED_DRAIN) {
+        return DEPARTURE_LEAVING;
+    }
+    if (reply == DEPARTURE_IS_FOREIGN && f->step == PLANNED_MAINTAIN) {
+        return f->has_standby ? DEPARTURE_STAYS : DEPARTURE_ALONE;
+    }
+    if (reply == DEPARTURE_IS_JOB) {
+        return DEPARTURE_JOB;
+    }
+    return reply == DEPARTURE_AGREED || reply == DEPARTURE_HAS_LEFT ? DEPARTURE_STOPPING
+                                                                    : DEPARTURE_HELD;
+}
+
+static enum departure_state move(struct departure *d, const struct departure_facts *f)
+{
+    if (!f->reply) {
+        return d->was_held && f->is_stopping ? DEPARTURE_STOPPING : DEPARTURE_ASK;
+    }
+    d->was_held = true;
+    d->had_standby |= f->reply == DEPARTURE_AGREED;
+    const bool may_stop = obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN;
+    if (f->reply == DEPARTURE_NO_STANDBY && f->is_drained && may_stop) {
+        return f->reply_to_force ? by_reply(f, f->reply_to_force) : DEPARTURE_INSIST;
+    }
+    return by_reply(f, f->reply);
+}
+
+static enum departure_state of_holder(struct departure *d, const struct departure_facts *f)
+{
+    const enum departure_state state = f->can_ask ? move(d, f) : DEPARTURE_HELD;
+
+    return state < DEPARTURE_STATES && f->is_stuck ? DEPARTURE_STUCK : state;
+}
+
+/* A removal does not wait until a contestant leaves. It passes the contestant, and only once,
+ * because a member of 0.4.0 lets it enter again. */
+static enum departure_state pass_waiting(struct departure *d, const struct departure_facts *f)
+{
+    if (d->was_passed || (!f->can_ask && !f->is_drained)) {
+        return DEPARTURE_LEFT;
+    }
+    if (!f->reply) {
+        return DEPARTURE_ASK;
+    }
+    d->was_passed = f->reply == DEPARTURE_AGREED && f->is_drained;
+    return f->reply == DEPARTURE_AGREED       ? DEPARTURE_LEFT
+           : f->reply == DEPARTURE_NO_STANDBY ? DEPARTURE_HELD
+                                              : DEPARTURE_LEAVING;
+}
+
+static enum departure_state of_waiting(struct departure *d, const struct departure_facts *f)
+{
+    if (f->step == PLANNED_REMOVE) {
+        return pass_waiting(d, f);
+    }
+    if (!f->is_drained || !f->has_noticed) {
+        return DEPARTURE_LEAVING;
+    }
+    return f->step == PLANNED_MAINTAIN ? DEPARTURE_STAYS : DEPARTURE_WAITING;
+}
+
+/* ---- On the other members ---- */
+
+/* Standbys that fail slowly take turns, so the lock is never free. It comes to one of them again. */
+static void take_successor(struct departure *d, const struct departure_facts *f)
+{
+    d->fence = f->fence;
+    d->runs_since = 0;
+    d->is_second_try = false;
+    for (uint32_t i = 0; i < d->tried_count; i++) {
+        d->is_second_try |= d->tried[i] == f->holder;
+    }
+    if (!d->is_second_try && d->tried_count < DEPARTURE_SUCCESSORS_MAX) {
+        d->tried[d->tried_count++] = f->holder;
+    }
+}
+
+static bool needs_proof(const struct departure *d, const struct departure_facts *f)
+{
+    return f->step == PLANNED_MAINTAIN && d->had_standby && !d->is_job;
+}
+
+static enum departure_state of_successor(struct departure *d, const struct departure_facts *f)
+{
+    if (f->fence != d->fence) {
+        take_successor(d, f);
+    }
+    const bool runs = !f->is_starting && !(needs_proof(d, f) && f->is_stopping);
+
+    d->runs_since = !runs ? 0 : d->runs_since ? d->runs_since : f->now;
+    if (runs && (!needs_proof(d, f) || f->now >= d->runs_since + DEPARTURE_PROOF_MS)) {
+        d->tried_count = 0;
+        d->is_second_try = false;
+        return DEPARTURE_MOVED;
+    }
+    if (d->is_second_try || (needs_proof(d, f) && f->is_stuck)) {
+        return DEPARTURE_FAILS;
+    }
+    return f->is_starting ? DEPARTURE_STARTING : DEPARTURE_PROVING;
+}
+
+/* A lock that `pause --stop` keeps free is not lost. */
+static enum departure_state of_moved(struct departure *d, const struct departure_facts *f)
+{
+    if (needs_proof(d, f) && !f->is_service && (!f->fence || f->fence != d->fence)) {
+        if (!f->ending) {
+            return DEPARTURE_INQUIRE;
+        }
+        d->is_job = f->ending == DEPARTURE_AGREED;
+    }
+    if (f->fence) {
+        return of_successor(d, f);
+    }
+    return d->had_standby && !d->is_job && !f->is_paused ? DEPARTURE_LOST : DEPARTURE_LEFT;
+}
+
+/* An earlier attempt may have moved the lock to hosts on which it fails in turns. */
+static bool is_in_doubt(const struct departure *d, const struct departure_facts *f)
+{
+    const bool stands_by = !d->was_held && !f->holds && !(f->is_drained && f->waits);
+    const bool is_harmless =
+        f->ending == DEPARTURE_IS_FIRST || (f->ending == DEPARTURE_AGREED && !f->is_service);
+
+    return f->step == PLANNED_MAINTAIN && stands_by && (f->is_young || f->is_starting) &&
+           !f->is_paused && !is_harmless;
+}
+
+enum departure_state departure_next(struct departure *d, const struct departure_facts *f)
+{
+    if (is_in_doubt(d, f)) {
+        return f->ending ? DEPARTURE_UNPROVEN : DEPARTURE_INQUIRE;
+    }
+    const enum departure_state here = f->holds   ? of_holder(d, f)
+                                      : f->waits ? of_waiting(d, f)
+                                                 : DEPARTURE_LEFT;
+    const bool has_moved = d->was_held && !f->holds;
+
+    if (!has_moved || (here != DEPARTURE_LEFT && here != DEPARTURE_STAYS)) {
+        return here;
+    }
+    const enum departure_state there = of_moved(d, f);
+    return here == DEPARTURE_STAYS && there == DEPARTURE_MOVED ? here : there;
+}

@@ -1,0 +1,53 @@
+/* obstacle.h - what can keep a member from going, and how each planned step reacts to it.
+ *
+ * Pure. Threads: any. */
+#ifndef RAFTD_CORE_HEALTH_OBSTACLE_H
+#define RAFTD_CORE_HEALTH_OBSTACLE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum planned_step {
+    PLANNED_MAINTAIN,
+    PLANNED_DRAIN,
+    PLANNED_REMOVE,
+    PLANNED_DEMOTE,
+    PLANNED_STEPS
+};
+
+enum obstacle { /* of several, the first one is reported */
+                OBSTACLE_NONE,
+                OBSTACLE_FEW_VOTERS, /* the member is one of fewer than three */
+                OBSTACLE_OUT_OF_TOUCH,
+                OBSTACLE_PERMIT, /* another member has it */
+                OBSTACLE_NEEDS_ABSENT, /* the remaining voters would need the member that has the permit */
+                OBSTACLE_QUORUM,  /* it needs this member */
+                OBSTACLE_DRAINED, /* another member has a drained contestant */
+                OBSTACLE_STUCK, /* a holder has not stopped, and the end of its lease would not stop it */
+                OBSTACLE_LOCK, /* it cannot move */
+                OBSTACLE_JOB,
+                OBSTACLE_UNPROVEN, /* the member may be needed for a lock whose holder has just come */
+                OBSTACLE_BUSY,     /* a reboot would interrupt other work on the host */
+                OBSTACLE_CHECK,    /* a standing check fails */
+                OBSTACLES,
+};
+
+enum reaction { REACTION_NONE, REACTION_WARN, REACTION_WAIT, REACTION_REFUSE };
+
+/* A set of obstacles has a bit for each. */
+static inline uint32_t obstacle_if(bool is_there, enum obstacle obstacle)
+{
+    return is_there && obstacle ? 1U << obstacle : 0;
+}
+
+static inline bool obstacle_is_in(uint32_t set, enum obstacle obstacle)
+{
+    return set & 1U << obstacle;
+}
+
+enum reaction obstacle_reaction(enum obstacle obstacle, enum planned_step step, bool force);
+/* The first one of the set at which the step waits or refuses. */
+enum obstacle obstacle_first(uint32_t set, enum planned_step step, bool force);
+const char *obstacle_name(enum obstacle obstacle); /* for programs */
+
+#endif

@@ -1,0 +1,17 @@
+/* commands.h - the commands that take the locks off a member. Threads: one. */
+#ifndef RAFTD_RAFTCTL_MAINTAIN_COMMANDS_H
+#define RAFTD_RAFTCTL_MAINTAIN_COMMANDS_H
+
+#include "client/command.h"
+
+/* drain_commands.c */
+call_fn drain_member, undrain_member;
+int judge_drain(const json_t *answer, struct ctl_error *e);
+render_fn render_drain, render_undrain;
+
+call_fn removal_remove, removal_replace, removal_demote; /* removal.c */
+
+run_fn maintain_run; /* maintain.c */
+run_fn preview_run;  /* preview.c: --dry-run of all these */
+
+#endif

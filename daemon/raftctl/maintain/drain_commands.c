@@ -1,0 +1,196 @@
+/* `drain`, and `undrain`, which also ends a maintenance of this member. */
+#include "raftctl/maintain/commands.h"
+
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "client/wait.h"
+#include "raftctl/cluster/quorum.h"
+#include "raftctl/maintain/maintain_look.h"
+#include "raftctl/maintain/record.h"
+
+/* ---- drain ---- */
+
+/* Without --timeout, a program may take as long as it needs to stop or to start. */
+static int await_empty(struct drain *d, struct ctl_error *e)
+{
+    const uint64_t limit_ms = command_timeout(d->ctl, d->inv);
+    uint64_t deadline = ctl_deadline(limit_ms);
+    int code;
+
+    do {
+        code = drain_look(d, e);
+        if (d->status == DRAIN_UNDER_WAY && !d->inv->set[OPT_TIMEOUT]) {
+            deadline = ctl_deadline(limit_ms + DRAIN_LOOK_MS);
+        }
+    } while ((code ? ctl_may_pass(code) : d->status != 0) && wait_again(deadline, DRAIN_LOOK_MS));
+    return code;
+}
+
+static int empty(struct drain *d, struct ctl_error *e)
+{
+    const bool insists = d->inv->set[OPT_FORCE] || d->is_set;
+    int code = drain_look(d, e);
+    const enum obstacle first =
+        code ? OBSTACLE_OUT_OF_TOUCH : obstacle_first(d->obstacles, d->step, insists);
+
+    if (obstacle_reaction(first, d->step, insists) == REACTION_REFUSE) {
+        return code;
+    }
+    code = drain_order(d, (struct admin_request){.command = "drain", .force = insists}, e);
+    d->noticed_at = mono_now_ms() + min_u64(DRAIN_NOTICE_MS, command_timeout(d->ctl, d->inv) / 2);
+    d->is_set = d->is_set || code == 0;
+    return code ? code : await_empty(d, e);
+}
+
+static void warn_of(const struct look *l, enum obstacle obstacle, const char *consequence)
+{
+    struct buf text = BUF_INIT;
+
+    look_put_obstacle(l, obstacle, &text);
+    ctl_warn("drain", "%s. %s", buf_str(&text), consequence);
+    buf_done(&text);
+}
+
+/* After the moves, which may have taken long. A voter that cannot write is no part of the quorum,
+ * even if the cluster tolerates no failure. */
+static bool warn_if_needed(struct look *l)
+{
+    struct cluster_view *v = &l->view.cluster;
+
+    (void)drain_status(&l->drain, v, &l->error);
+    const struct member_view *self = cluster_view_find(v, v->self);
+    const bool is_needed = self && self->is_voter && self->can_write &&
+                           !quorum_in(v, (struct quorum_case){.stopped = v->self}).writes;
+    if (is_needed) {
+        warn_of(l, OBSTACLE_QUORUM,
+                "If its raftd stops, the services under locks stop on all hosts");
+    }
+    return is_needed;
+}
+
+static json_t *rows_of(const struct drain *d)
+{
+    json_t *rows = json_object();
+
+    DRAIN_FOREACH (row, d) {
+        if (row->is_shown) {
+            (void)json_object_set_new(rows, row->label, drain_row_json(row));
+        }
+        if (row->is_shown && row->departure.was_held) {
+            (void)json_object_set_new(json_object_get(rows, row->label), "had_standby",
+                                      json_boolean(row->departure.had_standby));
+        }
+    }
+    return rows;
+}
+
+int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                 struct ctl_error *e)
+{
+    struct look l = {.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_DRAIN}};
+    struct drain *d = &l.drain;
+    int code = drain_status(d, &l.view.cluster, e);
+
+    d->member = l.view.cluster.self;
+    d->is_set = l.view.cluster.is_drained;
+    if (code == 0 && permit_read(ctl, true, &l.view, &l.error) == 0 &&
+        l.view.whose == MAINTENANCE_TAKEN) {
+        warn_of(&l, OBSTACLE_PERMIT, "raftctl maintain would wait until it is back");
+    }
+    code = code ? code : empty(d, e);
+    if (code && d->is_set) {
+        (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s", e->message);
+    }
+    const bool needed = code == 0 && warn_if_needed(&l);
+    ctl_put_new_json(json_pack("{s:b,s:i,s:o,s:b}", "drained", d->is_set, "status", d->status,
+                               "locks", rows_of(d), "needed", needed),
+                     answer);
+    look_done(&l);
+    return code;
+}
+
+int judge_drain(const json_t *answer, struct ctl_error *e)
+{
+    (void)e;
+    return (int)answer_number(answer, "status", 0);
+}
+
+void render_drain(const struct result *r, struct buf *out)
+{
+    const char *name;
+    json_t *row;
+
+    json_object_foreach(json_object_get(r->answer, "locks"), name, row)
+    {
+        buf_printf(out, "%s: %s\n", name, answer_or_dash(row, "message"));
+    }
+    buf_put_str(out, json_is_false(json_object_get(r->answer, "drained"))
+                         ? "nothing was changed. With --force, holders without a standby stop\n"
+                     : answer_number(r->answer, "status", 0)
+                         ? "this member is drained, but not all of its locks have moved\n"
+                         : "this member is drained until raftctl undrain\n");
+}
+
+/* ---- undrain ---- */
+
+static bool has_contestant_outside(const struct drain *d)
+{
+    for (uint32_t i = 0; i < d->list.count; i++) {
+        const struct listed_host *host = listed_unready_on(&d->list.locks[i], d->member);
+
+        if (host && host->fault >= LISTED_OUT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* So that a transfer to this member can follow at once. `lines` may be NULL. */
+static void await_contestants(struct ctl *ctl, const struct invocation *inv, json_t *lines)
+{
+    struct look l = {.drain = {.ctl = ctl, .inv = inv}, .lines = lines};
+    const mono_ms deadline = ctl_deadline(DRAIN_NOTICE_MS);
+    struct buf missing = BUF_INIT;
+    int code = drain_status(&l.drain, &l.view.cluster, &l.error);
+
+    l.drain.member = l.view.cluster.self;
+    do {
+        code = code ? code : drain_list(&l.drain, &l.error);
+    } while (code == 0 && (has_contestant_outside(&l.drain) || !look_is_in_lines(&l)) &&
+             wait_again(deadline, DRAIN_LOOK_MS));
+    if (code == 0 && !look_is_in_lines(&l)) {
+        look_put_missing_line(&l, &missing);
+        ctl_warn("undrain", "%s. So that service has one standby less: see raftctl locks",
+                 buf_str(&missing));
+    }
+    buf_done(&missing);
+    look_done(&l);
+}
+
+int undrain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                   struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    json_t *done = record_check_idle(e) ? NULL : command_ask_json(ctl, inv->command, &req, e);
+    json_t *record;
+
+    if (!done) {
+        return e->code;
+    }
+    (void)record_read(&record, &(struct ctl_error){0});
+    permit_end_own(ctl, done);
+    await_contestants(ctl, inv, json_object_get(record, "lines"));
+    json_decref(record);
+    ctl_put_new_json(done, answer);
+    return 0;
+}
+
+void render_undrain(const struct result *r, struct buf *out)
+{
+    if (answer_is(r->answer, "permit", "returned")) {
+        buf_put_str(out, "the maintenance has ended, so another member can go\n");
+    }
+    buf_put_str(out, "this member takes locks and runs jobs again\n");
+}

@@ -1,0 +1,130 @@
+/* --dry-run of the planned steps: what a step would move, and the obstacles that it would meet. */
+#include "raftctl/maintain/commands.h"
+
+#include <string.h>
+
+#include "client/answer.h"
+#include "client/output.h"
+#include "raftctl/maintain/record.h"
+#include "raftctl/maintain/removal.h"
+
+static const char *const reactions[] = {
+    [REACTION_WARN] = "warn", [REACTION_WAIT] = "wait", [REACTION_REFUSE] = "refuse"};
+
+static json_t *moves_of(const struct drain *d)
+{
+    json_t *moves = json_array();
+
+    DRAIN_FOREACH (row, d) {
+        if (row->state == DEPARTURE_STOPPING) {
+            (void)json_array_append_new(moves, json_string(row->label));
+        }
+    }
+    return moves;
+}
+
+static json_t *obstacles_of(const struct look *l, uint32_t set)
+{
+    json_t *rows = json_array();
+    struct buf text = BUF_INIT;
+
+    for (enum obstacle o = OBSTACLE_NONE; o < OBSTACLES; o++) {
+        const enum reaction reaction =
+            obstacle_reaction(o, l->drain.step, l->drain.inv->set[OPT_FORCE]);
+
+        if (obstacle_is_in(set, o) && reaction) {
+            text.size = 0;
+            look_put_obstacle(l, o, &text);
+            (void)json_array_append_new(rows, json_pack("{s:s,s:s,s:o?}", "name", obstacle_name(o),
+                                                        "reaction", reactions[reaction], "message",
+                                                        json_string(buf_str(&text))));
+        }
+    }
+    buf_done(&text);
+    return rows;
+}
+
+static void render(const json_t *answer, struct buf *out)
+{
+    ANSWER_FOREACH (row, json_object_get(answer, "obstacles")) {
+        terminal_printf(out, "would %s: %s\n", answer_or_dash(row, "reaction"),
+                        answer_or_dash(row, "message"));
+    }
+    ANSWER_FOREACH (name, json_object_get(answer, "moves")) {
+        buf_printf(out, "would move: %s\n", json_string_value(name));
+    }
+    buf_printf(out, "the member %s go now. This was a dry run",
+               answer_says(answer, "goes") ? "can" : "cannot");
+}
+
+static int print(const struct look *l, uint32_t set, struct ctl_error *e)
+{
+    const bool goes = !obstacle_first(set, l->drain.step, l->drain.inv->set[OPT_FORCE]);
+    json_t *answer = json_pack("{s:b,s:o,s:o}", "goes", goes, "obstacles", obstacles_of(l, set),
+                               "moves", moves_of(&l->drain));
+    struct buf text = BUF_INIT;
+
+    (l->drain.ctl->json ? ctl_put_json : render)(answer, &text);
+    json_decref(answer);
+    return ctl_print_line(&text, e) ? e->code : !goes;
+}
+
+/* It takes no lock, because that would make a real command fail. */
+static int check_record(struct ctl_error *e)
+{
+    json_t *record;
+    const int code = record_read(&record, e);
+
+    json_decref(record);
+    return code ? code : record_check_idle(e);
+}
+
+/* On a member that is drained already, raftd would take the question about a holder for an order. */
+static int look_here(struct look *l, uint32_t *set, struct ctl_error *e)
+{
+    const struct maintenance m = {.reboots = l->drain.inv->set[OPT_REBOOT]};
+    struct maintenance_facts f = {0};
+
+    if (l->drain.step == PLANNED_MAINTAIN && check_record(e)) {
+        return e->code;
+    }
+    look_at_cluster(l, MAINTENANCE_RETREATING, &f);
+    if (f.is_down || (l->error.code && !ctl_may_pass(l->error.code))) {
+        *e = l->error;
+        return e->code;
+    }
+    l->drain.why_unasked =
+        f.is_drained ? "this member is drained, and its holder has not left" : NULL;
+    l->drain.is_set = false;
+    if (f.is_current && drain_look(&l->drain, e)) {
+        return e->code;
+    }
+    f.obstacles = l->drain.obstacles;
+    f.other_is_drained = look_finds_drained(l) != 0;
+    f.lacks_peers &= l->drain.step == PLANNED_MAINTAIN;
+    if (l->drain.step == PLANNED_MAINTAIN) {
+        look_at_host(l, &m, &f);
+    }
+    *set = maintenance_obstacles(&m, &f);
+    return 0;
+}
+
+static enum planned_step step_of(const struct command *command)
+{
+    return strcmp(command->name, "maintain") == 0 ? PLANNED_MAINTAIN
+           : strcmp(command->name, "drain") == 0  ? PLANNED_DRAIN
+           : strcmp(command->name, "demote") == 0 ? PLANNED_DEMOTE
+                                                  : PLANNED_REMOVE;
+}
+
+int preview_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct look l = {.drain = {.ctl = ctl, .inv = inv, .step = step_of(inv->command)}};
+    uint32_t set = 0;
+    int code =
+        l.drain.step < PLANNED_REMOVE ? look_here(&l, &set, e) : removal_preview(&l, &set, e);
+
+    code = code ? code : print(&l, set, e);
+    look_done(&l);
+    return code;
+}

@@ -1,0 +1,317 @@
+"""What planned steps do to each kind of application. tests/apps has the same with Patroni and LavinMQ."""
+import fcntl
+import json
+import subprocess
+import sys
+
+import pytest
+from exec_jobs import Exec
+from gateway import Client, b64
+from harness import AFTER_WRITES, CALM, wait_until
+from lock_jobs import LONG, holding, until_file, waiting
+from maintenance import (KEY, Command, add_check, boot, environment, holder, is_drained, is_untouched, line, maintain,
+                         record)
+from releases import VERSIONS, make_old, with_each
+from viewing import STOPPING, STUCK, noted
+
+ALWAYS = ("sh", "-c", 'while :; do "$@"; done', "sh")  # as Restart=always
+AT_ONCE = ("--wait-timeout", "0")
+
+
+def queue_up(nodes, begin):
+    for node in nodes:
+        begin(node)
+        wait_until(lambda: node.id in line(node), 30, f"n{node.id} is in the line")
+
+
+def fences(node):
+    node.ok("list")
+    return {lock["name"]: lock["fence"] for lock in node.ok("locks")["locks"] if not lock.get("stopping")}
+
+
+def members(node):
+    return {member["id"] for member in node.status()["members"] if member["role"] == "voter"}
+
+
+# ---- A bad upgrade ----
+
+@pytest.mark.long
+def test_the_last_good_host_keeps_a_service_that_dies_after_its_start(trio, start, tmp_path):
+    script = f"test -e {tmp_path}/broken-$0 || exec sleep 1d; sleep 1; exit 1"
+    queue_up(trio, lambda node: start(node, command=("sh", "-c", script, str(node.id)), prefix=ALWAYS))
+    commands = {node.id: maintain(node, "--", "touch", tmp_path / f"broken-{node.id}") for node in trio}
+    wait_until(lambda: all(each.process.poll() is not None for each in commands.values()), 180, "all have ended")
+    (good,) = (node for node in trio if not (tmp_path / f"broken-{node.id}").exists())
+    commands[good.id].ends(125, "no standby has kept m")
+    wait_until(lambda: line(good)[:1] == [good.id], 60, "the good host has the lock")
+
+
+@pytest.mark.long
+def test_a_second_attempt_does_not_trust_the_next_holder_either(trio, start):
+    one = trio[1]
+    queue_up(trio, lambda node: start(node, command=("sh", "-c", "exec sleep 1d" if node is one else "sleep 1; exit 1"),
+                                      prefix=ALWAYS))
+    first = maintain(one, "--", "true").says("has to last")
+    first.process.terminate()
+    first.process.wait(60)
+    wait_until(lambda: one.id in line(one), 30, "the good host is in the line again")
+    assert "running" not in maintain(one, "--", "true").ends(125, "no standby has kept m").text
+
+
+def test_a_next_holder_that_finishes_its_work_is_no_failure(trio, start):
+    holding(start(trio[1]))
+    waiting(start(trio[2], command=("sleep", "1")))
+    maintain(trio[1], "--", "true").ends(0, "this member is back")
+
+
+@pytest.mark.parametrize("interval, first", [("1h", 2), ("100ms", 1)])
+def test_a_host_whose_check_now_fails_is_not_back(trio, start, tmp_path, interval, first):
+    """As in the recipe for a proxy: it runs on all hosts, and each host checks its own."""
+    def begin(node):
+        file = tmp_path / f"{node.id}.conf"
+        file.write_text(f"ttl = 1h\ncheck-interval = {interval}\ncheck-timeout = 1m\nnotify = true\n"
+                        f"check = test ! -e {tmp_path}/broken-{node.id}\n")
+        start(node, "--config", file, command=())
+    queue_up(trio, begin)
+    wait_until(lambda: line(trio[first]) and not trio[first].ok("locks")["locks"][0].get("unready"), 30, "all pass")
+    broken = maintain(trio[first], "--", "touch", tmp_path / f"broken-{first}").says("this member is not fit for m")
+    maintain(trio[3], *AT_ONCE, "--", "true").ends(124, f"n{first} is in maintenance")
+    Command(trio[first], "undrain").ends(0, "not fit for m")
+    broken.ends(0, "another command has ended")
+
+
+def test_it_says_to_start_a_raftd_that_is_down(trio, tmp_path):
+    command = maintain(trio[1], "--", "sh", "-c", f"{until_file(tmp_path / 'go')}; exit 1").says("running sh")
+    trio[1].stop()
+    (tmp_path / "go").touch()
+    command.ends(1, "First start raftd")
+    assert "drain --force" not in maintain(trio[1], *AT_ONCE, "--", "true").ends(124).text
+
+
+# ---- Other clients ----
+
+def test_a_client_that_cannot_be_asked_needs_a_contestant_elsewhere(api_trio, start):
+    one, two, _ = api_trio
+    holding(start(one))
+    waiting(start(two))
+    with Client(one.api) as client:
+        client.ok("/v1/locks/broker?ttl=1h")
+    before = fences(one)
+    maintain(one, *AT_ONCE).ends(124, "broker: no contestant on another member could take over")
+    assert fences(one) == before
+    maintain(one, "--force", "--", "true").ends(0, "going on because of --force: broker: no contestant")
+    noted(two, "broker", 0)
+    for node in (one, two):
+        maintain(node, "--force" if node is two else "-q", "--", "true").ends()
+
+
+@pytest.mark.long
+def test_a_key_with_a_lease_has_to_return_and_last(trio):
+    def says_while_renewing(lease, words):
+        wait_until(lambda: one.ok("renew-lease", lease) and words in command.text, 60, words, 0.5)
+
+    one, two, _ = trio
+    two.ok("put", "app/old", "v", "--ttl", "100s")
+    maintain(one, "--reboot").ends(0, "no check says whether its data is in sync")
+    command = boot(one).says("a key with a lease under 'app/' is missing")
+    new = two.ok("put", "app/new", "v", "--ttl", "15s")["lease"]
+    says_while_renewing(new, "has a new lease, which has not lasted")
+    assert holder(two) == 1
+    says_while_renewing(new, "this member is back")
+
+
+def test_an_exec_has_to_wait_there_again(trio):
+    def has_exec():
+        return next(member["exec"] for member in node.status()["members"] if member["id"] == node.id)
+
+    node = trio.others(trio.leader())[0]
+    with Exec(trio.leader(), "sleep", "1d"):
+        with Exec(node, "sleep", "1d"):
+            wait_until(has_exec, 30, "the exec waits")
+            maintain(node, "--reboot").ends()
+        wait_until(lambda: not has_exec(), 30, "the exec has ended")
+        command = boot(node).says("raftctl exec ran here before")
+        with Exec(node, "sleep", "1d"):
+            command.ends(0, "this member is back")
+
+
+def test_a_job_is_awaited_within_the_limit_and_before_a_lock_moves(trio, start, tmp_path):
+    one, two, _ = trio
+    holding(start(one))
+    waiting(start(two))
+    job = Command(one, "once", "job", "--every", "1000h", "--ttl", "1h", "--", "sh", "-c", until_file(tmp_path / "end"))
+    wait_until(lambda: one.ctl("once", "job").obj.get("state") == "running", 30, "the job runs")
+    before = fences(one)
+    maintain(one, "--wait-timeout", "2s", "--", "true").ends(124, "job: its job still runs")
+    assert fences(one) == before and is_untouched(one)
+    command = maintain(one, "--force", "--", "true").says("waiting: job: its job still runs")
+    (tmp_path / "end").touch()
+    job.ends()
+    command.ends()
+
+
+# ---- The host ----
+
+@pytest.mark.smoke
+def test_standing_checks_run_before_and_after(trio, tmp_path):
+    one = trio[1]
+    check = add_check(one, f"cat {tmp_path}/$1")
+    command = maintain(one, "--reboot").says(f"waiting: the check {check} fails: exit status 1")
+    assert is_untouched(one)
+    (tmp_path / "before").touch()
+    command.ends()
+    booted = boot(one).says("after: No such file")
+    assert holder(one) == 1
+    (tmp_path / "after").touch()
+    booted.ends(0, "this member is back")
+    check.chmod(0o644)
+    maintain(one, *AT_ONCE).ends(124, "is not executable")
+    maintain(one, "--force").ends(0, "going on because of --force: the check")
+
+
+@pytest.mark.parametrize("begins", ["before", "during the command"])
+def test_a_reboot_waits_for_the_package_manager(trio, tmp_path, begins):
+    one = trio[1]
+    environment(one)
+    with open(f"{one.dir}/fakes/lock-frontend", "w") as lock:
+        if begins == "before":
+            fcntl.lockf(lock, fcntl.LOCK_EX)
+            maintain(one, "--reboot", "--dry-run").ends(0)  # a parent does not count
+    locks = f"import fcntl; f = open({lock.name!r}, 'w'); fcntl.lockf(f, fcntl.LOCK_EX); print(flush=True); input()"
+    work = ("--reboot", "--", "sh", "-c", until_file(tmp_path / "go"))
+    command = None if begins == "before" else maintain(one, *work).says("running sh")
+    with subprocess.Popen([sys.executable, "-c", locks], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as dpkg:
+        dpkg.stdout.readline()
+        (tmp_path / "go").touch()
+        command = (command or maintain(one, *work)).says(f"the package manager: python3, process {dpkg.pid}")
+        assert not (one.dir / "fakes/calls").exists()
+    command.ends(0, "after the boot")
+
+
+def test_a_reboot_waits_for_an_inhibitor(trio):
+    environment(trio[1])
+    (trio[1].dir / "fakes/logind").write_text('s "shutdown:sleep"\n')
+    maintain(trio[1], "--reboot", *AT_ONCE).ends(124, "a program blocks the shutdown")
+    maintain(trio[1], "--", "true").ends()
+
+
+def test_a_reboot_that_systemd_refuses_ends_the_maintenance(node):
+    environment(node)
+    (node.dir / "fakes/calls").mkdir()
+    maintain(node, "--force", "--reboot").ends(2, "the maintenance has ended without a reboot")
+    assert is_untouched(node)
+
+
+def test_a_soft_reboot_ends_the_maintenance(node):
+    maintain(node, "--force", "--reboot").ends()
+    (node.dir / "fakes/soft-reboots").write_text("1\n")
+    maintain(node, "--clean-up").ends(0, "this member is back")
+
+
+def test_the_record_ends_with_its_member(trio):
+    one, two, _ = trio
+    maintain(one).ends()
+    one.stop()
+    new = trio.add_node()
+    two.ok("replace-server", one.id, new.id, new.address, timeout="60s")
+    record(one).parent.rename(record(new).parent)
+    boot(new).ends(0, "deleting the record")
+    assert not record(new).exists()
+
+
+# ---- The permit ----
+
+def test_only_a_write_that_names_the_permit_deletes_it(api_node):
+    everything = {"key": b64("\0"), "range_end": b64("\0"), "prev_kv": True}
+    keys = ["\0a", "a", KEY + "\0", "z"]
+    maintain(api_node, "--force").ends()
+    with Client(api_node.api) as client:
+        for in_txn in (False, True):
+            for key in keys:
+                client.ok("kv/put", {"key": b64(key)})
+            done = client.ok("kv/deleterange", everything) if not in_txn else client.ok(
+                "kv/txn", {"success": [{"request_delete_range": everything}]})["responses"][0]["response_delete_range"]
+            assert [pair["key"] for pair in done["prev_kvs"]] == [*map(b64, keys)] and done["deleted"] == "4"
+        assert api_node.ok("del", "--prefix", "raftd")["deleted"] == 0
+        assert holder(api_node) == 1 and KEY not in api_node.run("export", text=True).stdout
+        client.ok("kv/deleterange", {"key": b64(KEY)})
+    assert holder(api_node) is None
+
+
+@pytest.mark.parametrize("command", ["remove-server", "demote"])
+def test_the_member_with_the_permit_counts_as_down(trio, start, command):
+    one, two, three = trio
+    holding(start(three))
+    waiting(start(two))
+    maintain(one).ends()
+    before = fences(two)
+    Command(two, command, "n3").ends(6, "n1 is in maintenance")
+    Command(two, command, "n3", "--dry-run").ends(1, "would refuse: n1 is in maintenance")
+    Command(two, "replace-server", "n3", "192.0.2.1", "--dry-run").ends(0, "would move: m")
+    assert fences(two) == before and members(two) == {1, 2, 3}
+    Command(two, command, "n1", "--timeout", "30s").ends()
+
+
+@with_each(VERSIONS[4:5])
+def test_that_also_holds_with_a_leader_of_0_5_0(make_cluster, old):
+    cluster = make_cluster(3, options=CALM)
+    make_old(cluster, old)
+    one = cluster.formed()[1]
+    maintain(one).ends()
+    Command(one, "remove-server", 3).ends(6, "n1 is in maintenance")
+    Command(one, "remove-server", 3, "--force").ends(0, "going on because of --force: n1 is in maintenance")
+
+
+# ---- Removals ----
+
+def test_a_stuck_holder_keeps_its_member(trio, start):
+    one, _, three = trio
+    holding(start(three))
+    waiting(start(one))
+    noted(three, "db", STUCK, "data.mount is active")
+    wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "it is stuck")
+    before = fences(one)
+    Command(one, "remove-server", "n3").ends(6, "data.mount is active. After the removal, a second copy would start")
+    assert fences(one) == before and members(one) == {1, 2, 3}
+    Command(one, "remove-server", "n3", "--force", "--timeout", "30s").ends(0, "going on because of --force: db")
+
+
+def test_units_that_have_not_stopped_keep_their_member(trio):
+    one, _, three = trio
+    noted(three, "db", STOPPING, units="data.mount")
+    wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "the note is there")
+    Command(one, "remove-server", "n3", "--timeout", AFTER_WRITES).ends(6, "db: its holder is stopping. After the")
+    assert members(one) == {1, 2, 3}
+
+
+def test_the_new_host_of_a_replacement_counts_as_a_standby(trio, start):
+    one, _, three = trio
+    holding(start(three))
+    new = trio.add_node()
+    command = Command(one, "replace-server", "n3", new.id, new.address, "--timeout", "30s")
+    wait_until(lambda: new.id in members(one), 60, "the new node votes")
+    start(new)
+    assert "the service stops" not in command.ends(0, f"m: moved to n{new.id}").text
+
+
+# ---- What the commands print ----
+
+def test_a_dry_run_changes_nothing(trio, start):
+    one, two, _ = trio
+    holding(start(one))
+    holding(start(one, name="alone"))
+    waiting(start(two))
+    before = fences(one)
+    for words, status, reaction in ((["maintain"], 1, "wait"), (["maintain", "--force"], 0, "warn"),
+                                    (["drain"], 1, "refuse"), (["remove-server", "n1"], 0, "warn")):
+        answer = json.loads(Command(one, *words, "--dry-run", "--json").ends(status).text)
+        assert answer["moves"] == ["m"] and answer["goes"] == (status == 0)
+        assert ("lock", reaction) in [(each["name"], each["reaction"]) for each in answer["obstacles"]]
+    Command(one, "demote", "n9", "--dry-run").ends(7, "'n9' is not")
+    assert b"not possible in a batch" in one.run("batch", stdin=b"remove-server 3 --dry-run\n").stdout
+    assert fences(one) == before and is_untouched(one) and members(one) == {1, 2, 3}
+
+
+def test_a_control_character_in_a_name_is_escaped(node, start):
+    holding(start(node, *LONG, name="a\x9bb"))
+    assert "\x9b" not in Command(node, "drain", "--force").ends(0, r"a\xc2\x9bb: has left").text and is_drained(node)

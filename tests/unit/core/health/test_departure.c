@@ -1,0 +1,203 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "core/health/departure.h"
+
+struct world {
+    struct departure d;
+    struct departure_facts f;
+};
+
+#define NEXT(w, state) assert_int_equal(departure_next(&(w)->d, &(w)->f), DEPARTURE_##state)
+
+/* Member 1 is drained, and raftd has replied about its holder. */
+static struct world asked(enum planned_step step, enum departure_reply reply)
+{
+    struct world w = {.f = {.step = step,
+                            .now = 1,
+                            .is_drained = true,
+                            .can_ask = true,
+                            .fence = 1,
+                            .holder = 1,
+                            .holds = true,
+                            .is_service = true}};
+
+    NEXT(&w, ASK);
+    w.f.reply = reply;
+    return w;
+}
+
+static void hand_to(struct world *w, uint32_t member)
+{
+    w->f.fence = member ? w->f.fence + 1 : 0;
+    w->f.holder = member;
+    w->f.holds = false;
+    w->f.reply = w->f.ending = DEPARTURE_UNASKED;
+}
+
+static struct world moved(enum planned_step step)
+{
+    struct world w = asked(step, DEPARTURE_AGREED);
+
+    NEXT(&w, STOPPING);
+    hand_to(&w, 2);
+    return w;
+}
+
+static void the_next_copy_has_to_last_before_a_maintenance(void **state)
+{
+    struct world w = moved(PLANNED_MAINTAIN), drain = moved(PLANNED_DRAIN);
+
+    (void)state;
+    NEXT(&drain, MOVED);
+    NEXT(&w, PROVING);
+    w.f.now += DEPARTURE_PROOF_MS;
+    w.f.is_starting = true; /* its unit is restarted */
+    NEXT(&w, STARTING);
+    w.f.is_starting = false;
+    NEXT(&w, PROVING);
+    w.f.now += DEPARTURE_PROOF_MS - 1;
+    NEXT(&w, PROVING);
+    w.f.now++;
+    NEXT(&w, MOVED);
+    w.f.is_stopping = true;
+    NEXT(&w, PROVING);
+    w.f.is_stuck = true;
+    NEXT(&w, FAILS);
+}
+
+static void standbys_that_die_in_turns_have_failed(void **state)
+{
+    struct world w = moved(PLANNED_MAINTAIN);
+
+    (void)state;
+    NEXT(&w, PROVING);
+    w.f.now += DEPARTURE_PROOF_MS;
+    hand_to(&w, 3);
+    NEXT(&w, PROVING);
+    hand_to(&w, 2);
+    NEXT(&w, FAILS);
+}
+
+static void a_standby_waits_until_a_new_holder_has_lasted(void **state)
+{
+    struct world w = {.f = {.step = PLANNED_MAINTAIN, .fence = 2, .waits = true, .is_young = true}};
+
+    (void)state;
+    NEXT(&w, INQUIRE);
+    w.f.ending = DEPARTURE_AGREED; /* a queue of short jobs */
+    NEXT(&w, LEAVING);
+    w.f.ending = DEPARTURE_REFUSED;
+    NEXT(&w, UNPROVEN);
+    w.f.is_young = false;
+    NEXT(&w, LEAVING);
+}
+
+static void a_free_lock_is_lost_unless_it_is_paused_or_its_job_is_done(void **state)
+{
+    struct world w = moved(PLANNED_MAINTAIN);
+
+    (void)state;
+    hand_to(&w, 0);
+    NEXT(&w, LOST);
+    w.f.is_paused = true;
+    NEXT(&w, LEFT);
+    w.f.is_paused = w.f.is_service = false;
+    NEXT(&w, INQUIRE);
+    w.f.ending = DEPARTURE_REFUSED;
+    NEXT(&w, LOST);
+    w.f.ending = DEPARTURE_AGREED;
+    NEXT(&w, LEFT);
+}
+
+static void only_force_or_a_removal_stops_a_holder_without_a_standby(void **state)
+{
+    struct world w = asked(PLANNED_MAINTAIN, DEPARTURE_NO_STANDBY),
+                 removal = asked(PLANNED_REMOVE, DEPARTURE_NO_STANDBY);
+
+    (void)state;
+    NEXT(&removal, INSIST);
+    NEXT(&w, HELD);
+    w.f.force = true;
+    NEXT(&w, INSIST);
+    w.f.reply_to_force = DEPARTURE_UNHEARD;
+    NEXT(&w, LEAVING);
+    w.f.reply_to_force = DEPARTURE_AGREED;
+    NEXT(&w, STOPPING);
+    hand_to(&w, 0);
+    NEXT(&w, LEFT);
+}
+
+static void a_foreign_holder_needs_a_contestant_elsewhere(void **state)
+{
+    struct world w = asked(PLANNED_MAINTAIN, DEPARTURE_IS_FOREIGN);
+
+    (void)state;
+    NEXT(&w, ALONE);
+    w.f.has_standby = true;
+    NEXT(&w, STAYS);
+    w.f.step = PLANNED_DRAIN;
+    NEXT(&w, HELD);
+}
+
+static void a_contestant_that_stays_does_not_hide_the_next_holder(void **state)
+{
+    struct world w = moved(PLANNED_MAINTAIN);
+
+    (void)state;
+    w.f.waits = true;
+    NEXT(&w, LEAVING);
+    w.f.has_noticed = true;
+    NEXT(&w, PROVING);
+    w.f.now += DEPARTURE_PROOF_MS;
+    NEXT(&w, STAYS);
+    w.f.step = PLANNED_DRAIN;
+    NEXT(&w, WAITING);
+}
+
+static void a_removal_passes_a_contestant_once(void **state)
+{
+    struct world w = moved(PLANNED_REMOVE);
+
+    (void)state;
+    w.f.waits = true;
+    NEXT(&w, ASK);
+    w.f.reply = DEPARTURE_AGREED;
+    NEXT(&w, MOVED);
+    w.f.reply = DEPARTURE_UNASKED;
+    NEXT(&w, MOVED);
+}
+
+static void a_stuck_holder_stops_each_step_that_moves_locks(void **state)
+{
+    (void)state;
+    for (enum planned_step step = PLANNED_MAINTAIN; step < PLANNED_DEMOTE; step++) {
+        struct world w = asked(step, DEPARTURE_AGREED);
+
+        w.f.is_stuck = true;
+        NEXT(&w, STUCK);
+        assert_int_equal(obstacle_first(obstacle_if(true, OBSTACLE_STUCK), step, false),
+                         OBSTACLE_STUCK);
+        assert_int_equal(obstacle_reaction(OBSTACLE_STUCK, step, true), REACTION_WARN);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_next_copy_has_to_last_before_a_maintenance),
+        cmocka_unit_test(standbys_that_die_in_turns_have_failed),
+        cmocka_unit_test(a_standby_waits_until_a_new_holder_has_lasted),
+        cmocka_unit_test(a_free_lock_is_lost_unless_it_is_paused_or_its_job_is_done),
+        cmocka_unit_test(only_force_or_a_removal_stops_a_holder_without_a_standby),
+        cmocka_unit_test(a_foreign_holder_needs_a_contestant_elsewhere),
+        cmocka_unit_test(a_contestant_that_stays_does_not_hide_the_next_holder),
+        cmocka_unit_test(a_removal_passes_a_contestant_once),
+        cmocka_unit_test(a_stuck_holder_stops_each_step_that_moves_locks),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
