@@ -1,4 +1,5 @@
-"""A TTL below 3 s, and the filter that silences its addresses. The TTL is 2 s, which a busy machine carries."""
+"""A TTL below 3 s, and the filter that silences its addresses."""
+import contextlib
 import os
 import signal
 import socket
@@ -7,11 +8,11 @@ import sys
 import time
 
 import pytest
-from address_hosts import V4, V6
+from address_hosts import V4, V6, Lan
 from exec_jobs import FAILED, Exec
-from harness import wait_until
+from harness import CALM, wait_until
 from lan import ip
-from lock_jobs import holding, waiting
+from lock_jobs import holding, leases, waiting
 from views import metrics
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a BPF filter needs root")
@@ -29,6 +30,14 @@ print(flush=True)
 while True:
     s.sendto(*s.recvfrom(9))
 """
+
+
+@pytest.fixture(name="lan")
+def _lan(make_cluster, request):
+    """With CALM, raftd raises the TTL to 20 s, so a busy machine costs no lock. raftctl still uses the filter."""
+    node = make_cluster(1, options=getattr(request, "param", CALM)).formed()[1]
+    with contextlib.ExitStack() as stack:
+        yield Lan(stack, node)
 
 
 def tc(host, words):
@@ -66,6 +75,7 @@ def last_answer(node, address, since):
 
 
 @pytest.mark.no_sanitizer("with slower elections, the TTL is so long that the address ends before it")
+@pytest.mark.parametrize("lan", [{}], ids=["2s"], indirect=True)
 @pytest.mark.parametrize("address", [V4, V6])
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, lan, address, fault):
@@ -115,14 +125,14 @@ def test_the_filter_returns_covers_new_interfaces_and_keeps_those_of_others(lan)
     assert filters(lan.a) == filters(lan.a, "new") == 0 and "bytecode" in tc(lan.a, "filter show dev eth1 egress")
 
 
-@pytest.mark.measures
 def test_the_next_holder_on_the_same_host_waits_for_the_kernel(group, lan):
-    """With a slowdown, the TTL is so long that the address ends before it."""
+    """The lease ends while the address still has most of its lifetime."""
     holding(lan.lock(lan.a, V4, *SHORT, prefix=group.command()))
+    (lease,) = leases(lan.node)
     second = waiting(lan.lock(lan.a, V4, *SHORT))
     echo(lan, lan.a, V4)
     group.freeze()
-    lan.a.ip(f"address replace {V4}/24 dev eth1 valid_lft 2 preferred_lft 2")
+    lan.node.ok("remove-lease", lease)
     holding(second)
     wait_until(lambda: answers(V4, 0.2), 30, "the new holder answers")
     group.kill()
