@@ -255,19 +255,19 @@ static enum etcd_failure compile_delete(struct compiler *c, const Etcd__DeleteRa
     return set_keys(c, r->key, r->range_end, to);
 }
 
-uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
-                            struct span parts[COMPILE_PARTS_MAX])
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, const struct compiled *txn,
+                            struct pool *pool, struct span parts[COMPILE_PARTS_MAX])
 {
     const Etcd__DeleteRangeRequest *r = op->request_delete_range;
 
     if (op->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
         return 0;
     }
-    const struct span keys = shorten(r->key, r->range_end, key_max, pool);
+    const struct span keys = shorten(r->key, r->range_end, txn->key_max, pool);
     parts[0] = keys;
     const uint32_t last = own_cut(&keys, parts) == 2;
     const struct span upper = parts[last];
-    return last + 1 + (permit_cut(&upper, &parts[last]) == 2);
+    return last + 1 + (txn->spares_permit && permit_cut(&upper, &parts[last]) == 2);
 }
 
 /* Keeps the last operation of a branch away from the keys of raftd. */
@@ -276,7 +276,7 @@ static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *o
 {
     struct state_op part = ops[*ops_count - 1];
     struct span parts[COMPILE_PARTS_MAX];
-    uint32_t count = compile_cut_delete(op, c->out->key_max, c->in->pool, parts);
+    uint32_t count = compile_cut_delete(op, c->out, c->in->pool, parts);
 
     if (*ops_count + count > STATE_OPS_MAX + 1) {
         return ETCD_TOO_MANY_OPS;
@@ -470,12 +470,12 @@ static bool has_duplicate(const struct compiler *c)
     return false;
 }
 
-static enum etcd_failure compile(const Etcd__TxnRequest *request, const struct compile_setting *in,
-                                 size_t key_max, struct compiled *out)
+/* `out` has the bounds and the cuts to use. */
+static enum etcd_failure compile_all(const Etcd__TxnRequest *request,
+                                     const struct compile_setting *in, struct compiled *out)
 {
     struct compiler c = {.in = in, .out = out};
 
-    *out = (struct compiled){.key_max = key_max};
     list(&c, request, (struct branch){0}, 1);
     for (uint32_t i = 0; i < c.txns_count; i++) {
         enum etcd_failure failure = list_children(&c, i);
@@ -492,6 +492,22 @@ static enum etcd_failure compile(const Etcd__TxnRequest *request, const struct c
         return ETCD_TOO_MANY_OPS;
     }
     return c.txns[0].failure || !has_duplicate(&c) ? c.txns[0].failure : ETCD_DUPLICATE_KEY;
+}
+
+/* A transaction at a limit has no room for a cut around the permit. It needs none while no member
+ * has the permit. */
+static enum etcd_failure compile(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                                 size_t key_max, struct compiled *out)
+{
+    *out = (struct compiled){.key_max = key_max, .spares_permit = true};
+    const enum etcd_failure failure = compile_all(request, in, out);
+
+    if ((failure != ETCD_TOO_MANY_OPS && failure != ETCD_TOO_LARGE) ||
+        permit_find(in->state, &(struct permit){0})) {
+        return failure;
+    }
+    *out = (struct compiled){.key_max = key_max, .used_state = true};
+    return compile_all(request, in, out);
 }
 
 /* Long bounds alone do not raise the level, which would end the way back to an earlier raftd. */

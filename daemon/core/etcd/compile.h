@@ -16,6 +16,7 @@ struct compiled {
     bool needs_contest;   /* it compares the lease of a contestant's key */
     bool marks_member;    /* if its compares hold, its last step is not the client's */
     bool used_state;      /* it is right only if the state was current */
+    bool spares_permit;   /* its deletes are cut around that key */
     size_t key_max; /* of its bounds. If they are short, it begins with STATE_KEYS_ARE_SHORT */
 };
 
@@ -33,8 +34,8 @@ enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct comp
                               struct compiled *out);
 /* Cuts a valid delete around the internal keys and the permit. Returns the number of its parts,
  * which become an operation each; 0: it is no delete. They borrow from the operation and the pool. */
-uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
-                            struct span parts[COMPILE_PARTS_MAX]);
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, const struct compiled *txn,
+                            struct pool *pool, struct span parts[COMPILE_PARTS_MAX]);
 /* The span borrows the bytes. Long ones are refused. */
 enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
                                const struct user *user, struct span *out);

@@ -15,9 +15,8 @@ enum { PART_BYTES = 80 }; /* at most, as protobuf, for the numbers of a key or o
 
 struct kv_call {
     Etcd__RequestOp op;
-    bool has_read;       /* the state has all that was committed before the call */
-    bool marks_member;   /* as in struct compiled */
-    size_t key_max;      /* the same */
+    bool has_read; /* the state has all that was committed before the call */
+    struct compiled compiled;
     const uint8_t *read; /* the encoded transaction, if it only reads */
     size_t read_size;
     struct state_answer *below; /* what the earlier parts of a delete have found */
@@ -31,13 +30,13 @@ static const Etcd__RequestOp *op_of(const struct call *call)
 
 static bool is_shortened(const struct call *call)
 {
-    return ((const struct kv_call *)call->own)->key_max < STATE_KEY_MAX;
+    return ((const struct kv_call *)call->own)->compiled.key_max < STATE_KEY_MAX;
 }
 
 static uint32_t cut_delete(struct call *call, const Etcd__RequestOp *op,
                            struct span parts[COMPILE_PARTS_MAX])
 {
-    return compile_cut_delete(op, ((const struct kv_call *)call->own)->key_max,
+    return compile_cut_delete(op, &((const struct kv_call *)call->own)->compiled,
                               &call->calls->scratch, parts);
 }
 
@@ -297,7 +296,8 @@ static void written(struct call *call)
         delete_part(call, 0, deleted_part);
         return;
     }
-    if (call->code == 0 && call->result.succeeded && ((struct kv_call *)call->own)->marks_member) {
+    if (call->code == 0 && call->result.succeeded &&
+        ((struct kv_call *)call->own)->compiled.marks_member) {
         answer_keep_steps(call->found, call->found->steps_count - 1);
     }
     reply(call, call->found);
@@ -331,8 +331,7 @@ static void compile_and_run(struct call *call)
     enum etcd_failure failure =
         compile_txn(is_txn(call) ? op->request_txn : &single, &in, &compiled);
     call->kind = failure || compiled.writes ? call->kind : CALL_READ;
-    own->marks_member = compiled.marks_member;
-    own->key_max = compiled.key_max;
+    own->compiled = compiled;
     if (failure) {
         etcd_fail(call, failure);
     } else if (compiled.used_state && !own->has_read &&

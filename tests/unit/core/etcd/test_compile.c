@@ -92,6 +92,19 @@ static void the_limits_are_those_of_the_state(void **state)
     buf_done(&b);
 }
 
+/* The range is from "r" to "s". */
+static void a_delete_around_the_permit_also_fits_at_the_limit(void **state)
+{
+    static const char pattern[] = DO(DELETE("'key':'cg==','range_end':'cw=='") "<," GET(A) ">");
+    struct buf b = BUF_INIT;
+
+    (void)state;
+    assert_true(check(repeated(&b, pattern, STATE_OPS_MAX - 2), ETCD_OK).spares_permit);
+    assert_true(check(repeated(&b, pattern, STATE_OPS_MAX - 1), ETCD_OK).used_state);
+    check(repeated(&b, pattern, STATE_OPS_MAX), ETCD_TOO_MANY_OPS);
+    buf_done(&b);
+}
+
 static void the_prefix_holds_in_each_part(void **state)
 {
     const struct user user = {.prefix = "a"};
@@ -128,6 +141,7 @@ int main(void)
         cmocka_unit_test(the_first_mistake_is_reported),
         cmocka_unit_test(a_key_is_written_once_on_each_path),
         cmocka_unit_test(the_limits_are_those_of_the_state),
+        cmocka_unit_test(a_delete_around_the_permit_also_fits_at_the_limit),
         cmocka_unit_test(the_prefix_holds_in_each_part),
         cmocka_unit_test(the_flags_say_how_it_runs),
     };
