@@ -50,6 +50,7 @@ void drain_forget(struct drain *d)
     DRAIN_FOREACH (row, d) {
         mem_free(row->label);
         mem_free(row->message);
+        json_decref(row->fences);
     }
     d->count = 0;
     (void)json_object_clear(d->places);
@@ -71,8 +72,8 @@ struct drain_row *drain_row_of(struct drain *d, const char *label)
         d->places = d->places ? d->places : json_object();
         (void)json_object_set_new(d->places, label, ctl_number(place));
         d->rows = mem_grow(d->rows, d->count, &d->capacity, sizeof *d->rows);
-        d->rows[d->count++] =
-            (struct drain_row){.label = mem_strdup(label), .message = mem_strdup("")};
+        d->rows[d->count++] = (struct drain_row){
+            .label = mem_strdup(label), .message = mem_strdup(""), .fences = json_object()};
     }
     return &d->rows[place];
 }
@@ -249,6 +250,27 @@ static enum departure_state advance(struct drain *d, struct drain_row *row,
     return next;
 }
 
+static void put_holder(const struct listed_lock *lock, struct buf *out)
+{
+    if (!holder_put_member(lock->row, out)) {
+        buf_put_str(out, "another client");
+    }
+}
+
+static void note_fence(struct drain_row *row, const struct listed_lock *lock)
+{
+    struct buf holder = BUF_INIT;
+
+    put_holder(lock, &holder);
+    if (row->state == DEPARTURE_MOVED) {
+        (void)json_object_clear(row->fences);
+    } else if (row->state == DEPARTURE_STARTING &&
+               !json_object_get(row->fences, buf_str(&holder))) {
+        (void)json_object_set_new(row->fences, buf_str(&holder), ctl_number(lock->fence));
+    }
+    buf_done(&holder);
+}
+
 /* Each other text that ends with a blank names the next holder. */
 static void put_message(const struct drain *d, enum departure_state state,
                         const struct listed_lock *lock, const struct ctl_error *e, struct buf *out)
@@ -260,8 +282,8 @@ static void put_message(const struct drain *d, enum departure_state state,
         terminal_safe(out, lock->why);
     } else if (state == DEPARTURE_JOB) {
         buf_put_str(out, d->step == PLANNED_REMOVE ? "the removal will stop it" : "is not stopped");
-    } else if (out->data[out->size - 1] == ' ' && !holder_put_member(lock->row, out)) {
-        buf_put_str(out, "another client");
+    } else if (out->data[out->size - 1] == ' ') {
+        put_holder(lock, out);
     }
 }
 
@@ -284,6 +306,7 @@ static void examine(struct drain *d, struct drain_row *row)
     struct ctl_error e = {0};
 
     row->state = advance(d, row, lock, &e);
+    note_fence(row, lock);
     put_message(d, row->state, lock, &e, &message);
     const struct drain_meaning *meaning = &drain_meanings[row->state];
     const bool is_news = !row->is_shown || strcmp(row->message, buf_str(&message)) != 0;

@@ -22,6 +22,7 @@ extern const struct drain_meaning drain_meanings[DEPARTURE_STATES];
 
 struct drain_row { /* a lock in which the member has taken part */
     char *label, *message;
+    json_t *fences; /* only for the answer: the first one of each member on which it is starting */
     struct departure departure;
     enum departure_state state;
     bool is_shown; /* before the member is drained, only the locks that cannot move are */

@@ -48,8 +48,10 @@ static void warn_of(const struct look *l, enum obstacle obstacle, const char *co
 {
     struct buf text = BUF_INIT;
 
-    look_put_obstacle(l, obstacle, &text);
-    ctl_warn("drain", "%s. %s", buf_str(&text), consequence);
+    if (obstacle_reaction(obstacle, l->drain.step, false) == REACTION_WARN) {
+        look_put_obstacle(l, obstacle, &text);
+        ctl_warn("drain", "%s. %s", buf_str(&text), consequence);
+    }
     buf_done(&text);
 }
 
@@ -70,17 +72,26 @@ static bool warn_if_needed(struct look *l)
     return is_needed;
 }
 
+static json_t *row_of(const struct drain_row *row)
+{
+    json_t *json = drain_row_json(row);
+
+    if (row->departure.was_held) {
+        (void)json_object_set_new(json, "had_standby", json_boolean(row->departure.had_standby));
+    }
+    if (json_object_size(row->fences)) {
+        (void)json_object_set(json, "fences", row->fences);
+    }
+    return json;
+}
+
 static json_t *rows_of(const struct drain *d)
 {
     json_t *rows = json_object();
 
     DRAIN_FOREACH (row, d) {
         if (row->is_shown) {
-            (void)json_object_set_new(rows, row->label, drain_row_json(row));
-        }
-        if (row->is_shown && row->departure.was_held) {
-            (void)json_object_set_new(json_object_get(rows, row->label), "had_standby",
-                                      json_boolean(row->departure.had_standby));
+            (void)json_object_set_new(rows, row->label, row_of(row));
         }
     }
     return rows;

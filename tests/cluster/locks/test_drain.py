@@ -218,6 +218,14 @@ def test_a_timeout_says_what_remains(pair, start, tmp_path):
         assert again.stdout.readline() == "m: moved to n2\n" and again.wait() == 0
 
 
+def test_the_answer_has_the_fence_of_a_holder_that_is_starting(pair, start):
+    a, b = pair
+    holding(start(a))
+    successor = waiting(start(b, *LONG, "--check", "false", "--check-start", "1h"))
+    row = a.ctl("drain", timeout=f"{8 * SLOWDOWN:g}s").obj["locks"]["m"]
+    assert row["fences"] == {"n2": holding(successor).fence}
+
+
 def test_other_clients_are_named_on_each_page(api_node):
     with Client(api_node.api) as client:
         for number in range(101):
