@@ -202,8 +202,8 @@ static int check_hooks(const struct ctl *ctl, const char *path, struct ctl_error
         ctl_note(ctl, "raftctl: follow: there is no hook in %s yet", path);
     }
     if (list.idle) {
-        ctl_note(ctl, "raftctl: follow: %s is not executable, so it is not run (chmod +x)",
-                 list.idle);
+        ctl_note(ctl, "raftctl: follow: the hook %s %s. It is not run", list.idle,
+                 hook_list_trouble(&list));
     }
     hook_list_done(&list);
     return code;

@@ -40,6 +40,19 @@ static bool is_program(const char *path)
     return is_file(path) && access(path, X_OK) == 0;
 }
 
+static bool is_dangling_link(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) != 0 && lstat(path, &st) == 0;
+}
+
+const char *hook_list_trouble(const struct hook_list *l)
+{
+    return is_dangling_link(l->idle) ? "is a link to nothing: mend it, or delete it"
+                                     : "is not executable: chmod +x it, or delete it";
+}
+
 void hook_list_add(struct hook_list *l, const char *path)
 {
     l->paths = mem_realloc(l->paths, (l->count + 1) * sizeof *l->paths);
@@ -74,7 +87,8 @@ static int list_directory(const char *path, struct hook_list *out, struct ctl_er
     for (struct dirent *entry = readdir(stream); entry; entry = readdir(stream)) {
         file.size = 0;
         buf_printf(&file, "%s/%s", path, entry->d_name);
-        if (!hook_list_is_name(entry->d_name) || !is_file(buf_str(&file))) {
+        if (!hook_list_is_name(entry->d_name) ||
+            !(is_file(buf_str(&file)) || is_dangling_link(buf_str(&file)))) {
             continue;
         }
         if (is_program(buf_str(&file))) {

@@ -10,12 +10,14 @@
 struct hook_list { /* zeroed: empty */
     uint32_t count;
     char **paths; /* owned */
-    char *idle; /* a file that would be a hook if it were executable; owned; NULL: there is none */
+    char
+        *idle; /* a file that is not executable, or a link to nothing; owned; NULL: there is none */
 };
 
 /* List the executable files of a directory in byte order of their names, or one executable file. 0;
  * -RD_EUSAGE: the path is neither. The previous content of `out` is freed. */
 int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e);
+const char *hook_list_trouble(const struct hook_list *l); /* of `idle`, with its remedy */
 void hook_list_add(struct hook_list *l, const char *path);
 bool hook_list_has(const struct hook_list *l, const char *path);
 void hook_list_done(struct hook_list *l); /* empty afterwards, and can be used again */

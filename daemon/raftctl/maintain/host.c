@@ -179,6 +179,9 @@ static bool passes(const char *const *argv, uint64_t limit_ms, struct buf *why)
     runner_finish(&r);
     if (r.end.is_late) {
         buf_printf(why, "it takes longer than --timeout, %s", human_duration_text(limit_ms).text);
+    } else if (r.end.status && interruption_signal()) {
+        why->size = 0;
+        buf_put_str(why, "a check has not ended");
     } else if (r.end.status) {
         runner_describe(&r, why);
     }
@@ -208,7 +211,7 @@ static bool list_checks(struct hook_list *checks, struct buf *why)
 {
     const char *directory = host_checks_directory();
 
-    if (access(directory, F_OK) && errno == ENOENT) {
+    if (faccessat(AT_FDCWD, directory, F_OK, AT_SYMLINK_NOFOLLOW) && errno == ENOENT) {
         return true;
     }
     if (hook_list_make(directory, checks, &(struct ctl_error){0})) {
@@ -216,7 +219,7 @@ static bool list_checks(struct hook_list *checks, struct buf *why)
         return false;
     }
     if (checks->idle) {
-        buf_printf(why, "the check %s is not executable: chmod +x it, or delete it", checks->idle);
+        buf_printf(why, "the check %s %s", checks->idle, hook_list_trouble(checks));
     }
     return !checks->idle;
 }
@@ -302,12 +305,12 @@ bool host_is_busy(struct buf *why)
     return is_inhibited;
 }
 
-uint64_t host_soft_reboots(void)
+uint64_t host_soft_reboots(uint64_t unknown)
 {
     struct buf text = BUF_INIT;
     const uint64_t count = ask("systemctl show --value -p SoftRebootsCount", &text)
                                ? strtoull(buf_str(&text), NULL, 10)
-                               : 0;
+                               : unknown;
 
     buf_done(&text);
     return count;

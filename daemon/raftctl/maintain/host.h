@@ -22,7 +22,8 @@ const char *host_checks_directory(void);
 
 bool host_is_busy(struct buf *why); /* with work that a reboot would interrupt */
 bool host_shuts_down(void);         /* or is about to */
-/* Since the boot of the kernel. 0 if systemd does not count them, as before its version 256. */
-uint64_t host_soft_reboots(void);
+/* Since the boot of the kernel. 0 if systemd does not count them, as before its version 256.
+ * `unknown` if it does not answer. */
+uint64_t host_soft_reboots(uint64_t unknown);
 
 #endif

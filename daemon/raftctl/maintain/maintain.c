@@ -650,7 +650,8 @@ static int begin(struct run *r)
         (void)json_object_set_new(r->record, "check",
                                   inv->set[OPT_CHECK] ? json_string(inv->text[OPT_CHECK])
                                                       : json_null());
-        (void)json_object_set_new(r->record, "soft_reboots", ctl_number(host_soft_reboots()));
+        (void)json_object_set_new(r->record, "soft_reboots",
+                                  ctl_number(host_soft_reboots(UINT32_MAX)));
         interruption_catch(true);
     }
     if (!json_is_object(json_object_get(r->record, "lines"))) {
@@ -661,11 +662,11 @@ static int begin(struct run *r)
     return carry_out(r);
 }
 
-/* A soft reboot keeps the boot id. A record of 0.5.0 does not count such reboots. */
+/* A soft reboot keeps the boot id. In doubt, there was none. A record of 0.5.0 has no count. */
 static bool has_booted_since(const json_t *record)
 {
     return !record_is_of_this_boot(record) ||
-           host_soft_reboots() > answer_number(record, "soft_reboots", UINT64_MAX);
+           host_soft_reboots(0) > answer_number(record, "soft_reboots", UINT64_MAX);
 }
 
 static bool is_due_at_boot(struct run *r)
