@@ -5,6 +5,8 @@ import pathlib
 import re
 import socket
 import struct
+import threading
+from collections.abc import Callable, Iterator
 from typing import Any, Self
 
 from harness import ROOT, SLOWDOWN
@@ -72,3 +74,27 @@ def ask_together(path: pathlib.Path, requests: list[Request], connections: int =
             client.send(*requests[first::connections])
         replies = [clients[number % connections].reply() for number in range(len(requests))]
     return replies
+
+
+@contextlib.contextmanager
+def relayed(path: pathlib.Path, cuts: Callable[[bytes], object]) -> Iterator[str]:
+    """Yields another socket for the same raftd. It ends a connection in place of passing on data that `cuts` names."""
+    def relay(source: socket.socket, sink: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            while (data := source.recv(65536)) and not cuts(data):
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_RDWR)
+
+    def accept() -> None:
+        with contextlib.suppress(OSError), contextlib.ExitStack() as sockets:
+            while True:
+                client = sockets.enter_context(listener.accept()[0])
+                server = sockets.enter_context(socket.socket(socket.AF_UNIX))
+                server.connect(str(path))
+                for ends in ((client, server), (server, client)):
+                    threading.Thread(target=relay, args=ends, daemon=True).start()
+
+    with socket.create_server(f"{path}2", family=socket.AF_UNIX) as listener:
+        threading.Thread(target=accept, daemon=True).start()
+        yield f"{path}2"
+        listener.shutdown(socket.SHUT_RDWR)

@@ -14,6 +14,7 @@
 #include "client/wait.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/quorum.h"
+#include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/commands.h"
 
 enum { STOP_MS = 120000 }; /* without --timeout. systemd gives a unit 90 s to stop */
@@ -39,12 +40,17 @@ static bool ask_status(struct removal *r)
     return drain_status(r->drain, r->cluster, &r->look->error) == 0;
 }
 
-static void find_member(struct removal *r, uint32_t id, const char *name)
+/* Fails only if raftd may answer later. A change must not then pass without its checks. */
+static int find_member(struct removal *r, uint32_t id, const char *name, struct ctl_error *e)
 {
-    (void)ask_status(r);
+    if (!ask_status(r) && ctl_may_pass(r->look->error.code)) {
+        *e = r->look->error;
+        return e->code;
+    }
     const struct member_view *m =
         id ? cluster_view_find(r->cluster, id) : cluster_view_named(r->cluster, name);
     r->drain->member = m ? m->id : 0;
+    return 0;
 }
 
 static struct quorum quorum_after(const struct removal *r, uint64_t index)
@@ -249,14 +255,40 @@ static int check_stopped(struct removal *r, struct ctl_error *e)
 
     DRAIN_FOREACH (row, d) {
         const struct listed_lock *lock = locks_view_find(&d->list, row->label);
-        const bool is_late =
-            d->is_set && lock->holder == d->member && lock->has_units && is_awaited(row);
+        const bool is_late = d->is_set && lock->holder == d->member && lock->has_units;
 
         if ((row->state == DEPARTURE_STUCK || is_late) && !is_silent(r)) {
             buf_printf(&text, "%s: %s. After the removal, a second copy would start beside it",
                        row->label, row->message);
             return react(r, OBSTACLE_STUCK, &text,
                          "Repeat this command when that holder has stopped", e);
+        }
+    }
+    return 0;
+}
+
+/* The leader may accept a removal although raftctl has moved nothing. Units could then get stuck
+ * when it is too late. `cause` is the code of the refusal. */
+static int check_unmoved(struct removal *r, int cause, struct ctl_error *e)
+{
+    struct drain *d = r->drain;
+    struct buf text = BUF_INIT;
+
+    if (is_silent(r) || r->cluster->voters == 1 || drain_list(d, &(struct ctl_error){0})) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < d->list.count; i++) {
+        const struct listed_lock *lock = &d->list.locks[i];
+
+        if (lock->holder == d->member && lock->has_units) {
+            buf_printf(&text,
+                       "the other voters have not shown that they can write without that member (");
+            (void)verdict_of(r->cluster->status, &text);
+            buf_printf(&text,
+                       "). So %s has not moved, and a second copy could start beside its units",
+                       lock->label);
+            e->code = react(r, OBSTACLE_STUCK, &text, "See raftctl status", e) ? cause : 0;
+            return e->code;
         }
     }
     return 0;
@@ -314,7 +346,7 @@ static void await_moves(struct removal *r)
 }
 
 /* An election must not make it seem as if the member had none. */
-static bool finds_locks(struct removal *r)
+static int find_locks(struct removal *r)
 {
     struct drain *d = r->drain;
     const mono_ms deadline = ctl_deadline(command_timeout(d->ctl, d->inv));
@@ -329,22 +361,26 @@ static bool finds_locks(struct removal *r)
         warn(r, json_sprintf("cannot move the locks of node %" PRIu32 " first: %s", d->member,
                              e.message));
     }
-    return code == 0 && d->count;
+    return code;
 }
 
 static int move_locks(struct removal *r, struct ctl_error *e)
 {
     struct drain *d = r->drain;
 
+    if (!looks_acceptable(r)) {
+        return check_unmoved(r, -RD_EWOULD_LOSE_QUORUM, e);
+    }
     warn_of_links(r);
-    if (!finds_locks(r)) {
-        return 0;
+    const int code = find_locks(r);
+    if (code || !d->count) {
+        return code ? check_unmoved(r, code, e) : 0;
     }
     if (check_stopped(r, e)) {
         return e->code;
     }
     if (!d->why_unasked && !passes_trial(r)) {
-        return 0;
+        return check_unmoved(r, -RD_EWOULD_LOSE_QUORUM, e);
     }
     (void)tell_all(r);
     warn_of_last_standbys(r);
@@ -365,7 +401,7 @@ static int clear_member(struct removal *r, struct ctl_error *e)
 {
     int code = check_maintenance(r, e);
 
-    code = code || !r->drain->member || !looks_acceptable(r) ? code : move_locks(r, e);
+    code = code || !r->drain->member ? code : move_locks(r, e);
     return code ? code : check_maintenance(r, e);
 }
 
@@ -433,7 +469,7 @@ static int add_successor(struct removal *r, const struct admin_request *req, str
         return code == -RD_ETOO_LARGE ? 0 : code; /* replace-server has better advice for that */
     }
     await_standbys(d);
-    return ask_status(r) ? clear_member(r, e) : 0;
+    return drain_status(d, r->cluster, e) ? e->code : clear_member(r, e);
 }
 
 /* Without an id, one wrong digit in the address would cost the cluster a voter. */
@@ -461,7 +497,9 @@ static int check_newcomer(const struct removal *r, const struct admin_request *r
 
 static int prepare(struct removal *r, struct admin_request *req, bool replaces, struct ctl_error *e)
 {
-    find_member(r, replaces ? req->replaces : req->member_id, req->text);
+    if (find_member(r, replaces ? req->replaces : req->member_id, req->text, e)) {
+        return e->code;
+    }
     if (!replaces) {
         return clear_member(r, e);
     }
@@ -528,10 +566,8 @@ int removal_demote(struct ctl *ctl, const struct invocation *inv, struct buf *an
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);
 
-    if (code == 0) {
-        find_member(&r, req.member_id, req.text);
-        code = check_maintenance(&r, e);
-    }
+    code = code ? code : find_member(&r, req.member_id, req.text, e);
+    code = code ? code : check_maintenance(&r, e);
     look_done(&l);
     return code ? code : command_ask(ctl, inv->command, &req, answer, e);
 }
@@ -555,10 +591,10 @@ int removal_preview(struct look *l, uint32_t *obstacles, struct ctl_error *e)
     struct admin_request req = {.id = 0};
     const bool replaces = d->inv->command->call == removal_replace;
 
-    if (d->inv->command->fill(d->inv, &req, e) || drain_catch_up(d, e)) {
+    if (d->inv->command->fill(d->inv, &req, e) || drain_catch_up(d, e) ||
+        find_member(&r, replaces ? req.replaces : req.member_id, req.text, e)) {
         return e->code;
     }
-    find_member(&r, replaces ? req.replaces : req.member_id, req.text);
     if (!d->member) {
         return ctl_fail(e, -RD_ENOT_FOUND,
                         "'%s' is not the id or the name of one member: see raftctl members",

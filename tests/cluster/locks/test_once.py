@@ -2,12 +2,11 @@
 import calendar
 import contextlib
 import os
-import socket
 import subprocess
-import threading
 
 import once_rounds
 import pytest
+from admin_socket import relayed
 from harness import wait_until
 from lock_jobs import until_file
 from offline import restored
@@ -121,26 +120,13 @@ def test_a_command_that_cannot_start_leaves_the_period_to_others(single, tmp_pat
 def test_a_lost_answer_neither_repeats_nor_skips_the_run(single, tmp_path):
     node, lost = single[1], []
 
-    def relay(source, sink, cuts):
-        with contextlib.suppress(OSError):
-            while (data := source.recv(65536)) and not (cuts and not lost and b'"due","held":true' in data):
-                sink.sendall(data)
-            lost.extend([data] if data else [])
-            sink.shutdown(socket.SHUT_RDWR)
+    def cuts(data):
+        is_first = not lost and b'"due","held":true' in data
+        lost.extend([data] * is_first)
+        return is_first
 
-    def accept():
-        with contextlib.suppress(OSError), contextlib.ExitStack() as sockets:
-            while True:
-                client = sockets.enter_context(listener.accept()[0])
-                server = sockets.enter_context(socket.socket(socket.AF_UNIX))
-                server.connect(str(node.sock))
-                for ends in ((client, server, False), (server, client, True)):
-                    threading.Thread(target=relay, args=ends, daemon=True).start()
-
-    with socket.create_server(f"{node.sock}2", family=socket.AF_UNIX) as listener:
-        threading.Thread(target=accept, daemon=True).start()
-        assert timer(node, "echo ran", "-s", f"{node.sock}2").result() == (0, "ran\n")
-        listener.shutdown(socket.SHUT_RDWR)
+    with relayed(node.sock, cuts) as path:
+        assert timer(node, "echo ran", "-s", path).result() == (0, "ran\n")
     assert lost and timer(node).result() == (0, "")
 
 

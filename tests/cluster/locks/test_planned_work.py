@@ -1,10 +1,12 @@
 """What planned steps do to each kind of application. tests/apps has the same with Patroni and LavinMQ."""
 import fcntl
 import json
+import signal
 import subprocess
 import sys
 
 import pytest
+from admin_socket import relayed
 from exec_jobs import Exec
 from gateway import Client, b64
 from harness import AFTER_WRITES, CALM, wait_until
@@ -12,7 +14,7 @@ from lock_jobs import LONG, holding, until_file, waiting
 from maintenance import (KEY, Command, add_check, boot, environment, holder, is_drained, is_untouched, line, maintain,
                          record)
 from releases import VERSIONS, make_old, with_each
-from viewing import STOPPING, STUCK, noted
+from viewing import SERVICE, STOPPING, STUCK, noted
 
 ALWAYS = ("sh", "-c", 'while :; do "$@"; done', "sh")  # as Restart=always
 AT_ONCE = ("--wait-timeout", "0")
@@ -169,6 +171,26 @@ def test_standing_checks_run_before_and_after(trio, tmp_path):
     maintain(one, "--force").ends(0, "going on because of --force: the check")
 
 
+def test_a_standing_check_that_cannot_be_found_fails(node, tmp_path):
+    def obstacles():
+        return maintain(node, "--force", "--dry-run").ends().text
+
+    checks = add_check(node, "true").parent
+    (checks / "replica").symlink_to(tmp_path / "moved")
+    assert "replica is a link to nothing" in obstacles()
+    checks.rename(tmp_path / "checks")
+    checks.symlink_to(tmp_path / "moved")
+    assert "is no directory that this user can read" in obstacles()
+
+
+def test_a_check_is_not_blamed_for_a_signal(trio, tmp_path):
+    add_check(trio[1], f"touch {tmp_path}/runs; exec sleep 1d")
+    command = maintain(trio[1], "--timeout", "1h")
+    wait_until((tmp_path / "runs").exists, 60, "the check runs")
+    command.process.terminate()
+    assert "fails" not in command.ends(-signal.SIGTERM, "interrupted").text
+
+
 @pytest.mark.parametrize("begins", ["before", "during the command"])
 def test_a_reboot_waits_for_the_package_manager(trio, tmp_path, begins):
     one = trio[1]
@@ -203,9 +225,18 @@ def test_a_reboot_that_systemd_refuses_ends_the_maintenance(node):
 
 
 def test_a_soft_reboot_ends_the_maintenance(node):
+    environment(node)
+    (node.dir / "fakes/soft-reboots").write_text("0\n")
     maintain(node, "--force", "--reboot").ends()
     (node.dir / "fakes/soft-reboots").write_text("1\n")
     maintain(node, "--clean-up").ends(0, "this member is back")
+
+
+def test_an_unknown_count_of_soft_reboots_is_no_boot(node):
+    maintain(node, "--force", "--reboot").ends()  # this systemctl has no answer
+    (node.dir / "fakes/soft-reboots").write_text("1\n")
+    maintain(node, "--clean-up").ends()
+    assert holder(node) == 1
 
 
 def test_the_record_ends_with_its_member(trio):
@@ -236,6 +267,18 @@ def test_only_a_write_that_names_the_permit_deletes_it(api_node):
         assert holder(api_node) == 1 and KEY not in api_node.run("export", text=True).stdout
         client.ok("kv/deleterange", {"key": b64(KEY)})
     assert holder(api_node) is None
+
+
+def test_a_full_transaction_deletes_all_keys_except_in_a_maintenance(api_node):
+    full = {"success": [{"request_delete_range": {"key": b64("a"), "range_end": b64("z")}},
+                        *[{"request_range": {"key": b64("s")}}] * 127]}
+    with Client(api_node.api) as client:
+        client.ok("kv/put", {"key": b64("s")})
+        answers = client.ok("kv/txn", full)["responses"]
+        assert len(answers) == 128 and answers[0]["response_delete_range"]["deleted"] == "1"
+        maintain(api_node, "--force").ends()
+        assert "too many operations" in str(client.call("kv/txn", full))
+    assert holder(api_node) == 1
 
 
 @pytest.mark.parametrize("command", ["remove-server", "demote"])
@@ -284,6 +327,17 @@ def test_units_that_have_not_stopped_keep_their_member(trio):
     assert members(one) == {1, 2, 3}
 
 
+@pytest.mark.parametrize("lost, words", [("status", ""), ("list", "db has not moved"), ("add-lease", "db has not moved")])
+def test_units_that_could_not_be_asked_to_stop_keep_their_member(trio, lost, words):
+    """raftctl cannot read the members or the locks, or its trial fails. The leader would still accept the removal."""
+    one, _, three = trio
+    noted(three, "db", SERVICE, units="data.mount")
+    wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "the note is there")
+    with relayed(one.sock, lambda data: bytes([len(lost)]) + lost.encode() in data) as path:
+        done = one.run("-s", path, "remove-server", "n3", timeout=AFTER_WRITES, text=True)
+    assert done.returncode and words in done.stdout + done.stderr and members(one) == {1, 2, 3}
+
+
 def test_the_new_host_of_a_replacement_counts_as_a_standby(trio, start):
     one, _, three = trio
     holding(start(three))
@@ -310,6 +364,13 @@ def test_a_dry_run_changes_nothing(trio, start):
     Command(one, "demote", "n9", "--dry-run").ends(7, "'n9' is not")
     assert b"not possible in a batch" in one.run("batch", stdin=b"remove-server 3 --dry-run\n").stdout
     assert fences(one) == before and is_untouched(one) and members(one) == {1, 2, 3}
+
+
+def test_a_dry_run_names_what_no_force_would_pass(node):
+    Command(node, "remove-server", "n1", "--dry-run").ends(1, "not even --force would help")
+    record(node).parent.mkdir()
+    record(node).write_text("{")
+    maintain(node, "--dry-run").ends(125, str(record(node)))
 
 
 def test_a_control_character_in_a_name_is_escaped(node, start):
