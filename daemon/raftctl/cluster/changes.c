@@ -1,7 +1,6 @@
 #include "raftctl/cluster/changes.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/human.h"
@@ -14,6 +13,7 @@
 #include "client/member_id.h"
 #include "client/output.h"
 #include "client/terminal.h"
+#include "client/wait.h"
 #include "raftctl/cluster/endpoint.h"
 
 _Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
@@ -294,7 +294,7 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
     bool silent = !inv->set[OPT_NO_WAIT] && is_silent(ctl, id);
 
     for (int i = 0; i < SILENT_RETRIES && silent; i++) {
-        (void)poll(NULL, 0, SILENT_PAUSE_MS);
+        (void)wait_again(UINT64_MAX, SILENT_PAUSE_MS);
         silent = is_silent(ctl, id);
     }
     if (silent) {

@@ -1,7 +1,6 @@
 #include "raftctl/cluster/commands.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,6 +12,7 @@
 #include "client/lock_name.h"
 #include "client/output.h"
 #include "client/terminal.h"
+#include "client/wait.h"
 
 enum {
     LOOK_MS_MAX = 50,
@@ -125,7 +125,7 @@ static int await_settled(struct wait *w, struct ctl_error *e)
             has_told = true;
         }
         buf_done(&text);
-        (void)poll(NULL, 0, (int)min_u64(1 + waited / 10, LOOK_MS_MAX));
+        (void)wait_again(deadline, min_u64(1 + waited / 10, LOOK_MS_MAX));
         const int code = look(w, e);
         if (code && !ctl_may_pass(code)) {
             return code;
@@ -162,8 +162,7 @@ static int await_first(struct wait *w, struct ctl_error *e)
     mono_ms deadline = ctl_deadline(limit_ms);
 
     while (answer_says(w->lock, "expected") && !(fence_of(w->lock) && is_done(w)) &&
-           mono_now_ms() < deadline) {
-        (void)poll(NULL, 0, LOOK_MS_MAX);
+           wait_again(deadline, LOOK_MS_MAX)) {
         const int code = look(w, e);
         if (code && !ctl_may_pass(code)) {
             return code;

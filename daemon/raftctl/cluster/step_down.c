@@ -2,7 +2,6 @@
 #include "raftctl/cluster/commands.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,6 +12,7 @@
 #include "client/lock_name.h"
 #include "client/output.h"
 #include "client/terminal.h"
+#include "client/wait.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/holders.h"
 
@@ -146,7 +146,7 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
         if (waited >= PROGRESS_CALM_MS) {
             note_wait(w, told);
         }
-        (void)poll(NULL, 0, (int)min_u64(1 + waited / 10, LOOK_MS_MAX));
+        (void)wait_again(deadline, min_u64(1 + waited / 10, LOOK_MS_MAX));
     }
 }
 

@@ -1,7 +1,6 @@
 #include "raftctl/cluster/verdict.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/minmax.h"
@@ -11,6 +10,7 @@
 #include "client/error.h"
 #include "client/output.h"
 #include "client/terminal.h"
+#include "client/wait.h"
 #include "core/raft/mesh.h"
 
 enum {
@@ -269,7 +269,7 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     const mono_ms redialled = mono_earlier(mono_now_ms() + REDIAL_MS, until);
     struct ctl_error why = {0};
 
-    for (;; (void)poll(NULL, 0, LOOK_MS)) {
+    for (;; (void)wait_again(until, LOOK_MS)) {
         struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
         struct buf answer = BUF_INIT;
 

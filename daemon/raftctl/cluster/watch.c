@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,6 +14,7 @@
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/output.h"
+#include "client/wait.h"
 #include "raftctl/cluster/lock_state.h"
 #include "raftctl/cluster/status.h"
 
@@ -259,7 +259,7 @@ static int wait_for_raftd(struct wait *w, struct ctl_error *e)
         return -RD_ETIMEOUT;
     }
     show(w, false);
-    (void)poll(NULL, 0, (int)(mono_earlier(w->deadline, now + RETRY_EVERY_MS) - now));
+    (void)wait_again(w->deadline, RETRY_EVERY_MS);
     return 0;
 }
 

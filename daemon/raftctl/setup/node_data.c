@@ -1,6 +1,5 @@
 #include "raftctl/setup/node_data.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -12,6 +11,7 @@
 #include "client/call.h"
 #include "client/client.h"
 #include "client/output.h"
+#include "client/wait.h"
 #include "core/state/txn.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
@@ -129,8 +129,7 @@ int node_data_stop_idle(struct ctl *ctl, const char *data_dir, struct node_data 
     ctl_note(ctl, "raftd runs, but is in no cluster: stopping it");
     client_close(&ctl->client);
     (void)kill(data->idle, SIGTERM);
-    while (kill(data->idle, 0) == 0 && mono_now_ms() < deadline) {
-        (void)poll(NULL, 0, STOP_LOOK_MS);
+    while (kill(data->idle, 0) == 0 && wait_again(deadline, STOP_LOOK_MS)) {
     }
     return node_data_look(ctl, data_dir, data, e);
 }

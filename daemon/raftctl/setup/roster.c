@@ -1,13 +1,13 @@
 #include "raftctl/setup/roster.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
+#include "client/wait.h"
 
 enum { LOOK_EVERY_MS = 50 };
 
@@ -158,7 +158,7 @@ int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
     struct roster r = {0};
 
     ctl_note(ctl, "checking that %s does not answer ...", roster_label(m).text);
-    for (; mono_now_ms() < deadline; (void)poll(NULL, 0, LOOK_EVERY_MS)) {
+    do {
         int code = roster_ask(ctl, &r, e);
         const struct roster_member *now = roster_by_id(&r, m->id);
         if (code || !now) {
@@ -167,7 +167,7 @@ int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
         if (is_settled(&w, &r, now->is_silent, 2 * election_timeout_ms)) {
             return now->is_silent ? 0 : fail_answers(m, e);
         }
-    }
+    } while (wait_again(deadline, LOOK_EVERY_MS));
     return ctl_fail(e, -RD_ETIMEOUT,
                     "it is not certain that %s is dead: it answers at times, or the leader keeps "
                     "changing. Nothing was changed. See raftctl status, and repeat the command",
