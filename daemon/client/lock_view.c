@@ -140,9 +140,10 @@ static void read_name(struct listed_lock *lock, json_t *row)
     buf_done(&label);
 }
 
+/* Without `seen_ms`, this compares the leader's clock with the node's. */
 static uint64_t age_of(const json_t *row, uint64_t now_ms)
 {
-    const uint64_t since_ms = answer_number(row, "since_ms", 0);
+    const uint64_t since_ms = answer_number(row, "seen_ms", answer_number(row, "since_ms", 0));
 
     if (!since_ms || !answer_number(row, "fence", 0) || answer_says(row, "since_bound")) {
         return UINT64_MAX;

@@ -53,7 +53,7 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     struct node_write_slot *own = writes_find(n, e->index, &command.request);
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
                 checkpoint_rows(n), own ? own->found : NULL);
-    lock_history_applied(n->locks, n->state, &command, e->index > n->found.last);
+    lock_history_applied(n->locks, n->state, &command, e->index > n->found.last ? n->wall_ms : 0);
     stopwatches_applied(n);
     leases_applied(n);
     keepalives_applied(n);

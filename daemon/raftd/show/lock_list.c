@@ -130,6 +130,9 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     lock_put_marks(j, v->node, &marks);
     put_why(j, v, notes_find(node_state(v->node), name, holder->lease).why);
     lock_put_since(j, node_lock_history(v->node), holder);
+    if (!changes && record && record->seen_ms) { /* the overview is the same on all nodes */
+        jw_u64(j, "seen_ms", record->seen_ms);
+    }
     put_waiting(j, node_state(v->node), line);
     uint32_t steps = put_hosts(j, v, name);
     lock_changes_put_recent(j, record, changes, v->now_ms);

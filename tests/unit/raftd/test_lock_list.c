@@ -53,7 +53,7 @@ static void apply(struct state_op op)
     state_command_encode(&command, &entry);
     state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
-    lock_history_applied(node->locks, s, &command, true);
+    lock_history_applied(node->locks, s, &command, 6);
     buf_done(&entry);
     blob_unref(txn);
 }
@@ -239,6 +239,16 @@ static void test_pages_continue_at_the_next_name(void **state)
     assert_null(strstr(buf_str(&json), "next"));
 }
 
+static void test_a_page_also_has_the_time_by_this_node(void **state)
+{
+    (void)state;
+    put("m/", 1, "v");
+    assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "seen_ms"));
+    struct jw j = jw_begin(&json);
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0}, cursor_over(NULL, 0));
+    assert_non_null(strstr(buf_str(&json), "\"since_ms\":5,\"seen_ms\":6"));
+}
+
 static void test_one_lease_with_many_long_names(void **state)
 {
     char name[STATE_KEY_MAX];
@@ -346,6 +356,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_many_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_lock_is_lost_among_many_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pages_continue_at_the_next_name, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_page_also_has_the_time_by_this_node, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
         cmocka_unit_test_setup_teardown(test_locks_in_trouble_are_among_the_first_100, setup,
                                         teardown),

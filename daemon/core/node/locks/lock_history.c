@@ -183,7 +183,7 @@ struct event {
     const struct state *state;
     const struct state_command *command; /* NULL: the entries were not seen */
     uint64_t at_ms;
-    bool is_new;
+    uint64_t seen_ms; /* 0: the entry is not new */
 };
 
 /* The cut does not split a character of UTF-8. */
@@ -298,6 +298,7 @@ static void take_holder(struct lock_record *r, const struct event *e, const stru
     r->fence = holder->create_revision;
     r->lease = holder->lease;
     r->since_ms = e->at_ms;
+    r->seen_ms = e->seen_ms;
     r->ttl_ms = lease ? lease->ttl_s * 1000 : 0;
     r->member = marks.member;
     r->says_why = marks.yields;
@@ -335,9 +336,9 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     change.is_evicted = e->command && change.fence && own_is_evicted(e->state, r->lease);
     set_value(&change, holder);
     append(r->log, &change);
-    r->log->untold += e->is_new;
-    r->log->holders += e->is_new && change.fence;
-    r->log->failures += e->is_new && lock_verdict_is_failure(&change);
+    r->log->untold += e->seen_ms != 0;
+    r->log->holders += e->seen_ms && change.fence;
+    r->log->failures += e->seen_ms && lock_verdict_is_failure(&change);
 }
 
 /* A new log is on trial: it stays only if it finds room. */
@@ -481,7 +482,7 @@ void lock_history_catch_up(struct lock_history *h, const struct state *state, ui
 }
 
 void lock_history_applied(struct lock_history *h, const struct state *state,
-                          const struct state_command *command, bool is_new)
+                          const struct state_command *command, uint64_t now_ms)
 {
     struct cursor name;
 
@@ -494,7 +495,7 @@ void lock_history_applied(struct lock_history *h, const struct state *state,
         drop_forgotten(h, state);
     }
     for (uint32_t at = 0; state_changed_line(state, &at, &name);) {
-        const struct event seen = {state, command, command->time_ms, is_new};
+        const struct event seen = {state, command, command->time_ms, now_ms};
         const struct event unseen = {.state = state, .at_ms = command->time_ms};
 
         review(h, awaits_search(h, name) ? &unseen : &seen, name.data, (uint16_t)name.left);

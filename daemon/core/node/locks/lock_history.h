@@ -67,6 +67,7 @@ struct lock_record {
     struct lock_log *log;  /* may be NULL */
     uint64_t fence, lease; /* of the holder; 0: the lock is free */
     uint64_t since_ms;     /* the last change */
+    uint64_t seen_ms;      /* the same by this node's clock; 0: this process has not seen it */
     uint64_t busy_ms;      /* when the lock last ceased to be free */
     uint64_t ttl_ms;
     raft_id member;
@@ -103,9 +104,9 @@ void lock_history_done(struct lock_history *h);
  * waits while the state is older than the history. Call it in each turn: many locks take several
  * calls, and after that it costs nothing. */
 void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms);
-/* Right after state_apply(). `is_new`: no earlier process can have applied the entry. */
+/* Right after state_apply(). `now_ms` is 0 if an earlier process may have applied the entry. */
 void lock_history_applied(struct lock_history *h, const struct state *state,
-                          const struct state_command *command, bool is_new);
+                          const struct state_command *command, uint64_t now_ms);
 
 const struct lock_record *lock_history_find(const struct lock_history *h, const void *name,
                                             size_t name_size); /* NULL: none */

@@ -68,7 +68,7 @@ static int apply(struct blob *txn, bool by_leader)
     state_command_encode(&command, &entry);
     state_apply(s, state_index(s) + 1, term, entry.data, entry.size, &result, NULL, NULL);
     if (is_seen) {
-        lock_history_applied(&h, s, &command, is_new);
+        lock_history_applied(&h, s, &command, is_new ? now + 1 : 0);
     }
     buf_done(&entry);
     blob_unref(txn);
