@@ -7,3 +7,7 @@ endforeach
 test('client/client',
   executable('test_client_client', 'test_client.c', dependencies: raftctl_harness, c_args: unit_args),
   kwargs: with_fake_raftd)
+test('client/views',
+  executable('test_client_views', 'test_views.c', dependencies: [client, cmocka],
+    c_args: unit_args + ['-DANSWERS="' + meson.current_source_dir() / 'answers"']),
+  timeout: 60)
