@@ -1,9 +1,13 @@
 """Debian's Patroni, PostgreSQL and vip-manager run on the [api] port, unmodified."""
 import contextlib
 import hashlib
+import http.server
 import json
+import os
 import signal
+import ssl
 import subprocess
+import threading
 
 import pytest
 
@@ -197,3 +201,35 @@ def test_patroni_moves_from_etcd_while_postgresql_runs(api_trio):
         assert databases.primary() is primary
         assert [started(database) for database in databases] == since
         databases.switch_over()
+
+
+@pytest.mark.parametrize("primary, words",
+                         [({}, ""), ({"pause": True}, "is paused"), ({"replication": []}, "no replica")])
+def test_the_standing_check_asks_each_member_with_tls(tmp_path, primary, words):
+    class Api(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps(answers[self.path]).encode())
+
+    def check(**ctl):
+        config = {"name": "a", "restapi": {"listen": address, "certfile": "any"}, "ctl": ctl}
+        (tmp_path / "config.yml").write_text(json.dumps(config))
+        return subprocess.run([ROOT / "conf/examples/patroni-check.py", "before"], capture_output=True, text=True,
+                              env={**os.environ, "PATRONICTL_CONFIG_FILE": tmp_path / "config.yml"}, check=False)
+
+    subprocess.run([ROOT / "tests/lib/make-certs", tmp_path, "--cluster", "c", "--ids", "1"], check=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "1.crt", tmp_path / "1.key")
+    with http.server.HTTPServer(("127.0.0.1", 0), Api) as server:
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+        address = f"127.0.0.1:{server.server_port}"
+        answers = {"/cluster": {"members": [{"name": name, "api_url": f"https://{address}/{name}"} for name in "ab"]},
+                   "/a": {"role": "primary", "replication": [{"application_name": "b", "state": "streaming"}],
+                          **primary},
+                   "/b": {"role": "replica", "state": "running"}}
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        trusting, doubting = check(cacert=str(tmp_path / "ca.crt")), check()
+        server.shutdown()
+    assert trusting.returncode == bool(words) and words in trusting.stderr
+    assert doubting.returncode and "CERTIFICATE_VERIFY_FAILED" in doubting.stderr
