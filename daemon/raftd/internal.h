@@ -71,7 +71,10 @@ int raftd_api_open(struct server *s);
  * {"changed":["node.uri"],"needs_restart":[]} appended to `said`. Or -RD_ECONFIG, with one line
  * per error; then nothing changed. Both are also logged. */
 int raftd_reload(struct server *s, struct buf *said);
-extern const struct admin_command raftd_reload_commands[]; /* `reload` and `log-level` */
+extern const struct admin_command
+    raftd_reload_commands[]; /* `reload`, `check-config`, `log-level` */
+/* Can the files that a configuration names be used? 0, or -RD_ECONFIG with a line in `errors`. */
+int raftd_files_check(const struct config *config, const char *path, struct buf *errors);
 /* Logs the warnings of config_load() and frees them. */
 void raftd_config_warn(struct buf *warnings);
 

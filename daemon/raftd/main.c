@@ -138,15 +138,10 @@ static void print_errors(struct buf *errors)
 /* An error in a file that the configuration names is an error in the configuration. */
 static int check_files(const struct options *o, const struct config *config)
 {
-    struct tls_context *certs = NULL;
     struct buf errors = BUF_INIT;
-    struct raftd_access access = {0};
-    int code = raftd_certs_load(config, config, NULL, o->source.path, &errors, &certs);
+    const int code = raftd_files_check(config, o->source.path, &errors);
 
-    code = code ? code : raftd_access_load(config, config, o->source.path, &errors, &access);
-    raftd_access_done(&access);
     print_errors(&errors);
-    tls_context_unref(certs);
     return code;
 }
 

@@ -168,6 +168,18 @@ int raftd_reload(struct server *s, struct buf *said)
     return code;
 }
 
+int raftd_files_check(const struct config *config, const char *path, struct buf *errors)
+{
+    struct tls_context *certs = NULL;
+    struct raftd_access access = {0};
+    int code = raftd_certs_load(config, config, NULL, path, errors, &certs);
+
+    code = code ? code : raftd_access_load(config, config, path, errors, &access);
+    raftd_access_done(&access);
+    tls_context_unref(certs);
+    return code;
+}
+
 /* ---- Commands ---- */
 
 static void run_log_level(void *server, struct admin_call *call, struct admin_request *r)
@@ -194,7 +206,32 @@ static void run_reload(void *server, struct admin_call *call, struct admin_reque
     buf_done(&said);
 }
 
+/* raftd reads the files itself, because it has other rights and variables than its client. */
+static void run_check(void *server, struct admin_call *call, struct admin_request *r)
+{
+    const struct server *s = server;
+    struct config *fresh = mem_zalloc(sizeof *fresh);
+    struct buf errors = BUF_INIT, warnings = BUF_INIT, said = BUF_INIT;
+    struct jw json = jw_begin(&said);
+
+    (void)r;
+    jw_object(&json, NULL);
+    if (config_source_load(s->source, fresh, &errors, &warnings) ||
+        raftd_files_check(fresh, s->source->path, &errors)) {
+        const char *first = buf_str(&errors);
+
+        jw_strn(&json, "mistake", first, strcspn(first, "\n"));
+    }
+    jw_object_end(&json);
+    admin_answer(call, 0, 0, NULL, said.data, said.size);
+    buf_done(&errors);
+    buf_done(&warnings);
+    buf_done(&said);
+    mem_free(fresh);
+}
+
 const struct admin_command raftd_reload_commands[] = {
+    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_check, NULL},
     {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level, NULL},
     {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload, NULL},
     {0},

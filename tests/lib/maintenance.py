@@ -8,8 +8,8 @@ import subprocess
 from harness import RAFTCTL, SLOWDOWN, wait_until
 
 KEY = "raftd-maintenance"
-FAKES = {"systemctl": "case $1 in is-system-running) cat {dir}/system;; show) cat {dir}/soft-reboots;; "
-                      '*) echo "$@" >>{dir}/calls;; esac',
+FAKES = {"systemctl": "case $* in is-system-running) cat {dir}/system;; *SoftReboots*) cat {dir}/soft-reboots;; "
+                      'show*) cat {dir}/unit;; *) echo "$@" >>{dir}/calls;; esac',
          "busctl": "cat {dir}/logind",
          "lslocks": 'test -e {dir}/lock-frontend && /usr/bin/lslocks "$@" | grep -F {dir}'}
 

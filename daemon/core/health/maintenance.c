@@ -46,6 +46,7 @@ static enum maintenance_act face_obstacles(const struct maintenance *m,
         [OBSTACLE_JOB] = MAINTENANCE_AWAIT_JOB,
         [OBSTACLE_UNPROVEN] = MAINTENANCE_AWAIT_STANDBY,
         [OBSTACLE_BUSY] = MAINTENANCE_AWAIT_HOST,
+        [OBSTACLE_NO_RETURN] = MAINTENANCE_AWAIT_HOST,
         [OBSTACLE_CHECK] = MAINTENANCE_AWAIT_HOST};
 
     return acts[obstacle_first(maintenance_obstacles(m, f), PLANNED_MAINTAIN, m->force)];

@@ -23,6 +23,7 @@ static const struct {
     [OBSTACLE_JOB]          = {"job",          {WAIT,    WAIT,   WAIT,   NONE},   true},
     [OBSTACLE_UNPROVEN]     = {"unproven",     {WAIT,    NONE,   NONE,   NONE},   false},
     [OBSTACLE_BUSY]         = {"busy",         {WAIT,    NONE,   NONE,   NONE},   false},
+    [OBSTACLE_NO_RETURN]    = {"no_return",    {WAIT,    NONE,   NONE,   NONE},   false},
     [OBSTACLE_CHECK]        = {"check",        {WAIT,    NONE,   NONE,   NONE},   false},
 };
 /* clang-format on */

@@ -305,6 +305,13 @@ bool host_is_busy(struct buf *why)
     return is_inhibited;
 }
 
+bool host_leaves_raftd_down(void)
+{
+    return ask("systemctl show -p ActiveState,WantedBy,RequiredBy,TriggeredBy raftd.service | "
+               "grep -cxE 'ActiveState=active|.*By=' | grep -qx 4",
+               NULL);
+}
+
 uint64_t host_soft_reboots(uint64_t unknown)
 {
     struct buf text = BUF_INIT;

@@ -21,6 +21,7 @@ bool host_has_checks(void);
 const char *host_checks_directory(void);
 
 bool host_is_busy(struct buf *why); /* with work that a reboot would interrupt */
+bool host_leaves_raftd_down(void);  /* its unit runs, but nothing would start it in a boot */
 bool host_shuts_down(void);         /* or is about to */
 /* Since the boot of the kernel. 0 if systemd does not count them, as before its version 256.
  * `unknown` if it does not answer. */

@@ -13,6 +13,7 @@ void look_done(struct look *l)
     permit_view_done(&l->view);
     leased_done(&l->clients);
     buf_done(&l->busy);
+    buf_done(&l->no_return);
     buf_done(&l->check);
 }
 
@@ -215,7 +216,23 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
     }
 }
 
-/* The command may have stopped an application for the reboot, so no check runs between the two. */
+/* A raftd before 0.6.0 does not know the request. */
+bool look_finds_no_return(struct look *l)
+{
+    json_t *answer = drain_ask(&l->drain, (struct admin_request){.command = "check-config"},
+                               &(struct ctl_error){0});
+    const char *mistake = answer_text(answer, "mistake");
+
+    l->no_return.size = 0;
+    if (mistake) {
+        terminal_printf(&l->no_return, "raftd would not start again: %s", mistake);
+    }
+    json_decref(answer);
+    return l->no_return.size;
+}
+
+/* The command may have stopped an application for the reboot, so no check runs between the two. It
+ * may also mend the configuration. */
 void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f)
 {
     const bool returns = m->phase == MAINTENANCE_RETURNING;
@@ -223,6 +240,9 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
     l->busy.size = l->check.size = 0;
     if (m->reboots && !returns) {
         f->obstacles |= obstacle_if(host_is_busy(&l->busy), OBSTACLE_BUSY);
+    }
+    if (m->reboots && !returns && (!m->has_command || m->has_run)) {
+        f->obstacles |= obstacle_if(look_finds_no_return(l), OBSTACLE_NO_RETURN);
     }
     if (returns || !m->has_run) {
         const bool passes =
@@ -295,6 +315,11 @@ static void put_busy(const struct look *l, struct buf *out)
     buf_put(out, l->busy.data, l->busy.size);
 }
 
+static void put_no_return(const struct look *l, struct buf *out)
+{
+    buf_put(out, l->no_return.data, l->no_return.size);
+}
+
 void look_put_check(const struct look *l, struct buf *out)
 {
     buf_put(out, l->check.data, l->check.size);
@@ -309,6 +334,7 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
                                                        [OBSTACLE_QUORUM] = look_put_quorum,
                                                        [OBSTACLE_DRAINED] = put_drained,
                                                        [OBSTACLE_BUSY] = put_busy,
+                                                       [OBSTACLE_NO_RETURN] = put_no_return,
                                                        [OBSTACLE_CHECK] = look_put_check};
     const char *separator = "";
 

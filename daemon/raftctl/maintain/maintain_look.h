@@ -15,7 +15,7 @@ struct look {
     uint64_t trial;         /* a voter counts only if it has the entry at this index; 0: none */
     mono_ms doubt_ends;     /* then the quorum counts as needing this member; 0: no doubt */
     struct ctl_error error; /* why the facts are not current */
-    struct buf busy, check; /* why the host is an obstacle */
+    struct buf busy, no_return, check; /* why the host is an obstacle */
 };
 
 void look_done(struct look *l);
@@ -24,6 +24,7 @@ void look_done(struct look *l);
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
 /* Adds the obstacles of the host. That runs its standing checks. */
 void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
+bool look_finds_no_return(struct look *l); /* would raftd refuse its files at a start? */
 bool look_finds_exec(const struct look *l);
 uint32_t look_finds_drained(const struct look *l); /* another member with a contestant; 0: none */
 

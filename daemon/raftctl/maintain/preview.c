@@ -82,7 +82,8 @@ static int check_record(struct ctl_error *e)
 /* On a member that is drained already, raftd would take the question about a holder for an order. */
 static int look_here(struct look *l, uint32_t *set, struct ctl_error *e)
 {
-    const struct maintenance m = {.reboots = l->drain.inv->set[OPT_REBOOT]};
+    const struct maintenance m = {.has_command = l->drain.inv->rest[0] != NULL,
+                                  .reboots = l->drain.inv->set[OPT_REBOOT]};
     struct maintenance_facts f = {0};
 
     if (l->drain.step == PLANNED_MAINTAIN && check_record(e)) {

@@ -217,6 +217,23 @@ def test_a_reboot_waits_for_an_inhibitor(trio):
     maintain(trio[1], "--", "true").ends()
 
 
+@pytest.mark.parametrize("mistake, words", [("[frob]\nx = 1", "frob"), ("[api]\nusers = /missing", "/missing")])
+def test_a_reboot_waits_while_raftd_would_not_start(api_trio, tmp_path, mistake, words):
+    one, good = api_trio[1], tmp_path / "good"
+    good.write_text(one.conf.read_text())
+    one.conf.write_text(f"{good.read_text()}\n{mistake}\n")
+    assert words in maintain(one, "--reboot", *AT_ONCE).ends(124, "raftd would not start again").text
+    assert is_untouched(one)
+    maintain(one, "--reboot", "--", "cp", good, one.conf).ends(0, "maintain: raftd would not start again")
+
+
+@pytest.mark.parametrize("wanted_by", ["", "multi-user.target"])
+def test_a_reboot_warns_if_nothing_starts_raftd(node, wanted_by):
+    environment(node)
+    (node.dir / "fakes/unit").write_text(f"RequiredBy=\nWantedBy={wanted_by}\nTriggeredBy=\nActiveState=active\n")
+    assert ("is not enabled" in maintain(node, "--force", "--reboot").ends().text) == (not wanted_by)
+
+
 def test_a_reboot_that_systemd_refuses_ends_the_maintenance(node):
     environment(node)
     (node.dir / "fakes/calls").mkdir()
@@ -327,7 +344,8 @@ def test_units_that_have_not_stopped_keep_their_member(trio):
     assert members(one) == {1, 2, 3}
 
 
-@pytest.mark.parametrize("lost, words", [("status", ""), ("list", "db has not moved"), ("add-lease", "db has not moved")])
+@pytest.mark.parametrize("lost, words",
+                         [("status", ""), ("list", "db has not moved"), ("add-lease", "db has not moved")])
 def test_units_that_could_not_be_asked_to_stop_keep_their_member(trio, lost, words):
     """raftctl cannot read the members or the locks, or its trial fails. The leader would still accept the removal."""
     one, _, three = trio

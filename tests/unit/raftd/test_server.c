@@ -240,7 +240,7 @@ static void test_each_command_checks_its_request(void **state)
          "begin-run, "
          "end-run, "
          "forget-run, forget-lock, watch-key, watch-holder, backup, "
-         "log-level, reload, overview, locks, history, lock-history, drain, undrain"},
+         "check-config, log-level, reload, overview, locks, history, lock-history, drain, undrain"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -320,7 +320,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 56);
+    assert_int_equal(count, 57);
 }
 
 static void test_a_member_is_named(void **state)
