@@ -126,7 +126,8 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
     const struct attach_facts facts = {.claim_until =
                                            has_claim ? deadline_term_at(&t->deadline) : 0,
                                        .is_paused = t->is_paused,
-                                       .is_served_elsewhere = t->is_served_elsewhere};
+                                       .is_served_elsewhere = t->is_served_elsewhere,
+                                       .consultation = c->supervisor->consultation};
 
     read_reports(r, c);
     const enum attach_call call = attach_step(&r->attach, &facts, mono_now_ms());
@@ -145,8 +146,10 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
 static struct fitness judge(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
+    const enum attach_verdict verdict = advance(r, c);
 
-    return resource_fitness(advance(r, c) == ATTACH_FIT, r->unheard);
+    c->fitness.consulted = r->attach.consulted;
+    return resource_fitness(verdict == ATTACH_FIT, r->unheard);
 }
 
 /* ---- Of a holder ---- */

@@ -135,6 +135,7 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
     a->is_outdone = answer_says(json, "outdone");
     a->is_preferred = answer_says(json, "preferred");
     a->failures = answer_number(json, "failures", 0);
+    a->choice = answer_number(json, "choice", 0);
     refuse_own_holder(l, a);
     mind_setup(l, json);
     mind_preferred(l, json);
@@ -200,6 +201,7 @@ static void fill_note(struct uplink *l, const struct query *q, struct admin_requ
                     (q->stops ? NOTE_STOPPING : 0U) | (q->has_paused ? NOTE_PAUSED : 0U);
     r->units = units ? blob_copy(units, strlen(units)) : NULL;
     r->setup = l->lock.setup;
+    r->confirms = q->confirms;
     r->key = l->lock.name;
     if (q->type == QUERY_ENTER_LOCK || q->type == QUERY_SET_VALUE) {
         r->value = blob_ref(l->lock.value);

@@ -6,6 +6,7 @@ import pathlib
 import socket
 import socketserver
 import threading
+import time
 from collections.abc import Callable
 from typing import Self
 
@@ -28,6 +29,8 @@ class Provider(contextlib.ExitStack):
         self.read_only: set[int] = set()
         self.slow: set[int] = set()  # their moves are accepted, and wait in `accepted`
         self.accepted: list[int] = []
+        self.hanging: set[int] = set()  # their calls wait until they have left this set, and are in `waiting`
+        self.waiting: set[int] = set()
         self.calls: list[tuple[int, str, int]] = []  # the host, where or move, and the status
         self.lock = threading.RLock()
 
@@ -46,6 +49,9 @@ class Provider(contextlib.ExitStack):
             self.routed = host
 
     def answer(self, host: int, target: int | None) -> int:
+        while host in self.hanging:
+            self.waiting.add(host)
+            time.sleep(0.02)
         with self.lock:
             is_refused = host in self.bad_tokens or (target and host in self.read_only)
             status = 503 if self.is_down else 403 if is_refused else 200
@@ -96,4 +102,5 @@ class Provider(contextlib.ExitStack):
         server.daemon_threads = True
         self.run(lambda: server.serve_forever(0.05))
         self.callback(server.shutdown)
+        self.callback(self.hanging.clear)
         return self

@@ -47,10 +47,15 @@ foreach name : ['call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']
     link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
     include_directories: inc, c_args: unit_args, build_by_default: false)
 endforeach
-unit_mutants += executable('core-native-pauses-mutants', '../unit/core/native/test_pauses.c', woven['native'],
-  objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false)],
-  link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
-  include_directories: inc, c_args: unit_args, build_by_default: false)
+mutated_native = static_library('mutated_native', woven['native'],
+  dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
+foreach name : ['moves', 'pauses']
+  unit_mutants += executable('core-native-' + name + '-mutants', '../unit/core/native/test_' + name + '.c',
+    objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false)],
+    link_whole: [mutated, mutated_calls, mutated_native],
+    dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
+    include_directories: inc, c_args: unit_args, build_by_default: false)
+endforeach
 mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
   dependencies: store_deps, include_directories: inc, build_by_default: false)
 foreach name : ['journal', 'ring', 'commit']

@@ -57,6 +57,14 @@ bool standby_yields(const struct state *state, const struct state_kv *contestant
     return marks_of(state, contestant).yields;
 }
 
+/* A contestant may also have got that mark with its entry. */
+uint64_t standby_choice(const struct state *state, const struct state_kv *contestant)
+{
+    const uint64_t marked_at = own_contestant(state, contestant->lease).chosen_at;
+
+    return marked_at > contestant->create_revision ? marked_at : 0;
+}
+
 /* Has the check passed on a contestant of this queue while that one waited? */
 static bool finds_proof(const struct state *state, struct cursor name)
 {

@@ -50,6 +50,9 @@ uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id mem
 /* Has its client promised to step down if it is asked, and to enter again if it is skipped? */
 bool standby_yields(const struct state *state, const struct state_kv *contestant);
 
+/* The revision at which a planned move has last chosen it. 0: none has. */
+uint64_t standby_choice(const struct state *state, const struct state_kv *contestant);
+
 struct standby_words {
     uint32_t obstacle;
     const char *refusal; /* continues "the waiting contestant" */

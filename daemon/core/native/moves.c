@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "core/call/contestant.h"
 #include "core/call/skip.h"
 #include "core/native/handlers.h"
@@ -14,7 +15,13 @@
 #include "core/state/own.h"
 #include "core/state/runs.h"
 
-enum { CONFIRM_MS = 2000 }; /* for the chosen one to show that it is alive */
+enum {
+    CONFIRM_MS = 2000, /* for the chosen one to confirm, before the next one is chosen, too */
+    LOOK_MS_MAX = 100, /* between two looks for a confirmation */
+};
+
+static const char unanswered[] = "still waits for an answer of its provider (a slow one needs a "
+                                 "longer --timeout)";
 
 struct move { /* the `memory` of the call */
     uint64_t leases[LOCK_WAITING_MAX];
@@ -23,6 +30,10 @@ struct move { /* the `memory` of the call */
     mono_ms chosen_at;                 /* at this time */
     uint64_t silent[LOCK_WAITING_MAX]; /* those that have not confirmed */
     uint32_t silent_count;
+    uint64_t revision; /* at the first look. Later choices are those of this move */
+    mono_ms ends_at;   /* the wait for providers */
+    raft_id consulted; /* the member of the last one that had to ask its provider; 0: none */
+    bool is_slow;      /* the chosen one has used up its own time for that */
     bool is_refreshed; /* call_refresh_facts() has run */
     raft_id drains;    /* the member that the lock has to leave; 0: none */
     bool is_removal;   /* that member is about to be removed, or has been */
@@ -62,6 +73,50 @@ static bool read_queue(struct call *call, struct lock_queue *queue)
     return true;
 }
 
+static void look(struct call *call);
+
+static void look_later(struct call *call)
+{
+    const mono_ms now = call->calls->now;
+
+    call_sleep(call, now + min_u64(1 + (now - move_of(call)->chosen_at) / 8, LOOK_MS_MAX), look);
+}
+
+/* ---- Contestants that ask their provider before they confirm (A10) ---- */
+
+static struct note note_of(const struct call *call, uint64_t lease)
+{
+    return notes_find(call_state(call), native_lock_name(call), lease);
+}
+
+/* One that has sent this request has asked just before. */
+static bool consults(const struct call *call, uint64_t lease)
+{
+    return lease != call->lease && note_of(call, lease).flags & NOTE_CONSULTS;
+}
+
+static bool has_fresh_answer(const struct call *call, uint64_t lease)
+{
+    return note_of(call, lease).confirmed > move_of(call)->revision;
+}
+
+/* A drained holder stops at its next renewal, so the check before the drain has to do. */
+static bool needs_fresh_answer(const struct call *call, uint64_t lease)
+{
+    return consults(call, lease) && (!move_of(call)->drains || only_checks(call));
+}
+
+/* The choice may be that of an earlier move, or of the check before a drain. */
+static bool lacks_answer(const struct call *call, const struct state_kv *contestant)
+{
+    const struct move *m = move_of(call);
+    const uint64_t lease = contestant->lease;
+
+    return consults(call, lease) && (lease != m->chosen || m->is_slow) &&
+           !has_fresh_answer(call, lease) &&
+           note_of(call, lease).confirmed < standby_choice(call_state(call), contestant);
+}
+
 /* ---- Refusals ---- */
 
 static const char *consequence(const struct call *call)
@@ -84,13 +139,21 @@ static bool look_for_outsider(void *outsider, const struct note *n)
     return !o->note.flags;
 }
 
+/* The note of a contestant outside the queue, on this member unless that is 0. */
+static struct note outsider_on(const struct call *call, raft_id member)
+{
+    struct outsider o = {.wanted = member};
+
+    notes_each(call_state(call), native_lock_name(call), look_for_outsider, &o);
+    return o.note;
+}
+
 static void refuse_empty(struct call *call, const struct lock_queue *queue)
 {
     raft_id wanted = native_request(call)->member_id;
-    struct outsider o = {.wanted = wanted};
+    const struct note outsider = outsider_on(call, wanted ? wanted : move_of(call)->consulted);
     struct buf *why = call_text(call);
 
-    notes_each(call_state(call), native_lock_name(call), look_for_outsider, &o);
     buf_put_str(why, queue->has_more ? "none of the first 100 contestants waits"
                                      : "no other contestant waits");
     if (wanted) {
@@ -98,10 +161,10 @@ static void refuse_empty(struct call *call, const struct lock_queue *queue)
         native_put_member(why, call, wanted);
     }
     buf_printf(why, ", %s. ", consequence(call));
-    if (o.note.flags) {
+    if (outsider.flags) {
         buf_put_str(why, "The one on ");
-        native_put_member(why, call, o.note.member);
-        buf_printf(why, " is outside the queue: %.*s", (int)o.note.why.left, o.note.why.data);
+        native_put_member(why, call, outsider.member);
+        buf_printf(why, " is outside the queue: %.*s", (int)outsider.why.left, outsider.why.data);
     } else {
         buf_printf(why, "Start raftctl lock %s first", wanted ? "there" : "on another host");
     }
@@ -150,7 +213,9 @@ static const char *trouble_of(const struct call *call, struct standby_facts *fac
     if (m->drains && is_on_drained(call, contestant)) {
         return "is on the same member";
     }
-    return standby_words_of(standby_obstacles(facts, contestant, age) & STANDBY_KNOWN).refusal;
+    const char *obstacle =
+        standby_words_of(standby_obstacles(facts, contestant, age) & STANDBY_KNOWN).refusal;
+    return !obstacle && lacks_answer(call, contestant) ? unanswered : obstacle;
 }
 
 /* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL:
@@ -211,6 +276,32 @@ static void refuse_unsuitable(struct call *call, const struct lock_queue *queue)
     native_refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
 }
 
+/* A contestant that gets no answer leaves the queue, and says why a moment later. */
+static bool awaits_provider(const struct call *call, const struct lock_queue *queue)
+{
+    const struct move *m = move_of(call);
+    const raft_id wanted = native_request(call)->member_id;
+    struct standby_facts facts = call_standby_facts(call);
+
+    for (const struct state_kv *kv = queue->waiting; kv < queue->waiting + queue->count; kv++) {
+        if ((!wanted || own_contestant(call_state(call), kv->lease).member == wanted) &&
+            trouble_of(call, &facts, kv) == unanswered) {
+            return true;
+        }
+    }
+    return m->consulted && !state_lease(call_state(call), m->chosen) &&
+           !outsider_on(call, m->consulted).flags;
+}
+
+static void wait_or_refuse(struct call *call, const struct lock_queue *queue)
+{
+    if (call->calls->now < move_of(call)->ends_at && awaits_provider(call, queue)) {
+        look_later(call);
+    } else {
+        refuse_unsuitable(call, queue);
+    }
+}
+
 static void refuse_blocker(struct call *call, uint64_t lease)
 {
     native_refuse_for(
@@ -222,7 +313,8 @@ static void refuse_blocker(struct call *call, uint64_t lease)
               "version. Stop that client first");
 }
 
-/* A step-down leaves the holder's member if it can. NULL: the call has ended. */
+/* A step-down leaves the holder's member if it can. NULL: the call has ended, or goes on in a later
+ * step. */
 static const struct state_kv *choose(struct call *call, const struct lock_queue *queue)
 {
     raft_id member = own_contestant(call_state(call), queue->holder.lease).member;
@@ -233,7 +325,7 @@ static const struct state_kv *choose(struct call *call, const struct lock_queue 
     }
     const struct state_kv *blocker = chosen ? blocker_of(call, queue, chosen) : NULL;
     if (!chosen) {
-        refuse_unsuitable(call, queue);
+        wait_or_refuse(call, queue);
     } else if (blocker) {
         refuse_blocker(call, blocker->lease);
     }
@@ -276,8 +368,6 @@ static void prepare_answer(struct call *call, const struct state_kv *from,
     r->value = blob_copy(json.out->data, json.out->size);
 }
 
-static void look(struct call *call);
-
 /* After a conflict the queue has changed. */
 static void moved(struct call *call)
 {
@@ -310,6 +400,21 @@ static void marked(struct call *call)
     }
 }
 
+static void mark_chosen(struct call *call, uint64_t lease)
+{
+    struct move *m = move_of(call);
+    struct own_key mark;
+    const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, lease, &mark);
+
+    m->chosen = lease;
+    m->chosen_at = call->calls->now;
+    m->is_slow = false;
+    if (needs_fresh_answer(call, lease)) {
+        m->consulted = own_contestant(call_state(call), lease).member;
+    }
+    call_write(call, state_txn_of(NULL, &put), marked);
+}
+
 /* The mark wakes the contestant, and it renews its lease. So the holder is not stopped for one that
  * has just frozen. One that has sent this request is alive, and cannot renew before the answer.
  * False: the call goes on in a later step. */
@@ -317,24 +422,24 @@ static bool has_confirmed(struct call *call, uint64_t lease)
 {
     struct move *m = move_of(call);
     mono_ms now = call->calls->now, waited = now - m->chosen_at;
-    struct own_key mark;
 
-    if (m->chosen != lease) {
-        const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, lease, &mark);
-
-        m->chosen = lease;
-        m->chosen_at = now;
-        call_write(call, state_txn_of(NULL, &put), marked);
-        return false;
-    }
-    if (lease == call->lease || age_of(call, lease) <= waited) {
+    if (has_fresh_answer(call, lease)) {
         return true;
     }
-    if (waited >= CONFIRM_MS) {
+    if (m->chosen != lease) {
+        mark_chosen(call, lease);
+        return false;
+    }
+    const bool is_alive = lease == call->lease || age_of(call, lease) <= waited;
+    if (is_alive && !needs_fresh_answer(call, lease)) {
+        return true;
+    }
+    m->is_slow = is_alive && (waited >= CONFIRM_MS || now >= m->ends_at);
+    if (!is_alive && waited >= CONFIRM_MS) {
         m->silent[m->silent_count % LOCK_WAITING_MAX] = lease;
         m->silent_count += m->silent_count < LOCK_WAITING_MAX;
     }
-    call_sleep(call, now + 1 + waited / 8, look);
+    look_later(call);
     return false;
 }
 
@@ -368,6 +473,7 @@ static void ask_times(struct call *call, const struct lock_queue *queue)
     for (uint32_t i = 0; i < queue->count; i++) {
         m->leases[i] = queue->waiting[i].lease;
     }
+    m->revision = m->fence ? m->revision : state_revision(call_state(call));
     m->fence = queue->holder.create_revision;
     call->leases = m->leases;
     call->leases_count = queue->count;
@@ -412,7 +518,7 @@ static void look(struct call *call)
     } else if (native_refuse_paused(call, -RD_ENO_TARGET, consequence(call))) {
         return;
     } else if (queue.count == 0) {
-        refuse_empty(call, &queue);
+        wait_or_refuse(call, &queue);
     } else {
         ask_times(call, &queue);
     }
@@ -503,11 +609,14 @@ static void skip_leavers(struct call *call)
 
 /* ---- The requests ---- */
 
+/* The last fifth of the client's time is for the move itself, or for a refusal with its reason. */
 static void begin(struct call *call, raft_id drains, bool is_removal)
 {
     const struct blob *name = native_request(call)->key;
+    const mono_ms deadline = call_deadline(call);
 
     native_of(call)->memory = mem_zalloc(sizeof(struct move));
+    move_of(call)->ends_at = deadline - (deadline - call->began) / 5;
     move_of(call)->drains = drains;
     move_of(call)->is_removal = is_removal;
     if (contestant_begin(call, name->data, name->size)) {

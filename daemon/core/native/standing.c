@@ -100,6 +100,7 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
                  (flags ? exclusion_of(call) : 0),
         .member = call_member_mark(call),
         .setup = r->setup,
+        .confirmed = r->confirms,
         .name = native_lock_name(call),
         .why = kept_why(why),
         .units = kept_units(r->units)};
@@ -172,6 +173,9 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
     native_put_drained(call, j);
     jw_flag(j, "differs", of_holder.flags && of_holder.setup != r->setup);
     jw_flag(j, "outdone", r->note_flags & NOTE_STARTS && !r->runs && is_outdone(call, *own));
+    if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {
+        jw_u64(j, "choice", standby_choice(call_state(call), own));
+    }
     if (r->text[0] || r->member_id) {
         put_preference(call, &of_holder, j);
     }

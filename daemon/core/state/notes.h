@@ -22,8 +22,9 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                  NOTE_PAUSABLE = 1024, /* the client understands `paused` */
                  NOTE_PAUSED =
                      2048, /* a holder has paused. Outside, raftd sets it: the pause is why */
+                 NOTE_CONSULTS = 4096, /* it confirms a choice only after its provider's answer */
                  NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE, /* these alone make no note */
-                 NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED,
+                 NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS,
 };
 
 enum { NOTE_WHY_MAX = 240, NOTE_UNITS_MAX = 1000 }; /* bytes */
@@ -32,7 +33,8 @@ struct note {
     uint64_t lease;
     uint32_t flags; /* 0: there is no note */
     uint32_t member;
-    uint64_t setup; /* a hash of its addresses and units; 0: it has none */
+    uint64_t setup;     /* a hash of its addresses and units; 0: it has none */
+    uint64_t confirmed; /* with NOTE_CONSULTS, the last choice that it has confirmed; 0: none */
     struct cursor name;
     struct cursor why;   /* it does not work, or could not: printable UTF-8 */
     struct cursor units; /* their names, with blanks between: printable UTF-8 */

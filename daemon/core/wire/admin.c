@@ -156,6 +156,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.unfit = r->unfit;
     m.note_flags = r->note_flags;
     m.setup = r->setup;
+    m.confirms = r->confirms;
     m.units = blob_view(r->units);
     m.reason = r->reason;
     if (r->after_set) {
@@ -212,6 +213,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .unfit = m->unfit != 0,
         .note_flags = m->note_flags,
         .setup = m->setup,
+        .confirms = m->confirms,
         .units = field_copy_blob(m->units.data, m->units.len),
         .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,

@@ -75,8 +75,8 @@ struct admin_request {
     uint32_t linger_ms;       /* from the end of that group to the end of the lease */
     bool prefix, progress;    /* watch-key */
     bool yields, runs, unfit; /* of a contestant */
-    uint32_t note_flags;      /* these three go into its note (core/state/notes.h) */
-    uint64_t setup;
+    uint32_t note_flags;      /* these four go into its note (core/state/notes.h) */
+    uint64_t setup, confirms;
     struct blob *units; /* names with blanks between; NULL: none */
     uint32_t reason;    /* remove-lease: enum lock_end */
     uint64_t after;     /* watch-key: a revision. leases: an id */

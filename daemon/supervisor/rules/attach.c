@@ -2,7 +2,11 @@
 
 #include "base/check.h"
 
-enum { PAUSE_MS_MIN = 1000 };
+enum {
+    PAUSE_MS_MIN = 1000,
+    CONSULT_MS = 3000,                 /* of the budget, for each consultation */
+    CONSULT_BURST_MS = 9 * CONSULT_MS, /* so ten need no pause */
+};
 
 const struct attach_rules attach_rules_default = {.interval_ms = 30000, .timeout_ms = 60000};
 
@@ -49,10 +53,24 @@ void attach_release(struct attach *a, mono_ms now)
     ask_later(a, now);
 }
 
+/* A10, A11. The answer to a call that runs already is fresh enough. */
+static void consult(struct attach *a, mono_ms now)
+{
+    if (!a->call) {
+        const bool has_budget = a->budget_at <= now + CONSULT_BURST_MS;
+
+        a->ask.at = mono_earlier(a->ask.at, has_budget ? now : a->budget_at - CONSULT_BURST_MS);
+        a->budget_at = mono_later(a->budget_at, now) + CONSULT_MS;
+    }
+}
+
 enum attach_call attach_step(struct attach *a, const struct attach_facts *facts, mono_ms now)
 {
     if (a->facts.is_paused && !facts->is_paused) {
         a->away_since = now;
+    }
+    if (facts->consultation != a->facts.consultation && a->consulted == a->facts.consultation) {
+        consult(a, now);
     }
     a->facts = *facts;
     if (!a->holds && facts->is_served_elsewhere) { /* A7 */
@@ -84,6 +102,7 @@ static void take_where(struct attach *a, enum attach_answer answer, mono_ms now)
     const bool was_here = a->is_here, was_heard = a->is_heard;
 
     a->has_asked = true;
+    a->consulted = a->facts.consultation;
     a->is_heard = answer != ATTACH_NO_ANSWER;
     a->is_here = a->is_heard ? answer == ATTACH_HERE : was_here; /* A2 */
     if (was_here) {

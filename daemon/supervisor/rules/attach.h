@@ -1,4 +1,4 @@
-/* attach.h - when the script of --attach is called, and what its answers mean. The rules A1 to A7 are
+/* attach.h - when the script of --attach is called, and what its answers mean. The rules A1 to A11 are
  * in docs/design/supervisor.md.
  *
  * One call runs at a time. Pure: all times are arguments. Threads: one. Ownership: plain data. */
@@ -30,6 +30,7 @@ struct attach_facts {    /* from the supervisor */
     mono_ms claim_until; /* a `move` may start before this time; 0: there is no claim */
     bool is_paused;
     bool is_served_elsewhere; /* the holder is on another member, and no longer starting */
+    uint64_t consultation;    /* it grows when a planned move needs a fresh answer */
 };
 
 struct attach { /* read only, except for `rules` by attach_retune() */
@@ -41,6 +42,8 @@ struct attach { /* read only, except for `rules` by attach_retune() */
     bool is_move_next;
     enum attach_call call; /* that runs */
     struct retry ask, move;
+    uint64_t consulted; /* `consultation` when the last `where` ended */
+    mono_ms budget_at;  /* the calls for consultations have used up their budget until then */
     mono_ms away_since; /* of a holder; the end of a pause counts as a new beginning */
 };
 

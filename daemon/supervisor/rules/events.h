@@ -46,6 +46,7 @@ struct query {
     enum ending ending;
     uint64_t fence;                        /* of the holder that is to be moved */
     bool is_doubtful, is_proven, is_stuck; /* for raftd's note of the contestant */
+    uint64_t confirms;                     /* this choice; 0: none */
     const char *why; /* it is outside, stuck, doubtful or not ready; "": no reason */
 };
 
@@ -64,6 +65,7 @@ struct answer { /* also a message of a stream */
     bool is_evicted;   /* the lease still has the time of its last renewal */
     bool is_drained, is_outdone, is_preferred; /* "Notes" in proto/PROTOCOL.md */
     uint64_t failures;
+    uint64_t choice;          /* the last one of this standby by a planned move; 0: none */
     bool is_served_elsewhere; /* the holder is on another member, and no longer starting */
     const char *pause; /* says where the lock is paused, and what ends that; NULL: it is not */
     bool is_paused_here;
@@ -128,8 +130,9 @@ struct supervisor_event {
     struct new_settings reload;
     int signal;
     uint32_t resource;
-    const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
-    bool has_passed;   /* EVENT_FITNESS: that check has passed, and not only at its first run */
+    const char *doubt;  /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
+    bool has_passed;    /* EVENT_FITNESS: that check has passed, and not only at its first run */
+    uint64_t consulted; /* EVENT_FITNESS: the number of the last consultation that has ended */
     uint64_t began;
     bool is_starting;
     bool is_told;     /* EVENT_UP: the resource makes its own notes */

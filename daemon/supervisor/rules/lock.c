@@ -32,6 +32,7 @@ static struct query next_question(const struct step *x)
                       .names_group = !x->t->has_escaped,
                       .is_doubtful = x->s->doubt[0] && !x->t->runs,
                       .is_proven = x->s->is_proven,
+                      .confirms = x->t->confirmed,
                       .is_stuck = x->t->stuck[0] != 0};
 
     q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;

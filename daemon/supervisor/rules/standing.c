@@ -56,11 +56,25 @@ static void take_doubt(const struct step *x)
     }
 }
 
+/* A10. A host that has got no answer is unfit, and confirms nothing. */
+static void take_consultation(const struct step *x)
+{
+    struct supervisor *s = x->s;
+
+    if (s->consulted != s->consultation && x->in->consulted == s->consultation &&
+        x->in->fitness.verdict == FITNESS_FIT) {
+        s->consulted = s->consultation;
+        x->t->confirmed = x->t->choice;
+        deadline_wake(&x->t->deadline);
+    }
+}
+
 struct fitness standing_take_fitness(const struct step *x)
 {
     struct supervisor *s = x->s;
 
     take_doubt(x);
+    take_consultation(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
     if (s->is_drained) {
         return (struct fitness){FITNESS_UNFIT, standing_why_drained(s)};
@@ -69,6 +83,24 @@ struct fitness standing_take_fitness(const struct step *x)
         return (struct fitness){FITNESS_UNFIT, s->unfit};
     }
     return x->in->fitness;
+}
+
+static void take_choice(const struct step *x)
+{
+    if (x->in->answer.choice > x->t->choice) {
+        x->t->choice = x->in->answer.choice;
+        x->s->consultation++;
+    }
+}
+
+/* A10. It could confirm no choice while its own request is open, so the provider comes first. */
+static bool awaits_provider(const struct step *x)
+{
+    if (x->s->settings.consults && !x->t->has_consulted) {
+        x->t->has_consulted = true;
+        x->s->consultation++;
+    }
+    return x->s->consulted != x->s->consultation;
 }
 
 /* It asks again after the same time, because raftd may refuse. */
@@ -80,13 +112,18 @@ static void mind_preference(const struct step *x)
 
     if (!a->is_preferred || a->holds || a->is_asked || x->s->doubt[0] ||
         x->s->phase != PHASE_WAITING) {
+        t->has_consulted = false;
         return;
     }
     if (x->now >= t->fit_since + wait_ms) {
+        if (awaits_provider(x)) {
+            return;
+        }
         STEP_NOTE(x, "this member is preferred, so it asks for the lock");
         step_send(x, (struct query){.type = QUERY_MOVE_LOCK, .lease = t->lease, .fence = a->fence});
         t->fit_since = x->now;
     }
+    t->has_consulted = false;
     deadline_ask_by(&t->deadline, t->fit_since + wait_ms);
 }
 
@@ -106,6 +143,7 @@ void standing_take_answer(const struct step *x)
     }
     /* If the lock was free, even the first result of the check is a proof. */
     take_proof(x, a->holds && !t->has_waited && x->s->settings.doubt_ms && !x->s->doubt[0]);
+    take_choice(x);
     mind_preference(x);
 }
 

@@ -54,6 +54,7 @@ struct supervisor_settings {
     bool tries_once;    /* the wait also ends when another client has the claim */
     bool stays;         /* instead of an exit with 75, it returns to the line */
     bool follows_start; /* a standby soon learns that the holder is no longer starting */
+    bool consults;      /* before a planned move, a standby asks its provider (A10) */
     uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
     uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
@@ -76,6 +77,9 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool is_replaced;   /* the lock is lost, and the next holder may be starting */
     mono_ms fit_since;  /* in the line, and with the present result of the check */
     mono_ms outdone_at; /* since then, and since its start, a better one waits; 0: none does */
+
+    uint64_t choice, confirmed; /* as in struct answer; the last one that it has confirmed */
+    bool has_consulted;         /* or does so now, because it is about to ask for the lock */
 
     enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value; /* of the key, after a reload */
     bool told_value;                                          /* raftd has refused it */
@@ -135,7 +139,8 @@ struct supervisor { /* read only, outside this directory */
     bool is_drained;
     char paused[640]; /* as `pause` of the last answer; "": none */
     bool is_paused_here;
-    struct retry pause; /* after a failure; `at` is 0 when it is over */
+    uint64_t consultation, consulted; /* the numbers of the last one that has begun, and ended */
+    struct retry pause;               /* after a failure; `at` is 0 when it is over */
 };
 
 void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now);

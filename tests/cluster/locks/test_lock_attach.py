@@ -1,4 +1,5 @@
 """raftctl lock --attach, with the example script and a mock provider. A client writes through its route."""
+import concurrent.futures
 import json
 import os
 import select
@@ -8,14 +9,18 @@ import uuid
 
 import pytest
 from exec_jobs import FAILED, LOST, Exec, comm, processes
-from harness import AFTER_WRITES, CALM, enter_network, new_network, wait_until
+from harness import AFTER_WRITES, CALM, RAFTCTL, enter_network, new_network, wait_until
 from inject import has_ended
 from lock_jobs import run
+from maintenance import is_untouched, maintain
 from provider import Provider
+from releases import VERSIONS, make_old, with_each
 from sites import PORT, V4, Site, stays_true
 
 HOLDS = "the provider routes the address to this host"
 OUT = "waiting outside the queue: --attach gets no answer: "
+IS_OUT = "is outside the queue: --attach gets no answer: exit status 22"
+PATIENT = "100s"  # a move that has to get the provider's answer
 
 
 class Cloud(Site):
@@ -36,14 +41,14 @@ class Cloud(Site):
     def memo(self, number):
         return self.cluster.dir / f"state{number}/raftd-lock/m/attached"
 
-    def serve(self, number, *lines, script=None, interval="200ms", timeout="1h"):
+    def serve(self, number, *lines, script=None, interval="200ms", timeout="1h", program=RAFTCTL):
         """As the template does."""
         self.memo(number).parents[2].mkdir(exist_ok=True)
         options = self.file(number, f"address = {V4}/32%eth{number}", f"value = host{number}",
                             f"attach = {script or self.provider.script(number)}", f"attach-interval = {interval}",
                             f"attach-timeout = {timeout}", *lines)
         return self.enter_context(Exec(self.cluster[number], options=options, lock="m",
-                                       prefix=self.hosts[number].inside,
+                                       prefix=self.hosts[number].inside, program=program,
                                        env={"STATE_DIRECTORY": str(self.memo(number).parent)}))
 
     def line_up(self, count, *lines, **more):
@@ -81,7 +86,10 @@ class Cloud(Site):
         wait_until(lambda: self.memo(number).exists() == is_here, 30, f"host {number} has stored {is_here}")
 
     def step_down(self):
-        self.node.ok("step-down", "--lock", "m", "--no-wait")
+        self.node.ok("step-down", "--lock", "m", "--no-wait", timeout=PATIENT)
+
+    def has_not_moved(self):
+        return self.owners() == ([1], 1) and self.state() == "held"
 
 
 @pytest.fixture(name="cloud")
@@ -111,10 +119,86 @@ def test_a_planned_move_returns_when_the_provider_routes_the_address(cloud):
     assert cloud.stays() == [1, 2] and [cloud.provider.count(number, "move") for number in (1, 2)] == [1, 1]
 
 
-def test_the_api_fails_during_a_move(cloud):
+@pytest.mark.parametrize("words", [("step-down", "--lock", "m"), ("transfer", "n2", "--lock", "m"), ("drain",)],
+                         ids=lambda words: words[0])
+def test_the_api_fails_just_before_a_planned_move(cloud, words):
     cloud.line_up(2, interval="1h")
     cloud.provider.is_down = True
+    answer = cloud.node.ctl(*words, timeout=PATIENT)
+    assert answer.code and f"so the holder keeps the lock. The one on n2 {IS_OUT}" in json.dumps(answer.obj)
+    assert cloud.has_not_moved() and is_untouched(cloud.node)
+
+
+def test_the_api_fails_just_before_maintain(cloud):
+    cloud.line_up(3, interval="1h")
+    cloud.provider.is_down = True
+    command = maintain(cloud.node, "--timeout", PATIENT, "--", "true")
+    try:
+        command.says(IS_OUT)
+        assert cloud.has_not_moved() and is_untouched(cloud.node)
+        cloud.provider.is_down = False
+        wait_until(lambda: cloud.write() in (2, 3), 60, "another host gets the writes")
+    finally:
+        command.kill()
+
+
+@pytest.mark.parametrize("fault", ["bad_tokens", "hanging"])
+@pytest.mark.parametrize("words", [("step-down", "--lock", "m"), ("drain",), ("remove-server", "n1")],
+                         ids=lambda words: words[0])
+def test_a_planned_move_passes_a_standby_that_has_just_lost_its_provider(cloud, words, fault):
+    cloud.line_up(3, "ttl = 1h", interval="1h")
+    getattr(cloud.provider, fault).add(2)
+    cloud.node.ok(*words, timeout=PATIENT)
+    cloud.until_on(3)
+    assert cloud.stays() == [1, 3]
+
+
+def test_a_planned_move_waits_for_a_slow_provider(cloud):
+    cloud.line_up(2, interval="1h")
+    cloud.provider.hanging.add(2)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        move = pool.submit(cloud.step_down)
+        wait_until(lambda: cloud.provider.waiting, 30, "the standby asks its provider")
+        stays_true(cloud.has_not_moved, 3, "the holder waits for the answer")
+        cloud.provider.hanging.clear()
+        move.result()
+    cloud.until_served_by(2)
+
+
+def test_a_fail_over_does_not_wait_for_the_provider(cloud):
+    first, _ = cloud.line_up(2, interval="1h")
+    cloud.provider.hanging.add(2)
+    assert cloud.node.ctl("step-down", "--lock", "m", timeout=AFTER_WRITES).code and cloud.has_not_moved()
+    end(first)
+    cloud.until_on(2)
+
+
+@with_each(VERSIONS[3:5])
+def test_planned_moves_beside_an_earlier_member(make_cluster, old):
+    """Such a member neither waits for the provider's answer, nor passes a choice on."""
+    cluster = make_cluster(3, options=CALM)
+    make_old([cluster[2]], old)
+    with Cloud(cluster.formed()) as cloud:
+        cloud.line_up(3, interval="1h")
+        for asked, number in ((1, 2), (2, 3), (2, 1), (1, 3)):
+            wait_until(lambda: len(cloud.line()) == 3, 30, "all hosts are in the queue")
+            cluster[asked].ok("transfer", number, "--lock", "m", timeout=PATIENT)
+            cloud.until_served_by(number)
+
+
+@with_each(VERSIONS[4:5])
+def test_a_standby_of_an_earlier_raftctl_confirms_without_its_provider(cloud, old):
+    cloud.line_up(1)
+    cloud.serve(2, interval="1h", program=old / "daemon/raftctl/raftctl")
+    cloud.until_line(1, 2)
     cloud.step_down()
+    cloud.until_served_by(2)
+
+
+def test_the_api_fails_during_a_fail_over(cloud):
+    first, _ = cloud.line_up(2, interval="1h")
+    cloud.provider.is_down = True
+    end(first)
     cloud.until_calls(2, "where", 2, 503)
     cloud.until_shown("--attach gets no answer: exit status 22")
     assert cloud.state() == "starting" and cloud.write() is None

@@ -186,6 +186,125 @@ static void a_contestant_that_asks_for_the_move_need_not_confirm(void **state)
     assert_string_equal(line_text(), "1!3*");
 }
 
+/* ---- Contestants that ask their provider ---- */
+
+/* Returns the choice in the answer. */
+static uint64_t hold_consulting(uint64_t lease, uint64_t confirms)
+{
+    const struct admin_request hold = {
+        .lease = lease, .yields = true, .note_flags = NOTE_CONSULTS, .confirms = confirms};
+    struct client renewal;
+
+    desk_native(&renewal, desk.socket, NATIVE_HOLD, "a", NULL, hold, 0);
+    const char *choice = strstr(desk_answer(&renewal), "\"choice\":");
+    assert_non_null(choice);
+    return strtoull(strchr(choice, ':') + 1, NULL, 10);
+}
+
+/* All are on this member, except the holder. */
+static void line_up_consulting(void **state, uint64_t last)
+{
+    desk_open(state, 3, 2);
+    enter(1, 1, true, LONG_S);
+    for (uint64_t lease = 2; lease <= last; lease++) {
+        enter(lease, 2, true, LONG_S);
+        assert_int_equal(hold_consulting(lease, 0), 0);
+    }
+    desk_run(100);
+}
+
+static struct client *ask_for_10_s(enum native_op op, struct admin_request request)
+{
+    request.timeout_ms = 10000;
+    return ask(op, request);
+}
+
+/* It shows that it is alive, and confirms nothing new. */
+static uint64_t await_choice(uint64_t lease, uint64_t confirmed)
+{
+    desk_until(own_contestant(state_now(), lease).chosen_at > confirmed);
+    return hold_consulting(lease, confirmed);
+}
+
+static void each_move_waits_for_a_fresh_answer_of_the_provider(void **state)
+{
+    line_up_consulting(state, 2);
+    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaces = 1});
+    const uint64_t first = await_choice(2, 0);
+    (void)hold_consulting(2, first);
+    (void)desk_answer(&c);
+
+    (void)ask_for_10_s(NATIVE_MOVE, TO(0));
+    const uint64_t second = await_choice(2, first);
+    desk_run(7000);
+    assert_string_equal(line_text(), "12*");
+    (void)hold_consulting(2, second);
+    (void)desk_answer(&c);
+    assert_string_equal(line_text(), "1!2*");
+}
+
+static void a_provider_that_hangs_is_named_before_the_timeout(void **state)
+{
+    line_up_consulting(state, 2);
+    (void)ask_for_10_s(NATIVE_MOVE, TO(0));
+    (void)await_choice(2, 0);
+    assert_int_equal(desk_failure(&c), -RD_ENO_TARGET);
+    assert_has(c.why, "still waits for an answer of its provider");
+    assert_string_equal(line_text(), "12*");
+}
+
+static void a_refusal_has_the_reason_of_a_contestant_that_has_left(void **state)
+{
+    struct client note;
+
+    line_up_consulting(state, 2);
+    (void)ask_for_10_s(NATIVE_MOVE, TO(0));
+    (void)await_choice(2, 0);
+    apply(revocation_of(2));
+    desk_run(3000);
+    (void)grant(desk.rig, 9);
+    desk_native(&note, desk.socket, NATIVE_NOTE, "a", "403 Forbidden", LEASE(9), 0);
+    assert_int_equal(desk_failure(&c), -RD_ENO_TARGET);
+    assert_has(c.why, "is outside the queue: 403 Forbidden");
+}
+
+static void the_first_of_two_slow_providers_decides(void **state)
+{
+    line_up_consulting(state, 3);
+    (void)ask_for_10_s(NATIVE_MOVE, TO(0));
+    const uint64_t choice = await_choice(2, 0);
+    (void)await_choice(3, 0);
+    (void)hold_consulting(2, choice);
+    (void)desk_answer(&c);
+    assert_string_equal(line_text(), "1!2*3*");
+}
+
+/* The holder would stop by itself meanwhile, and the first one in the queue would follow it. */
+static void a_drained_holder_relies_on_the_check_before_the_drain(void **state)
+{
+    line_up_consulting(state, 3);
+    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaces = 1});
+    (void)await_choice(2, 0);
+    const uint64_t choice = await_choice(3, 0);
+    (void)hold_consulting(3, choice);
+    (void)desk_answer(&c);
+
+    (void)grant(desk.rig, 9);
+    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaces = 1, .lease = 9});
+    (void)await_choice(3, choice);
+    (void)desk_answer(&c);
+    assert_string_equal(line_text(), "1!3*");
+}
+
+static void a_contestant_that_asks_for_the_move_has_consulted_already(void **state)
+{
+    line_up_consulting(state, 2);
+    (void)desk_answer(ask(NATIVE_MOVE, (struct admin_request){.member_id = 2, .lease = 2}));
+    assert_string_equal(line_text(), "1!2*");
+}
+
+/* ---- Choices, late moves and releases ---- */
+
 static void a_step_down_prefers_another_member_with_a_program(void **state)
 {
     desk_open(state, 3, 2);
@@ -426,6 +545,12 @@ int main(void)
         desk_test(a_step_down_passes_contestants_that_cannot_take_over),
         desk_test(a_contestant_has_to_confirm_before_the_holder_is_asked),
         desk_test(a_contestant_that_asks_for_the_move_need_not_confirm),
+        desk_test(each_move_waits_for_a_fresh_answer_of_the_provider),
+        desk_test(a_provider_that_hangs_is_named_before_the_timeout),
+        desk_test(a_refusal_has_the_reason_of_a_contestant_that_has_left),
+        desk_test(the_first_of_two_slow_providers_decides),
+        desk_test(a_drained_holder_relies_on_the_check_before_the_drain),
+        desk_test(a_contestant_that_asks_for_the_move_has_consulted_already),
         desk_test(a_step_down_prefers_another_member_with_a_program),
         desk_test(a_late_move_neither_passes_nor_asks_another_holder),
         desk_test(a_step_down_asks_only_the_holder_that_it_has_found),

@@ -3,7 +3,7 @@
  *      hold, release, retune [interval=MS] [timeout=MS]
  *      here, elsewhere, fails, moved       the call ends
  *      timer                               at the time that was due
- *      facts [claim=UNTIL] [paused] [served]
+ *      facts [claim=UNTIL] [paused] [served] [consultation=NUMBER]
  *
  * A holder's claim does not end unless `facts` says so. */
 #include <inttypes.h>
@@ -34,7 +34,8 @@ static void take_event(const char *line, mono_ms now)
         attach_retune(&attach, &rules, now);
     } else if (has(line, "facts")) {
         facts = (struct attach_facts){number(line, "claim=", facts.claim_until),
-                                      has(line, "paused"), has(line, "served")};
+                                      has(line, "paused"), has(line, "served"),
+                                      number(line, "consultation=", facts.consultation)};
     } else if (has(line, "here") || has(line, "elsewhere")) {
         attach_take(&attach, has(line, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE, now);
     } else if (!has(line, "timer")) {
@@ -58,6 +59,9 @@ static void run_line(const char *line, const char *text, struct buf *right)
     take_event(line, now);
     const enum attach_call call = attach_step(&attach, &facts, now);
     buf_printf(right, " -> %s%s", verdicts[attach_judge(&attach, now)], calls[call]);
+    if (attach.consulted != facts.consultation) {
+        buf_put_str(right, ", consults");
+    }
     if (attach_due(&attach) != UINT64_MAX) {
         buf_printf(right, ", due %" PRIu64, attach_due(&attach));
     }

@@ -62,6 +62,7 @@ static void begin(const char *line)
                                            .prefer_ms = 30000,
                                            .stays = has(line, "stays"),
                                            .follows_start = has(line, "follows"),
+                                           .consults = has(line, "consults"),
                                            .doubt_ms = number(line, "doubt=", 0),
                                            .program = has(line, "no-cmd") ? NULL : "app",
                                            .socket = "the socket"};
@@ -102,6 +103,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "value")},
         .doubt = has(line, "doubtful") ? "the check fails" : NULL,
         .has_passed = has(line, "passed"),
+        .consulted = number(line, "consulted=", 0),
         .began = EPOCH + number(line, "began=", 0),
         .is_starting = has(line, "starting"),
         .is_told = has(line, "told"),
@@ -132,6 +134,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
                    .is_outdone = has(line, "outdone"),
                    .is_preferred = has(line, "preferred"),
                    .failures = number(line, "failures=", 0),
+                   .choice = number(line, "choice=", 0),
                    .is_evicted = has(line, "evicted")}};
 }
 
@@ -146,6 +149,9 @@ static void put_query(const struct query *q, struct buf *out)
     buf_put_str(out, q->has_paused ? " paused" : "");
     if (q->why && q->why[0]) {
         buf_printf(out, " '%s'", q->why);
+    }
+    if (q->confirms) {
+        buf_printf(out, " confirms=%" PRIu64, q->confirms);
     }
     if (q->fence) {
         buf_printf(out, " fence=%" PRIu64, q->fence);
@@ -193,6 +199,7 @@ static void step(const char *line, const char *text, struct buf *out)
     const struct supervisor_event event = event_of(line, text);
     const mono_ms now = EPOCH + strtoull(line, NULL, 10), due = supervisor_due(&s);
     const enum phase before = s.phase;
+    const uint64_t consultation = s.consultation;
     const char *comma = " -> ";
 
     if (event.type == EVENT_TIMER && !(has(line, "early")  ? now < due
@@ -208,6 +215,10 @@ static void step(const char *line, const char *text, struct buf *out)
     for (uint32_t i = 0; i < effects.count; i++, comma = ", ") {
         buf_put_str(out, comma);
         put_effect(&effects.items[i], &effects, out);
+    }
+    if (s.consultation != consultation) {
+        buf_printf(out, "%sconsultation %" PRIu64, comma, s.consultation);
+        comma = ", ";
     }
     if (has(line, "status")) {
         char status[256];
