@@ -439,6 +439,27 @@ tests:
         alertname: RaftdLockPaused
         exp_alerts: []
 
+  - name: a paused service stays down
+    interval: 5m
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x20'
+      - series: 'raftd_lock_down{job="raftd",instance="a",lock="db"}'
+        values: '1x20'
+      - series: 'raftd_lock_down{job="raftd",instance="a",lock="web"}'
+        values: '1x6 0x13'
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: RaftdLockDown
+        exp_alerts: []
+      - eval_time: 1h5m
+        alertname: RaftdLockDown
+        exp_alerts:
+          - exp_labels: {severity: warning, lock: db}
+            exp_annotations:
+              summary: "The service of the paused lock db has been down for an hour"
+              description: "The lock has no holder, or a unit of its holder does not run. No host starts the service during the pause. raftctl locks shows the reason. When the work is done, run raftctl resume NAME."
+
   - name: a pause is forgotten, and the locks are hidden
     interval: 5m
     input_series:

@@ -136,6 +136,16 @@ groups:
           summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} has been paused for 4 hours"
           description: "Its service may be down, and no other host takes over. raftctl locks shows where and since when. When the work is done, run raftctl resume NAME."
 
+      # A service is often stopped on purpose in a pause, so this only warns, and late. It needs [http] show_locks.
+      - alert: RaftdLockDown
+        expr: avg by (lock) (raftd_lock_down{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The service of the paused lock {{ $labels.lock }} has been down for an hour"
+          description: "The lock has no holder, or a unit of its holder does not run. No host starts the service during the pause. raftctl locks shows the reason. When the work is done, run raftctl resume NAME."
+
       # A lock that scripts take often on purpose needs an exception, as in raftd_lock_changes_total{lock!="queue"}.
       - alert: RaftdLockFlaps
         expr: quantile by (lock) (0.5, increase(raftd_lock_failures_total{job="raftd"}[10m])) >= 5 or quantile by (lock) (0.5, increase(raftd_lock_changes_total{job="raftd"}[10m])) >= 60 or (quantile(0.5, raftd_locks_flapping{job="raftd"}) > 0 unless on () raftd_lock_held{job="raftd"})

@@ -169,6 +169,9 @@ def test_a_lock_that_stays_paused(make_cluster, tmp_path):
         wait_until(lambda: node.ctl("holder", "m").code == 0, 30, "the lock is held")
         node.ok("pause", "m")
         paused = scrape([node])
+    wait_until(lambda: node.ok("locks")["free_locks"], 30, "the lock is free")
+    down = scrape([node])
+    assert firing(tmp_path, down, down, minute=70, step="5m") == {"RaftdLockDown"}
     assert firing(tmp_path, paused, paused) == set()
     assert firing(tmp_path, paused, paused, minute=250, step="5m") == {"RaftdLockPaused"}
 

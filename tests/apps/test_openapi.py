@@ -13,7 +13,7 @@ from harness import CALM, WITH_PARENT, wait_until
 from maintenance import KEY
 from openapi import Mismatch, Port
 from proxy import behind_proxies
-from viewing import DOUBTFUL, PROVEN, SERVICE, STUCK, noted
+from viewing import DOUBTFUL, PAUSABLE, PAUSED, PROVEN, SERVICE, STUCK, noted
 
 SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -205,6 +205,15 @@ def a_service(api, http, node):
     node.ok("resume", "moved")
 
 
+def a_paused_service_that_is_down(api, http, node):
+    lease = noted(node, "down", PAUSABLE | PAUSED, "a.service has stopped")
+    node.ok("pause", "down")
+    assert api.ask("getLock", name="down")["down"] and http.ask("getHistory", lock="down")["down"]
+    assert any("down" in lock for lock in http.ask("getOverview")["locks"])
+    node.ok("remove-lease", lease)
+    assert any("down" in lock for lock in http.ask("getOverview")["free_locks"])
+
+
 def a_full_quota(api):
     api.ask("putKey", body=LARGEST, key="large")
     api.ask("putKey", 507, body=LARGEST, key="larger")
@@ -288,6 +297,7 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     node.run("once", "\udcff", "--every", "1h", "--value", "\udcff", "--", "false")
     node.run("once", "job", "--every", "1h", "--", "true")
     a_service(api, http, node)
+    a_paused_service_that_is_down(api, http, node)
     views(http)
     node.ok("put", KEY, f"member=1 store={node.status()['node']['store_id']} since_ms=1")
     http.ask("getStatus")

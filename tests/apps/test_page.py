@@ -9,7 +9,7 @@ from certs import secured
 from harness import CALM, WITH_PARENT, wait_until
 from selenium.webdriver import ActionChains, Keys
 from maintenance import Command, maintain
-from viewing import SERVICE, STARTS, STOPPING, STUCK, changes, contend, noted
+from viewing import PAUSABLE, PAUSED, SERVICE, STARTS, STOPPING, STUCK, changes, contend, noted
 
 PROXY = """defaults
     mode http
@@ -159,6 +159,16 @@ def test_a_paused_lock(browser, trio):
         node.ok("pause", "db", "--stop")
         browser.shows("#verdict.warn", "Paused lock")
         browser.shows("#locks", r"db\s+paused[\s\S]*Paused and stopped.*raftctl resume db ends that")
+
+
+def test_a_paused_service_that_is_down(browser, trio):
+    node = trio[1]
+    lease = noted(node, "db", PAUSABLE | STARTS | PAUSED, "a.service has stopped")
+    node.ok("pause", "db")
+    with browser.visit(f"http://{node.http}/"):
+        browser.shows("#locks", r"db\s+paused, down[\s\S]*The service is down: a.service has stopped")
+        node.ok("remove-lease", lease)
+        browser.shows("#locks", r"db\s+paused, down[\s\S]*The service is down: the lock has no holder")
 
 
 def test_keyboard_selection_and_a_long_history(browser, make_cluster):

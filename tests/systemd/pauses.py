@@ -18,7 +18,7 @@ def pause(holder: Host, standby: Host) -> None:
 
 def await_paused(holder: Host, after_fence: int = 0) -> None:
     def holds() -> bool:
-        found = re.match(rf"holding the lock with fence (\d+); the lock is paused on {holder}\.", status(holder))
+        found = re.match(rf"holding the lock with fence (\d+)(, .*)?; the lock is paused on {holder}\.", status(holder))
         return found is not None and int(found[1]) > after_fence
     wait_until(holds, 70, f"{holder} holds the paused lock")
 
@@ -45,7 +45,8 @@ def repair_in_a_pause(hosts: Hosts) -> str:
         holder.shell("systemctl kill -s KILL app part")
         wait_until(lambda: holder.show("ActiveState", "app") == "failed", 30, "the unit has failed")
         expect("is paused on" in holder.fails(f"raftctl step-down --lock {NAME}"), "the refusal names the pause")
-        expect(units.has_address(holder) and stories.state_of(standby) == "held", status(holder))
+        wait_until(lambda: "down" in holder_of(standby), 30, "the views show that the service is down")
+        expect(units.has_address(holder) and holder_of(standby)["fence"] == fence, status(holder))
         resumed = standby.shell(f"raftctl resume {NAME}")
         expect(resumed == f"{NAME} runs on {holder}, fence {fence}; 1 standby\n" and runs(holder, "app"), resumed)
         expect(all(line.startswith(f"{holder} ") for line in starts(holder)), starts(holder))

@@ -46,18 +46,27 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
     return false;
 }
 
+/* A holder that has paused gives a reason only if a unit or the provider's route is missing, or if
+ * its check has failed while it was a standby. */
+static bool says_down(const struct note *n)
+{
+    return (n->flags & (NOTE_PAUSED | NOTE_DOUBTFUL)) == NOTE_PAUSED && n->why.left;
+}
+
 struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease)
 {
     const struct own_contestant c = own_contestant(state, lease);
-    const uint32_t flags = notes_find(state, name, lease).flags;
+    const struct note note = notes_find(state, name, lease);
+    const struct pause pause = pauses_find(state, name);
 
     return (struct lock_marks){.member = c.member,
                                .is_evicted = c.is_evicted,
-                               .is_stuck = flags & NOTE_STUCK,
+                               .is_stuck = note.flags & NOTE_STUCK,
                                .is_starting = c.is_starting,
                                .is_asked = c.is_asked,
-                               .paused_at = pauses_find(state, name).revision,
-                               .is_stopping = c.is_asked || flags & NOTE_STOPPING};
+                               .is_down = pause.member && (!lease || says_down(&note)),
+                               .paused_at = pause.revision,
+                               .is_stopping = c.is_asked || note.flags & NOTE_STOPPING};
 }
 
 /* ---- For clients ---- */
@@ -74,9 +83,13 @@ static void put_member(struct jw *j, const struct node *node, raft_id id)
 
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
 {
-    const struct pause pause = pauses_find(node_state(node), name);
+    const struct state *state = node_state(node);
+    const struct pause pause = pauses_find(state, name);
 
     if (pause.revision) {
+        const uint64_t holder = state_line(state, name.data, name.left).first.lease;
+
+        jw_flag(j, "down", lock_marks_of(state, name, holder).is_down);
         jw_object(j, "paused");
         put_member(j, node, pause.member);
         jw_u64(j, "since_ms", pause.since_ms);

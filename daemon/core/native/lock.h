@@ -27,13 +27,15 @@ struct lock_marks {
     uint32_t member; /* 0: not known */
     bool is_evicted, is_stuck, is_starting, is_asked;
     bool is_stopping;   /* it is asked to, or stops by itself */
+    bool is_down;       /* the lock is paused on a member, and its service is known not to run */
     uint64_t paused_at; /* the revision of the lock's pause; 0: it has none */
 };
 
+/* `lease` is 0 if the lock is free. */
 struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease);
 
 void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks);
-void lock_put_pause(struct jw *j, const struct node *node, struct cursor name); /* if it has one */
+void lock_put_pause(struct jw *j, const struct node *node, struct cursor name); /* and `down` */
 /* Since when this contestant holds its lock, as far as the history knows. */
 void lock_put_since(struct jw *j, const struct lock_history *history,
                     const struct state_kv *holder);

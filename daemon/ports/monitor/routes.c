@@ -331,8 +331,8 @@ static const struct monitor_route routes[] = {
      "The same as /health/follower.", of_a_check, NULL},
     {LOCK_PATH "/NAME", run_health_lock, "checkLock",
      "200 while the holder of the lock NAME holds it through this node, and is not stopping, "
-     "stuck or evicted. Otherwise 503, and one line says why. A node that cannot confirm its "
-     "state with the leader answers 503 within 1.2 s.",
+     "stuck, evicted, or down in a pause. Otherwise 503, and one line says why. A node that "
+     "cannot confirm its state with the leader answers 503 within 1.2 s.",
      OUTCOMES(PASSES, INVALID, FAILS),
      PARAMETERS({"name", HTTP_STRING,
                  "The name of the lock: 1 to 463 bytes. A slash may be written as / or as %2F.",

@@ -68,6 +68,7 @@ const struct schema data_schemas[] = {
         FLAG("starting", "if the holder's work does not run yet, has not passed its check yet, or is being restarted.")
         FLAG("stuck", "if the holder cannot stop its work, and so keeps the lock.")
         FIELD_OF("paused", F_OBJECT | F_ABSENT, "Pause", "Only while the lock is paused.")
+        FLAG("down", "if the lock is paused without `--stop`, and its service is known not to run.")
         FIELD("since_ms", F_INTEGER | F_NULL, "When the holder got the lock, in milliseconds since 1970 on the leader's clock, or null if that is unknown.")
         FLAG("since_bound", "if the node did not see that change, so it may have been earlier."))},
     {"Pause", "From `raftctl pause` until `raftctl resume`, a lock does not move, and its service may be down.", FIELDS(
@@ -88,7 +89,7 @@ const struct schema data_schemas[] = {
         ALL_OF("Holder", 0) TTL REMAINING)},
     {"EvictResult", "The holder that was evicted.", FIELDS(
         ALL_OF("Holder", 0) TTL)},
-    {"LockState", "A lock, which may be free. A free one has only `name`, `value`, `lease`, `fence` and perhaps `paused`.", FIELDS(
+    {"LockState", "A lock, which may be free. A free one has only `name`, `value`, `lease`, `fence` and perhaps `paused` and `down`.", FIELDS(
         LOCK_NAME
         FIELD("value", F_BYTES | F_NULL, "The holder's value, or null if the lock is free.")
         FIELD("lease", F_STRING | F_NULL, "The id of the holder's lease, or null if the lock is free.")

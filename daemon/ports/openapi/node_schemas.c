@@ -236,7 +236,7 @@ const struct schema node_schemas[] = {
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
         FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted, unfit or unavailable.")
         FLAG("no_standby", "if the lock is a service's, is not paused, and `standbys` is 0.")
-        FIELD("why", F_STRING | F_ABSENT, "Why the holder is starting, stopping or stuck, without the output of a script.")
+        FIELD("why", F_STRING | F_ABSENT, "Why the holder is starting, stopping or stuck, or its service is down, without the output of a script.")
         ALL_OF("HolderDetails", 0))},
     {"FreeLock", "A lock that has lost its last contestant, that is paused, or whose hosts are all outside the queue.", FIELDS(
         ALL_OF("ListedLock", 0)
@@ -244,6 +244,7 @@ const struct schema node_schemas[] = {
         FLAG("since_bound", "if the node did not see that change, so it may have been earlier.")
         FIELD("cause", STRING_OR_NULL, "The cause of its last change, or null if the node knows none.")
         FIELD_OF("paused", F_OBJECT | F_ABSENT, "Pause", "Only while the lock is paused.")
+        FLAG("down", "if the lock is paused without `--stop`, so that it should have a holder.")
         FLAG("all_out", "if hosts want the lock, but all are outside the queue.")
         FIELD("previous", INTEGER_OR_NULL, "The member of its last holder.")
         ABANDONED)},
@@ -264,6 +265,7 @@ const struct schema node_schemas[] = {
         FIELD("name", F_BYTES, "The name of the lock.")
         NOW OLDEST ABANDONED
         FIELD_OF("paused", F_OBJECT | F_ABSENT, "Pause", "Only while the lock is paused.")
+        FLAG("down", "if the lock is paused without `--stop`, and its service is known not to run.")
         ALL_OF("Flaps", 0)
         FIELD("member_names", F_NAMES, "The names of the members, by id.")
         FIELD_OF("changes", F_OBJECT | F_LIST, "LockChange", "Up to 128 changes, the oldest first.")

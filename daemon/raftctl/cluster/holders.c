@@ -37,7 +37,7 @@ void render_forget(const struct result *r, struct buf *out)
 /* A column of its own, so that `cut -f2` ends with the lease. */
 static void put_details(const json_t *holder, struct buf *out)
 {
-    static const char *const states[] = {"stopping", "stuck", "evicted", "paused"};
+    static const char *const states[] = {"stopping", "stuck", "evicted", "paused", "down"};
     uint64_t since_ms = answer_number(holder, "since_ms", 0);
 
     if (!json_object_get(holder, "member")) { /* an earlier raftd */

@@ -66,6 +66,7 @@ void lock_state_put(const json_t *answer, struct buf *out)
         terminal_printf(out, ", %s", answer_or_dash(answer, "state"));
     }
     buf_put_str(out, json_object_get(answer, "paused") ? ", paused" : "");
+    buf_put_str(out, answer_says(answer, "down") ? ", down" : "");
 }
 
 int lock_state_judge(const json_t *answer, struct ctl_error *e)

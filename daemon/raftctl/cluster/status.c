@@ -556,7 +556,9 @@ void render_is_leader(const struct result *r, struct buf *out)
         return;
     }
     buf_printf(out, "yes, %sfence %" PRIu64,
-               answer_says(r->answer, "starting") ? "but the holder is starting, " : "",
+               answer_says(r->answer, "down")       ? "but the paused service is down, "
+               : answer_says(r->answer, "starting") ? "but the holder is starting, "
+                                                    : "",
                answer_number(r->answer, "fence", 0));
     if (!lock_state_is(r->answer)) {
         buf_printf(out, ", for another %s",

@@ -19,7 +19,7 @@ static bool has(const json_t *row, const char *flag)
 /* ---- States ---- */
 
 enum { ABANDONED, STUCK, FLAPPING, PAUSED, NO_STANDBY, ALL_OUT, TROUBLES };
-enum { EVICTED = TROUBLES, STOPPING, STARTING, HELD, FREE, STATES };
+enum { EVICTED = TROUBLES, STOPPING, DOWN, STARTING, HELD, FREE, STATES };
 enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further places in the order by state */
 
 /* Capitals stand out also without colours. */
@@ -36,6 +36,7 @@ static const struct {
     [ALL_OUT] = {"all_out", "ALL OUT", "each host that wants the lock is outside the queue"},
     [EVICTED] = {"evicted", "evicted", "the holder can no longer renew its lease"},
     [STOPPING] = {"stopping", "stopping", "the holder ends its work, and then releases the lock"},
+    [DOWN] = {"down", "down", "the service does not run, and no host starts it during the pause"},
     [STARTING] = {"starting", "starting",
                   "the holder does not run or pass its check yet, or restarts"},
     [HELD] = {NULL, "held", NULL},
@@ -241,7 +242,12 @@ static void put_hosts(const json_t *answer, const json_t *row, const char *label
 {
     const int state = has(row, "stuck") ? STUCK : state_from(row, STOPPING);
 
-    if (state == STUCK || (state < HELD && answer_text(row, "why"))) {
+    if (state == DOWN) {
+        const char *why = is_held(row) ? answer_or_dash(row, "why") : "the lock has no holder";
+
+        buf_put_str(out, label);
+        terminal_printf(out, "the service is down: %s\n", why);
+    } else if (state == STUCK || (state < HELD && answer_text(row, "why"))) {
         put_host(answer, row, states[state].flag, label, out);
     }
     ANSWER_FOREACH (host, json_object_get(row, "unready")) {
@@ -431,7 +437,7 @@ static void put_states(const json_t *row, struct buf *out)
     const char *label = "state";
 
     for (int state = 0; state < HELD; state++) {
-        if (has(row, states[state].flag)) {
+        if (has(row, states[state].flag) && (state != STARTING || !has(row, "down"))) {
             buf_printf(out, "%-10s%s: %s\n", label, states[state].word, states[state].meaning);
             label = "";
         }

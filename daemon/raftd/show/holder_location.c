@@ -94,14 +94,22 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
     buf_done(&now.why);
 }
 
+static const char *caveat_of(const struct lock_marks *m)
+{
+    return m->is_down       ? ", but the lock is paused and its service is down"
+           : m->is_starting ? ", but the holder is starting"
+           : m->paused_at   ? ", but the lock is paused and its service is not checked"
+                            : "";
+}
+
+/* A holder whose service is down still counts as the holder for hooks and DNS. */
 static void answer_check(void *server, void *call, const char *doubt)
 {
     const struct server *s = server;
     struct holder_view now = holder_view_of(s, monitor_lock_name(call), doubt);
 
     if (now.is_here) {
-        buf_printf(&now.why, "held through this node%s",
-                   now.marks.is_starting ? ", but the holder is starting" : "");
+        buf_printf(&now.why, "held through this node%s", caveat_of(&now.marks));
     } else if (!doubt && !s->config->http_show_locks) {
         now.why.size = 0;
         buf_put_str(&now.why, "not held through this node");
@@ -109,7 +117,7 @@ static void answer_check(void *server, void *call, const char *doubt)
     if (now.is_here && s->config->http_show_locks) { /* scripts take the last word for the fence */
         buf_printf(&now.why, ", fence %" PRIu64, now.holder.create_revision);
     }
-    monitor_answer_lock(call, now.is_here, buf_str(&now.why));
+    monitor_answer_lock(call, now.is_here && !now.marks.is_down, buf_str(&now.why));
     buf_done(&now.why);
 }
 

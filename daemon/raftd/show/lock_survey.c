@@ -149,6 +149,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
                                  .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
                                  .is_stuck = m.is_stuck,
                                  .is_paused = is_paused,
+                                 .is_down = m.is_down,
                                  .lacks_standby = h.lacks_standby,
                                  .is_moving = m.is_evicted || m.is_stopping || m.is_starting,
                                  .is_blocked = is_blocked};

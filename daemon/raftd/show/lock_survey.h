@@ -42,6 +42,7 @@ struct lock_facts {
     const struct lock_record *record; /* NULL: the lock has no log */
     uint64_t waiting, holders, failures;
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
+    bool is_down;    /* as in struct lock_marks */
     bool is_moving;  /* its holder is evicted, stops or starts */
     bool is_blocked; /* it is free, and a host waits outside the line */
 };

@@ -258,6 +258,15 @@ static void mind_standing(const struct step *x)
     }
 }
 
+static void start_anew(const struct step *x)
+{
+    x->t->runs = false;
+    x->t->ailment[0] = 0;
+    for (uint32_t i = 0; i < x->t->started; i++) {
+        x->t->unready[i] |= x->s->settings.resources[i].is_watched;
+    }
+}
+
 /* A holder that is stopping finishes its stop. raftd is told at once, because the command waits. */
 static void mind_pause(const struct step *x)
 {
@@ -268,12 +277,8 @@ static void mind_pause(const struct step *x)
         return;
     }
     t->is_paused = s->is_paused_here;
-    t->runs &= t->is_paused;
-    t->ailment[0] = 0;
-    for (uint32_t i = 0; i < t->started; i++) {
-        if (s->settings.resources[i].is_watched) {
-            t->unready[i] = !t->is_paused;
-        }
+    if (!t->is_paused) {
+        start_anew(x);
     }
     (void)step_effect(x, EFFECT_PAUSE);
     if (supervisor_has_program(s)) { /* otherwise this step may have the note of the start */
@@ -332,9 +337,6 @@ static void on_up(const struct step *x)
     const bool was_ready = step_is_all_ready(x->t);
 
     *state = *state == RESOURCE_STARTING ? RESOURCE_UP : *state;
-    if (x->t->is_paused && x->s->settings.resources[x->in->resource].is_watched) {
-        return;
-    }
     x->t->unready[x->in->resource] = x->in->is_starting;
     if (x->in->trouble.text) {
         take_ailment(x, x->in->trouble.text);

@@ -39,7 +39,7 @@ struct resource_traits { /* what ends it if raftctl is dead */
     uint32_t linger_ms;  /* the kernel does, so long after the last process; 0: it ends with them.
                           * With a short TTL, it also does at deadline_kill_at() */
     bool outlasts_group; /* an empty control group proves nothing about it */
-    /* A pause ends the watch over it. Afterwards it is not ready until its next EVENT_UP */
+    /* It does not fail in a pause. Afterwards it is not ready until its next EVENT_UP */
     bool is_watched;
 };
 

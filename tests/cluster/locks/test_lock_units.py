@@ -9,6 +9,7 @@ from exec_jobs import FAILED, Exec
 from harness import wait_until
 from needs import needs_cgroups, needs_namespaces
 from unit_hosts import UNITS
+from views import sample
 
 pytestmark = [needs_namespaces, needs_cgroups]
 
@@ -32,6 +33,32 @@ def test_units_start_in_order_stop_in_reverse_and_raftctl_returns_to_the_line(ho
     assert a.orders()[2:] == ["start data.mount", "start db.service", "stop db.service", "stop data.mount"]
     (b.service / "cgroup.kill").write_text("1")
     a.until_it_runs()
+
+
+def test_the_views_show_that_a_paused_unit_is_down(hosts):
+    a, b = hosts
+    node = a.node
+    pair(hosts, "--ttl", "1h")
+    wait_until(lambda: "starting" not in node.ok("holder", "m"), 30, "the holder runs")
+    node.ok("pause", "m")
+    assert node.get("/health/lock/m").status == 200
+    (a.service / "cgroup.kill").write_text("1")
+    wait_until(lambda: "db.service has stopped" in node.ok("locks")["locks"][0].get("why", ""), 30, "the reason")
+    shown, health = node.run("locks", text=True), node.get("/health/lock/m")
+    assert shown.stdout.endswith(" PAUSED,down\n") and "m: the service is down: db.service has stopped" in shown.stderr
+    assert health.status == 503 and "the lock is paused and its service is down" in health.text
+    assert "PAUSED,down" in node.run("top", text=True).stdout and sample(node, "down") == 1
+    assert node.run("holder", "m", text=True).stdout.endswith(", paused, down\n")
+    state = node.ok("is-leader", "--lock", "m")
+    assert state["down"] and state["state"] == "starting" and not b.runs()
+
+    by_hand = a.start_stray()
+    wait_until(lambda: node.ok("is-leader", "--lock", "m")["state"] == "held", 30, "the service runs again")
+    assert node.get("/health/lock/m").status == 200 and sample(node, "down") == 0
+    by_hand.kill()
+    by_hand.wait()
+    node.ok("resume", "m", timeout="100s")
+    assert a.runs()
 
 
 def test_a_copy_without_the_lock_is_stopped_and_a_later_one_is_killed(hosts):

@@ -94,6 +94,28 @@ def test_only_the_same_member_takes_the_lock_again(pair, start):
     assert b.ok("resume", "m")["member"] == 2
 
 
+def test_a_pause_without_its_holder_is_down(pair, start):
+    a, b = pair
+    holder = holding(start(a))
+    b.ok("pause", "m")
+    assert "down" not in b.ok("holder", "m")
+    holder.signal(signal.SIGTERM)
+    wait_until(lambda: [lock for lock in b.ok("locks")["free_locks"] if lock.get("down")], 30, "the lock is down")
+    shown = said(b, "top")
+    assert "PAUSED,down" in shown and sample(b, "down") == 1 and b.ok("history", "--lock", "m")["down"]
+    assert "m: the service is down: the lock has no holder" in b.run("locks", text=True).stderr
+    b.ok("pause", "m", "--stop")
+    assert "down" not in b.ok("locks")["free_locks"][0] and sample(b, "down") == 0
+
+
+def test_a_pause_does_not_make_a_failing_check_pass(pair, start):
+    a, _ = pair
+    holding(start(a, *LONG, "--check", "false", "--check-start", "1h"))
+    a.ok("pause", "m")
+    assert a.ok("is-leader", "--lock", "m")["state"] == "starting"
+    assert a.run("locks", text=True).stdout.endswith(" PAUSED,starting\n")
+
+
 def test_stop_waits_for_the_holder_and_keeps_all_out(pair, start, tmp_path):
     a, b = pair
     script = f"trap '{until_file(tmp_path / 'may-end')}; exit' TERM; touch {tmp_path}/runs; " \

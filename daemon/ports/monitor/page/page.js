@@ -36,11 +36,12 @@ const LOCK_STATES = [
   ["all_out", "all out", "alarm strong warn", "Each host that wants the lock is outside the queue."],
   ["evicted", "evicted", "dot warn", "The holder was evicted, and can no longer renew its lease."],
   ["stopping", "stopping", "dot warn", "The holder ends its work, and then releases the lock."],
+  ["down", "down", "dot bad", "The service does not run, and no host starts it during the pause."],
   ["starting", "starting", "dot warn", "The holder does not run or pass its check yet, or restarts."],
   ["fence", "held", "dot good"],
   ["name", "free", "dot muted"],
 ];
-const PHASES = ["evicted", "stopping", "starting"];  // a trouble of the lock does not hide them
+const PHASES = ["evicted", "stopping", "down", "starting"];  // a trouble of the lock does not hide them
 // [flag, headline, tone, the verb for one lock, and for several]
 const LOCK_TROUBLES = [
   ["abandoned", "Lock without a holder", "bad", "has no holder", "have no holder"],
@@ -373,13 +374,19 @@ function pauseText(lock) {
   return `Paused ${place}${age}. raftctl resume ${short(lockName(lock))} ends that`;
 }
 
-// A line for a pause, and for each host that is stuck, out or not ready, or says why it stops or starts.
+function pauseLines(lock) {
+  const down = {text: `The service is down: ${printable(lock.why ?? "the lock has no holder")}`, state: "down"};
+  return [...lock.paused ? [{text: pauseText(lock)}] : [], ...lock.down ? [down] : []];
+}
+
+// Lines for a pause, and for each host that is stuck, out or not ready, or says why it stops or starts.
 function fillHosts(cell, lock) {
-  const state = lock.stuck ? "stuck" : lock.why && ["stopping", "starting"].find(phase => lock[phase]);
+  const state = lock.stuck ? "stuck" : lock.why && !lock.down && ["stopping", "starting"].find(phase => lock[phase]);
   const hosts = [...state ? [{...lock, state}] : [], ...lock.unready ?? []];
-  list(cell, "p", [...lock.paused ? [{text: pauseText(lock)}] : [], ...hosts], (line, {text, member, state, why}) => {
+  list(cell, "p", [...pauseLines(lock), ...hosts], (line, {text, member, state, why}) => {
     const reason = why ? `: ${printable(why)}` : "";
-    put(line, text ?? `${memberName(member)} is ${state}${reason}`, {stuck: "bad", drained: "muted"}[state] ?? "warn");
+    const tone = {stuck: "bad", down: "bad", drained: "muted"}[state] ?? "warn";
+    put(line, text ?? `${memberName(member)} is ${state}${reason}`, tone);
   });
 }
 
@@ -468,7 +475,8 @@ function drawDetails(row, lock) {
   if (!row.firstChild) row.appendChild(make("td", {colSpan: 9})).append(details);
   details.hidden = false;
   put($("lock-name"), lock.name.length > SHORT_NAME ? lockName(lock) : "");
-  put($("lock-state"), LOCK_STATES.filter(([flag]) => lock[flag]).map(state => state[3] ?? "").join(" ").trim());
+  const applies = ([flag]) => lock[flag] && !(flag === "starting" && lock.down);
+  put($("lock-state"), LOCK_STATES.filter(applies).map(state => state[3] ?? "").join(" ").trim());
   put($("lock-facts"), facts.filter(Boolean).join(" · "));
   drawLanes("lock-lanes", [["none", "no holder"]], spansOf(steps, range));
   drawAxis("lock-axis", range);

@@ -33,7 +33,7 @@ struct agenda_report {
     enum agenda_news news;
     mono_ms until;    /* a standby reports again before this time */
     bool restarts;    /* AGENDA_UP: a unit does, or has since the last report */
-    bool is_paused;   /* AGENDA_UP: it says only that the gate is open */
+    bool is_paused;   /* AGENDA_UP: the gate is open, and the operator starts the units */
     bool was_stopped; /* AGENDA_FAILED: in good order, as by systemctl stop */
     char why[UNIT_WHY_SIZE];
 };

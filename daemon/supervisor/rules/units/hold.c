@@ -183,15 +183,15 @@ static void mind_start_time(const struct turn *x)
 
 /* A unit without a process of its own, such as postgresql.service, works only if its parts do: the
  * services that end with it, and that it starts or that are enabled as PartOf= it. */
-static bool is_part(const struct team *t, const struct slot *s)
+static bool is_part(const struct team *t, const struct slot *s, bool is_paused)
 {
     TEAM_EACH (t, whole) {
         const unsigned relations = team_relation(t, s, whole);
         const bool is_started = team_relation(t, whole, s) & RELATION_STARTS ||
                                 (s->is_started && !(relations & RELATION_STARTS));
 
-        if (team_is_named(t, whole) && unit_is_set_up(&whole->unit) && whole->is_started &&
-            is_started && relations & RELATION_ENDS_WITH) {
+        if (team_is_named(t, whole) && unit_is_set_up(&whole->unit) &&
+            (whole->is_started || is_paused) && is_started && relations & RELATION_ENDS_WITH) {
             return unit_is_daemon(&s->unit);
         }
     }
@@ -200,7 +200,7 @@ static bool is_part(const struct team *t, const struct slot *s)
 
 bool hold_watches(const struct team *t, const struct slot *companion)
 {
-    return is_part(t, companion) || team_is_triggered(t, companion, "");
+    return is_part(t, companion, false) || team_is_triggered(t, companion, "");
 }
 
 /* A client of a socket or an automount notices no difference. */
@@ -222,16 +222,18 @@ static bool is_on_demand(const struct team *t, const struct slot *s)
 static bool is_watched(const struct turn *x, const struct slot *s)
 {
     const struct team *t = x->t;
+    const bool is_paused = x->a->hold.is_paused;
 
     if (!s->is_guarded || s->is_passing || unit_is_job(&s->unit) ||
         team_is_triggered(t, s, ".timer")) {
         return false;
     }
     if (team_is_named(t, s)) { /* with RestartMode=direct, its start outlasts a crash */
-        return s->is_started || (s->is_picked && x->a->action == CHORE_START && !s->may_run &&
-                                 !unit_is_down(&s->unit));
+        return s->is_started || is_paused ||
+               (s->is_picked && x->a->action == CHORE_START && !s->may_run &&
+                !unit_is_down(&s->unit));
     }
-    return x->a->hold.is_up ? hold_watches(t, s) : is_part(t, s);
+    return is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s));
 }
 
 /* A false condition ends a start with success, so only the state tells. */
@@ -279,6 +281,15 @@ static void report(const struct turn *x, const struct life_verdict *v, bool is_s
     }
 }
 
+/* No verdict ends the claim, but raftd gets its reason, so that no view says that the service works. */
+static void report_in_pause(const struct turn *x)
+{
+    x->a->hold.is_up = true;
+    const struct life_verdict verdict = judge(x);
+
+    turn_report(x, AGENDA_UP, "%s", verdict.why)->is_paused = true;
+}
+
 /* A systemd that does not answer is no failure while the services have processes: they may well
  * work, and could not be stopped. */
 void hold_work(const struct turn *x)
@@ -297,7 +308,7 @@ void hold_work(const struct turn *x)
     const bool is_started = start_next(x);
     if (a->hold.is_paused) {
         if (a->team.is_open && a->action != CHORE_OPEN) {
-            turn_report(x, AGENDA_UP, "%s", "")->is_paused = a->hold.is_up = true;
+            report_in_pause(x);
         }
     } else if (!a->hold.has_failed &&
                (a->hold.is_up || (a->is_fresh && a->team.is_open && a->hold.has_reset))) {

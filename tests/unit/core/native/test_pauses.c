@@ -48,6 +48,28 @@ static void enter(uint64_t lease, raft_id member, uint32_t abilities)
     desk_run(100);
 }
 
+static bool is_down_after(uint32_t flags, const char *why)
+{
+    desk_native(&c, desk.socket, NATIVE_HOLD, "a", why, SAYS(1, flags), 0);
+    (void)desk_answer(&c);
+    desk_run(100);
+    return strstr(ask(NATIVE_HOLDER, NOTHING), "\"down\":true");
+}
+
+static void a_paused_service_is_down_with_a_reason_or_without_a_holder(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 2, NOTE_ABILITIES);
+    (void)ask(NATIVE_PAUSE, NOTHING);
+    assert_false(is_down_after(NOTE_STARTS, "it has not paused yet"));
+    assert_false(is_down_after(NOTE_PAUSED, NULL));
+    assert_false(is_down_after(NOTE_PAUSED | NOTE_DOUBTFUL, "the check failed on the standby"));
+    assert_true(is_down_after(NOTE_PAUSED, "a.service has stopped"));
+    (void)ask(NATIVE_REVOKE, (struct admin_request){.lease = 1});
+    assert_has(ask(NATIVE_PAUSE, NOTHING), "\"down\":true");
+    assert_null(strstr(ask(NATIVE_PAUSE, STOP), "down"));
+}
+
 static void the_holder_confirms_and_the_others_lose_their_places(void **state)
 {
     struct client stream;
@@ -134,6 +156,7 @@ static void a_refusal_changes_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        desk_test(a_paused_service_is_down_with_a_reason_or_without_a_holder),
         desk_test(the_holder_confirms_and_the_others_lose_their_places),
         desk_test(other_members_count_as_drained),
         desk_test(a_stop_excludes_the_holder_too),
