@@ -205,11 +205,8 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
 
 static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_kind kind)
 {
-    const struct raft_change c = {.kind = kind,
-                                  .id = t->change.id,
-                                  .force = t->change.force,
-                                  .trial = t->trial,
-                                  .absent = node_in_maintenance(n, &(struct permit){0})};
+    const struct raft_change c = {
+        .kind = kind, .id = t->change.id, .force = t->change.force, .trial = t->trial};
 
     return propose(n, t, &c);
 }
@@ -776,6 +773,9 @@ void change_leader_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
+    if (view.state == RAFT_LEADER) { /* also without a task, for automatic promotions */
+        raft_set_absent(n->raft, node_in_maintenance(n, &(struct permit){0}));
+    }
     /* from the end, because closing a task moves the last one */
     for (uint32_t i = n->tasks.count; i > 0; i--) {
         if (i <= n->tasks.count) {

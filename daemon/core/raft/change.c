@@ -147,24 +147,46 @@ static int check_silent(const struct raft *r, const struct raft_change *c,
         live, membership_voters(next), need);
 }
 
-/* A voter in maintenance may still answer, but it can stop at any time. */
+void raft_set_absent(struct raft *r, raft_id id)
+{
+    r->absent = id;
+}
+
+/* A voter in maintenance may still answer, but it can stop at any time. So the next voters have to
+ * do without it. If the present ones cannot, one more voter is no harm. 0: there is no such voter. */
+static raft_id counts_as_down(const struct raft *r, const struct raft_change *c,
+                              const struct raft_membership *next)
+{
+    const struct raft_membership *now = raft_in_force(r);
+
+    if (!membership_is_voter(next, r->absent) || c->force ||
+        membership_voters(next) == membership_voters(now)) {
+        return 0;
+    }
+    const bool adds_another = c->kind == RAFT_CHANGE_PROMOTE && c->id != r->absent;
+    return adds_another && !reach_elects_without(r, MESH_LASTING, now, r->absent) ? 0 : r->absent;
+}
+
 static int check_absent(const struct raft *r, const struct raft_change *c,
                         const struct raft_membership *next, struct raft_reason *why)
 {
-    const struct raft_member *absent = membership_find(next, c->absent);
-    const bool loses_voter = membership_voters(next) < membership_voters(raft_in_force(r));
+    const raft_id absent = counts_as_down(r, c, next);
 
-    if (!absent || absent->role != RAFT_VOTER || !loses_voter || c->force) {
+    if (!absent || reach_elects_without(r, MESH_NOW, next, absent)) {
         return 0;
     }
-    const uint32_t others = ability_tally(r, next).able - raft_can_write(ability_of(r, c->absent));
-    if (others >= membership_quorum(next)) {
-        return 0;
+    const uint32_t others = ability_tally(r, next).able - raft_can_write(ability_of(r, absent));
+    if (others < membership_quorum(next)) {
+        return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM,
+                           "node # is in maintenance, so only # of the # voters that a write needs "
+                           "would remain: wait for the end of that maintenance",
+                           absent, others, membership_quorum(next));
     }
-    return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM,
-                       "node # is in maintenance, so only # of the # voters that a write needs "
-                       "would remain: wait for the end of that maintenance",
-                       c->absent, others, membership_quorum(next));
+    const bool is_lasting = !reach_elects_without(r, MESH_LASTING, next, absent);
+    return raft_refuse(why, is_lasting ? -RD_EWOULD_LOSE_QUORUM : -RD_ENOT_READY,
+                       "node # is in maintenance, and the other voters lack a link that they would "
+                       "need to elect a leader: wait for the end of that maintenance",
+                       absent, 0, 0);
 }
 
 /* A majority of the new voters has to be able to write. That also holds for a change that keeps
@@ -192,13 +214,15 @@ static int check_quorum(const struct raft *r, const struct raft_change *c,
 static int check_trial(const struct raft *r, const struct raft_change *c,
                        const struct raft_membership *next, struct raft_reason *why)
 {
+    const raft_id absent = counts_as_down(r, c, next);
     uint32_t stored = 0, need = membership_quorum(next);
 
     for (uint32_t i = 0; i < next->members_count; i++) {
         struct raft_peer_view view = {0};
 
         (void)raft_peer_view(r, next->members[i].id, &view);
-        stored += next->members[i].role == RAFT_VOTER && view.match >= c->trial;
+        stored += next->members[i].role == RAFT_VOTER && next->members[i].id != absent &&
+                  view.match >= c->trial;
     }
     if (stored >= need || c->force ||
         membership_voters(next) == membership_voters(raft_in_force(r))) {

@@ -231,6 +231,7 @@ struct raft {
     raft_id leader;
     raft_index commit;
     struct mesh mesh; /* raft_set_mesh() */
+    raft_id absent;   /* raft_set_absent() */
     bool disk_stalled;
     enum raft_ability disk; /* raft_set_disk() */
     uint32_t stall_ms;      /* a leader that commits nothing for this time gives way; 0: never */
@@ -373,6 +374,9 @@ int ability_check_low(const struct raft *r, const struct raft_membership *next,
 uint32_t reach_of(const struct raft *r, raft_id id); /* the voters that it could count on */
 /* The members that would have no leader under it. A voter weighs more than all learners. */
 uint32_t reach_strands(const struct raft *r, raft_id id);
+/* Could the other voters of `m` elect a leader if this one stopped? */
+bool reach_elects_without(const struct raft *r, enum mesh_age age, const struct raft_membership *m,
+                          raft_id id);
 int reach_check_successor(const struct raft *r, raft_id id, struct raft_reason *why);
 int reach_check_change(const struct raft *r, const struct raft_change *c,
                        const struct raft_membership *next, struct raft_reason *why);

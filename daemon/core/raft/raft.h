@@ -374,6 +374,8 @@ bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out
 void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk);
 /* For a leader: a hand-over prefers the voters with the lowest rank. It is 0 in a new term. */
 void raft_set_rank(struct raft *r, raft_id id, uint8_t rank);
+/* For a leader: the member in maintenance. It counts as down for a change of the voters. 0: none. */
+void raft_set_absent(struct raft *r, raft_id id);
 /* For a leader: the links that its followers lack. */
 void raft_set_mesh(struct raft *r, const struct mesh *mesh);
 /* Leader: 0, unless a missing link keeps it from promoting this learner. -RD_ENOT_READY: that link

@@ -27,6 +27,21 @@ uint32_t reach_of(const struct raft *r, raft_id id)
     return mesh_reach(&r->mesh, MESH_NOW, &v, id);
 }
 
+/* It is not enough that this leader reaches them, because it may hand over before that stop. */
+bool reach_elects_without(const struct raft *r, enum mesh_age age, const struct raft_membership *m,
+                          raft_id id)
+{
+    const struct mesh_voters able = able_voters(r, m);
+    struct mesh_voters others = {.need = able.need};
+
+    for (uint32_t i = 0; i < able.count; i++) {
+        if (able.ids[i] != id) {
+            others.ids[others.count++] = able.ids[i];
+        }
+    }
+    return mesh_writes(&r->mesh, age, &others, 0);
+}
+
 uint32_t reach_strands(const struct raft *r, raft_id id)
 {
     const struct raft_membership *m = raft_in_force(r);

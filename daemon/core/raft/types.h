@@ -141,7 +141,6 @@ struct raft_change {
     /* A change of the voters waits until a majority of the new ones has stored this entry.
      * 0: it does not wait. RAFT_TRIAL_WANTED: there is no such entry yet */
     raft_index trial;
-    raft_id absent;                  /* REMOVE, DEMOTE: this member counts as down; 0: none */
     bool auto_promote;               /* ADD: becomes a voter when it has caught up */
     struct uuid store;               /* ADD, TAKE_UP */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */

@@ -45,6 +45,18 @@ const struct node_answer *add_learner(struct rig *g, raft_id via, raft_id id)
     return rig_do(g, via, &c);
 }
 
+void give_permit(struct rig *g, raft_id id, raft_id store_of)
+{
+    struct permit p = {.member = id};
+    struct buf value = BUF_INIT;
+
+    (void)uuid_text(&rig_member(g, 1, store_of)->store, p.store);
+    permit_encode(&p, &value);
+    rig_write(g, 1, g->now, PERMIT_KEY, buf_str(&value), 1000);
+    rig_run(g, 50);
+    buf_done(&value);
+}
+
 raft_index committed(const struct rig *g, raft_id at)
 {
     return raft_membership_committed(node_raft(g->nodes[at]))->index;

@@ -11,6 +11,8 @@ const struct node_answer *demote(struct rig *g, raft_id via, raft_id id);
 const struct node_answer *remove_server(struct rig *g, raft_id via, raft_id id, bool force);
 const struct node_answer *add(struct rig *g, raft_id via, raft_id id);
 const struct node_answer *add_learner(struct rig *g, raft_id via, raft_id id);
+/* Node 1 writes the permit of maintenance. It is void unless both ids are the same. */
+void give_permit(struct rig *g, raft_id id, raft_id store_of);
 raft_index committed(const struct rig *g, raft_id at);
 /* Enough bytes that a new member needs several round trips. */
 void fill(struct rig *g, raft_id via, uint32_t writes);

@@ -180,6 +180,19 @@ static void a_new_voter_must_not_weaken_the_cluster(void **state)
     assert_int_equal(rig_member(g, 1, 4)->role, RAFT_VOTER);
 }
 
+static void the_voters_have_to_elect_a_leader_without_the_member_in_maintenance(void **state)
+{
+    struct rig *g = meshed(state, 5, 5);
+
+    block(g, 2, 3);
+    rig_run(g, LASTING_MS + SLACK_MS);
+    give_permit(g, 4, 4);
+    const struct node_answer *a = demote(g, 1, 5);
+    assert_code(a, -RD_EWOULD_LOSE_QUORUM);
+    assert_says(a, "node 4 is in maintenance, and the other voters lack a link");
+    assert_code(demote(g, 1, 3), 0);
+}
+
 static bool drop_questions_of_2(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
     (void)g;
@@ -398,6 +411,7 @@ int main(void)
         rig_test(a_new_leader_knows_the_links_at_once),
         rig_test(a_leader_that_all_need_is_not_taken_out),
         rig_test(a_new_voter_must_not_weaken_the_cluster),
+        rig_test(the_voters_have_to_elect_a_leader_without_the_member_in_maintenance),
         rig_test(a_promotion_waits_until_each_voter_has_told_its_links),
         rig_test(a_cluster_with_a_missing_link_can_grow),
         rig_test(a_follower_agrees_with_a_new_leader_on_who_answers),

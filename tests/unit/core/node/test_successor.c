@@ -263,18 +263,6 @@ static void a_named_leader_stays(void **state)
 
 /* ---- The voters that remain ---- */
 
-static void give_permit(struct rig *g, raft_id id, raft_id store_of)
-{
-    struct permit p = {.member = id};
-    struct buf value = BUF_INIT;
-
-    (void)uuid_text(&rig_member(g, 1, store_of)->store, p.store);
-    permit_encode(&p, &value);
-    rig_write(g, 1, g->now, PERMIT_KEY, buf_str(&value), 1000);
-    rig_run(g, 50);
-    buf_done(&value);
-}
-
 static void the_member_in_maintenance_counts_as_down(void **state)
 {
     struct rig *g = elected(state, "---");
@@ -291,6 +279,34 @@ static void the_member_in_maintenance_counts_as_down(void **state)
     assert_code(rig_do(g, 1, &demote), 0);
     assert_code(rig_do(g, 1, &remove), 0); /* a learner */
     assert_code(rig_do(g, 1, &own), 0);
+}
+
+static void a_learner_in_maintenance_becomes_no_voter_that_writes_need(void **state)
+{
+    struct rig *g = cluster(state, 2, 2);
+
+    assert_code(demote(g, 1, 2), 0);
+    give_permit(g, 2, 2);
+    assert_code(promote(g, 1, 2, false), -RD_EWOULD_LOSE_QUORUM);
+    assert_code(promote(g, 1, 2, true), 0);
+}
+
+static void a_cluster_that_needs_the_member_in_maintenance_can_grow(void **state)
+{
+    struct rig *g = cluster(state, 4, 3);
+
+    give_permit(g, 2, 2);
+    rig_kill(g, 3);
+    assert_code(add(g, 1, 4), 0);
+}
+
+static void the_trial_entry_of_the_member_in_maintenance_does_not_count(void **state)
+{
+    struct rig *g = cluster(state, 4, 4);
+
+    give_permit(g, 2, 2);
+    g->disk_held[3] = true;
+    assert_code(demote(g, 1, 4), -RD_EWOULD_LOSE_QUORUM);
 }
 
 int main(void)
@@ -312,6 +328,9 @@ int main(void)
         rig_test(an_exec_long_after_the_election_moves_nothing),
         rig_test(a_named_leader_stays),
         rig_test(the_member_in_maintenance_counts_as_down),
+        rig_test(a_learner_in_maintenance_becomes_no_voter_that_writes_need),
+        rig_test(a_cluster_that_needs_the_member_in_maintenance_can_grow),
+        rig_test(the_trial_entry_of_the_member_in_maintenance_does_not_count),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
