@@ -364,7 +364,7 @@ static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
     }
     if (raft_check_links_of_learner(n->raft, id, &why) == -RD_EWOULD_LOSE_QUORUM) {
         core_reason_text(n, &why, text, sizeof text);
-        return refuse(n, t, -RD_ENOT_CAUGHT_UP, "%s", text);
+        return refuse(n, t, -RD_ENOT_CAUGHT_UP, "node %" PRIu32 " was added; %s", id, text);
     }
     (void)raft_peer_view(n->raft, id, &peer);
     task_retry(t, n->now + TELL_PROGRESS_MS);

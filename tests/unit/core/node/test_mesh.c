@@ -172,7 +172,7 @@ static void a_new_voter_must_not_weaken_the_cluster(void **state)
     is_blocked[2][4] = true;
     const struct node_answer *a = add(g, 1, 4);
     assert_code(a, -RD_ENOT_CAUGHT_UP);
-    assert_says(a, "node 2 cannot reach node 4");
+    assert_says(a, "node 4 was added; node 2 cannot reach node 4");
     assert_code(promote(g, 1, 4, false), -RD_EWOULD_LOSE_QUORUM);
     assert_int_equal(links_at(g, 1).tolerates, 1);
     is_blocked[2][4] = false;
