@@ -1,7 +1,6 @@
 #include "raftctl/cluster/quorum.h"
 
 #include "base/minmax.h"
-#include "core/health/obstacle.h"
 #include "core/raft/mesh.h"
 
 _Static_assert((int)CLUSTER_VIEW_MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "a view has all members");
@@ -43,6 +42,19 @@ struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
                            .able = left.count,
                            .lacks_space = left.need - min_u32(with_space, left.need),
                            .last = last};
+}
+
+enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64_t trial)
+{
+    if (v->is_learner) {
+        return MAINTENANCE_SPARE;
+    }
+    if (!quorum_in(v, (struct quorum_case){.stopped = v->self}).writes) {
+        return MAINTENANCE_NEEDED;
+    }
+    const bool has_stored =
+        quorum_in(v, (struct quorum_case){.stopped = v->self, .index = trial}).writes;
+    return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
 }
 
 static bool is_voter(const struct cluster_view *v, uint32_t id)

@@ -19,24 +19,9 @@ void look_done(struct look *l)
 
 /* ---- The quorum ---- */
 
-static enum maintenance_quorum judge_quorum(const struct look *l)
-{
-    const struct cluster_view *v = &l->view.cluster;
-
-    if (v->is_learner) {
-        return MAINTENANCE_SPARE;
-    }
-    if (!quorum_in(v, (struct quorum_case){.stopped = v->self}).writes) {
-        return MAINTENANCE_NEEDED;
-    }
-    const bool has_stored =
-        quorum_in(v, (struct quorum_case){.stopped = v->self, .index = l->trial}).writes;
-    return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
-}
-
 static enum maintenance_quorum look_at_quorum(struct look *l)
 {
-    const enum maintenance_quorum quorum = judge_quorum(l);
+    const enum maintenance_quorum quorum = quorum_without_self(&l->view.cluster, l->trial);
 
     if (quorum != MAINTENANCE_IN_DOUBT) {
         l->doubt_ends = 0;
