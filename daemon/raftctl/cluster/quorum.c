@@ -36,7 +36,9 @@ struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
         }
     }
     left.need = voters / 2 + 1;
-    return (struct quorum){.writes = mesh_writes(&mesh, MESH_LASTING, &left, v->leader),
+    /* The leadership may move until a member stops, also to that member. */
+    const uint32_t leader = c.stopped ? 0 : v->leader;
+    return (struct quorum){.writes = mesh_writes(&mesh, MESH_LASTING, &left, leader),
                            .tolerates = mesh_tolerates(&mesh, MESH_LASTING, &left, v->leader),
                            .with_all_links = mesh_tolerates(&whole, MESH_LASTING, &left, v->leader),
                            .able = left.count,

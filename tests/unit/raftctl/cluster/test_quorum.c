@@ -34,6 +34,16 @@ static void only_the_member_between_two_others_is_needed(void **state)
     cluster_view_take(&v, NULL);
 }
 
+static void a_stop_does_not_count_on_the_present_leader(void **state)
+{
+    struct cluster_view v = view_of(4);
+
+    (void)state;
+    assert_false(quorum_in(&v, (struct quorum_case){.stopped = 4}).writes);
+    assert_true(quorum_in(&v, (struct quorum_case){.stopped = 3}).writes);
+    cluster_view_take(&v, NULL);
+}
+
 static void a_stopped_member_counts_for_the_majority_and_a_removed_one_does_not(void **state)
 {
     struct cluster_view v = view_of(2);
@@ -70,6 +80,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_member_between_two_others_is_needed),
+        cmocka_unit_test(a_stop_does_not_count_on_the_present_leader),
         cmocka_unit_test(a_stopped_member_counts_for_the_majority_and_a_removed_one_does_not),
         cmocka_unit_test(a_removal_can_leave_the_missing_link_or_take_it_away),
         cmocka_unit_test(the_member_in_maintenance_counts_as_stopped),
