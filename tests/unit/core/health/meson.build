@@ -4,3 +4,7 @@ foreach file : ['absence', 'departure', 'health', 'maintenance']
       c_args: unit_args),
     timeout: 60)
 endforeach
+test('core/health/traces',
+  executable('test_health_traces', 'test_traces.c', '../../supervisor/rules/trace_files.c',
+    dependencies: [health, cmocka], include_directories: [inc, include_directories('../../supervisor/rules')],
+    c_args: unit_args + ['-DTRACES="' + meson.current_source_dir() / 'traces"']))

@@ -1,0 +1,92 @@
+/* Runs the traces of `raftctl maintain`. With --write, it writes their right sides anew.
+ *
+ *   maintain [command] [reboot] [check]   a command begins
+ *   maintain again ...                    the same, with the record of the last one
+ *   boot                                  raftd starts in a new boot, and finds that record
+ *   FACTS -> ACT                          one look
+ *
+ * A look names only the facts that differ from a healthy cluster in which the last act has
+ * succeeded. `well` says that there are none. */
+#include "core/health/maintenance.h"
+#include "trace_files.h"
+
+#define ACT(name) [MAINTENANCE_##name] = #name
+
+static const char *const act_names[MAINTENANCE_ACTS] = {
+    ACT(LOOK),          ACT(AWAIT_RAFTD), ACT(AWAIT_PERMIT),  ACT(AWAIT_QUORUM), ACT(AWAIT_UNDRAIN),
+    ACT(AWAIT_STANDBY), ACT(AWAIT_JOB),   ACT(AWAIT_HOST),    ACT(AWAIT_MOVES),  ACT(AWAIT_LINES),
+    ACT(AWAIT_CLIENTS), ACT(TAKE),        ACT(DRAIN),         ACT(HAND_OVER),    ACT(CONFIRM),
+    ACT(RUN),           ACT(REBOOT),      ACT(CHECK),         ACT(UNDRAIN),      ACT(RETURN),
+    ACT(BACK_OFF),      ACT(REFUSE),      ACT(GIVE_UP),       ACT(ABANDON),      ACT(FAIL_LOST),
+    ACT(FAIL_COMMAND),  ACT(LEAVE_OPEN),  ACT(LEAVE_TO_BOOT), ACT(FINISH)};
+
+static struct maintenance machine;
+
+static uint32_t obstacles_in(const char *line)
+{
+    uint32_t set = 0;
+
+    for (enum obstacle o = OBSTACLE_STUCK; o < OBSTACLES; o++) {
+        set |= obstacle_if(has(line, obstacle_name(o)), o);
+    }
+    return set;
+}
+
+static struct maintenance_facts facts_in(const char *line)
+{
+    const bool is_down = has(line, "down");
+
+    return (struct maintenance_facts){.must_end = has(line, "signal"),
+                                      .succeeded = !has(line, "failed"),
+                                      .shuts_down = has(line, "shutdown"),
+                                      .is_down = is_down,
+                                      .is_drained = has(line, "drained"),
+                                      .is_current = !is_down && !has(line, "cut-off"),
+                                      .can_write = true,
+                                      .leads = has(line, "leads"),
+                                      .other_is_drained = has(line, "other-drained"),
+                                      .is_in_lines = !has(line, "outside-a-queue"),
+                                      .permit = has(line, "own")     ? MAINTENANCE_OWN
+                                                : has(line, "taken") ? MAINTENANCE_TAKEN
+                                                                     : MAINTENANCE_FREE,
+                                      .quorum = has(line, "needed") ? MAINTENANCE_NEEDED
+                                                                    : MAINTENANCE_SPARE,
+                                      .locks = has(line, "lost")     ? MAINTENANCE_LOST
+                                               : has(line, "moving") ? MAINTENANCE_MOVING
+                                                                     : MAINTENANCE_CLEAR,
+                                      .obstacles = obstacles_in(line),
+                                      .lacks_clients = has(line, "clients-away")};
+}
+
+static void begin(const char *line)
+{
+    const struct maintenance record = has(line, "again") ? machine : (struct maintenance){0};
+
+    machine = (struct maintenance){.has_command = has(line, "command"),
+                                   .reboots = has(line, "reboot"),
+                                   .has_check = has(line, "check"),
+                                   .is_resumed = has(line, "again"),
+                                   .was_drained = record.was_drained,
+                                   .stays = record.stays,
+                                   .is_by_hand = record.is_by_hand};
+}
+
+static void run_line(const char *line, const char *text, struct buf *right)
+{
+    (void)text;
+    if (has(line, "maintain")) {
+        begin(line);
+    } else if (has(line, "boot")) {
+        begin(machine.has_check ? " again check " : " again ");
+        buf_printf(right, " -> %s", maintenance_after_boot(&machine, true) ? "returns" : "stays");
+    } else {
+        const struct maintenance_facts facts = facts_in(line);
+
+        buf_printf(right, " -> %s", act_names[maintenance_next(&machine, &facts)]);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    return trace_files_run(TRACES "/*.txt", argc, argv, run_line);
+}
