@@ -3,14 +3,15 @@ weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
     'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
-    'health': maintenance_sources}
+    'health': maintenance_sources, 'cluster': quorum_source}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
-        'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml'),
+        'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
+        'planned.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -19,9 +20,9 @@ mutated = static_library('mutated', woven['raft'], woven['node'], woven['state']
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
-executable('sim-mutants', link_whole: [mutated, mutated_calls],
-  objects: [sim.extract_all_objects(recursive: false), native_lib.extract_all_objects(recursive: false)],
-  dependencies: [base, proto, wire], build_by_default: false)
+executable('sim-mutants', woven['health'], woven['cluster'], link_whole: [mutated, mutated_calls],
+  objects: [sim.extract_objects(sim_sources), native_lib.extract_all_objects(recursive: false)],
+  dependencies: [base, proto, wire, client], build_by_default: false)
 executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
   build_by_default: false)
 executable('golden-mutants', objects: golden.extract_all_objects(recursive: false), link_whole: mutated,

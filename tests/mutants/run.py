@@ -42,16 +42,18 @@ FULL_SIZE = {name: value for name, value in os.environ.items() if name != "RAFTD
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
 
-def simulate(build, number, options):
+def simulate(mode: list[str], build: str, number: int, options: argparse.Namespace) -> tuple[str | None, str]:
     """Run the simulator with one mutant: (the seed that found it or None, the message)."""
-    if (seed := KNOWN_SEEDS.get(number)) and (found := run_seeds(build, number, seed, seed, options))[0]:
+    if (seed := KNOWN_SEEDS.get(number)) and (found := run_seeds(mode, build, number, (seed, seed), options))[0]:
         return found
-    return run_seeds(build, number, 1, options.seeds if number else 100, options)
+    return run_seeds(mode, build, number, (1, options.seeds if number else 100), options)
 
 
-def run_seeds(build: str, number: int, first: int, last: int, options: argparse.Namespace) -> tuple[str | None, str]:
+def run_seeds(mode: list[str], build: str, number: int, seeds: tuple[int, int],
+              options: argparse.Namespace) -> tuple[str | None, str]:
+    first, last = seeds
     limit = ["timeout", str(100 + (last - first) // 4)]  # a mutant that loops for ever counts as not found
-    sim = [*limit, f"{build}/tests/mutants/sim-mutants", "--seeds", f"{first}..{last}"]
+    sim = [*limit, f"{build}/tests/mutants/sim-mutants", *mode, "--seeds", f"{first}..{last}"]
     done = subprocess.run([*sim, "--failures", "1", "--jobs", str(options.jobs)], check=False,
                           env={**os.environ, "RAFT_MUTANT": str(number)}, capture_output=True, text=True)
     found = FOUND.search(done.stderr)
@@ -80,7 +82,8 @@ def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple
 
 
 UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
-SEEKERS = {"sim": simulate, "golden": compare} | {name: functools.partial(run_unit, name) for name in UNITS}
+SEEKERS = {"sim": functools.partial(simulate, []), "planned": functools.partial(simulate, ["--planned"]),
+           "golden": compare} | {name: functools.partial(run_unit, name) for name in UNITS}
 
 
 def changed(rows):

@@ -400,7 +400,7 @@ void client_answer(struct sim *s, struct sim_host *h, const struct node_answer *
     }
     if (op->kind == SIM_OP_CHANGE) {
         answer_change(s, h, op, a);
-    } else if (op->kind == SIM_OP_BOOT) {
+    } else if (op->kind == SIM_OP_BOOT || op->kind == SIM_OP_STATUS) {
         finish(s, op, a->code ? SIM_OP_UNKNOWN : SIM_OP_DONE);
     } else if (op->kind == SIM_OP_GET && a->code == 0) {
         answer_read(s, h, op);

@@ -2,6 +2,7 @@
 
 #include "contestants.h"
 #include "operator.h"
+#include "recovery.h"
 
 void comeback_setup(struct sim *s)
 {
@@ -45,7 +46,7 @@ static void change(struct sim *s, struct sim_host *via, enum peer_change_kind ki
         if (s->now > until) {
             sim_violation(s, via, "no recovery: the change of node %u does not succeed", id);
         }
-        operator_ask(s, via, kind, id, round);
+        operator_ask(s, via, (struct peer_change){.kind = kind, .id = id}, round);
         (void)sim_run_until(s, s->now + round, NULL);
     }
 }
@@ -90,7 +91,8 @@ static void await_leader(struct sim *s, const struct sim_host *back, struct sim_
         }
         if (needs_operator && !has_asked && host_is_up(away) &&
             recovery_names_ignored(s, away, back->id)) {
-            operator_ask(s, away, PEER_CHANGE_ADD, back->id, patience(s));
+            operator_ask(s, away, (struct peer_change){.kind = PEER_CHANGE_ADD, .id = back->id},
+                         patience(s));
             has_asked = true;
         }
         (void)sim_run_until(s, s->now + sim_timeouts(s, 1), NULL);

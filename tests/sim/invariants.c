@@ -88,4 +88,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
         "If the faults stand still, and a member says that the cluster tolerates N failures, then "
         "the loss of N voters with the leader leaves a cluster that writes. A hand-over goes to a "
         "voter that can be elected.",
+    [35] =
+        "If the faults stand still, no sequence of planned steps without force loses the quorum. "
+        "The cluster writes while the members that `raftctl maintain` has let go are down.",
 };

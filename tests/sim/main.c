@@ -8,6 +8,8 @@
  *   --copies                              with both: only the simulation of supervisors (copies.h)
  *   --dense                               with both: as --level-1, but dense in changes of the
  *                                         members, ids that are added again, and hand-overs
+ *   --planned                             with both: only planned work beside faults that stand
+ *                                         still (planned.h)
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -50,10 +52,9 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(
-        stderr, "usage: sim --seed N [--verbose] [--level-1] [--no-contests] [--copies] [--dense]\n"
-                "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1] "
-                "[--no-contests] [--copies] [--dense]\n");
+    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [MODE]\n"
+                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
+                          "MODE: --level-1, --no-contests, --copies, --dense or --planned\n");
     return 2;
 }
 
@@ -71,6 +72,26 @@ static bool parse_range(const char *text, struct options *o)
            units_parse_number(dots + 2, o->from, UINT64_MAX - 1, &o->to) == 0;
 }
 
+/* False: the word is no option without a value. */
+static bool parse_flag(const char *word, struct sim_options *o)
+{
+    const struct {
+        const char *name;
+        bool *is_set;
+    } flags[] = {{"--verbose", &o->verbose},    {"--no-contests", &o->no_contests},
+                 {"--copies", &o->only_copies}, {"--dense", &o->is_dense},
+                 {"--level-1", &o->level_1},    {"--planned", &o->only_planned}};
+
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (strcmp(word, flags[i].name) == 0) {
+            *flags[i].is_set = true;
+            o->level_1 |= o->is_dense;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse(int argc, char **argv, struct options *o)
 {
     bool have = false;
@@ -78,24 +99,7 @@ static bool parse(int argc, char **argv, struct options *o)
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : "";
 
-        if (strcmp(argv[i], "--verbose") == 0) {
-            o->run.verbose = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--no-contests") == 0) {
-            o->run.no_contests = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--copies") == 0) {
-            o->run.only_copies = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--dense") == 0) {
-            o->run.is_dense = o->run.level_1 = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--level-1") == 0) {
-            o->run.level_1 = true;
+        if (parse_flag(argv[i], &o->run)) {
             continue;
         }
         i++;
@@ -175,14 +179,14 @@ static void report(const struct shared *sh, const struct options *o, time_t star
         last ? "done: " : "", sh->done, o->to - o->from + 1, (long long)(time(NULL) - started),
         t.turns, t.messages, t.crashes, t.elections, t.entries, t.ops_done, t.reads_done, t.changes,
         t.handovers, t.claims, t.releases, t.shortened, t.wipes, t.trims, t.snapshots, t.restored);
-    (void)printf("%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
-                 " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
-                 " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64
-                 " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries, %" PRIu64
-                 " memberships of 9 voters, %" PRIu64 " starts of copies\n",
-                 t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories,
-                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest,
-                 t.copies);
+    (void)printf(
+        "%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
+        " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
+        " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64 " moves, %" PRIu64
+        " evictions, %" PRIu64 " recoveries, %" PRIu64 " memberships of 9 voters, %" PRIu64
+        " starts of copies, %" PRIu64 " planned stops\n",
+        t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories, t.gaps,
+        t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest, t.copies, t.stops);
     (void)fflush(stdout);
 }
 

@@ -5,13 +5,17 @@ sim_sources = files(
   'disks.c', 'engines.c', 'execs.c', 'expiry.c',
   'gate.c', 'grants.c', 'heap.c', 'hints.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'mesh.c', 'model.c',
   'nemesis.c',
-  'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'setup.c', 'sickness.c', 'sim.c',
+  'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c',
+  'planned.c', 'planned_commands.c', 'planned_faults.c', 'planned_requests.c', 'planned_work.c',
+  'promises.c', 'recovery.c', 'setup.c', 'sickness.c', 'sim.c',
   'states.c', 'stuck.c', 'subscriber.c', 'tenants.c',
   'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
-sim = executable('sim', sim_sources,
-  dependencies: [base, rules, raft, state, node, wire, call, native, etcd], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
+quorum_source = files('../../daemon/raftctl/cluster/quorum.c')
+sim = executable('sim', sim_sources, quorum_source,
+  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, client],
+  include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
 test('sim', sim, args: ['--seeds', '1..2000'], suite: 'long', timeout: 600)
 
 # Each of these seeds has found a mistake that the regular seeds do not show. With the clients that were

@@ -11,8 +11,8 @@
 
 /* The last plain key needs level 3. */
 const char *const model_keys[SIM_ALL_KEYS] = {
-    "k0",  "k1",  "k2", "k3", "k4", "k5", "l6", "l7", "l8" TIMES_8(TIMES_8("-is-long-")),
-    "m/1", "m/2", "m/3"};
+    "k0",  "k1",  "k2",  "k3",      "k4", "k5", "l6", "l7", "l8" TIMES_8(TIMES_8("-is-long-")),
+    "m/1", "m/2", "m/3", PERMIT_KEY};
 
 uint32_t model_key_number(const uint8_t *key, size_t size)
 {
@@ -134,7 +134,7 @@ struct sim_op *model_op(struct sim *s, const struct sim_host *h, const struct st
     bool is_marked = txn->compares_count > 0 && txn->compares[0].relation == STATE_NOT_EQUAL;
     uint64_t number = is_marked ? txn->compares[0].number - SIM_TERMS_MAX : SIM_NEVER;
 
-    for (uint32_t i = 0; i < txn->ops_count; i++) {
+    for (uint32_t i = 0; !is_marked && i < txn->ops_count; i++) {
         if (txn->ops[i].type == STATE_OP_PUT && txn->ops[i].value_size >= sizeof number) {
             memcpy(&number, txn->ops[i].value, sizeof number);
         }
@@ -158,6 +158,15 @@ static void end_lease(struct sim *s, struct sim_lease *lease, raft_index index)
     }
 }
 
+static void delete_keys(struct sim *s, const struct span *keys, raft_index index)
+{
+    for (uint32_t key = 0; key < SIM_ALL_KEYS; key++) {
+        if (span_has(keys, model_keys[key], strlen(model_keys[key])) && model_at(s, key, index)) {
+            set_key(s, key, index, NULL);
+        }
+    }
+}
+
 static int run_op(struct sim *s, const struct state_op *o, raft_index index, sim_us sent_at)
 {
     struct sim_lease *lease = o->lease ? grants_at(s, o->lease, index) : NULL;
@@ -174,8 +183,8 @@ static int run_op(struct sim *s, const struct state_op *o, raft_index index, sim
         end_lease(s, lease, index);
     } else if (o->type == STATE_OP_PUT) {
         set_key(s, key, index, o);
-    } else if (o->type == STATE_OP_DELETE && model_at(s, key, index)) {
-        set_key(s, key, index, NULL);
+    } else if (o->type == STATE_OP_DELETE) {
+        delete_keys(s, &SPAN_OF(o), index);
     }
     return 0;
 }

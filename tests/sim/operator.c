@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/raft/membership.h"
+#include "recovery.h"
 
 typedef unsigned long long ull;
 
@@ -277,12 +278,10 @@ void operator_hand_over(struct sim *s)
     }
 }
 
-void operator_ask(struct sim *s, struct sim_host *h, enum peer_change_kind k, raft_id id, sim_us t)
+void operator_ask(struct sim *s, struct sim_host *h, struct peer_change want, sim_us t)
 {
-    struct peer_change want = {.kind = k, .id = id};
-
-    if (k == PEER_CHANGE_ADD) {
-        address_of(s, &want, id);
+    if (want.kind == PEER_CHANGE_ADD) {
+        address_of(s, &want, want.id);
     }
     if (host_is_up(h)) {
         ask(s, h, &want, t / 1000, SIM_BY_OPERATOR);

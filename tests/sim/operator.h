@@ -7,7 +7,7 @@
 void operator_act(struct sim *s);
 void operator_hand_over(struct sim *s);
 void operator_recover(struct sim *s);
-/* One request to `h`, if it is up, with the timeout `t`. */
-void operator_ask(struct sim *s, struct sim_host *h, enum peer_change_kind k, raft_id id, sim_us t);
+/* One request to `h`, if it is up, with the timeout `t`. An addition gets its address here. */
+void operator_ask(struct sim *s, struct sim_host *h, struct peer_change want, sim_us t);
 
 #endif

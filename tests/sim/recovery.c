@@ -1,5 +1,5 @@
 /* After the faults, the cluster of that moment has to work again. */
-#include "sim.h"
+#include "recovery.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,6 +6,8 @@
 #include "hints.h"
 #include "operator.h"
 #include "outage.h"
+#include "planned.h"
+#include "recovery.h"
 #include "setup.h"
 #include "stuck.h"
 
@@ -24,7 +26,7 @@ void sim_where(char *text, unsigned text_size)
         (void)snprintf(text, text_size,
                        "(seed %llu at %.3f s; repeat: sim --seed %llu --verbose%s)",
                        (unsigned long long)current->seed, (double)current->now / 1e6,
-                       (unsigned long long)current->seed, current->is_dense ? " --dense" : "");
+                       (unsigned long long)current->seed, current->mode);
     }
 }
 
@@ -47,8 +49,7 @@ void sim_violation(struct sim *s, const struct sim_host *h, const char *format, 
 
     (void)fflush(stdout);
     (void)fprintf(stderr, "VIOLATION seed %llu (repeat: sim --seed %llu --verbose%s)\n",
-                  (unsigned long long)s->seed, (unsigned long long)s->seed,
-                  s->is_dense ? " --dense" : "");
+                  (unsigned long long)s->seed, (unsigned long long)s->seed, s->mode);
     va_start(args, format);
     print_line(stderr, s, h, format, args);
     va_end(args);
@@ -363,6 +364,7 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->recoveries += from->recoveries;
     to->largest += from->largest;
     to->copies += from->copies;
+    to->stops += from->stops;
 }
 
 /* Has a host become a member that is not among those `seen`? Adds it. */
@@ -452,6 +454,7 @@ static struct sim *begin(uint64_t seed, uint64_t kind, const struct sim_options 
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->seed = seed;
+    s->mode = options->only_planned ? " --planned" : options->is_dense ? " --dense" : "";
     s->verbose = options->verbose;
     s->is_dense = options->is_dense;
     prng_seed(&s->level_2_prng, seed ^ kind << 40);
@@ -561,6 +564,10 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
 
 void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
 {
+    if (options->only_planned) {
+        run_story(seed, planned_setup, planned_run, options, total);
+        return;
+    }
     if (options->only_copies) {
         run_outage(seed, true, options, total);
         return;

@@ -24,7 +24,7 @@ enum {
     SIM_HOSTS_USUAL = 7, /* at most, except in a few seeds */
     SIM_KEYS = 6,        /* "k0".. ; the last one takes the marks of deletions */
     SIM_PLAIN_KEYS = 9,  /* then "l6".., which only the owners of leases write */
-    SIM_ALL_KEYS = 12,   /* then "m/1".., of the contestants */
+    SIM_ALL_KEYS = 13,   /* then "m/1".., of the contestants, and the permit */
     SIM_WATCHERS = 4,
     SIM_CLIENTS_MAX = 8,
     SIM_OPEN_MAX = 64,
@@ -261,6 +261,7 @@ enum sim_op_kind {
     SIM_OP_FENCED,
     SIM_OP_BOOT,
     SIM_OP_CHANGE,
+    SIM_OP_STATUS,
     SIM_OP_GRANT, /* this one and those after it need level 2 */
     SIM_OP_ATTACH,
     SIM_OP_REVOKE,
@@ -430,19 +431,21 @@ struct sim_stats {
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
     uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
-        wins, moves, evictions, recoveries, largest, copies;
+        wins, moves, evictions, recoveries, largest, copies, stops;
 };
 
 struct sim_options {
     bool verbose;
     bool level_1; /* no leases, no watches and no upgrades */
     bool no_contests;
-    bool only_copies; /* only an outage with copies.h */
-    bool is_dense;    /* in changes of the members and of the leader */
+    bool only_copies;  /* only an outage with copies.h */
+    bool is_dense;     /* in changes of the members and of the leader */
+    bool only_planned; /* only planned.h */
 };
 
 struct sim {
     uint64_t seed;
+    const char *mode; /* the option that a repeat needs, after a blank; "": none */
     bool is_dense;
     bool verbose, level_1;
     bool is_founded_earlier; /* by a raftd that begins at level 1 */
@@ -536,7 +539,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 34 };
+enum { SIM_INVARIANTS = 35 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */
@@ -695,20 +698,6 @@ sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_public *
 void execs_setup(struct sim *s);
 void exec_act(struct sim *s, struct sim_host *h, uint64_t number);
 void execs_host_down(struct sim_host *h); /* they can no longer report that they have stopped */
-
-/* ---- recovery.c ---- */
-
-bool recovery_agreed(struct sim *s, bool complain);
-bool recovery_is_done(struct sim *s, bool complain);
-/* No member knows the host's address, and the host knows no member's: only an operator can help. */
-bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h);
-/* set-address needs a leader. Without one, the operator gives such a host its old address again
- * (docs/recovery.md). false: there is a leader, or no such host. */
-bool recovery_moves_back(struct sim *s);
-bool recovery_names_ignored(struct sim *s, const struct sim_host *h, raft_id id); /* in `health` */
-bool recovery_asks_to_add(struct sim *s, const struct sim_host *h, raft_id id);
-/* The remaining work, as the number of entries that still have to be sent. */
-uint64_t recovery_left(const struct sim *s);
 
 /* ---- client.c ---- */
 
