@@ -21,6 +21,10 @@ def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str)
     return harness.wait_until(predicate, seconds, what, poll_s=0.1)
 
 
+def say(text: str) -> None:
+    print(text, flush=True)
+
+
 def expect(holds: object, what: object) -> None:
     if not holds:
         raise AssertionError(what)

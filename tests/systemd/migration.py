@@ -32,7 +32,7 @@ def client(beside: Host) -> Iterator[Answers]:
     ends = threading.Event()
 
     def ask() -> None:
-        enter_network(beside.init)
+        enter_network(f"/proc/{beside.init}/ns/net")
         while not ends.wait(0.02):
             with contextlib.suppress(OSError, http.client.HTTPException), \
                     contextlib.closing(http.client.HTTPConnection(ADDRESS, timeout=0.25 * SLOWDOWN)) as connection:

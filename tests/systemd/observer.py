@@ -10,19 +10,20 @@ from hosts import Host, Hosts, expect, wait_until
 CLONE_NEWNET = 0x40000000
 
 
-def enter_network(pid: str) -> None:
+def enter_network(path: str) -> None:
     """Only this thread."""
-    with open(f"/proc/{pid}/ns/net") as namespace:
+    with open(path) as namespace:
         if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET):
             raise OSError(ctypes.get_errno(), "setns")
 
 
-def connect(host: Host) -> socket.socket:
-    enter_network(host.init or "none")
+def connect(host: Host, port: int) -> socket.socket:
+    """To the loopback address of the host."""
+    enter_network(f"/proc/{host.init or 'none'}/ns/net")
     try:
-        return socket.create_connection(("127.0.0.1", 6379), timeout=5)
+        return socket.create_connection(("127.0.0.1", port), timeout=5)
     finally:
-        enter_network("self")  # the network of a host has to end with it
+        enter_network("/proc/self/ns/net")  # the network of a host has to end with it
 
 
 class Observer:
@@ -71,7 +72,7 @@ class Observer:
     def accepts(self, host: Host) -> bool:
         with contextlib.suppress(OSError):
             if host not in self.connections:
-                self.connections[host] = connect(host)
+                self.connections[host] = connect(host, 6379)
             self.connections[host].sendall(b"SET observer 1\r\n")
             answer = self.connections[host].recv(1000)
             if answer:

@@ -3,18 +3,17 @@ import contextlib
 import itertools
 import os
 import pathlib
-import platform
 import re
 import statistics
 import subprocess
-import tempfile
 import threading
 import time
 
+import images
 import members
 from admin_socket import AdminSocket
 from harness import ROOT
-from hosts import Host, Hosts, expect, sh, wait_until
+from hosts import Host, Hosts, expect, wait_until
 from observer import Observer
 from recipe_page import recipe
 from stories import ENABLED
@@ -172,27 +171,14 @@ def scheduled_shutdown(hosts: Hosts) -> str:
     return f"the permit stayed until the check passed in the next boot; {observer}"
 
 
-def package_of(version: str, host: Host) -> pathlib.Path:
-    """Built once from the history of this repository, for the release of Debian that the host has."""
-    commit = re.findall(rf"^{version} +(\w+)", (ROOT / "tests/upgrade/versions").read_text(), re.M)[0]
-    release = host.shell(". /etc/os-release; echo $VERSION_ID").strip()
-    package = ROOT / f"build/upgrade/{commit}-debian{release}.deb"
-    if not package.exists():
-        package.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=package.parent) as tree:
-            sh("git", "-c", f"safe.directory={ROOT}", "archive", f"--output={tree}/source.tar", commit, cwd=ROOT)
-            sh("tar", "-C", tree, "-xf", f"{tree}/source.tar")
-            is_own = release == platform.freedesktop_os_release().get("VERSION_ID")
-            sh(*([] if is_own else ["scripts/in-debian", release]), "scripts/build-deb", cwd=pathlib.Path(tree),
-               timeout=1200)
-            next(pathlib.Path(tree).glob("build*/**/raftd_*.deb")).rename(package)
-    return package
+def upgrade_line() -> str:
+    return str(re.findall(r"^ *(raftctl maintain -- systemctl .*)$", (ROOT / "docs/upgrading.md").read_text(), re.M)[0])
 
 
 def upgrade_of_0_4_0(hosts: Hosts) -> str:
     """It forms a new cluster. The package prints the line of the manual."""
-    line = re.findall(r"^ *(raftctl maintain -- systemctl .*)$", (ROOT / "docs/upgrading.md").read_text(), re.M)[0]
-    old = package_of("0.4.0", hosts[0])
+    line = upgrade_line()
+    old = images.package_of("0.4.0", hosts[0].shell(". /etc/os-release; echo $VERSION_ID").strip())
     for host in hosts:
         (host.root / "root/old.deb").write_bytes(old.read_bytes())
         host.shell("! command -v raftd-uninstall || raftd-uninstall")  # the tests of the archive leave it
