@@ -1,0 +1,142 @@
+"""What is done to the cluster: each campaign is a list of cases, and each case prepares one round."""
+import random
+import shutil
+import signal
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import units
+from hosts import Host, Hosts, expect, wait_until
+from planned import steps, troubles
+from planned.cluster import Cluster, on_each
+from planned.rounds import Round
+from planned.steps import STEPS, Step
+from planned.terminal import Act, Interruption
+
+ROLES = ("leader", "holder", "neither")
+CORE = (("restart", "leader"), ("maintain --reboot", "holder"))
+SIGNALS = (signal.SIGINT, signal.SIGHUP, signal.SIGKILL)
+
+
+class Case(NamedTuple):
+    row: str
+    column: str
+    prepare: Callable[[Cluster], Round]
+
+
+def on_all(step: Step, members: Hosts) -> list[Act]:
+    return [Act(step, host, host) for host in members]
+
+
+# ---- The matrix ----
+
+def bring(cluster: Cluster, name: str, host: Host, push: Callable[[Host], object]) -> None:
+    """`push` gets the host of the application, and moves the application away from there."""
+    kind = cluster.kinds[name]
+    for _ in range(2 * len(cluster.members)):
+        if kind.place() == host:
+            return
+        old = kind.place()
+        push(old)
+        wait_until(lambda: kind.place() != old, 30, f"{name} leaves {old}")
+        wait_until(lambda: kind.has_standbys(cluster.members), 30, f"{name} has its standbys")
+    expect(kind.place() == host, f"{name} does not come to {host}")
+
+
+def arrange(cluster: Cluster) -> dict[str, Host]:
+    """The holder has the lock, and leads LavinMQ and Patroni. Patroni moves slowly, so the others come to it."""
+    holder = cluster.kinds.get("patroni", cluster.kinds["lavinmq"]).place()
+    leader, neither = sorted(units.others(cluster.members, holder), key=lambda x: x != cluster.kinds["exec"].place())
+    places = [kind.place() for kind in cluster.kinds.values() if kind.name != "job"]
+    bring(cluster, "lavinmq", holder, lambda old: old.run("systemctl", "restart", "lavinmq"))
+    bring(cluster, "store", holder, lambda old: old.ctl("transfer", holder.name, "--lock", "store"))
+    bring(cluster, "exec", leader, lambda old: old.ctl("transfer", leader.name))
+    if places != [kind.place() for kind in cluster.kinds.values() if kind.name != "job"]:
+        cluster.await_standbys()
+    return dict(zip(ROLES, (leader, holder, neither)))
+
+
+def cell(step: Step, role: str, trouble: troubles.Trouble = troubles.NONE) -> Case:
+    def prepare(cluster: Cluster) -> Round:
+        hosts = arrange(cluster)
+        has_it = hosts["holder" if "store" in step.anywhere else "leader"]
+        other = next(host for host in reversed(hosts.values()) if host not in (hosts[role], has_it))
+        return Round([Act(step, hosts[role], other)], trouble, may_fail=trouble != troubles.NONE)
+    return Case(trouble.name or step.name, role, prepare)
+
+
+def matrix(rows: list[str]) -> list[Case]:
+    """The last row is the removal of a holder that cannot stop."""
+    cases = [*(cell(step, role) for step in STEPS for role in ROLES),
+             cell(steps.REMOVAL, "holder", troubles.BUSY_MOUNT)]
+    return [case for case in cases if case.row in rows or not rows]
+
+
+def core() -> list[Case]:
+    return [case for case in matrix([]) if (case.row, case.column) in CORE]
+
+
+# ---- The random operator ----
+
+def go_together(one: Step, other: Step) -> bool:
+    """There is one spare host. And raftd cannot guard the quorum against a step that does not ask it."""
+    return not ((one.needs_spare and other.needs_spare) or (one.is_blind and other.stops)
+                or (other.is_blind and one.stops))
+
+
+def draw_steps(chance: random.Random, trouble: troubles.Trouble) -> list[Step]:
+    possible = [step for step in STEPS if not (step.is_blind and trouble == troubles.DEAD_VOTER)]
+    first = chance.choice(possible)
+    second = chance.choice([step for step in possible if go_together(first, step)])
+    return [first, second] if chance.random() < 0.6 else [first]
+
+
+def draw_interruption(chance: random.Random, step: Step) -> Interruption | None:
+    """Most commands end within a second, and `maintain` takes many."""
+    after_s = round(10 ** chance.uniform(-1.5, 1), 2)
+    interruption = Interruption(after_s, chance.choice(SIGNALS)) if chance.random() < 0.25 else None
+    return None if step.is_blind else interruption  # only raftctl is interrupted
+
+
+def draw_round(chance: random.Random) -> tuple[int, Callable[[Cluster], Round]]:
+    """Returns the number of its steps, too. Nothing that is drawn depends on the state of the cluster."""
+    if chance.random() < 0.04:
+        return 3, lambda cluster: Round(on_all(troubles.BROKEN_UPGRADE, cluster.members), troubles.BROKEN, True)
+    trouble = chance.choice(troubles.BESIDE_STEPS) if chance.random() < 0.3 else troubles.NONE
+    drawn = [(step, at, (at + chance.randint(1, 2)) % 3, draw_interruption(chance, step))
+             for step, at in zip(draw_steps(chance, trouble), chance.sample(range(3), 2))]
+    return len(drawn), lambda cluster: Round(
+        [Act(step, cluster.members[at], cluster.members[other], cut) for step, at, other, cut in drawn], trouble, True)
+
+
+def operator(seed: int, count: int) -> Iterator[Case]:
+    chance, done = random.Random(seed), 0
+    while done < count:
+        size, prepare = draw_round(chance)
+        yield Case(f"step {done + 1}", "", prepare)
+        done += size
+
+
+# ---- All members at once ----
+
+def rolling_reboots(count: int, has_check: bool) -> list[Case]:
+    def prepare(cluster: Cluster) -> Round:
+        if not has_check:
+            on_each(cluster.members, lambda host: host.run("rm", "-f", "/etc/raftd/maintain.d/patroni"))
+        return Round(on_all(steps.ROLLING_REBOOT, cluster.members))
+    return [Case(f"round {number + 1}", "", prepare) for number in range(count)]
+
+
+def upgrade(package: Path) -> list[Case]:
+    """The steps of docs/upgrading.md."""
+    def install(host: Host) -> None:
+        shutil.copy(package, host.root / "root/raftd.deb")
+        host.install()
+        host.shell("raftd --check-config; raftctl health")
+
+    def prepare(cluster: Cluster) -> Round:
+        cluster.members[0].shell("raftctl health; raftctl backup /var/backups/raftd.backup")
+        on_each(cluster.members, install)
+        return Round(on_all(steps.UPGRADE, cluster.members))
+    return [Case("upgrade", "", prepare)]

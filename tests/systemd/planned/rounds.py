@@ -1,0 +1,103 @@
+"""One round: steps that run at the same time, the verdict on them, and the way back to three healthy voters."""
+import concurrent.futures
+import contextlib
+import dataclasses
+import subprocess
+import time
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from hosts import Host
+from planned import troubles, verdict
+from planned.cluster import Cluster
+from planned.terminal import Act, Outcome, perform
+
+
+class Round(NamedTuple):
+    acts: list[Act]
+    trouble: troubles.Trouble = troubles.NONE
+    may_fail: bool = False  # something may be in the way of a command
+
+    def __str__(self) -> str:
+        return " + ".join(map(str, self.acts)) + (f", with {self.trouble.name}" if self.trouble.name else "")
+
+
+@dataclasses.dataclass
+class Result:
+    violations: list[tuple[int, str]] = dataclasses.field(default_factory=list)  # each with the number of its rule
+    outcomes: list[Outcome] = dataclasses.field(default_factory=list)
+    moves: list[str] = dataclasses.field(default_factory=list)
+    is_restored: bool = False
+    seconds: float = 0
+
+    def add(self, rule: int, texts: Iterable[str]) -> None:
+        with self.under(rule):
+            self.violations += [(rule, text) for text in texts]
+
+    @contextlib.contextmanager
+    def under(self, rule: int) -> Iterator[None]:
+        """A wait or a command that fails in the block violates this rule."""
+        try:
+            yield
+        except (AssertionError, subprocess.TimeoutExpired) as error:
+            self.violations.append((rule, str(error)))
+
+    @property
+    def mark(self) -> str:
+        return "FAILED " + ",".join(sorted({str(rule) for rule, _ in self.violations})) if self.violations else "ok"
+
+    def __str__(self) -> str:
+        statuses = ",".join(str(outcome.status) for outcome in self.outcomes)
+        return "\n".join([f"{self.seconds:4.0f} s  {self.mark}  exit {statuses}; {', '.join(self.moves) or 'no move'}",
+                          *(f"      said: {outcome}" for outcome in self.outcomes if outcome.status != 0),
+                          *(f"      rule {rule}: {text}" for rule, text in self.violations)])
+
+
+def perform_all(cluster: Cluster, round_: Round, result: Result) -> None:
+    with concurrent.futures.ThreadPoolExecutor(len(round_.acts)) as pool:
+        futures = [pool.submit(perform, cluster, act, len(round_.acts)) for act in round_.acts]
+        for act, future in zip(round_.acts, futures):
+            with result.under(3):
+                result.outcomes.append(future.result())
+                result.add(3, verdict.ending(act, future.result(), round_.may_fail))
+
+
+def judge_moves(cluster: Cluster, round_: Round, places: dict[str, Host], result: Result) -> None:
+    for name, kind in cluster.kinds.items():
+        if name not in round_.trouble.restless:
+            result.add(2, verdict.calm(kind, places[name], round_.acts))
+        if moves := len(kind.record.moves()):
+            result.moves.append(f"{name} {moves}x {kind.record.gap_s:.1f} s")
+
+
+def disturb(cluster: Cluster, round_: Round, result: Result) -> None:
+    idle = [host for host in cluster.members if all(act.host != host for act in round_.acts)]
+    if any(act.step.needs_spare for act in round_.acts):
+        cluster.spares[0].shell(f"systemctl start {cluster.units(cluster.spares[0])}")
+    with round_.trouble.during(cluster, idle):
+        places = {name: kind.place() for name, kind in cluster.kinds.items()}
+        for kind in cluster.kinds.values():
+            kind.record.begin()
+        perform_all(cluster, round_, result)
+    if any(outcome.status != 0 for outcome in result.outcomes):
+        cluster.end_work()
+    with result.under(2):
+        cluster.await_service()
+        result.add(1, verdict.losses(cluster))  # the cluster may be beyond repair afterwards
+    judge_moves(cluster, round_, places, result)
+    if len(round_.acts) == 1 and not round_.may_fail and [x.status for x in result.outcomes] == [0]:
+        result.add(3, verdict.effect(cluster, round_.acts[0]))
+    result.add(4, verdict.views(cluster))
+
+
+def play(cluster: Cluster, round_: Round) -> Result:
+    result, began = Result(), time.monotonic()
+    with result.under(2):
+        disturb(cluster, round_, result)
+    with result.under(4):
+        cluster.restore()
+        result.is_restored = True
+        result.add(1, verdict.losses(cluster))
+    result.add(1, verdict.safety(cluster))
+    result.seconds = time.monotonic() - began
+    return result
