@@ -80,6 +80,15 @@ static mono_ms patience_for_reader(const struct rpc *r)
     return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
 }
 
+/* nghttp2 sends the answers of a connection in the order of their calls. So a client that reads all
+ * the time may still get nothing of a later one. */
+static bool waits_for_turn(const struct rpc *r)
+{
+    const struct session *s = r->session;
+
+    return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0;
+}
+
 /* False: it does not wait for its client. */
 static bool sweep_rpc(struct rpc *r)
 {
@@ -91,7 +100,8 @@ static bool sweep_rpc(struct rpc *r)
         (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
         rpc_cut(r, is_stopping ? calls_stop_error(false)->why
                                : "the request was not complete within 10 s: send it again");
-    } else if (waited(r, FLOW_OUT, owes) >= patience_for_reader(r)) {
+    } else if (waited(r, FLOW_OUT, owes && !(is_stopping && waits_for_turn(r))) >=
+               patience_for_reader(r)) {
         config->stats->http.cut_off++;
         r->waits_since[FLOW_OUT] = 0;
         rpc_reset(r);
@@ -117,6 +127,7 @@ static void sweep(struct session *s)
     LIST_FOREACH (r, &s->rpcs, link) {
         waits |= r->id && sweep_rpc(r);
     }
+    s->has_sent = false;
     session_time(s, waits || s->farewell == NOTIFIED);
     g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
 }

@@ -62,6 +62,7 @@ struct session {
     struct fifo in;
     bool is_broken; /* it ends without a further frame */
     bool is_timed;  /* the next sweep looks at it */
+    bool has_sent;  /* a part of an answer, since the last sweep */
     LIST_HEAD(, rpc) rpcs;
     uint32_t lasting;     /* its rpcs that may stay open for ever */
     uint32_t streams_max; /* all rpcs that it may have */

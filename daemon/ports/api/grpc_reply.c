@@ -59,6 +59,7 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
         }
     }
     r->waits_since[FLOW_OUT] = 0;
+    r->session->has_sent |= size > 0;
     if (STAILQ_EMPTY(&r->out) && r->has_status) {
         *flags = NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         (void)nghttp2_submit_trailer(h2, id, trailers, put_status(trailers, r));

@@ -174,7 +174,7 @@ void frames_expect_silence(mono_ms duration)
 
 /* ---- Life ---- */
 
-void frames_open(uint32_t window)
+void frames_open_narrow(uint32_t window)
 {
     struct buf setting = BUF_INIT;
 
@@ -184,10 +184,15 @@ void frames_open(uint32_t window)
     buf_put_u16(&setting, htobe16(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE));
     buf_put_u32(&setting, htobe32(window));
     send_frame(NGHTTP2_SETTINGS, 0, 0, setting.data, setting.size);
-    send_number(NGHTTP2_WINDOW_UPDATE, 0, 1 << 30);
     buf_done(&setting);
     frames_run(5);
     send_frame(NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, NULL, 0);
+}
+
+void frames_open(uint32_t window)
+{
+    frames_open_narrow(window);
+    send_number(NGHTTP2_WINDOW_UPDATE, 0, 1 << 30);
 }
 
 void frames_close(void)

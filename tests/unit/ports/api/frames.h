@@ -20,7 +20,8 @@ extern struct peer {
     bool is_closed;
 } peer;
 
-void frames_open(uint32_t window); /* of its streams */
+void frames_open(uint32_t window);        /* of its streams */
+void frames_open_narrow(uint32_t window); /* the connection keeps its first window, 64 KiB */
 void frames_close(void);
 void frames_run(mono_ms duration);
 /* Waits until the log has this text, and nothing before it. Removes it from the log. */

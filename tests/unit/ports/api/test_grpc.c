@@ -469,6 +469,25 @@ static void a_stop_does_not_wait_for_a_silent_client(void **state)
     assert_true(api_is_drained(port));
 }
 
+/* The small answer waits behind the large one, which gets all that the connection can carry. */
+static void a_stop_waits_for_a_client_that_reads_another_answer(void **state)
+{
+    port_open(state, 1, 1);
+    frames_open_narrow(WIDE);
+    put_large(1);
+    ask(3, RANGE, "{'key':'aw=='}");
+    frames_expect("3 200; ");
+    ask(5, RANGE, "{'key':'YQ=='}");
+    frames_expect("5 200; ");
+    api_drain(port);
+    for (int i = 0; i < 4; i++) {
+        frames_run(HTTP_CROWDED_MS / 2);
+        send_number(NGHTTP2_WINDOW_UPDATE, 0, 1000);
+    }
+    send_number(NGHTTP2_WINDOW_UPDATE, 0, WIDE);
+    frames_expect("goaway 2147483647; ping; goaway 5; 3 end 0; 5 end 0; ");
+}
+
 #define grpc_test(f) cmocka_unit_test_setup_teardown(f, leasing_setup, teardown)
 
 int main(void)
@@ -495,6 +514,7 @@ int main(void)
         grpc_test(a_removed_node_takes_no_calls),
         grpc_test(a_stop_answers_the_calls_that_cross_its_notice),
         grpc_test(a_stop_does_not_wait_for_a_silent_client),
+        grpc_test(a_stop_waits_for_a_client_that_reads_another_answer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
