@@ -40,13 +40,19 @@ class Lan:
         return self.log.read_text()
 
     def stays(self, address):
-        """The hosts that have had the address, one for each time that it was added. No two had it at once."""
+        for host in (self.a, self.b):
+            host.until_reported(address, lambda: self.owners(address)[1] is host)
+        return self.owners(address)[0]
+
+    def owners(self, address):
+        """The hosts that have had the address, one for each time that it was added, and the one that has it now. No two
+        had it at once."""
         stays, present = [], None
         for nsid, deleted in re.findall(rf"\[nsid (\d)](Deleted)?.* {re.escape(address)}/", self.read_log()):
             assert present in (None, nsid), f"two hosts have {address}"
             stays += [] if present else [(self.a, self.b)[int(nsid)]]
             present = None if deleted else nsid
-        return stays
+        return stays, present and stays[-1]
 
     def until_neighbour_is(self, address, host):
         wait_until(lambda: host.mac in ip(f"neighbour show {address}"), 30, f"{address} is announced")

@@ -6,9 +6,10 @@ import socket
 import struct
 import subprocess
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Self
 
+from harness import wait_until
 from shaped import hold_namespace
 
 BRIDGE_ADDRESS = "10.0.0.254"
@@ -48,6 +49,11 @@ class Host:
 
     def has(self, address: str) -> bool:
         return f" {address}/" in self.ip("address")
+
+    def until_reported(self, address: str, is_reported: Callable[[], bool]) -> None:
+        """The kernel reports a new IPv6 address from a work queue, so a witness can learn of it after raftctl's log."""
+        if ":" in address:
+            wait_until(lambda: not self.has(address) or is_reported(), 30, f"the kernel reports {address}")
 
     @property
     def mac(self) -> str:

@@ -96,6 +96,8 @@ class Site(contextlib.ExitStack):
         return stays, present
 
     def stays(self, address=V4):
+        for number, host in self.hosts.items():
+            host.until_reported(address, lambda: self.owners(address)[1] == number)
         return self.owners(address)[0]
 
     def until_on(self, number, address=V4, seconds=30):

@@ -271,7 +271,8 @@ def test_64_addresses_move_together(site, options):
     site.until_on(1, MANY[-1])
     site.until_line(1, 2)
     first.signal(signal.SIGKILL)
-    site.until_on(2, MANY[-1])
+    for address in MANY:
+        site.until_on(2, address)
     assert all(site.owners(address) == ([1, 2, 1, 2], 2) for address in MANY) and "was gone" not in first.err
     job = site.start(3, "--dry-run", *site.file(3, *(f"address = {address}" for address in (*MANY, "10.0.0.99"))))
     assert job.wait() == FAILED and "at most 64" in job.err
