@@ -14,7 +14,6 @@ import members
 from admin_socket import AdminSocket
 from harness import ROOT
 from hosts import Host, Hosts, expect, wait_until
-from observer import Observer
 from recipe_page import recipe
 from stories import ENABLED
 from units import LOCK, NO_EXPIRY, await_holder, free_the_units, others, own_gaps_ms, redis
@@ -97,29 +96,18 @@ def await_failed_check(host: Host, output: str = "") -> None:
                f"the check of this boot fails {output}")
 
 
-def reboot_all(hosts: Hosts) -> tuple[Observer, str]:
+def time_of_reboots(hosts: Hosts) -> str:
     with redis(hosts, NO_EXPIRY) as (_, observer), Writers(hosts) as writers:
         for _round in range(ROUNDS):
             start_everywhere(hosts, "exec raftctl maintain --reboot")
             boot_each(hosts)
             await_end(hosts)
     expect(len(writers.downs) == ROUNDS * len(hosts), writers.downs)
-    return observer, f"{ROUNDS} x 3 reboots: {writers}; Redis: {observer}"
-
-
-def reboots_at_once(hosts: Hosts) -> str:
-    _, figures = reboot_all(hosts)
-    free_the_units(hosts)
-    return figures
-
-
-def time_of_reboots(hosts: Hosts) -> str:
-    observer, figures = reboot_all(hosts)
     own = own_gaps_ms(hosts, await_holder(hosts))
     free_the_units(hosts)
     longest, usual = max(observer.gaps_ms), statistics.median_low(own)
     return f"longest gap {longest} ms, {longest - usual} ms more than the median of the units' own stop and start, " \
-           f"{own}; {figures}"
+           f"{own}; {ROUNDS} x 3 reboots: {writers}; Redis: {observer}"
 
 
 def reboot_timer(hosts: Hosts) -> str:

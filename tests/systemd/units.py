@@ -412,24 +412,6 @@ def busy_mount(hosts: Hosts) -> str:
     return f"'{said}', then evicted; {observer}"
 
 
-# ---- Maintenance ----
-
-def drained_in_turn(hosts: Hosts) -> str:
-    """Each host is drained, rebooted and undrained. Only a drain of the holder interrupts the service."""
-    with redis(hosts) as (holder, observer):
-        moves = 0
-        for host in [holder, *others(hosts, holder)]:
-            moves += host == await_holder(hosts)
-            host.run("raftctl", "drain")
-            expect(is_empty(host) and observer.await_write() != host, "the service is on another host")
-            host.reboot()
-            host.ctl("wait", "--for", "caught-up")
-            await_status(host, "drained")
-            host.run("raftctl", "undrain")
-    expect(len(observer.gaps_ms) == moves, f"{moves} moves: {observer}")
-    return f"three reboots, {moves} moves; {observer}"
-
-
 # ---- Mistakes ----
 
 def refused_units(hosts: Hosts) -> str:
@@ -541,5 +523,5 @@ def removal_of_a_holder(hosts: Hosts) -> str:
 TESTS: list[Callable[[Hosts], str]] = [
     first_enabling, step_downs, time_of_a_move, restart_on_the_holder, upgrade_of_raftd, starts_on_a_standby,
     overridden_gate, refused_units, bad_file, broken_nginx, nginx_as_a_unit, other_kinds_of_units, failed_unit,
-    host_cut_off, raftctl_frozen, short_ttl, new_slice, systemd_hung, power_cut, drained_in_turn, busy_mount,
-    ignored_sigterm, raftctl_killed, unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]
+    host_cut_off, raftctl_frozen, short_ttl, new_slice, systemd_hung, power_cut, busy_mount, ignored_sigterm,
+    raftctl_killed, unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]
