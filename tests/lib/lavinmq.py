@@ -493,10 +493,11 @@ class Node:
             time.sleep(TICK_S)
 
     def stop(self, write_after: float) -> NoReturn:
-        """A leader revokes its lease and drops its followers on two connections. It reads neither answer."""
+        """A leader revokes its lease and drops its followers on two connections. It waits only for the revocation."""
         self.needs_lease = False
         report("resigns", write_after)
-        sends = [(self.pool.take(), on_lease("revoke", self.id))]
+        revoking, revocation = self.pool.take(), on_lease("revoke", self.id)
+        sends = [(revoking, revocation)]
         if self.followers:
             self.followers.close()
             sends.insert(0 if write_after < 0 else 1, (self.pool.take(), self.in_sync_write([])))
@@ -504,6 +505,11 @@ class Node:
             time.sleep(pause)
             with contextlib.suppress(OSError):
                 connection.send(request)
+        with contextlib.suppress(Fatal):
+            try:
+                revoking.body(revoking.head()[1])
+            except (Retry, OSError):
+                self.pool.call(revocation)
         os._exit(0)
 
 

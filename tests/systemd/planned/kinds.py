@@ -132,6 +132,7 @@ class Job(Kind):
 
 class Broker(Kind):
     name, unit, view, queue = "lavinmq", "lavinmq.service", "raftctl holder lavinmq/leader", "lavinmq/leader/"
+    CLOSE_S = 3  # LavinMQ closes its clients and queues before it resigns
 
     def install(self, host: Host) -> None:
         shutil.copy(ROOT / "tests/lib/lavinmq.py", host.shared)
@@ -141,6 +142,7 @@ class Broker(Kind):
         write(host, {"raftd.service.d/lavinmq.conf": f"[Service]\nWatchdogSec={3 * SLOWDOWN:g}\n",
                      self.unit: f"[Unit]\n{order}\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
                                 f"ExecStart=/usr/bin/python3 /shared/lavinmq.py {arguments}\nStandardError=journal\n"
+                                f"ExecStop=sleep {self.CLOSE_S}\n"
                                 f"StandardOutput=append:/shared/lavinmq-{host}.log\n{ENABLED}"})
 
     def clients(self) -> list[Client]:
@@ -201,3 +203,7 @@ def without_patroni(hosts: Hosts) -> list[Kind]:
 
 def all_kinds(hosts: Hosts) -> list[Kind]:
     return [*without_patroni(hosts), Patroni(hosts[:3])]
+
+
+def without_lavinmq(hosts: Hosts) -> list[Kind]:
+    return [kind for kind in all_kinds(hosts) if not isinstance(kind, Broker)]

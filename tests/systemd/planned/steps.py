@@ -11,7 +11,7 @@ ASKED = ("store", *OF_THE_LEADER)  # raftd can move these
 ALL = (*ASKED, "lavinmq", "patroni")
 
 MAINTAIN = f"raftctl maintain --wait-timeout {15 * SLOWDOWN:g}s"
-STOP_BROKER = "systemctl stop lavinmq"  # it knows only its own member
+STOP_BROKER = "systemctl stop 'lavinmq*'"  # it knows only its own member
 BROKER_STAYS = ("lavinmq/leader: cannot move", "lavinmq/leader: a contestant still waits here")
 STOP_RAFTD = "systemctl --quiet disable --now raftd-api.socket raftd"
 RUNS_NEW_FILES = ("sh -c 'for unit in raftd raftd-lock@store; do "

@@ -5,10 +5,11 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import companions
+from harness import SLOWDOWN
 from hosts import Hosts, expect, wait_until
 from planned.cluster import Cluster
 from planned.kinds import Store
-from planned.steps import ASKED, MAINTAIN, Step
+from planned.steps import ASKED, MAINTAIN, OF_THE_LEADER, Step
 
 LEASE_S = 15  # more than the default TTL
 
@@ -53,7 +54,7 @@ def busy_mount(cluster: Cluster, _idle: Hosts) -> Iterator[None]:
 @contextlib.contextmanager
 def dead_voter(cluster: Cluster, idle: Hosts) -> Iterator[None]:
     """A power cut. Patroni and LavinMQ may lose data or wait for the host if it is their leader, so it is not."""
-    leaders = [cluster.kinds[name].place() for name in ("patroni", "lavinmq")]
+    leaders = [kind.place() for name, kind in cluster.kinds.items() if name in ("patroni", "lavinmq")]
     victims = [host for host in idle if host not in leaders][:1]
     boots = dict(cluster.boots)
     cluster.off.update(victims)
@@ -65,6 +66,22 @@ def dead_voter(cluster: Cluster, idle: Hosts) -> Iterator[None]:
     finally:
         cluster.off.clear()
         wait_until(lambda: all(cluster.boots[host] > boots[host] for host in victims), 60, f"{victims} boots")
+
+
+@contextlib.contextmanager
+def maintenance_by_hand(cluster: Cluster, idle: Hosts) -> Iterator[None]:
+    """The operator who has the permit stops that member after the other steps. The cluster has to go on working."""
+    host = idle[0]
+    host.run(*MAINTAIN.split())
+    cluster.await_service()
+    yield
+    other = next(member for member in cluster.roles() if member != host)
+    host.kill("STOP")
+    try:
+        other.run("raftctl", "--timeout", f"{2.5 * SLOWDOWN:g}s", "put", "quorum", "yes")
+    finally:
+        host.kill("CONT")
+        host.run("raftctl", "undrain", check=False)
 
 
 @contextlib.contextmanager
@@ -85,4 +102,5 @@ NONE = Trouble("", nothing)
 BUSY_MOUNT = Trouble("a busy mount", busy_mount)
 DEAD_VOTER = Trouble("a dead voter", dead_voter)
 BROKEN = Trouble("a program that dies", broken_upgrade, restless=("store",))
-BESIDE_STEPS = [Trouble("a slow start", slow_start), BUSY_MOUNT, DEAD_VOTER]
+BESIDE_STEPS = [Trouble("a slow start", slow_start), BUSY_MOUNT, DEAD_VOTER,
+                Trouble("a maintenance by hand", maintenance_by_hand, restless=OF_THE_LEADER)]
