@@ -8,7 +8,6 @@
 
 #include "base/fd.h"
 #include "base/minmax.h"
-#include "base/utf8.h"
 #include "client/answer.h"
 #include "client/client.h"
 #include "client/interruption.h"
@@ -17,7 +16,7 @@
 #include "raftctl/maintain/host.h"
 #include "raftctl/maintain/maintain_look.h"
 #include "raftctl/maintain/record.h"
-#include "supervisor/process/spawn.h"
+#include "raftctl/maintain/usage.h"
 #include "supervisor/rules/supervisor.h"
 
 enum { LOOK_MS = 250, SLOW_MS = 1000, BACK_OFF_MAX_MS = 60000, REMIND_MS = 600000 };
@@ -602,46 +601,6 @@ static int carry_out(struct run *r)
 
 /* ---- The command line ---- */
 
-static int check_usage(const struct invocation *inv, struct ctl_error *e)
-{
-    uint32_t given = inv->rest[0] != NULL;
-
-    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
-        given += inv->set[*o];
-    }
-    if (inv->rest[0] && strcmp(inv->rest[-1], "--") != 0) {
-        return ctl_fail(
-            e, -RD_EUSAGE,
-            "unexpected argument '%s': put the options first, then --, then the command",
-            inv->rest[0]);
-    }
-    if ((inv->set[OPT_RELEASE] || inv->set[OPT_CLEAN_UP]) && given > 1) {
-        return ctl_fail(e, -RD_EUSAGE, "--%s takes no command and no other option",
-                        inv->set[OPT_RELEASE] ? "release" : "clean-up");
-    }
-    if (inv->set[OPT_CHECK] && !inv->rest[0] && !inv->set[OPT_REBOOT]) {
-        return ctl_fail(e, -RD_EUSAGE,
-                        "--check needs a command or --reboot, because undrain runs no check");
-    }
-    if (inv->set[OPT_CHECK] && !utf8_is_valid(inv->text[OPT_CHECK], strlen(inv->text[OPT_CHECK]))) {
-        return ctl_fail(e, -RD_EUSAGE, "--check is not UTF-8: put the script into a file");
-    }
-    return 0;
-}
-
-/* `name` may be NULL. */
-static int check_program(const char *name, struct ctl_error *e)
-{
-    const int error = name ? spawn_look(name) : 0;
-
-    if (error) {
-        (void)ctl_fail(e, -error, "cannot run %s: %s", name, err_text(-error));
-        e->status = spawn_status(error);
-        e->is_routine = true;
-    }
-    return -error;
-}
-
 static int load(struct run *r)
 {
     json_decref(r->record);
@@ -743,9 +702,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
                     .e = e};
 
     *e = (struct ctl_error){0};
-    int code = check_usage(inv, e);
-    code = code ? code : check_program(inv->rest[0], e);
-    code = code ? code : check_program(r.m.reboots ? "systemctl" : NULL, e);
+    int code = usage_check(inv, e);
     code = code                    ? code
            : inv->set[OPT_DRY_RUN] ? preview_run(ctl, inv, e)
            : inv->set[OPT_RELEASE] ? permit_release(ctl, inv, e)

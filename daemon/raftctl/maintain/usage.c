@@ -1,0 +1,54 @@
+#include "raftctl/maintain/usage.h"
+
+#include <string.h>
+
+#include "base/utf8.h"
+#include "supervisor/process/spawn.h"
+
+static int check_options(const struct invocation *inv, struct ctl_error *e)
+{
+    uint32_t given = inv->rest[0] != NULL;
+
+    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
+        given += inv->set[*o];
+    }
+    if (inv->rest[0] && strcmp(inv->rest[-1], "--") != 0) {
+        return ctl_fail(
+            e, -RD_EUSAGE,
+            "unexpected argument '%s': put the options first, then --, then the command",
+            inv->rest[0]);
+    }
+    if ((inv->set[OPT_RELEASE] || inv->set[OPT_CLEAN_UP]) && given > 1) {
+        return ctl_fail(e, -RD_EUSAGE, "--%s takes no command and no other option",
+                        inv->set[OPT_RELEASE] ? "release" : "clean-up");
+    }
+    if (inv->set[OPT_CHECK] && !inv->rest[0] && !inv->set[OPT_REBOOT]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "--check needs a command or --reboot, because undrain runs no check");
+    }
+    if (inv->set[OPT_CHECK] && !utf8_is_valid(inv->text[OPT_CHECK], strlen(inv->text[OPT_CHECK]))) {
+        return ctl_fail(e, -RD_EUSAGE, "--check is not UTF-8: put the script into a file");
+    }
+    return 0;
+}
+
+/* `name` may be NULL. */
+static int check_program(const char *name, struct ctl_error *e)
+{
+    const int error = name ? spawn_look(name) : 0;
+
+    if (error) {
+        (void)ctl_fail(e, -error, "cannot run %s: %s", name, err_text(-error));
+        e->status = spawn_status(error);
+        e->is_routine = true;
+    }
+    return -error;
+}
+
+int usage_check(const struct invocation *inv, struct ctl_error *e)
+{
+    int code = check_options(inv, e);
+
+    code = code ? code : check_program(inv->rest[0], e);
+    return code ? code : check_program(inv->set[OPT_REBOOT] ? "systemctl" : NULL, e);
+}
