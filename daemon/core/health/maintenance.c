@@ -101,12 +101,18 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
     return f->is_late || f->must_end ? MAINTENANCE_GIVE_UP : obstacle;
 }
 
+/* After the undrain, this member is last in the queue, behind the standbys that have failed. */
 static enum maintenance_act rescue(struct maintenance *m, const struct maintenance_facts *f)
 {
     m->phase = MAINTENANCE_RESCUING;
     m->stays = true;
-    return has_to_undrain(m, f) && m->last != MAINTENANCE_UNDRAIN ? MAINTENANCE_UNDRAIN
-                                                                  : MAINTENANCE_FAIL_LOST;
+    if (has_to_undrain(m, f) && m->last != MAINTENANCE_UNDRAIN) {
+        return MAINTENANCE_UNDRAIN;
+    }
+    const bool can_reclaim = !f->is_drained && !f->is_late && !f->must_end;
+
+    return can_reclaim && f->locks == MAINTENANCE_LOST ? MAINTENANCE_RECLAIM
+                                                       : MAINTENANCE_FAIL_LOST;
 }
 
 static enum maintenance_act begin_work(struct maintenance *m)

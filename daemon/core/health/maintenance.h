@@ -14,7 +14,7 @@ enum maintenance_phase {
     MAINTENANCE_WAITING,    /* for its turn */
     MAINTENANCE_EMPTYING,   /* with the permit */
     MAINTENANCE_RETREATING, /* it undoes that */
-    MAINTENANCE_RESCUING,   /* a lock that it has moved has no holder */
+    MAINTENANCE_RESCUING,   /* it takes back what no other member has kept */
     MAINTENANCE_WORKING,    /* the command has run. This phase needs no facts about the cluster */
     MAINTENANCE_RETURNING,
 };
@@ -26,7 +26,7 @@ enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_IN_DOUBT, MAINTENANCE_
 enum maintenance_locks { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST };
 
 struct maintenance_facts {
-    bool is_late;     /* --wait-timeout has passed */
+    bool is_late;     /* --wait-timeout has passed, or in a rescue, --timeout */
     bool must_end;    /* after a signal, or an error that will not pass */
     bool succeeded;   /* the last act */
     bool was_killed;  /* its program */
@@ -68,6 +68,7 @@ enum maintenance_act {
     MAINTENANCE_REBOOT,
     MAINTENANCE_CHECK,
     MAINTENANCE_UNDRAIN,
+    MAINTENANCE_RECLAIM,  /* asks for the lost locks, and pauses */
     MAINTENANCE_RETURN,   /* the permit */
     MAINTENANCE_BACK_OFF, /* deletes the record, and pauses */
     /* It ends */

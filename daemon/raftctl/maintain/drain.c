@@ -346,3 +346,27 @@ int drain_look(struct drain *d, struct ctl_error *e)
     }
     return 0;
 }
+
+/* ---- The way back ---- */
+
+bool drain_misses(const struct drain *d, const struct drain_row *row)
+{
+    return drain_meanings[row->state].outlook == MAINTENANCE_LOST &&
+           locks_view_find(&d->list, row->label)->holder != d->member;
+}
+
+/* A holder that is stopping is asked, too, because the move also skips the other contestants. */
+void drain_reclaim(struct drain *d)
+{
+    DRAIN_FOREACH (row, d) {
+        const struct listed_lock *lock = locks_view_find(&d->list, row->label);
+
+        if (drain_misses(d, row) && listed_waiting_on(lock, d->member) &&
+            lock->fence != row->recalled) {
+            const struct admin_request req = {
+                .command = "move-lock", .key = blob_ref(lock->name), .member_id = d->member};
+
+            row->recalled = drain_order(d, req, &(struct ctl_error){0}) ? 0 : lock->fence;
+        }
+    }
+}

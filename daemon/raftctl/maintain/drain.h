@@ -25,7 +25,8 @@ struct drain_row { /* a lock in which the member has taken part */
     json_t *fences; /* only for the answer: the first one of each member on which it is starting */
     struct departure departure;
     enum departure_state state;
-    bool is_shown; /* before the member is drained, only the locks that cannot move are */
+    uint64_t recalled; /* the fence of the last holder that was asked to give the lock back */
+    bool is_shown;     /* before the member is drained, only the locks that cannot move are */
 };
 
 struct drain { /* set the first three, and zero the others */
@@ -70,6 +71,10 @@ int drain_list(struct drain *d, struct ctl_error *e);       /* only sets `list` 
 /* Reads all locks, and asks the member's holders to step down. It waits for no program, so all
  * stop in parallel. */
 int drain_look(struct drain *d, struct ctl_error *e);
+
+/* Has no standby kept this lock, and does the member not hold it again, by `list`? */
+bool drain_misses(const struct drain *d, const struct drain_row *row);
+void drain_reclaim(struct drain *d); /* asks raftd to move each such lock to the member */
 
 struct drain_row *drain_row_of(struct drain *d, const char *label); /* adds it if it is new */
 json_t *drain_row_json(const struct drain_row *row);                /* the caller owns it */

@@ -189,6 +189,12 @@ static bool undrain(struct run *r)
     return set_flag(r, (struct admin_request){.command = "undrain"});
 }
 
+static bool reclaim(struct run *r)
+{
+    drain_reclaim(&r->look.drain);
+    return true;
+}
+
 /* If it fails, raftd tries again when it stops. */
 static bool hand_over(struct run *r)
 {
@@ -373,20 +379,10 @@ static int abandon(struct run *r)
 
 static int fail_lost(struct run *r)
 {
-    struct buf names = BUF_INIT;
-
     store_or_warn(r);
-    DRAIN_FOREACH (row, &r->look.drain) {
-        if (drain_meanings[row->state].outlook == MAINTENANCE_LOST) {
-            buf_printf(&names, "%s%s", names.size ? ", " : "", row->label);
-        }
-    }
-    (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED,
-                   "no standby has kept %s, so this member %s. raftctl history --lock says "
-                   "why. %s",
-                   buf_str(&names), r->m.was_drained ? "does not go" : "takes locks again",
-                   way_out(r));
-    buf_done(&names);
+    r->reason.size = 0;
+    look_put_lost(&r->look, &r->reason);
+    (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED, "%s. %s", buf_str(&r->reason), way_out(r));
     return fail(r, SUPERVISOR_FAILED);
 }
 
@@ -474,6 +470,7 @@ static const struct act {
     [MAINTENANCE_REBOOT] = {.change = reboot},
     [MAINTENANCE_CHECK] = {.change = check},
     [MAINTENANCE_UNDRAIN] = {.change = undrain},
+    [MAINTENANCE_RECLAIM] = {.change = reclaim, .pause_ms = DRAIN_LOOK_MS},
     [MAINTENANCE_RETURN] = {.change = give_back},
     [MAINTENANCE_BACK_OFF] = {.change = back_off},
     [MAINTENANCE_REFUSE] = {.end = refuse},
@@ -579,7 +576,7 @@ static void note_obstacle(struct run *r)
 static int carry_out(struct run *r)
 {
     for (;;) {
-        const enum maintenance_act before = r->m.last;
+        const struct maintenance before = r->m;
 
         collect_facts(r);
         note_obstacle(r);
@@ -587,11 +584,14 @@ static int carry_out(struct run *r)
         if (act->end) {
             return act->end(r);
         }
+        if (r->m.phase == MAINTENANCE_RESCUING && before.phase != r->m.phase) {
+            r->late_at = ctl_deadline(r->ctl->timeout_ms);
+        }
         if (act->reason && (!r->reason.size || r->m.phase == MAINTENANCE_RETREATING)) {
             r->reason.size = 0;
             act->reason(&r->look, &r->reason);
         }
-        if (act->pause_ms && r->reason.size && r->m.last == before) {
+        if (act->pause_ms && r->reason.size && r->m.last == before.last) {
             tell_reason(r);
         }
         r->facts.succeeded = !act->change || act->change(r);

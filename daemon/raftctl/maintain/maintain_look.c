@@ -150,6 +150,20 @@ static bool finds_lost_lines(struct look *l)
     return is_found;
 }
 
+static int look_for_lost_locks(struct look *l)
+{
+    struct drain *d = &l->drain;
+
+    if (drain_list(d, &l->error)) {
+        return l->error.code;
+    }
+    d->outlook = MAINTENANCE_CLEAR;
+    DRAIN_FOREACH (row, d) {
+        d->outlook = drain_misses(d, row) ? MAINTENANCE_LOST : d->outlook;
+    }
+    return 0;
+}
+
 /* A look before the permit forgets the earlier ones, because it has moved nothing. */
 static int look_at_locks(struct look *l, enum maintenance_phase phase)
 {
@@ -164,7 +178,7 @@ static int look_at_locks(struct look *l, enum maintenance_phase phase)
         return l->view.whose == MAINTENANCE_TAKEN ? 0 : drain_look(&l->drain, &l->error);
     }
     if (phase != MAINTENANCE_EMPTYING) {
-        return 0;
+        return phase == MAINTENANCE_RESCUING ? look_for_lost_locks(l) : 0;
     }
     const int code = drain_look(&l->drain, &l->error);
     return code == 0 && finds_lost_lines(l) ? drain_look(&l->drain, &l->error) : code;
@@ -354,6 +368,29 @@ void look_put_lines(const struct look *l, struct buf *out)
     if (!unready_in(l, missing_line(l))) {
         buf_put_str(out, ". If that is intended, run raftctl undrain");
     }
+}
+
+void look_put_lost(const struct look *l, struct buf *out)
+{
+    struct buf missed = BUF_INIT;
+    const char *separator = "no standby has kept ";
+
+    DRAIN_FOREACH (row, &l->drain) {
+        if (drain_meanings[row->state].outlook == MAINTENANCE_LOST) {
+            buf_printf(out, "%s%s", separator, row->label);
+            separator = ", ";
+        }
+        if (drain_misses(&l->drain, row)) {
+            buf_printf(&missed, "%s%s", missed.size ? ", " : "", row->label);
+        }
+    }
+    buf_printf(out, ", so this member %s. raftctl history --lock says why",
+               l->drain.is_set ? "does not go" : "takes locks again");
+    if (missed.size) {
+        buf_printf(out, ". The service may still be down, because this member does not hold %s",
+                   buf_str(&missed));
+    }
+    buf_done(&missed);
 }
 
 void look_put_clients(const struct look *l, struct buf *out)

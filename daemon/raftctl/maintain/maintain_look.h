@@ -37,5 +37,6 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
 typedef void look_reason_fn(const struct look *l, struct buf *out);
 look_reason_fn look_put_raftd, look_put_quorum, look_put_lines, look_put_clients, look_put_check;
 look_reason_fn look_put_missing_line; /* look_put_lines() without its advice */
+look_reason_fn look_put_lost;         /* why a rescue has begun, and how far it has come */
 
 #endif

@@ -269,8 +269,8 @@ def test_standbys_that_fail_slowly_and_in_turns_bring_the_lock_back(trio, serve,
               "--check-interval", "100ms", name="db", command=("sleep", "1d"),
               prefix=("sh", "-c", 'while :; do "$@"; done', "sh"))
     wait_until(lambda: len(line(one)) == 3, 30, "all are in the line")
-    maintain(one, "--reboot").ends(125, "no standby has kept db")
-    assert not is_drained(one)
+    failed = maintain(one, "--reboot", "--timeout", "1m").ends(125, "no standby has kept db")
+    assert not is_drained(one) and line(one)[0] == 1 and "may still be down" not in failed.text
 
 
 def test_a_repeated_command_notices_a_lock_that_was_lost_meanwhile(trio, serve):

@@ -223,6 +223,9 @@ static void m4_a_lost_lock_ends_the_drain_and_keeps_the_permit(void **state)
     (void)state;
     w.f.locks = MAINTENANCE_LOST;
     NEXT(&w, UNDRAIN);
+    NEXT(&w, RECLAIM);
+    NEXT(&w, RECLAIM);
+    w.f.is_late = true;
     NEXT(&w, FAIL_LOST);
     assert_false(maintenance_after_boot(&w.m, true));
 }

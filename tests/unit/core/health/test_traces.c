@@ -18,7 +18,7 @@ static const char *const act_names[MAINTENANCE_ACTS] = {
     ACT(AWAIT_CLIENTS), ACT(TAKE),        ACT(DRAIN),         ACT(HAND_OVER),    ACT(CONFIRM),
     ACT(RUN),           ACT(REBOOT),      ACT(CHECK),         ACT(UNDRAIN),      ACT(RETURN),
     ACT(BACK_OFF),      ACT(REFUSE),      ACT(GIVE_UP),       ACT(ABANDON),      ACT(FAIL_LOST),
-    ACT(FAIL_COMMAND),  ACT(LEAVE_OPEN),  ACT(LEAVE_TO_BOOT), ACT(FINISH)};
+    ACT(FAIL_COMMAND),  ACT(LEAVE_OPEN),  ACT(LEAVE_TO_BOOT), ACT(FINISH),       ACT(RECLAIM)};
 
 static struct maintenance machine;
 
