@@ -26,6 +26,7 @@ static struct member_view member_of(const json_t *row)
                                              answer_is(row, "ability", "sound") || is_low,
                                 .has_low_disk = is_low,
                                 .has_exec = answer_says(row, "exec"),
+                                .reports_exec = json_is_boolean(json_object_get(row, "exec")),
                                 .match = answer_number(row, "match_index", 0)};
 }
 
@@ -60,6 +61,7 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         .can_drain = json_object_get(node, "drained"),
         .can_drain_others = strverscmp(answer_or_dash(status, "version"), "0.5.0") >= 0,
         .is_settled = answer_number(health, "told_by", 0) && !answer_says(health, "unsettled"),
+        .term = answer_number(status, "term", 0),
         .count = (uint32_t)min_u64(json_array_size(rows), CLUSTER_VIEW_MEMBERS_MAX)};
     for (uint32_t i = 0; i < v->count; i++) {
         v->members[i] = member_of(json_array_get(rows, i));

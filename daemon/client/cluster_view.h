@@ -18,6 +18,7 @@ struct member_view {
     bool answers, is_silent; /* neither: not known */
     bool can_write;          /* true if that is not known */
     bool has_low_disk, has_exec;
+    bool reports_exec; /* false before 0.6.0 */
     uint64_t match;
     uint32_t lacks; /* a bit for the row of each member that it cannot reach */
 };
@@ -29,6 +30,7 @@ struct cluster_view {                      /* all zeros: there is no answer */
     bool is_voter, is_learner, is_drained;
     bool can_drain, can_drain_others;
     bool is_settled; /* a leader has reported, and no missing link is too new to be shown */
+    uint64_t term;
     uint32_t voters, count;
     struct member_view members[CLUSTER_VIEW_MEMBERS_MAX];
 };

@@ -91,7 +91,7 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
         return MAINTENANCE_REFUSE;
     }
     if (obstacle == MAINTENANCE_LOOK && !f->must_end) {
-        m->has_handed_over = m->is_confirmed = false;
+        m->has_handed_over = m->is_confirmed = m->has_heir = m->tries_exec = false;
         m->stays = m->stays && m->is_resumed;
         return enter(m, MAINTENANCE_EMPTYING, MAINTENANCE_TAKE);
     }
@@ -125,11 +125,66 @@ static enum maintenance_act begin_work(struct maintenance *m)
                                          : MAINTENANCE_LEAVE_OPEN;
 }
 
+/* raftd cannot tell a job that is done from a service that has died. But a job ends here, too. */
+static enum maintenance_act try_exec(struct maintenance *m, const struct maintenance_facts *f)
+{
+    if (!f->leads || f->exec == EXEC_LASTS) {
+        return rescue(m, f);
+    }
+    if (f->exec == EXEC_PROVING) {
+        return MAINTENANCE_AWAIT_EXEC;
+    }
+    m->waives_exec = true;
+    m->tries_exec = m->has_handed_over = false;
+    return MAINTENANCE_LOOK;
+}
+
+/* MAINTENANCE_LOOK: the exec does not need this member. If that of another leader has only ended,
+ * and this command has not moved it there, it may have finished a job, which must not run again. */
+static enum maintenance_act prove_exec(struct maintenance *m, const struct maintenance_facts *f)
+{
+    if (m->tries_exec) {
+        return try_exec(m, f);
+    }
+    if (!m->has_exec || m->waives_exec || m->force || f->leads) {
+        return MAINTENANCE_LOOK;
+    }
+    m->tries_exec =
+        f->exec == EXEC_RESTARTS || (f->exec == EXEC_GONE && m->has_heir && f->has_exec);
+    return m->tries_exec             ? MAINTENANCE_TAKE_LEAD
+           : f->exec == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC
+                                     : MAINTENANCE_LOOK;
+}
+
+/* The locks have moved. The verdict on the quorum has to be newer than each wait. */
+static enum maintenance_act let_go(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const enum maintenance_act for_exec = prove_exec(m, f);
+
+    if (for_exec != MAINTENANCE_LOOK) {
+        m->is_confirmed = false;
+        return for_exec;
+    }
+    if (!m->is_confirmed) {
+        return MAINTENANCE_CONFIRM;
+    }
+    if (f->quorum != MAINTENANCE_SPARE && !m->force) {
+        return MAINTENANCE_AWAIT_QUORUM;
+    }
+    if (f->leads && !m->has_handed_over) {
+        m->has_handed_over = true;
+        m->has_heir = f->other_has_exec;
+        return MAINTENANCE_HAND_OVER;
+    }
+    return begin_work(m);
+}
+
 static enum maintenance_act empty(struct maintenance *m, const struct maintenance_facts *f)
 {
     const enum maintenance_act obstacle = face_obstacles(m, f);
 
     m->is_confirmed |= m->last == MAINTENANCE_CONFIRM && f->succeeded;
+    m->has_exec |= f->has_exec;
     if (m->has_run && f->is_down) { /* the reboot takes nothing more from the cluster */
         return begin_work(m);
     }
@@ -150,17 +205,7 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
         m->is_confirmed = false;
         return MAINTENANCE_AWAIT_MOVES;
     }
-    if (!m->is_confirmed) {
-        return MAINTENANCE_CONFIRM;
-    }
-    if (f->quorum != MAINTENANCE_SPARE && !m->force) {
-        return MAINTENANCE_AWAIT_QUORUM;
-    }
-    if (f->leads && !m->has_handed_over) {
-        m->has_handed_over = true;
-        return MAINTENANCE_HAND_OVER;
-    }
-    return begin_work(m);
+    return let_go(m, f);
 }
 
 /* A shutdown may kill the systemctl that has asked for it. */

@@ -2,12 +2,13 @@
  *
  * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
  * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
- * the rules M1 to M11.
+ * the rules M1 to M12.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_CORE_HEALTH_MAINTENANCE_H
 #define RAFTD_CORE_HEALTH_MAINTENANCE_H
 
+#include "core/health/exec_proof.h"
 #include "core/health/obstacle.h"
 
 enum maintenance_phase {
@@ -37,8 +38,10 @@ struct maintenance_facts {
 
     bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
     bool can_write, leads;
-    bool other_is_drained; /* another member has a drained contestant */
-    bool is_in_lines;      /* in all that the record names */
+    bool other_is_drained;         /* another member has a drained contestant */
+    bool is_in_lines;              /* in all that the record names */
+    bool has_exec, other_has_exec; /* this voter; another one */
+    enum exec_verdict exec;        /* on that of the leader, which may be this member */
     enum maintenance_permit permit;
     enum maintenance_quorum quorum;
     enum maintenance_locks locks;
@@ -57,12 +60,14 @@ enum maintenance_act {
     MAINTENANCE_AWAIT_JOB,
     MAINTENANCE_AWAIT_HOST,
     MAINTENANCE_AWAIT_MOVES,
+    MAINTENANCE_AWAIT_EXEC,
     MAINTENANCE_AWAIT_LINES,
     MAINTENANCE_AWAIT_CLIENTS,
     /* It changes something */
     MAINTENANCE_TAKE, /* stores the record, and then writes the permit */
     MAINTENANCE_DRAIN,
     MAINTENANCE_HAND_OVER,
+    MAINTENANCE_TAKE_LEAD,
     MAINTENANCE_CONFIRM, /* writes the permit again. From now on, only voters with that entry count */
     MAINTENANCE_RUN,
     MAINTENANCE_REBOOT,
@@ -94,6 +99,10 @@ struct maintenance {
     enum maintenance_phase phase;
     enum maintenance_act last;
     bool has_handed_over, is_confirmed, has_run, has_passed_check;
+    bool has_exec;     /* it was seen here. It is away for a moment after a hand-over */
+    bool has_heir;     /* another voter had one at the hand-over */
+    bool tries_exec;   /* here, because that of the leader has not lasted */
+    bool waives_exec;  /* it has not lasted here either */
     bool lacks_reboot; /* systemd has refused it */
 };
 

@@ -145,7 +145,8 @@ static int count_clients(struct run *r, struct ctl_error *e)
     if (r->m.is_resumed && json_object_get(r->record, "clients")) {
         return 0;
     }
-    if (leased_count(&r->look.clients, &r->look.drain, look_finds_exec(&r->look), e)) {
+    if (leased_count(&r->look.clients, &r->look.drain, r->m.has_exec || look_finds_exec(&r->look),
+                     e)) {
         return e->code;
     }
     (void)json_object_set_new(r->record, "clients", leased_encode(&r->look.clients));
@@ -210,6 +211,21 @@ static bool hand_over(struct run *r)
     return is_done;
 }
 
+/* The next look shows whether it has worked. */
+static bool take_lead(struct run *r)
+{
+    const struct admin_request req = {.command = "transfer", .member_id = r->look.drain.member};
+    struct ctl_error e;
+
+    r->look.failed_leader = r->look.view.cluster.leader;
+    ctl_note(r->ctl, "the program of raftctl exec does not last on the leader, so this member "
+                     "takes the leadership");
+    if (drain_order(&r->look.drain, req, &e)) {
+        ctl_warn("maintain", "transfer: %s", e.message);
+    }
+    return true;
+}
+
 static bool give_back(struct run *r)
 {
     struct ctl_error e;
@@ -268,6 +284,10 @@ static void begin_work(struct run *r)
         if (row->departure.was_held && !drain_meanings[row->state].status) {
             ctl_note(r->ctl, "%s: %s", row->label, row->message);
         }
+    }
+    if (r->m.waives_exec) {
+        ctl_warn("maintain", "the program of raftctl exec has not lasted on this member either. It "
+                             "may be a job, so this command goes on");
     }
     warn_without_check(r);
     warn_of_no_return(r);
@@ -381,7 +401,7 @@ static int fail_lost(struct run *r)
 {
     store_or_warn(r);
     r->reason.size = 0;
-    look_put_lost(&r->look, &r->reason);
+    (r->m.tries_exec ? look_put_lost_exec : look_put_lost)(&r->look, &r->reason);
     (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED, "%s. %s", buf_str(&r->reason), way_out(r));
     return fail(r, SUPERVISOR_FAILED);
 }
@@ -460,11 +480,13 @@ static const struct act {
     [MAINTENANCE_AWAIT_JOB] = {.pause_ms = SLOW_MS},
     [MAINTENANCE_AWAIT_HOST] = {.reason = look_put_check, .pause_ms = SLOW_MS},
     [MAINTENANCE_AWAIT_MOVES] = {.pause_ms = DRAIN_LOOK_MS},
+    [MAINTENANCE_AWAIT_EXEC] = {.reason = look_put_exec, .pause_ms = DRAIN_LOOK_MS},
     [MAINTENANCE_AWAIT_LINES] = {.reason = look_put_lines, .pause_ms = LOOK_MS},
     [MAINTENANCE_AWAIT_CLIENTS] = {.reason = look_put_clients, .pause_ms = SLOW_MS},
     [MAINTENANCE_TAKE] = {.change = take},
     [MAINTENANCE_DRAIN] = {.change = drain},
     [MAINTENANCE_HAND_OVER] = {.change = hand_over},
+    [MAINTENANCE_TAKE_LEAD] = {.change = take_lead},
     [MAINTENANCE_CONFIRM] = {.change = confirm},
     [MAINTENANCE_RUN] = {.change = run_command},
     [MAINTENANCE_REBOOT] = {.change = reboot},

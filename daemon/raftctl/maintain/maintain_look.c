@@ -127,6 +127,27 @@ uint32_t look_finds_drained(const struct look *l)
     return 0;
 }
 
+/* ---- The exec ---- */
+
+/* Without a leader, it is about to start somewhere. */
+static void look_at_execs(struct look *l, struct maintenance_facts *f)
+{
+    const struct cluster_view *v = &l->view.cluster;
+    const struct member_view *leader = cluster_view_find(v, v->leader);
+
+    f->has_exec = v->is_voter && look_finds_exec(l);
+    f->other_has_exec = false;
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        f->other_has_exec |= m->id != v->self && m->is_voter && m->has_exec;
+    }
+    f->exec = !leader
+                  ? EXEC_PROVING
+                  : exec_proof_judge(&l->exec, (struct exec_facts){.now = mono_now_ms(),
+                                                                   .term = v->term,
+                                                                   .is_known = leader->reports_exec,
+                                                                   .runs = leader->has_exec});
+}
+
 /* ---- All facts ---- */
 
 /* An earlier command may have moved the lock, or its holder may have failed since the drain. */
@@ -212,6 +233,9 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
         f->quorum = look_at_quorum(l);
         f->locks = l->drain.outlook;
         f->obstacles = l->drain.obstacles;
+    }
+    if (f->is_current && phase == MAINTENANCE_EMPTYING) {
+        look_at_execs(l, f);
     }
 }
 
@@ -391,6 +415,28 @@ void look_put_lost(const struct look *l, struct buf *out)
                    buf_str(&missed));
     }
     buf_done(&missed);
+}
+
+void look_put_exec(const struct look *l, struct buf *out)
+{
+    buf_put_str(out, "the program of raftctl exec has to last for 5s on ");
+    if (l->view.cluster.leader) {
+        cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
+    } else {
+        buf_put_str(out, "the next leader");
+    }
+}
+
+void look_put_lost_exec(const struct look *l, struct buf *out)
+{
+    const struct cluster_view *v = &l->view.cluster;
+
+    buf_put_str(out, "the program of raftctl exec has not lasted on ");
+    cluster_view_put_member(v, l->failed_leader, out);
+    buf_put_str(out, v->leader == v->self
+                         ? ", so this member leads again. See the log of that program there"
+                         : ", and this member could not take the leadership back. The service may "
+                           "still be down: see raftctl status");
 }
 
 void look_put_clients(const struct look *l, struct buf *out)

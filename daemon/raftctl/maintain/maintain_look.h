@@ -10,6 +10,8 @@ struct look {
     struct drain drain;
     struct permit_view view;
     struct leased clients;
+    struct exec_proof exec;
+    uint32_t failed_leader; /* the last one whose exec has not lasted */
     json_t *lines;          /* borrowed: the standing to return to, by the name of each line */
     uint32_t last_holder;   /* the other member that was last seen with the permit; 0: none */
     uint64_t trial;         /* a voter counts only if it has the entry at this index; 0: none */
@@ -36,7 +38,9 @@ void look_warn_of_pauses(const struct look *l); /* that tie a lock to this membe
 void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out);
 typedef void look_reason_fn(const struct look *l, struct buf *out);
 look_reason_fn look_put_raftd, look_put_quorum, look_put_lines, look_put_clients, look_put_check;
+look_reason_fn look_put_exec;
 look_reason_fn look_put_missing_line; /* look_put_lines() without its advice */
-look_reason_fn look_put_lost;         /* why a rescue has begun, and how far it has come */
+look_reason_fn look_put_lost,
+    look_put_lost_exec; /* why a rescue has begun, and how far it has come */
 
 #endif

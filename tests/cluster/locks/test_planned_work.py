@@ -1,4 +1,5 @@
 """What planned steps do to each kind of application. tests/apps has the same with Patroni and LavinMQ."""
+import contextlib
 import fcntl
 import json
 import signal
@@ -58,6 +59,20 @@ def test_a_second_attempt_does_not_trust_the_next_holder_either(trio, start):
     first.process.wait(60)
     wait_until(lambda: one.id in line(one), 30, "the good host is in the line again")
     assert "running" not in maintain(one, "--", "true").ends(125, "no standby has kept m").text
+
+
+@pytest.mark.long
+def test_the_last_good_host_keeps_the_leadership_for_its_exec(trio, tmp_path):
+    good = trio.leader()
+    script = f"test $RAFTD_NODE_ID = {good.id} && exec sleep 1d; sleep 0.5; exit 1"
+    restarts = ("sh", "-c", 'while :; do "$@"; sleep 1; done', "sh")
+    with contextlib.ExitStack() as execs:
+        for node in trio:
+            execs.enter_context(Exec(node, "sh", "-c", script, prefix=restarts))
+        wait_until(lambda: all(member["exec"] for member in good.status()["members"]), 30, "each exec is there")
+        maintain(good, "--timeout", "1m", "--", "touch", tmp_path / "ran").ends(125, "so this member leads again")
+        assert trio.leader() is good and holder(good) == good.id and not is_drained(good)
+        assert not (tmp_path / "ran").exists()
 
 
 def test_a_next_holder_that_finishes_its_work_is_no_failure(trio, start):

@@ -434,6 +434,107 @@ static void m10_the_host_is_examined_before_and_after_the_drain(void **state)
     }
 }
 
+/* The leader has handed over, and its own exec has ended with the leadership. */
+static struct world handed_over(struct maintenance m)
+{
+    struct world w = drained(m);
+
+    w.f.leads = w.f.has_exec = w.f.other_has_exec = true;
+    NEXT(&w, CONFIRM);
+    NEXT(&w, HAND_OVER);
+    w.f.leads = w.f.has_exec = false;
+    w.f.exec = EXEC_PROVING;
+    return w;
+}
+
+static void m12_the_next_exec_has_to_last(void **state)
+{
+    struct world w = handed_over((struct maintenance){.force = true});
+
+    (void)state;
+    NEXT(&w, LEAVE_OPEN);
+    for (enum exec_verdict v = EXEC_UNKNOWN; v < EXEC_RESTARTS; v++) {
+        w = handed_over((struct maintenance){0});
+        NEXT(&w, AWAIT_EXEC);
+        w.f.exec = v;
+        assert_int_equal(step(&w),
+                         v == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC : MAINTENANCE_CONFIRM);
+    }
+}
+
+static void m12_the_last_good_host_takes_the_leadership_back(void **state)
+{
+    (void)state;
+    for (enum exec_verdict v = EXEC_GONE; v <= EXEC_RESTARTS; v++) {
+        struct world w = handed_over((struct maintenance){0});
+
+        w.f.has_exec = true;
+        w.f.exec = v;
+        NEXT(&w, TAKE_LEAD);
+        struct world refused = w;
+        w.f.leads = true;
+        w.f.exec = EXEC_PROVING;
+        NEXT(&w, AWAIT_EXEC);
+        w.f.exec = EXEC_LASTS;
+        NEXT(&w, UNDRAIN);
+        NEXT(&w, FAIL_LOST);
+        assert_false(maintenance_after_boot(&w.m, true));
+        NEXT(&refused, UNDRAIN);
+        NEXT(&refused, FAIL_LOST);
+    }
+}
+
+static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
+{
+    struct world w = handed_over((struct maintenance){0});
+
+    (void)state;
+    w.f.exec = EXEC_RESTARTS;
+    NEXT(&w, TAKE_LEAD);
+    w.f.leads = true;
+    NEXT(&w, CONFIRM);
+    NEXT(&w, HAND_OVER);
+    w.f.leads = false;
+    NEXT(&w, LEAVE_OPEN);
+    w = drained((struct maintenance){0}); /* another member has led all the time */
+    w.f.has_exec = w.f.other_has_exec = true;
+    w.f.exec = EXEC_GONE;
+    NEXT(&w, CONFIRM);
+}
+
+/* Looks twice a second for this long, and returns the last verdict. */
+static enum exec_verdict watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
+{
+    struct exec_facts f = {.now = p->last.now, .term = term, .is_known = true, .runs = runs};
+    enum exec_verdict verdict = exec_proof_judge(p, f);
+
+    for (const uint64_t end = f.now + ms; f.now < end;) {
+        f.now += 500;
+        verdict = exec_proof_judge(p, f);
+    }
+    return verdict;
+}
+
+static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
+{
+    struct exec_proof p = {0};
+
+    (void)state;
+    assert_int_equal(watch(&p, 1, true, 4500), EXEC_PROVING);
+    assert_int_equal(watch(&p, 2, true, 4500), EXEC_PROVING);
+    assert_int_equal(watch(&p, 2, false, 1000), EXEC_PROVING);
+    assert_int_equal(watch(&p, 2, true, 4500), EXEC_PROVING);
+    assert_int_equal(watch(&p, 2, true, 500), EXEC_LASTS);
+    assert_int_equal(watch(&p, 2, false, EXEC_PROOF_GONE_MS - 500), EXEC_PROVING);
+    assert_int_equal(watch(&p, 2, false, 500), EXEC_GONE);
+    assert_int_equal(watch(&p, 2, true, 500), EXEC_PROVING);
+    struct exec_facts later = p.last;
+    later.now += 60000;
+    assert_int_equal(exec_proof_judge(&p, later), EXEC_PROVING);
+    assert_int_equal(watch(&p, 2, false, 0), EXEC_RESTARTS);
+    assert_int_equal(exec_proof_judge(&p, (struct exec_facts){.term = 3}), EXEC_UNKNOWN);
+}
+
 static void the_record_of_an_ended_maintenance_is_ignored(void **state)
 {
     struct world w = working((struct maintenance){.is_resumed = true, .was_drained = true});
@@ -469,6 +570,10 @@ int main(void)
         cmocka_unit_test(m8_a_plain_drain_counts),
         cmocka_unit_test(m9_the_permit_stays_until_the_clients_are_back_and_the_checks_pass),
         cmocka_unit_test(m10_the_host_is_examined_before_and_after_the_drain),
+        cmocka_unit_test(m12_the_next_exec_has_to_last),
+        cmocka_unit_test(m12_the_last_good_host_takes_the_leadership_back),
+        cmocka_unit_test(m12_a_program_that_ends_everywhere_blocks_nothing),
+        cmocka_unit_test(m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term),
         cmocka_unit_test(the_record_of_an_ended_maintenance_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

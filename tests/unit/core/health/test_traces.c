@@ -18,7 +18,8 @@ static const char *const act_names[MAINTENANCE_ACTS] = {
     ACT(AWAIT_CLIENTS), ACT(TAKE),        ACT(DRAIN),         ACT(HAND_OVER),    ACT(CONFIRM),
     ACT(RUN),           ACT(REBOOT),      ACT(CHECK),         ACT(UNDRAIN),      ACT(RETURN),
     ACT(BACK_OFF),      ACT(REFUSE),      ACT(GIVE_UP),       ACT(ABANDON),      ACT(FAIL_LOST),
-    ACT(FAIL_COMMAND),  ACT(LEAVE_OPEN),  ACT(LEAVE_TO_BOOT), ACT(FINISH),       ACT(RECLAIM)};
+    ACT(FAIL_COMMAND),  ACT(LEAVE_OPEN),  ACT(LEAVE_TO_BOOT), ACT(FINISH),       ACT(RECLAIM),
+    ACT(AWAIT_EXEC),    ACT(TAKE_LEAD)};
 
 static struct maintenance machine;
 
@@ -45,6 +46,10 @@ static struct maintenance_facts facts_in(const char *line)
                                       .can_write = true,
                                       .leads = has(line, "leads"),
                                       .other_is_drained = has(line, "other-drained"),
+                                      .has_exec = has(line, "exec"),
+                                      .exec = has(line, "proving")    ? EXEC_PROVING
+                                              : has(line, "restarts") ? EXEC_RESTARTS
+                                                                      : EXEC_LASTS,
                                       .is_in_lines = !has(line, "outside-a-queue"),
                                       .permit = has(line, "own")     ? MAINTENANCE_OWN
                                                 : has(line, "taken") ? MAINTENANCE_TAKEN

@@ -1,0 +1,27 @@
+#include "core/health/exec_proof.h"
+
+#include "base/minmax.h"
+#include "core/health/departure.h"
+
+enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
+{
+    if (f.term != p->last.term) {
+        *p = (struct exec_proof){.last = f};
+    }
+    const uint64_t watched_ms = min_u64(f.now - p->last.now, EXEC_PROOF_GAP_MS);
+
+    p->steady_ms = f.runs == p->last.runs ? p->steady_ms + watched_ms : 0;
+    p->ends += p->last.runs && !f.runs;
+    p->last = f;
+    if (!f.is_known) {
+        return EXEC_UNKNOWN;
+    }
+    if (f.runs && p->steady_ms >= DEPARTURE_PROOF_MS) {
+        p->ends = 0;
+        return EXEC_LASTS;
+    }
+    if (p->ends > 1) {
+        return EXEC_RESTARTS;
+    }
+    return p->steady_ms >= EXEC_PROOF_GONE_MS ? EXEC_GONE : EXEC_PROVING;
+}

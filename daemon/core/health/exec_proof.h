@@ -1,0 +1,40 @@
+/* exec_proof.h - whether the `raftctl exec` of a leader lasts (M12 in docs/design/maintenance.md).
+ *
+ * raftd knows only whether an exec is connected. That exec ends with its program, so a program that
+ * dies at each start shows as an exec that comes and goes.
+ *
+ * Pure: the time is a fact. Threads: any. Ownership: plain data. */
+#ifndef RAFTD_CORE_HEALTH_EXEC_PROOF_H
+#define RAFTD_CORE_HEALTH_EXEC_PROOF_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    EXEC_PROOF_GONE_MS = 10000, /* raftd itself leaves a new leader without an exec after 5 s */
+    EXEC_PROOF_GAP_MS = 1000,   /* no more of the time between two looks counts */
+};
+
+enum exec_verdict {
+    EXEC_UNKNOWN, /* the leader is of an earlier release */
+    EXEC_PROVING,
+    EXEC_LASTS,
+    EXEC_GONE,     /* it has ended for good, or there was none */
+    EXEC_RESTARTS, /* it has ended twice without lasting */
+};
+
+struct exec_facts { /* about the leader */
+    uint64_t now;   /* ms */
+    uint64_t term;
+    bool is_known, runs;
+};
+
+struct exec_proof { /* all zeros at first */
+    struct exec_facts last;
+    uint64_t steady_ms; /* for so long, `runs` has not changed */
+    uint32_t ends;
+};
+
+enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f);
+
+#endif
