@@ -23,6 +23,18 @@ static json_t *moves_of(const struct drain *d)
     return moves;
 }
 
+static void add_ended_holders(const struct drain *d, json_t *warnings)
+{
+    DRAIN_FOREACH (row, d) {
+        if (row->state == DEPARTURE_STAYS && row->departure.was_held) {
+            (void)json_array_append_new(
+                warnings, json_sprintf("%s: its client cannot be asked to move, so the work will "
+                                       "end it. Another member has a contestant",
+                                       row->label));
+        }
+    }
+}
+
 static json_t *obstacles_of(const struct look *l, uint32_t set)
 {
     json_t *rows = json_array();
@@ -50,6 +62,9 @@ static void render(const json_t *answer, struct buf *out)
         terminal_printf(out, "would %s: %s\n", answer_or_dash(row, "reaction"),
                         answer_or_dash(row, "message"));
     }
+    ANSWER_FOREACH (text, json_object_get(answer, "warnings")) {
+        buf_printf(out, "would warn: %s\n", json_string_value(text));
+    }
     ANSWER_FOREACH (name, json_object_get(answer, "moves")) {
         buf_printf(out, "would move: %s\n", json_string_value(name));
     }
@@ -57,11 +72,11 @@ static void render(const json_t *answer, struct buf *out)
                answer_says(answer, "goes") ? "can" : "cannot");
 }
 
-static int print(const struct look *l, uint32_t set, struct ctl_error *e)
+static int print(const struct look *l, uint32_t set, json_t *warnings, struct ctl_error *e)
 {
     const bool goes = !obstacle_first(set, l->drain.step, l->drain.inv->set[OPT_FORCE]);
-    json_t *answer = json_pack("{s:b,s:o,s:o}", "goes", goes, "obstacles", obstacles_of(l, set),
-                               "moves", moves_of(&l->drain));
+    json_t *answer = json_pack("{s:b,s:o,s:O,s:o}", "goes", goes, "obstacles", obstacles_of(l, set),
+                               "warnings", warnings, "moves", moves_of(&l->drain));
     struct buf text = BUF_INIT;
 
     (l->drain.ctl->json ? ctl_put_json : render)(answer, &text);
@@ -121,11 +136,14 @@ static enum planned_step step_of(const struct command *command)
 int preview_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct look l = {.drain = {.ctl = ctl, .inv = inv, .step = step_of(inv->command)}};
+    json_t *warnings = json_array();
     uint32_t set = 0;
-    int code =
-        l.drain.step < PLANNED_REMOVE ? look_here(&l, &set, e) : removal_preview(&l, &set, e);
+    int code = l.drain.step < PLANNED_REMOVE ? look_here(&l, &set, e)
+                                             : removal_preview(&l, &set, warnings, e);
 
-    code = code ? code : print(&l, set, e);
+    add_ended_holders(&l.drain, warnings);
+    code = code ? code : print(&l, set, warnings, e);
+    json_decref(warnings);
     look_done(&l);
     return code;
 }

@@ -105,7 +105,9 @@ static bool passes_trial(struct removal *r)
 /* Takes the text. */
 static void warn(struct removal *r, json_t *text)
 {
-    ctl_warn(r->drain->inv->command->name, "%s", json_string_value(text));
+    if (!r->drain->inv->set[OPT_DRY_RUN]) {
+        ctl_warn(r->drain->inv->command->name, "%s", json_string_value(text));
+    }
     (void)json_array_append_new(r->warnings, text);
 }
 
@@ -584,7 +586,7 @@ static uint32_t preview_quorum(struct cluster_view v, uint32_t member, bool repl
     return quorum_obstacles(&v, member);
 }
 
-int removal_preview(struct look *l, uint32_t *obstacles, struct ctl_error *e)
+int removal_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
 {
     struct removal r = removal_of(l);
     struct drain *d = r.drain;
@@ -609,6 +611,11 @@ int removal_preview(struct look *l, uint32_t *obstacles, struct ctl_error *e)
     if (d->step == PLANNED_REMOVE && drain_look(d, e)) {
         return e->code;
     }
+    r.warnings = warnings;
+    if (d->step == PLANNED_REMOVE && !replaces) {
+        warn_of_links(&r);
+    }
+    warn_of_last_standbys(&r);
     *obstacles = preview_quorum(*r.cluster, d->member, replaces) |
                  (d->obstacles & ~obstacle_if(is_silent(&r), OBSTACLE_STUCK));
     return 0;

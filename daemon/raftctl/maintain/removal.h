@@ -4,8 +4,8 @@
 
 #include "raftctl/maintain/maintain_look.h"
 
-/* Finds the set of obstacles for the command line of the look, and changes nothing. 0, or a
- * negative code and the error. */
-int removal_preview(struct look *l, uint32_t *obstacles, struct ctl_error *e);
+/* Finds the set of obstacles for the command line of the look, appends its other warnings to the
+ * array, and changes nothing. 0, or a negative code and the error. */
+int removal_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e);
 
 #endif

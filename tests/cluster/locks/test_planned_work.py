@@ -399,6 +399,19 @@ def test_a_dry_run_changes_nothing(trio, start):
     assert fences(one) == before and is_untouched(one) and members(one) == {1, 2, 3}
 
 
+def test_a_dry_run_has_the_warnings_of_the_command(api_trio, start):
+    one, two, _ = api_trio
+    holding(start(one))
+    waiting(start(two))
+    with Client(one.api) as client:
+        client.ok("/v1/locks/broker?ttl=1h")
+    waiting(start(two, name="broker"))
+    Command(one, "replace-server", "n2", "192.0.2.1", "--dry-run").ends(0, "would warn: m: loses its last standby")
+    answer = json.loads(Command(one, "remove-server", "n2", "--dry-run", "--json").ends().text)
+    assert "m: loses its last standby" in str(answer["warnings"])
+    maintain(one, "--dry-run").ends(0, "would warn: broker: its client cannot be asked to move, so the work will end")
+
+
 def test_a_dry_run_names_what_no_force_would_pass(node):
     Command(node, "remove-server", "n1", "--dry-run").ends(1, "not even --force would help")
     record(node).parent.mkdir()
