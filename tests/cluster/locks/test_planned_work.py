@@ -412,6 +412,16 @@ def test_a_dry_run_has_the_warnings_of_the_command(api_trio, start):
     maintain(one, "--dry-run").ends(0, "would warn: broker: its client cannot be asked to move, so the work will end")
 
 
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_force_says_that_the_service_stops(node, start, is_paused):
+    holding(start(node))
+    if is_paused:
+        node.ok("pause", "m")
+    Command(node, "drain", "--dry-run").ends(1, "so the holder keeps the lock")
+    for words in (["drain", "--dry-run"], ["maintain", "--dry-run"], ["maintain"]):
+        assert "keeps the lock" not in Command(node, *words, "--force").ends(0, "so the service stops").text
+
+
 def test_a_dry_run_names_what_no_force_would_pass(node):
     Command(node, "remove-server", "n1", "--dry-run").ends(1, "not even --force would help")
     record(node).parent.mkdir()
