@@ -68,7 +68,9 @@ enum maintenance_act {
     MAINTENANCE_DRAIN,
     MAINTENANCE_HAND_OVER,
     MAINTENANCE_TAKE_LEAD,
-    MAINTENANCE_CONFIRM, /* writes the permit again. From now on, only voters with that entry count */
+    /* Waits for a hand-over that is under way, and writes the permit again. From now on, only voters
+     * with that entry count */
+    MAINTENANCE_CONFIRM,
     MAINTENANCE_RUN,
     MAINTENANCE_REBOOT,
     MAINTENANCE_CHECK,

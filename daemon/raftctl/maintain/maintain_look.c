@@ -31,6 +31,19 @@ static enum maintenance_quorum look_at_quorum(struct look *l)
     return mono_now_ms() < l->doubt_ends ? quorum : MAINTENANCE_NEEDED;
 }
 
+/* Only the leader knows of its hand-over, and it answers no change of the members until that has
+ * ended. So this asks for a change that each raftd refuses: the promotion of no member. */
+int look_await_leader(struct look *l, struct ctl_error *e)
+{
+    struct admin_request req = {.command = "promote", .member_id = UINT32_MAX};
+
+    while (cluster_view_find(&l->view.cluster, req.member_id)) {
+        req.member_id--;
+    }
+    const int code = drain_order(&l->drain, req, e);
+    return ctl_may_pass(code) ? code : 0;
+}
+
 /* ---- The lines ---- */
 
 enum standing { OUTSIDE, LISTED, STANDBY, PASSES_CHECK }; /* the numbers are in the record */

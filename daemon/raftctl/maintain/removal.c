@@ -100,6 +100,28 @@ static bool passes_trial(struct removal *r)
     return false;
 }
 
+static void undrain(struct drain *d)
+{
+    if (d->lease) { /* if this fails, the lease expires */
+        (void)drain_order(d, (struct admin_request){.command = "remove-lease", .lease = d->lease},
+                          &(struct ctl_error){0});
+    }
+}
+
+/* A leader hands over before its successor makes the trial. After this one, the leader knows of a
+ * voter that has just failed, and refuses by itself. */
+static void spare_leader(struct removal *r)
+{
+    struct drain *d = r->drain;
+
+    if (d->member && d->member == r->cluster->leader && d->inv->command->call != removal_replace &&
+        !d->inv->set[OPT_FORCE] && !d->lease && looks_acceptable(r)) {
+        (void)passes_trial(r);
+        undrain(d);
+        d->lease = d->renew_at = 0;
+    }
+}
+
 /* ---- What the user is told ---- */
 
 /* Takes the text. */
@@ -308,14 +330,6 @@ static const char *why_unasked(const struct removal *r)
                : NULL;
 }
 
-static void undrain(struct drain *d)
-{
-    if (d->lease) { /* if this fails, the lease expires */
-        (void)drain_order(d, (struct admin_request){.command = "remove-lease", .lease = d->lease},
-                          &(struct ctl_error){0});
-    }
-}
-
 static void await_moves(struct removal *r)
 {
     struct drain *d = r->drain;
@@ -511,6 +525,39 @@ static int prepare(struct removal *r, struct admin_request *req, bool replaces, 
     return r->drain->member && r->drain->member != req->member_id ? add_successor(r, req, e) : 0;
 }
 
+static void name_silent_voters(struct removal *r, struct ctl_error *e)
+{
+    const struct cluster_view *v = r->cluster;
+    struct buf names = BUF_INIT;
+
+    (void)ask_status(r);
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->is_voter && m->is_silent && m->id != r->drain->member) {
+            buf_put_str(&names, names.size ? ", " : "");
+            cluster_view_put_member(v, m->id, &names);
+        }
+    }
+    if (names.size) {
+        (void)ctl_fail(
+            e, e->code,
+            "%s. %s %s not answer. It is safer to first start, replace or remove each such voter",
+            e->message, buf_str(&names), strchr(buf_str(&names), ',') ? "do" : "does");
+    }
+    buf_done(&names);
+}
+
+/* The caller owns the answer. NULL: see the error. */
+static json_t *ask_leader(struct removal *r, struct admin_request *req, struct ctl_error *e)
+{
+    spare_leader(r);
+    json_t *done = command_ask_json(r->drain->ctl, r->drain->inv->command, req, e);
+
+    if (!done && e->code == -RD_EWOULD_LOSE_QUORUM) {
+        name_silent_voters(r, e);
+    }
+    return done;
+}
+
 static int take_out(struct ctl *ctl, const struct invocation *inv, bool replaces,
                     struct buf *answer, struct ctl_error *e)
 {
@@ -523,7 +570,7 @@ static int take_out(struct ctl *ctl, const struct invocation *inv, bool replaces
     r.told = json_object();
     r.warnings = json_array();
     code = code ? code : prepare(&r, &req, replaces, e);
-    json_t *done = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
+    json_t *done = code ? NULL : ask_leader(&r, &req, e);
     code = done ? 0 : e->code;
     if (replaces && code == -RD_ENOT_CAUGHT_UP) {
         (void)ctl_fail(e, code, "%s. The old member stays until you repeat this command",
@@ -570,8 +617,11 @@ int removal_demote(struct ctl *ctl, const struct invocation *inv, struct buf *an
 
     code = code ? code : find_member(&r, req.member_id, req.text, e);
     code = code ? code : check_maintenance(&r, e);
+    json_t *done = code ? NULL : ask_leader(&r, &req, e);
+    code = done ? 0 : e->code;
+    ctl_put_new_json(done, answer);
     look_done(&l);
-    return code ? code : command_ask(ctl, inv->command, &req, answer, e);
+    return code;
 }
 
 /* ---- --dry-run ---- */

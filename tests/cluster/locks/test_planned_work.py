@@ -105,6 +105,27 @@ def test_it_says_to_start_a_raftd_that_is_down(trio, tmp_path):
     assert "drain --force" not in maintain(trio[1], *AT_ONCE, "--", "true").ends(124).text
 
 
+def test_a_hand_over_to_this_member_is_awaited(trio, tmp_path):
+    leader = trio.leader()
+    target = trio.others(leader)[0]
+    with Exec(leader, "sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; exec sleep 1d", options=("--grace", "1h")):
+        wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+        leader.ok("transfer", target.id, "--no-wait", timeout="1m")
+        maintain(target, "--timeout", "1m", "--", "true").ends(0, "this member no longer leads")
+
+
+@pytest.mark.parametrize("command", ["demote", "remove-server"])
+def test_a_refused_step_leaves_the_leadership_alone(make_cluster, command):
+    """The voter has just died, so it still looks able."""
+    cluster = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()
+    leader = cluster.leader()
+    dead, term = cluster.others(leader)[0], leader.status()["term"]
+    dead.pause()
+    Command(leader, command, leader.id, "--timeout", "1m").ends(6, f"n{dead.id} does not answer")
+    assert leader.status()["term"] == term
+    dead.kill()
+
+
 # ---- Other clients ----
 
 def test_a_client_that_cannot_be_asked_needs_a_contestant_elsewhere(api_trio, start):
