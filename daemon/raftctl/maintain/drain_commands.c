@@ -97,6 +97,17 @@ static json_t *rows_of(const struct drain *d)
     return rows;
 }
 
+/* If the record cannot be read, the answer errs on the safe side. */
+static bool ends_with_maintenance(const struct look *l)
+{
+    json_t *record;
+
+    (void)record_read(&record, &(struct ctl_error){0});
+    const bool lasts = answer_says(record, "was_drained") || answer_says(record, "by_hand");
+    json_decref(record);
+    return l->view.whose == MAINTENANCE_OWN && !lasts;
+}
+
 int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                  struct ctl_error *e)
 {
@@ -115,8 +126,9 @@ int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answ
         (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s", e->message);
     }
     const bool needed = code == 0 && warn_if_needed(&l);
-    ctl_put_new_json(json_pack("{s:b,s:i,s:o,s:b}", "drained", d->is_set, "status", d->status,
-                               "locks", rows_of(d), "needed", needed),
+    ctl_put_new_json(json_pack("{s:b,s:i,s:o,s:b,s:o*}", "drained", d->is_set, "status", d->status,
+                               "locks", rows_of(d), "needed", needed, "until_maintenance_ends",
+                               ends_with_maintenance(&l) ? json_true() : NULL),
                      answer);
     look_done(&l);
     return code;
@@ -141,6 +153,9 @@ void render_drain(const struct result *r, struct buf *out)
                          ? "nothing was changed. With --force, holders without a standby stop\n"
                      : answer_number(r->answer, "status", 0)
                          ? "this member is drained, but not all of its locks have moved\n"
+                     : answer_says(r->answer, "until_maintenance_ends")
+                         ? "this member is drained only until its maintenance ends. To keep it "
+                           "drained, repeat this command then\n"
                          : "this member is drained until raftctl undrain\n");
 }
 

@@ -10,7 +10,7 @@ import pytest
 from admin_socket import relayed
 from exec_jobs import Exec
 from gateway import Client, b64
-from harness import AFTER_WRITES, CALM, wait_until
+from harness import AFTER_WRITES, CALM, RAFTCTL, wait_until
 from lock_jobs import LONG, holding, until_file, waiting
 from maintenance import (KEY, Command, add_check, boot, environment, holder, is_drained, is_untouched, line, maintain,
                          record)
@@ -448,6 +448,13 @@ def test_a_dry_run_names_what_no_force_would_pass(node):
     record(node).parent.mkdir()
     record(node).write_text("{")
     maintain(node, "--dry-run").ends(125, str(record(node)))
+
+
+def test_a_drain_during_a_maintenance_says_when_it_ends(node):
+    drain = (RAFTCTL, "-s", node.sock, "drain")
+    maintain(node, "--force", "--", *drain).ends(0, "drained only until its maintenance ends")
+    Command(node, "drain").ends(0, "drained until raftctl undrain")
+    maintain(node, "--force", "--", *drain).ends(0, "drained until raftctl undrain")
 
 
 def test_a_control_character_in_a_name_is_escaped(node, start):
