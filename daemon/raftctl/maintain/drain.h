@@ -36,6 +36,8 @@ struct drain { /* set the first three, and zero the others */
     uint32_t member;
     bool is_set; /* the member is drained. Until then a look only checks */
     mono_ms noticed_at;
+    mono_ms ends_at; /* of --wait-timeout, which also cuts requests and checks short; 0: none */
+    bool has_told_of_check; /* that one is slow */
 
     struct locks_view list;
     struct drain_row *rows;
@@ -60,6 +62,7 @@ struct drain { /* set the first three, and zero the others */
 void drain_forget(struct drain *d); /* all rows */
 void drain_done(struct drain *d);
 
+uint32_t drain_patience(const struct drain *d); /* for one request or check, in ms */
 /* Takes the key of the request. The caller owns the answer. NULL: see the error. */
 json_t *drain_ask(struct drain *d, struct admin_request req, struct ctl_error *e);
 /* The next six return 0, or a negative code and the error. */

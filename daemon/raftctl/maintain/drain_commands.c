@@ -117,7 +117,8 @@ int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answ
 
     d->member = l.view.cluster.self;
     d->is_set = l.view.cluster.is_drained;
-    if (code == 0 && permit_read(ctl, true, &l.view, &l.error) == 0 &&
+    if (code == 0 &&
+        permit_read(ctl, (struct admin_request){.stale = true}, &l.view, &l.error) == 0 &&
         l.view.whose == MAINTENANCE_TAKEN) {
         warn_of(&l, OBSTACLE_PERMIT, "raftctl maintain would wait until it is back");
     }

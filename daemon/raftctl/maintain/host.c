@@ -13,6 +13,7 @@
 
 #include "base/fd.h"
 #include "base/human.h"
+#include "client/call.h"
 #include "client/interruption.h"
 #include "client/output.h"
 #include "config/config.h"
@@ -167,30 +168,39 @@ static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
                                 .limit_ms = limit_ms};
 }
 
-static bool passes(const char *const *argv, uint64_t limit_ms, struct buf *why)
+/* `why` has the name of the check, and gets the rest of the sentence. */
+static bool passes(struct drain *d, const char *const *argv, struct buf *why)
 {
-    const struct runner_task task = task_of(argv, limit_ms);
+    const struct runner_task task = task_of(argv, drain_patience(d));
+    const mono_ms slow_at = ctl_deadline(PROGRESS_UNHEARD_MS);
     struct runner r;
 
     runner_start(&r, &task);
     while (!runner_step(&r) && !interruption_signal()) {
+        if (mono_now_ms() >= slow_at && !d->has_told_of_check) {
+            ctl_note(d->ctl, "waiting: %s has not ended yet", buf_str(why));
+            d->has_told_of_check = true;
+        }
         runner_wait(&r, NULL, 0, ctl_deadline(POLL_MS));
     }
     runner_finish(&r);
-    if (r.end.is_late) {
-        buf_printf(why, "it takes longer than --timeout, %s", human_duration_text(limit_ms).text);
-    } else if (r.end.status && interruption_signal()) {
-        why->size = 0;
-        buf_put_str(why, "a check has not ended");
+    if (r.end.is_late && task.limit_ms == command_timeout(d->ctl, d->inv)) {
+        buf_printf(why, " fails: it takes longer than --timeout, %s",
+                   human_duration_text(task.limit_ms).text);
+    } else if (r.end.is_late || (r.end.status && interruption_signal())) {
+        buf_put_str(why, " has not ended");
     } else if (r.end.status) {
+        buf_put_str(why, " fails: ");
         runner_describe(&r, why);
     }
     return r.end.status == 0;
 }
 
-bool host_passes(const char *script, uint64_t limit_ms, struct buf *why)
+bool host_passes(struct drain *d, const char *script, struct buf *why)
 {
-    return passes((const char *[]){"sh", "-c", script, NULL}, limit_ms, why);
+    why->size = 0;
+    buf_put_str(why, "--check");
+    return passes(d, (const char *[]){"sh", "-c", script, NULL}, why);
 }
 
 /* ---- Standing checks ---- */
@@ -224,15 +234,15 @@ static bool list_checks(struct hook_list *checks, struct buf *why)
     return !checks->idle;
 }
 
-bool host_passes_checks(const char *argument, uint64_t limit_ms, struct buf *why)
+bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
 {
     struct hook_list checks = {0};
     bool has_passed = list_checks(&checks, why);
 
     for (uint32_t i = 0; has_passed && i < checks.count; i++) {
         why->size = 0;
-        buf_printf(why, "the check %s fails: ", checks.paths[i]);
-        has_passed = passes((const char *[]){checks.paths[i], argument, NULL}, limit_ms, why);
+        buf_printf(why, "the check %s", checks.paths[i]);
+        has_passed = passes(d, (const char *[]){checks.paths[i], argument, NULL}, why);
     }
     hook_list_done(&checks);
     return has_passed;

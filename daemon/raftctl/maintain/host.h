@@ -6,17 +6,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/buf.h"
+#include "raftctl/maintain/drain.h"
 
 /* The exit status, as a shell gives it. SIGHUP, SIGINT and SIGTERM go to the program, and are
  * raised here after its end. It outlives a raftctl that is killed, because a package manager must
  * not be stopped half way. */
 int host_run(char *const *argv);
-/* False: the script has failed or taken too long, and `why` says so, as part of a sentence. A
- * signal that interruption.h catches ends it. */
-bool host_passes(const char *script, uint64_t limit_ms, struct buf *why);
+/* False: the script of --check has failed or outlasted drain_patience(), and `why` is set to the
+ * reason. A signal that interruption.h catches ends it. */
+bool host_passes(struct drain *d, const char *script, struct buf *why);
 /* The same for all standing checks of this host, which get the one argument. */
-bool host_passes_checks(const char *argument, uint64_t limit_ms, struct buf *why);
+bool host_passes_checks(struct drain *d, const char *argument, struct buf *why);
 bool host_has_checks(void);
 const char *host_checks_directory(void);
 

@@ -329,9 +329,7 @@ static bool reboot(struct run *r)
 
 static bool check(struct run *r)
 {
-    r->reason.size = 0;
-    buf_put_str(&r->reason, "--check fails: ");
-    if (host_passes(answer_text(r->record, "check"), r->ctl->timeout_ms, &r->reason)) {
+    if (host_passes(&r->look.drain, answer_text(r->record, "check"), &r->reason)) {
         return true;
     }
     if (!interruption_signal()) {
@@ -566,9 +564,15 @@ static void look_at_command(struct run *r)
     r->facts.must_end = r->e->code || interruption_signal();
 }
 
+/* --wait-timeout 0 makes one whole attempt. After a longer wait, the last facts are the reason. */
 static void collect_facts(struct run *r)
 {
-    if (r->m.phase != MAINTENANCE_WORKING) {
+    const bool is_limited =
+        r->m.phase == MAINTENANCE_WAITING && options_number(r->inv, OPT_WAIT_TIMEOUT, 0);
+    const bool is_over = is_limited && acts[r->m.last].pause_ms && mono_now_ms() >= r->late_at;
+
+    r->look.drain.ends_at = is_limited ? r->late_at : 0;
+    if (r->m.phase != MAINTENANCE_WORKING && !is_over) {
         look_at_cluster(&r->look, r->m.phase, &r->facts);
     }
     look_at_command(r);

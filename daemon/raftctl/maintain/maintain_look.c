@@ -3,9 +3,12 @@
 #include "base/minmax.h"
 #include "client/answer.h"
 #include "client/output.h"
+#include "client/progress_line.h"
 #include "raftctl/cluster/quorum.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/host.h"
+
+#define OUT_OF_TOUCH "this member is not in touch with the cluster: %s"
 
 void look_done(struct look *l)
 {
@@ -218,9 +221,30 @@ static int look_at_locks(struct look *l, enum maintenance_phase phase)
     return code == 0 && finds_lost_lines(l) ? drain_look(&l->drain, &l->error) : code;
 }
 
+static int read_permit_within(struct look *l, uint32_t ms)
+{
+    return permit_read(l->drain.ctl, (struct admin_request){.timeout_ms = ms}, &l->view, &l->error);
+}
+
+/* Without a quorum, the read takes its whole timeout. So the first slow one is made in two parts. */
+static int read_permit(struct look *l)
+{
+    const uint32_t patience_ms = drain_patience(&l->drain);
+
+    if (l->error.code || patience_ms <= PROGRESS_UNHEARD_MS || l->drain.inv->set[OPT_DRY_RUN]) {
+        return read_permit_within(l, patience_ms);
+    }
+    const int code = read_permit_within(l, PROGRESS_UNHEARD_MS);
+    if (!ctl_may_pass(code) || !l->view.cluster.status) {
+        return code;
+    }
+    ctl_note(l->drain.ctl, "waiting: " OUT_OF_TOUCH, l->error.message);
+    return read_permit_within(l, drain_patience(&l->drain));
+}
+
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f)
 {
-    int code = permit_read(l->drain.ctl, false, &l->view, &l->error);
+    int code = read_permit(l);
     const struct cluster_view *v = &l->view.cluster;
     const struct member_view *self = cluster_view_find(v, v->self);
 
@@ -281,8 +305,7 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
         f->obstacles |= obstacle_if(look_finds_no_return(l), OBSTACLE_NO_RETURN);
     }
     if (returns || !m->has_run) {
-        const bool passes =
-            host_passes_checks(returns ? "after" : "before", l->drain.ctl->timeout_ms, &l->check);
+        const bool passes = host_passes_checks(&l->drain, returns ? "after" : "before", &l->check);
 
         f->obstacles |= obstacle_if(!passes, OBSTACLE_CHECK);
     }
@@ -307,7 +330,7 @@ static void put_few_voters(const struct look *l, struct buf *out)
 void look_put_raftd(const struct look *l, struct buf *out)
 {
     if (l->error.code) {
-        buf_printf(out, "this member is not in touch with the cluster: %s", l->error.message);
+        buf_printf(out, OUT_OF_TOUCH, l->error.message);
     } else {
         buf_put_str(out, "this member has not caught up, or cannot write");
     }

@@ -19,9 +19,10 @@ static json_t *ask_about_key(struct ctl *ctl, const char *command, struct admin_
     return answer;
 }
 
-static int read_key(struct ctl *ctl, bool is_stale, struct permit_view *v, struct ctl_error *e)
+static int read_key(struct ctl *ctl, struct admin_request how, struct permit_view *v,
+                    struct ctl_error *e)
 {
-    json_t *key = ask_about_key(ctl, "get", (struct admin_request){.stale = is_stale}, e);
+    json_t *key = ask_about_key(ctl, "get", how, e);
     const char *value = answer_or_dash(key, "value");
     int code = key || e->code == -RD_ENOT_FOUND ? 0 : e->code;
 
@@ -36,12 +37,13 @@ static int read_key(struct ctl *ctl, bool is_stale, struct permit_view *v, struc
 }
 
 /* With an older membership, the permit of a new member would look void. */
-int permit_read(struct ctl *ctl, bool is_stale, struct permit_view *v, struct ctl_error *e)
+int permit_read(struct ctl *ctl, struct admin_request how, struct permit_view *v,
+                struct ctl_error *e)
 {
     struct ctl_error later;
 
     permit_view_done(v);
-    const int code = read_key(ctl, is_stale, v, e);
+    const int code = read_key(ctl, how, v, e);
     cluster_view_take(&v->cluster,
                       command_query(ctl, "status", (struct admin_request){0}, code ? &later : e));
     if (code || !v->cluster.status) {
@@ -132,7 +134,7 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 {
     const char *word = inv->text[OPT_RELEASE];
     struct permit_view v = {0};
-    int code = permit_read(ctl, false, &v, e);
+    int code = permit_read(ctl, (struct admin_request){0}, &v, e);
 
     code = code ? code : check_release(&v, word, e);
     code = code || !v.revision ? code : permit_delete(ctl, &v, e);
@@ -167,9 +169,9 @@ void permit_end_own(struct ctl *ctl, json_t *answer)
     struct permit_view v = {0};
     struct ctl_error e;
 
-    (void)permit_read(ctl, true, &v, &e);
+    (void)permit_read(ctl, (struct admin_request){.stale = true}, &v, &e);
     if (v.whose == MAINTENANCE_OWN || record_exists()) {
-        int code = permit_read(ctl, false, &v, &e);
+        int code = permit_read(ctl, (struct admin_request){0}, &v, &e);
 
         code = code || v.whose != MAINTENANCE_OWN ? code : permit_delete(ctl, &v, &e);
         if (code) {

@@ -16,7 +16,9 @@ struct permit_view {             /* zeros: nothing has been read */
     enum maintenance_permit whose; /* a void permit is free */
 };
 
-int permit_read(struct ctl *ctl, bool is_stale, struct permit_view *v, struct ctl_error *e);
+/* `how` may have `stale` and `timeout_ms`. */
+int permit_read(struct ctl *ctl, struct admin_request how, struct permit_view *v,
+                struct ctl_error *e);
 void permit_view_done(struct permit_view *v);
 
 /* These two fail with `conflict` if the key has changed since it was read. `index` gets that of the

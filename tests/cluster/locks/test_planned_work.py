@@ -219,6 +219,20 @@ def test_a_standing_check_that_cannot_be_found_fails(node, tmp_path):
     assert "is no directory that this user can read" in obstacles()
 
 
+def test_the_limit_ends_a_check_that_hangs(trio):
+    check = add_check(trio[1], "exec sleep 1d")
+    maintain(trio[1], "--timeout", "1h", "--wait-timeout", "1s").ends(124)
+    maintain(trio[1], "--timeout", "1h").says(f"waiting: the check {check} has not ended").kill()
+
+
+def test_the_limit_ends_the_wait_for_a_quorum(trio):
+    for node in trio.others(trio[1]):
+        node.kill()
+    wait_until(lambda: trio[1].ctl("list", timeout="300ms").code, 30, "there is no quorum")
+    maintain(trio[1], "--timeout", "1h", "--wait-timeout", "1s").ends(124, "not in touch with the cluster")
+    maintain(trio[1], "--timeout", "1h").says("waiting: this member is not in touch with the cluster").kill()
+
+
 def test_a_check_is_not_blamed_for_a_signal(trio, tmp_path):
     add_check(trio[1], f"touch {tmp_path}/runs; exec sleep 1d")
     command = maintain(trio[1], "--timeout", "1h")
