@@ -18,6 +18,7 @@ static struct member_view member_of(const json_t *row)
     return (struct member_view){.id = (uint32_t)answer_number(row, "id", 0),
                                 .name = answer_text(row, "name"),
                                 .store = answer_text(row, "store_id"),
+                                .address = answer_text(row, "address"),
                                 .is_voter = answer_is(row, "role", "voter"),
                                 .is_invited = answer_says(row, "invited"),
                                 .answers = answer_says(row, "answers"),

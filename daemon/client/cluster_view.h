@@ -13,7 +13,7 @@ enum { CLUSTER_VIEW_MEMBERS_MAX = 31 };
 
 struct member_view {
     uint32_t id;
-    const char *name, *store; /* NULL: not known */
+    const char *name, *store, *address; /* NULL: not known */
     bool is_voter, is_invited;
     bool answers, is_silent; /* neither: not known */
     bool can_write;          /* true if that is not known */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/interruption.h"
@@ -636,6 +637,45 @@ static uint32_t preview_quorum(struct cluster_view v, uint32_t member, bool repl
     return quorum_obstacles(&v, member);
 }
 
+static const struct member_view *member_at(const struct cluster_view *v, const char *address)
+{
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->address && units_same_address(m->address, address)) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+/* What the members alone say about the new node, which a dry run does not ask. */
+static int preview_newcomer(const struct removal *r, struct admin_request *req, struct ctl_error *e)
+{
+    const struct member_view *owner = member_at(r->cluster, req->address),
+                             *namesake = cluster_view_find(r->cluster, req->member_id);
+
+    if (!req->member_id && owner && !owner->is_silent) {
+        req->member_id = owner->id;
+        return check_newcomer(r, req, e);
+    }
+    if (req->member_id == r->drain->member) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "node %" PRIu32 " cannot replace itself: give the new node another id",
+                        req->member_id);
+    }
+    if (namesake && namesake != owner) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "node %" PRIu32 " is a member already, at another address: use another id",
+                        req->member_id);
+    }
+    if (owner && owner != namesake) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "node %" PRIu32
+                        " has the address %s: check the address, or remove that member first",
+                        owner->id, req->address);
+    }
+    return 0;
+}
+
 int removal_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
 {
     struct removal r = removal_of(l);
@@ -651,6 +691,9 @@ int removal_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struc
         return ctl_fail(e, -RD_ENOT_FOUND,
                         "'%s' is not the id or the name of one member: see raftctl members",
                         d->inv->args[0]);
+    }
+    if (replaces && preview_newcomer(&r, &req, e)) {
+        return e->code;
     }
     if (!replaces && !quorum_after(&r, 0).able) {
         return ctl_fail(

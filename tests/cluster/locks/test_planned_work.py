@@ -457,6 +457,14 @@ def test_force_says_that_the_service_stops(node, start, is_paused):
         assert "keeps the lock" not in Command(node, *words, "--force").ends(0, "so the service stops").text
 
 
+def test_a_dry_run_refuses_the_newcomers_that_the_command_refuses(trio):
+    one, two, three = trio
+    for newcomer in ([two.address], [three.address], [9, two.address], [2, "192.0.2.1"], [3, "192.0.2.1"]):
+        words = ("replace-server", "n3", *newcomer)
+        dry = one.ctl(*words, "--dry-run")
+        assert dry.code and dry.error == one.ctl(*words, timeout="30s").error, newcomer
+
+
 def test_a_dry_run_names_what_no_force_would_pass(node):
     Command(node, "remove-server", "n1", "--dry-run").ends(1, "not even --force would help")
     record(node).parent.mkdir()
