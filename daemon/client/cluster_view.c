@@ -58,6 +58,7 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         .store = answer_text(node, "store_id"),
         .is_voter = answer_is(status, "role", "voter"),
         .is_learner = answer_is(status, "role", "learner"),
+        .is_removed = answer_is(status, "state", "removed"),
         .is_drained = answer_says(node, "drained"),
         .can_drain = json_object_get(node, "drained"),
         .can_drain_others = strverscmp(answer_or_dash(status, "version"), "0.5.0") >= 0,

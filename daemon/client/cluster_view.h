@@ -26,8 +26,8 @@ struct member_view {
 struct cluster_view {                      /* all zeros: there is no answer */
     json_t *status;                        /* owned, and all texts borrow from it */
     uint32_t self, leader, in_maintenance; /* 0: none is known */
-    const char *store;                     /* of the node that has answered, as are the next five */
-    bool is_voter, is_learner, is_drained;
+    const char *store;                     /* of the node that has answered, as are the next six */
+    bool is_voter, is_learner, is_drained, is_removed;
     bool can_drain, can_drain_others;
     bool is_settled; /* a leader has reported, and no missing link is too new to be shown */
     uint64_t term;

@@ -175,7 +175,8 @@ static bool has_contestant_outside(const struct drain *d)
 }
 
 /* So that a transfer to this member can follow at once. `lines` may be NULL. */
-static void await_contestants(struct ctl *ctl, const struct invocation *inv, json_t *lines)
+static void await_contestants(struct ctl *ctl, const struct invocation *inv, json_t *lines,
+                              json_t *answer)
 {
     struct look l = {.drain = {.ctl = ctl, .inv = inv}, .lines = lines};
     const mono_ms deadline = ctl_deadline(DRAIN_NOTICE_MS);
@@ -183,6 +184,10 @@ static void await_contestants(struct ctl *ctl, const struct invocation *inv, jso
     int code = drain_status(&l.drain, &l.view.cluster, &l.error);
 
     l.drain.member = l.view.cluster.self;
+    if (l.view.cluster.is_removed) {
+        (void)json_object_set_new(answer, "removed", json_true());
+        code = -RD_EREMOVED;
+    }
     do {
         code = code ? code : drain_list(&l.drain, &l.error);
     } while (code == 0 && (has_contestant_outside(&l.drain) || !look_is_in_lines(&l)) &&
@@ -208,7 +213,7 @@ int undrain_member(struct ctl *ctl, const struct invocation *inv, struct buf *an
     }
     (void)record_read(&record, &(struct ctl_error){0});
     permit_end_own(ctl, done);
-    await_contestants(ctl, inv, json_object_get(record, "lines"));
+    await_contestants(ctl, inv, json_object_get(record, "lines"), done);
     json_decref(record);
     ctl_put_new_json(done, answer);
     return 0;
@@ -219,5 +224,8 @@ void render_undrain(const struct result *r, struct buf *out)
     if (answer_is(r->answer, "permit", "returned")) {
         buf_put_str(out, "the maintenance has ended, so another member can go\n");
     }
-    buf_put_str(out, "this member takes locks and runs jobs again\n");
+    buf_put_str(out, answer_says(r->answer, "removed")
+                         ? "this node is no longer drained. But it was removed from the cluster, "
+                           "so it takes no locks: see raftctl status\n"
+                         : "this member takes locks and runs jobs again\n");
 }

@@ -376,8 +376,9 @@ static int give_up(struct run *r)
     (void)ctl_fail(r->e, -RD_ETIMEOUT, "%s, and %s%s%s",
                    interruption_signal() ? "interrupted" : "--wait-timeout has passed",
                    r->m.has_run ? "the maintenance stays open without the reboot"
-                   : r->has_drained || r->back_off_ms ? "only locks may have moved"
-                                                      : "nothing has changed",
+                   : r->has_drained || r->back_off_ms
+                       ? "the maintenance has not begun (a lock that has moved does not move back)"
+                       : "nothing has changed",
                    r->reason.size ? ": " : "", buf_str(&r->reason));
     return fail(r, SUPERVISOR_WAITED);
 }
@@ -596,6 +597,9 @@ static void note_obstacle(struct run *r)
     look_put_obstacle(&r->look, first, &r->reason);
     if (first == OBSTACLE_OUT_OF_TOUCH && r->m.phase == MAINTENANCE_WAITING && !r->facts.is_down) {
         buf_put_str(&r->reason, ". If that lasts, it can get no permit: use raftctl drain --force");
+    }
+    if (first == OBSTACLE_CHECK && r->m.is_resumed && r->m.has_command) {
+        buf_put_str(&r->reason, ". If the command repairs that, use --force");
     }
 }
 

@@ -129,13 +129,15 @@ void look_warn_of_pauses(const struct look *l)
 
 uint32_t look_finds_drained(const struct look *l)
 {
+    const uint32_t permitted = l->view.whose == MAINTENANCE_TAKEN ? l->view.permit.member : 0;
+
     for (uint32_t i = 0; i < l->drain.list.count; i++) {
         const struct listed_lock *lock = &l->drain.list.locks[i];
 
         for (const struct listed_host *h = lock->unready; h < lock->unready + lock->unready_count;
              h++) {
             if (h->fault == LISTED_DRAINED && h->member != l->drain.member &&
-                cluster_view_find(&l->view.cluster, h->member)) {
+                h->member != permitted && cluster_view_find(&l->view.cluster, h->member)) {
                 return h->member;
             }
         }

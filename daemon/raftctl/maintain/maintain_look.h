@@ -29,7 +29,8 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
 bool look_finds_no_return(struct look *l); /* would raftd refuse its files at a start? */
 int look_await_leader(struct look *l, struct ctl_error *e); /* 0: no hand-over is under way */
 bool look_finds_exec(const struct look *l);
-uint32_t look_finds_drained(const struct look *l); /* another member with a contestant; 0: none */
+/* Another member with a contestant, and without the permit. 0: there is none. */
+uint32_t look_finds_drained(const struct look *l);
 
 void look_add_lines(struct look *l); /* those of services in which this member is now */
 bool look_is_in_lines(const struct look *l);

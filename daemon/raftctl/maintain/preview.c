@@ -56,8 +56,13 @@ static json_t *obstacles_of(const struct look *l, uint32_t set)
     return rows;
 }
 
-static void render(const json_t *answer, struct buf *out)
+static void render(const json_t *answer, enum planned_step step, struct buf *out)
 {
+    static const char *const deeds[PLANNED_STEPS] = {[PLANNED_MAINTAIN] = "go into maintenance",
+                                                     [PLANNED_DRAIN] = "be drained",
+                                                     [PLANNED_REMOVE] = "be removed",
+                                                     [PLANNED_DEMOTE] = "be demoted"};
+
     ANSWER_FOREACH (row, json_object_get(answer, "obstacles")) {
         terminal_printf(out, "would %s: %s\n", answer_or_dash(row, "reaction"),
                         answer_or_dash(row, "message"));
@@ -68,8 +73,8 @@ static void render(const json_t *answer, struct buf *out)
     ANSWER_FOREACH (name, json_object_get(answer, "moves")) {
         buf_printf(out, "would move: %s\n", json_string_value(name));
     }
-    buf_printf(out, "the member %s go now. This was a dry run",
-               answer_says(answer, "goes") ? "can" : "cannot");
+    buf_printf(out, "the member %s %s now. This was a dry run",
+               answer_says(answer, "goes") ? "can" : "cannot", deeds[step]);
 }
 
 static int print(const struct look *l, uint32_t set, json_t *warnings, struct ctl_error *e)
@@ -79,7 +84,11 @@ static int print(const struct look *l, uint32_t set, json_t *warnings, struct ct
                                "warnings", warnings, "moves", moves_of(&l->drain));
     struct buf text = BUF_INIT;
 
-    (l->drain.ctl->json ? ctl_put_json : render)(answer, &text);
+    if (l->drain.ctl->json) {
+        ctl_put_json(answer, &text);
+    } else {
+        render(answer, l->drain.step, &text);
+    }
     json_decref(answer);
     return ctl_print_line(&text, e) ? e->code : !goes;
 }

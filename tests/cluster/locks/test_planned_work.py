@@ -479,6 +479,21 @@ def test_a_drain_during_a_maintenance_says_when_it_ends(node):
     maintain(node, "--force", "--", *drain).ends(0, "drained until raftctl undrain")
 
 
+def test_the_advice_fits_the_state(trio, start, tmp_path):
+    one, two, _ = trio
+    holding(start(two))
+    waiting(start(one))
+    add_check(one, f"test ! -e {tmp_path}/broken")
+    maintain(one, "--", "sh", "-c", f"touch {tmp_path}/broken; exit 1").ends(1)
+    maintain(one, *AT_ONCE, "--", "true").ends(124, "If the command repairs that, use --force")
+    wait_until(lambda: "drained" in str(two.ok("locks")), 30, "the contestant says so")
+    assert "was in maintenance" not in maintain(two, "--dry-run").ends(1, "n1 is in maintenance").text
+    Command(two, "demote", "n1", "--dry-run").ends(0, "the member can be demoted now")
+    two.ok("remove-server", "n1", timeout="30s")
+    wait_until(lambda: one.status()["state"] == "removed", 30, "it knows of its removal")
+    Command(one, "undrain", "--timeout", "1s").ends(0, "it was removed from the cluster")
+
+
 def test_a_control_character_in_a_name_is_escaped(node, start):
     holding(start(node, *LONG, name="a\x9bb"))
     assert "\x9b" not in Command(node, "drain", "--force").ends(0, r"a\xc2\x9bb: has left").text and is_drained(node)
