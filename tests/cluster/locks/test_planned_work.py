@@ -5,6 +5,7 @@ import json
 import signal
 import subprocess
 import sys
+import threading
 
 import pytest
 from admin_socket import relayed
@@ -404,6 +405,36 @@ def test_units_that_could_not_be_asked_to_stop_keep_their_member(trio, lost, wor
     with relayed(one.sock, lambda data: bytes([len(lost)]) + lost.encode() in data) as path:
         done = one.run("-s", path, "remove-server", "n3", timeout=AFTER_WRITES, text=True)
     assert done.returncode and words in done.stdout + done.stderr and members(one) == {1, 2, 3}
+
+
+def test_units_that_cannot_move_keep_their_member(trio):
+    """The request to move is lost, so the holder is neither stuck nor stopping."""
+    def cuts(data):
+        return b"drain-lock" in data
+
+    one, _, three = trio
+    noted(three, "db", SERVICE, units="data.mount")
+    wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "the note is there")
+    with relayed(one.sock, cuts) as path:
+        done = one.run("-s", path, "remove-server", "n3", timeout=AFTER_WRITES, text=True)
+    assert done.returncode == 6 and "db: cannot move" in done.stdout + done.stderr
+    assert "After the removal, a second copy" in done.stdout + done.stderr and members(one) == {1, 2, 3}
+
+
+def test_a_replacement_stops_if_it_cannot_read_the_members_after_the_addition(trio, start):
+    def cuts(data):
+        if b"add-server" in data:
+            added.set()
+        return added.is_set() and b"\x06status" in data
+
+    one, two, three = trio
+    added, new = threading.Event(), trio.add_node()
+    holding(start(three))
+    for node in (one, two):
+        waiting(start(node))
+    with relayed(one.sock, cuts) as path:
+        done = one.run("-s", path, "replace-server", "n3", new.id, new.address, timeout="30s", text=True)
+    assert done.returncode and members(one) == {1, 2, 3, new.id} and line(one) == [3, 1, 2]
 
 
 def test_the_new_host_of_a_replacement_counts_as_a_standby(trio, start):
