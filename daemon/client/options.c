@@ -456,13 +456,15 @@ static void unknown_option(struct parser *p, const char *word)
         strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
 
     if (c && is_lock && c->names_lock) {
-        MISTAKE(
-            p,
-            "%s does not take the option '%s': give the name without --lock, as in raftctl %s NAME",
-            c->name, word, c->name);
+        MISTAKE(p,
+                "this command does not take the option '%s': give the name without --lock, as in "
+                "raftctl %s NAME",
+                word, c->name);
     } else if (c) {
-        MISTAKE(p, "%s does not take the option '%s' (write -- before a value that begins with -)",
-                c->name, word);
+        MISTAKE(p,
+                "this command does not take the option '%s' (write -- before a value that begins "
+                "with -)",
+                word);
     } else {
         MISTAKE(p,
                 "unknown option '%s' before the command (a command's own options stand after it)",
