@@ -16,7 +16,7 @@ from lock_jobs import LONG, holding, until_file, waiting
 from maintenance import (KEY, Command, add_check, boot, environment, holder, is_drained, is_untouched, line, maintain,
                          record)
 from releases import VERSIONS, make_old, with_each
-from viewing import SERVICE, STOPPING, STUCK, noted
+from viewing import SERVICE, STOPPING, STUCK, as_contestant, noted
 
 ALWAYS = ("sh", "-c", 'while :; do "$@"; done', "sh")  # as Restart=always
 AT_ONCE = ("--wait-timeout", "0")
@@ -408,17 +408,14 @@ def test_units_that_could_not_be_asked_to_stop_keep_their_member(trio, lost, wor
 
 
 def test_units_that_cannot_move_keep_their_member(trio):
-    """The request to move is lost, so the holder is neither stuck nor stopping."""
-    def cuts(data):
-        return b"drain-lock" in data
-
+    """This holder cannot be asked to step down, so it is neither stuck nor stopping."""
     one, _, three = trio
-    noted(three, "db", SERVICE, units="data.mount")
+    lease = three.ok("add-lease", "--ttl", "10m")["lease"]
+    for command in ("enter-lock", "hold-lock"):
+        as_contestant(three, command, "db", lease, yields=False, note_flags=SERVICE, units="data.mount")
     wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "the note is there")
-    with relayed(one.sock, cuts) as path:
-        done = one.run("-s", path, "remove-server", "n3", timeout=AFTER_WRITES, text=True)
-    assert done.returncode == 6 and "db: cannot move" in done.stdout + done.stderr
-    assert "After the removal, a second copy" in done.stdout + done.stderr and members(one) == {1, 2, 3}
+    refused = Command(one, "remove-server", "n3", "--timeout", "30s").ends(6, "remove-server: db: cannot move")
+    assert "does not end its program. After the removal" in refused.text and members(one) == {1, 2, 3}
 
 
 def test_a_replacement_stops_if_it_cannot_read_the_members_after_the_addition(trio, start):
