@@ -58,8 +58,9 @@ const struct command command_table[] = {
      .help = "the locks and their holders",
      .details =
          "HOLDER is the start of the holder's value, and MEMBER the member through which it "
-         "holds. NEXT has the members that wait, with a ! if one is not ready, and OUT those "
-         "outside the lock's queue. Lines below the table say why. UNITS has the first systemd "
+         "holds. NEXT has the members that wait, with a ! if one is not ready or differs from "
+         "the holder, and OUT those outside the lock's queue. Lines below the table say why. UNITS "
+         "has the first systemd "
          "unit, and "
          "--json all of them. A < in SINCE means: or earlier. "
          "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "

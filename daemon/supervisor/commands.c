@@ -149,6 +149,7 @@ struct holding {                  /* all that `lock` may have */
     struct addresses addresses;
     struct units units;
     struct route route;
+    struct buf parts; /* of the plan's contestant */
 };
 
 /* Subprocesses and guardians overwrite their command lines, and raftctl may hold the lock again. */
@@ -194,19 +195,27 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
 }
 
 /* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. */
-static uint64_t setup_of(const struct holding *h)
+static void describe_setup(struct holding *h, struct contestant_facts *out)
 {
-    uint64_t sum = h->inv.set[OPT_ATTACH] ? hash64(2, "attach", strlen("attach")) : 0;
-
+    out->setup = 0;
     for (uint32_t i = 0; i < h->addresses.count; i++) {
-        sum += hash64(0, h->addresses.items[i].cidr.bytes, cidr_size(&h->addresses.items[i].cidr));
+        const struct cidr *cidr = &h->addresses.items[i].cidr;
+
+        out->setup += hash64(0, cidr->bytes, cidr_size(cidr));
+        buf_printf(&h->parts, " address=%s", cidr_text(cidr).text);
     }
     for (uint32_t i = 0; i < h->inv.units.count; i++) {
         const char *name = h->inv.units.text[i], *suffix = strstr(name, ".service");
+        const size_t size = suffix ? (size_t)(suffix - name) : strlen(name);
 
-        sum += hash64(1, name, suffix ? (size_t)(suffix - name) : strlen(name));
+        out->setup += hash64(1, name, size);
+        buf_printf(&h->parts, " unit=%.*s", (int)size, name);
     }
-    return sum;
+    if (h->inv.set[OPT_ATTACH]) {
+        out->setup += hash64(2, "attach", strlen("attach"));
+        buf_put_str(&h->parts, " attach");
+    }
+    out->parts = h->parts.size ? buf_str(&h->parts) + 1 : NULL;
 }
 
 static int open_checks(struct holding *h, struct ctl_error *e)
@@ -320,7 +329,7 @@ static int hold(struct holding *h, struct ctl_error *e)
     add_resources(h, plan);
     plan->settings.prefer_ms = PREFER_MS;
     plan->settings.follows_start = plan->settings.consults = inv->set[OPT_ATTACH];
-    plan->contestant.setup = setup_of(h);
+    describe_setup(h, &plan->contestant);
     if (inv->set[OPT_CLEAN_UP]) {
         (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->left.lease);
         plan->left.revision = inv->number[OPT_FENCE];
@@ -430,9 +439,11 @@ static int try_out(struct holding *h, struct ctl_error *e)
 {
     const int code = hold(h, e);
 
-    return code ? code
-                : dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions,
-                                 e);
+    if (code) {
+        return code;
+    }
+    dry_run_compare(&h->ctl, &h->inv, &h->plan.contestant);
+    return dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions, e);
 }
 
 int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)

@@ -2,10 +2,51 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "client/answer.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/lock_name.h"
 #include "client/output.h"
+#include "supervisor/lockfile/lock_file.h"
 #include "supervisor/lockfile/script_text.h"
 #include "supervisor/warnings.h"
+
+enum { ASK_MS = 1500 };
+
+/* NULL: the lock is free, or raftd has not answered. */
+static json_t *ask_for_holder(const struct ctl *ctl, const struct invocation *inv,
+                              const struct contestant_facts *lock)
+{
+    static struct ctl_error ignored; /* large */
+    struct admin_request request = {.note_flags = lock->note_flags};
+    struct ctl own = *ctl;
+
+    own.client = NULL;
+    own.quiet = true;
+    own.timeout_ms = min_u64(own.timeout_ms, ASK_MS);
+    (void)lock_name_read(inv->args[0], &request.key, &ignored); /* it was checked */
+    uplink_fill_setup(lock, &request);
+    json_t *holder = command_query(&own, "holder", request, &ignored);
+    admin_request_done(&request);
+    client_close(&own.client);
+    return holder;
+}
+
+void dry_run_compare(const struct ctl *ctl, struct invocation *inv,
+                     const struct contestant_facts *lock)
+{
+    const enum option_id blamed = inv->set[OPT_LOCK_FILE] ? OPT_LOCK_FILE : OPT_DRY_RUN;
+    json_t *holder = ask_for_holder(ctl, inv, lock);
+    struct buf warning = BUF_INIT;
+
+    if (answer_says(holder, "differs")) {
+        uplink_put_difference(holder, &warning);
+        lock_file_warn(inv, blamed, 0, buf_str(&warning));
+    }
+    buf_done(&warning);
+    json_decref(holder);
+}
 
 static json_t *json_of_names(const char *list)
 {

@@ -80,12 +80,26 @@ static void refuse_own_holder(struct uplink *l, const struct answer *a)
     }
 }
 
+void uplink_put_difference(const json_t *answer, struct buf *out)
+{
+    const char *difference = answer_text(answer, "difference");
+
+    buf_put_str(out, "the holder has other addresses or units than this host, so a move would "
+                     "change the service. ");
+    if (difference) {
+        terminal_printf(out, "This host differs: %s. ", difference);
+    }
+    buf_put_str(out, "Give the lock the same address, unit and attach on each host");
+}
+
 static void mind_setup(struct uplink *l, const json_t *json)
 {
     if (answer_says(json, "differs") && !l->told_differs) {
-        ctl_warn("lock", "the holder has other addresses or units than this host, or only one of "
-                         "them has --attach, so a move would change the service. Give the lock the "
-                         "same ones on each host");
+        struct buf warning = BUF_INIT;
+
+        uplink_put_difference(json, &warning);
+        ctl_warn("lock", "%s", buf_str(&warning));
+        buf_done(&warning);
     }
     l->told_differs = answer_says(json, "differs");
 }
@@ -192,6 +206,15 @@ int uplink_fill_preferred(const struct invocation *inv, struct admin_request *re
     return member ? fill_id_or_name("--prefer", member, &req->member_id, req, e) : 0;
 }
 
+/* A part of the words would give a wrong difference. */
+void uplink_fill_setup(const struct contestant_facts *lock, struct admin_request *r)
+{
+    const size_t size = lock->parts ? strlen(lock->parts) : 0;
+
+    r->setup = lock->setup;
+    r->parts = size && size <= ADMIN_PARTS_MAX ? blob_copy(lock->parts, size) : NULL;
+}
+
 static void fill_note(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     const char *units = l->context->units;
@@ -200,7 +223,7 @@ static void fill_note(struct uplink *l, const struct query *q, struct admin_requ
                     (q->is_proven ? NOTE_PROVEN : 0U) | (q->is_stuck ? NOTE_STUCK : 0U) |
                     (q->stops ? NOTE_STOPPING : 0U) | (q->has_paused ? NOTE_PAUSED : 0U);
     r->units = units ? blob_copy(units, strlen(units)) : NULL;
-    r->setup = l->lock.setup;
+    uplink_fill_setup(&l->lock, r);
     r->confirms = q->confirms;
     r->key = l->lock.name;
     if (q->type == QUERY_ENTER_LOCK || q->type == QUERY_SET_VALUE) {
@@ -292,6 +315,7 @@ void uplink_send(struct uplink *l, const struct query *query)
     l->ids[query->type] = request.id;
     blob_unref(request.cgroup);
     blob_unref(request.units);
+    blob_unref(request.parts);
     blob_unref(request.value);
 }
 

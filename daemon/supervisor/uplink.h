@@ -7,8 +7,9 @@
 
 struct contestant_facts {
     struct blob *name, *value; /* borrowed; NULL: there is no lock */
-    uint32_t note_flags;       /* these two are for core/state/notes.h */
+    uint32_t note_flags;       /* these three are for core/state/notes.h */
     uint64_t setup;
+    const char *parts; /* borrowed; may be NULL */
 };
 
 struct uplink { /* the caller sets the first two fields, and the rest to zeros */
@@ -25,6 +26,11 @@ struct uplink { /* the caller sets the first two fields, and the rest to zeros *
 bool uplink_may_pass(int code);
 
 fill_fn uplink_fill_preferred; /* the member of --prefer, if that is given */
+
+/* The caller of the first gets a reference to `parts`. The second appends the warning for an answer
+ * that has `differs`. */
+void uplink_fill_setup(const struct contestant_facts *lock, struct admin_request *r);
+void uplink_put_difference(const json_t *answer, struct buf *out);
 
 void uplink_open(struct uplink *l);
 void uplink_close(struct uplink *l);

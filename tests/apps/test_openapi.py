@@ -8,6 +8,7 @@ import jsonschema
 import pytest
 import yaml
 from certs import Certs
+from exec_jobs import Exec
 from gateway import Client, b64
 from harness import CALM, WITH_PARENT, wait_until
 from maintenance import KEY
@@ -186,6 +187,8 @@ def a_move(api, http, node, tmp_path):
 def a_service(api, http, node):
     noted(node, "service", SERVICE | STUCK, "it does not stop", units="a.service")
     noted(node, "service", SERVICE | DOUBTFUL | PROVEN, "its check fails")
+    with Exec(node, options=("--attach", "echo elsewhere; : $1"), lock="service"):
+        wait_until(lambda: any("differing" in lock for lock in http.ask("getOverview")["locks"]), 30, "it differs")
     noted(node, "out", SERVICE, outside=True, units="a.service")
     wait_until(lambda: any(lock.get("all_out") for lock in http.ask("getOverview")["free_locks"]), 30, "it is out")
     assert api.ask("getLock", name="service")["stuck"]

@@ -1,6 +1,7 @@
 #include "core/call/skip.h"
 
 #include "core/node/locks/contest.h"
+#include "core/state/notes.h"
 #include "core/state/own.h"
 
 void skip_read_waiting(const struct call *call, struct lock_queue *queue)
@@ -39,6 +40,49 @@ void skip_add(const struct state_kv *skipped, struct state_txn *txn)
                                .number = skipped->mod_revision};
     txn->ops[txn->ops_count++] = (struct state_op){
         .type = STATE_OP_DELETE, .key = skipped->key, .key_size = skipped->key_size};
+}
+
+/* ---- Contestants that differ from the holder ---- */
+
+/* The last one that is known to be like the holder, and can take over; else the first of all. */
+static const struct state_kv *last_alike(const struct lock_queue *queue, struct cursor name,
+                                         struct standby_facts *facts)
+{
+    for (uint32_t i = queue->count; i-- > 1;) {
+        const struct state_kv *kv = &queue->waiting[i];
+
+        if (notes_find(node_state(facts->node), name, kv->lease).flags &&
+            !(standby_obstacles(facts, kv, 0) & (STANDBY_KNOWN | STANDBY_DIFFERS))) {
+            return kv;
+        }
+    }
+    return queue->waiting;
+}
+
+/* A planned move may have chosen one of them, also while this transaction is under way. */
+struct blob *skip_differing(const struct call *call, struct cursor name)
+{
+    const struct state *state = call_state(call);
+    struct lock_queue queue = {.holder = state_line(state, name.data, name.left).first};
+    struct standby_facts facts = call_standby_facts(call);
+    struct own_key key;
+    struct state_txn txn;
+
+    if (own_contestant(state, queue.holder.lease).is_asked) {
+        return NULL;
+    }
+    const struct state_op asked = own_mark_op(STATE_OP_PUT, OWN_ASKED, queue.holder.lease, &key);
+    skip_read_waiting(call, &queue);
+    skip_begin(&queue, &txn);
+    txn.compares[txn.compares_count++] = (struct state_compare){
+        .type = STATE_COMPARE_VERSION, .key = asked.key, .key_size = asked.key_size};
+    const struct state_kv *alike = last_alike(&queue, name, &facts);
+    for (const struct state_kv *kv = queue.waiting; kv < alike; kv++) {
+        if (standby_obstacles(&facts, kv, 0) & STANDBY_DIFFERS && skip_is_allowed(call, kv)) {
+            skip_add(kv, &txn);
+        }
+    }
+    return txn.ops_count ? state_txn_blob(&txn) : NULL;
 }
 
 /* ---- Before a release ---- */

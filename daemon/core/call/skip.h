@@ -20,6 +20,11 @@ bool skip_is_allowed(const struct call *call, const struct state_kv *contestant)
 void skip_begin(const struct lock_queue *queue, struct state_txn *txn);
 void skip_add(const struct state_kv *skipped, struct state_txn *txn);
 
+/* The transaction that skips each contestant that differs from the holder, if a better one waits
+ * behind it. So the queue is in order before the holder fails. The lock has a holder. The caller
+ * gets one reference. NULL: there is nothing to do. */
+struct blob *skip_differing(const struct call *call, struct cursor name);
+
 /* The two steps before the call revokes the lease of a holder. If there is nothing to do, each runs
  * `next` at once. `next` also runs after a failure. The first lets the node catch up, and the
  * second skips the next contestants if their members cannot serve them. */

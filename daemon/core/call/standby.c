@@ -65,6 +65,25 @@ uint64_t standby_choice(const struct state *state, const struct state_kv *contes
     return marked_at > contestant->create_revision ? marked_at : 0;
 }
 
+static struct cursor name_of(const struct state_kv *contestant)
+{
+    return cursor_over(contestant->key, state_contestant_prefix(contestant) - 1U);
+}
+
+/* Of a client without a note, nothing is known. */
+static bool differs(const struct state *state, const struct state_kv *contestant)
+{
+    const struct cursor name = name_of(contestant);
+    const struct note own = notes_find(state, name, contestant->lease);
+
+    if (!own.flags) {
+        return false;
+    }
+    const struct note of_holder =
+        notes_find(state, name, state_line(state, name.data, name.left).first.lease);
+    return of_holder.flags && own.setup != of_holder.setup;
+}
+
 /* Has the check passed on a contestant of this queue while that one waited? */
 static bool finds_proof(const struct state *state, struct cursor name)
 {
@@ -85,8 +104,7 @@ static bool finds_proof(const struct state *state, struct cursor name)
 static bool fails_check(struct standby_facts *f, const struct state_kv *contestant)
 {
     const struct state *state = node_state(f->node);
-    const struct cursor name =
-        cursor_over(contestant->key, state_contestant_prefix(contestant) - 1U);
+    const struct cursor name = name_of(contestant);
 
     if (!(notes_find(state, name, contestant->lease).flags & NOTE_DOUBTFUL)) {
         return false;
@@ -111,6 +129,7 @@ uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *c
     return (c.is_evicted ? STANDBY_EVICTED : 0U) | (is_overdue ? STANDBY_NOT_RENEWING : 0U) |
            (fails_check(facts, contestant) ? STANDBY_FAILS_CHECK : 0U) |
            (c.is_unfit ? STANDBY_CANNOT_RUN : 0U) |
+           (differs(state, contestant) ? STANDBY_DIFFERS : 0U) |
            (c.yields ? standby_member_obstacles(facts, c.member) : 0U);
 }
 

@@ -21,6 +21,8 @@ enum standby_obstacle {
     STANDBY_MEMBER_BEHIND = 1 << 7,
     /* Only a suspicion: this node has just lost its link, and the leader has not judged yet. */
     STANDBY_MEMBER_UNLINKED = 1 << 8,
+    /* It has other addresses or units than the holder, so it is only the last resort. */
+    STANDBY_DIFFERS = 1 << 9,
 
     STANDBY_UNFIT = STANDBY_FAILS_CHECK | STANDBY_CANNOT_RUN,
     STANDBY_MEMBER_FAULTS = STANDBY_MEMBER_SILENT | STANDBY_MEMBER_STALLED | STANDBY_MEMBER_BEHIND,

@@ -70,6 +70,8 @@ bool native_refuse_paused(struct call *call, int code, const char *consequence);
 /* As notes_put(), for the note of the request. `why` may be NULL, and is made printable. */
 void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
                      struct state_txn *txn);
+/* Only if the request has other addresses or units than the holder. */
+void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j);
 void native_put_standing(const struct call *call, const struct state_kv *own,
                          const struct state_kv *holder, struct jw *j);
 

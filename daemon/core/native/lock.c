@@ -8,7 +8,6 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "core/native/report.h"
-#include "core/state/notes.h"
 #include "core/state/own.h"
 #include "core/state/pauses.h"
 
@@ -165,6 +164,65 @@ void lock_report(struct buf *out, const struct node *node, const struct blob *na
     jw_object(&j, NULL);
     lock_put_fields(&j, node, name, holder);
     jw_object_end(&j);
+}
+
+/* ---- The difference between two contestants ---- */
+
+static struct cursor take_word(struct cursor *words)
+{
+    const uint8_t *blank = memchr(words->data, ' ', words->left);
+    const struct cursor word =
+        cursor_over(words->data, blank ? (size_t)(blank - words->data) : words->left);
+
+    (void)cursor_bytes(words, word.left + (blank != NULL));
+    return word;
+}
+
+static bool has_word(struct cursor words, struct cursor word)
+{
+    while (words.left) {
+        const struct cursor other = take_word(&words);
+
+        if (other.left == word.left && memcmp(other.data, word.data, word.left) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A client of 0.5.0 does not name its parts. */
+static void put_surplus(const struct note *n, const struct note *other, struct buf *out)
+{
+    for (struct cursor words = n->parts; words.left && (other->parts.left || !other->setup);) {
+        const struct cursor word = take_word(&words);
+
+        if (!has_word(other->parts, word)) {
+            buf_printf(out, "%s%.*s", out->size ? " " : "", (int)word.left, word.data);
+        }
+    }
+}
+
+void lock_put_difference(struct jw *j, const char *key, const struct note *own,
+                         const struct note *of_holder)
+{
+    struct buf has = BUF_INIT, lacks = BUF_INIT, text = BUF_INIT;
+
+    put_surplus(own, of_holder, &has);
+    put_surplus(of_holder, own, &lacks);
+    if (has.size && lacks.size) {
+        buf_printf(&text, "it has %s, and the holder has %s", buf_str(&has), buf_str(&lacks));
+    } else if (has.size) {
+        buf_printf(&text, "it has %s, which the holder lacks", buf_str(&has));
+    } else if (lacks.size) {
+        buf_printf(&text, "it lacks %s, which the holder has", buf_str(&lacks));
+    } else {
+        buf_put_str(&text, "it has other addresses or units than the holder, or only one of them "
+                           "has --attach");
+    }
+    jw_str(j, key, buf_str(&text));
+    buf_done(&has);
+    buf_done(&lacks);
+    buf_done(&text);
 }
 
 /* ---- Host names ---- */

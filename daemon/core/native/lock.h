@@ -9,6 +9,7 @@
 #include "core/node/locks/contest.h"
 #include "core/node/locks/lock_history.h"
 #include "core/node/node.h"
+#include "core/state/notes.h"
 #include "core/wire/admin.h"
 
 extern const char lock_is_free[]; /* the sentence for a refusal */
@@ -36,6 +37,9 @@ struct lock_marks lock_marks_of(const struct state *state, struct cursor name, u
 
 void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks);
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name); /* and `down` */
+/* A sentence about the first contestant, whose `setup` is not the holder's. It begins with "it". */
+void lock_put_difference(struct jw *j, const char *key, const struct note *own,
+                         const struct note *of_holder);
 /* Since when this contestant holds its lock, as far as the history knows. */
 void lock_put_since(struct jw *j, const struct lock_history *history,
                     const struct state_kv *holder);

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "core/call/access.h"
 #include "core/call/contestant.h"
+#include "core/call/skip.h"
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/native/report.h"
@@ -224,6 +225,9 @@ static void plan_marks(struct call *call, uint32_t flags)
     if (!call->txn && !(flags & NOTE_OUTSIDE)) {
         call->txn = contest_mark(&call->contestant->contest, call_state(call));
     }
+    if (!call->txn && !(flags & NOTE_OUTSIDE) && r->setup) {
+        call->txn = skip_differing(call, native_lock_name(call));
+    }
     call->undo = call->txn ? mend_marks : NULL;
     buf_done(&memory);
 }
@@ -308,6 +312,9 @@ static void reply_holder(struct call *call)
     if (holder.lease) {
         struct jw json = put_holder(call, &holder);
 
+        if (native_request(call)->note_flags) {
+            native_put_difference(call, &holder, &json);
+        }
         jw_object_end(&json);
         native_reply(call);
     } else {

@@ -218,10 +218,19 @@ static const char *trouble_of(const struct call *call, struct standby_facts *fac
     return !obstacle && lacks_answer(call, contestant) ? unanswered : obstacle;
 }
 
+enum demand { ANY, ABLE, ALIKE }; /* the last: it is able, and does not differ from the holder */
+
+static bool meets(const struct call *call, struct standby_facts *facts,
+                  const struct state_kv *contestant, enum demand demand)
+{
+    return (demand < ABLE || !trouble_of(call, facts, contestant)) &&
+           (demand < ALIKE || !(standby_obstacles(facts, contestant, 0) & STANDBY_DIFFERS));
+}
+
 /* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL:
  * none. */
 static const struct state_kv *first_in(const struct call *call, const struct lock_queue *queue,
-                                       raft_id avoided, bool even_in_trouble)
+                                       raft_id avoided, enum demand demand)
 {
     raft_id wanted = native_request(call)->member_id;
     struct standby_facts facts = call_standby_facts(call);
@@ -230,7 +239,7 @@ static const struct state_kv *first_in(const struct call *call, const struct loc
         raft_id member = own_contestant(call_state(call), kv->lease).member;
 
         if ((wanted ? member == wanted : !avoided || member != avoided) &&
-            (even_in_trouble || !trouble_of(call, &facts, kv))) {
+            meets(call, &facts, kv, demand)) {
             return kv;
         }
     }
@@ -263,7 +272,7 @@ static const struct state_kv *blocker_of(const struct call *call, const struct l
 
 static void refuse_unsuitable(struct call *call, const struct lock_queue *queue)
 {
-    const struct state_kv *troubled = first_in(call, queue, 0, true);
+    const struct state_kv *troubled = first_in(call, queue, 0, ANY);
     struct standby_facts facts = call_standby_facts(call);
     char rest[128];
 
@@ -276,18 +285,30 @@ static void refuse_unsuitable(struct call *call, const struct lock_queue *queue)
     native_refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
 }
 
-/* A contestant that gets no answer leaves the queue, and says why a moment later. */
-static bool awaits_provider(const struct call *call, const struct lock_queue *queue)
+/* Of the contestants that have none of these obstacles. */
+static bool has_unanswered(const struct call *call, const struct lock_queue *queue,
+                           uint32_t obstacles)
 {
-    const struct move *m = move_of(call);
     const raft_id wanted = native_request(call)->member_id;
     struct standby_facts facts = call_standby_facts(call);
 
     for (const struct state_kv *kv = queue->waiting; kv < queue->waiting + queue->count; kv++) {
         if ((!wanted || own_contestant(call_state(call), kv->lease).member == wanted) &&
-            trouble_of(call, &facts, kv) == unanswered) {
+            trouble_of(call, &facts, kv) == unanswered &&
+            !(standby_obstacles(&facts, kv, 0) & obstacles)) {
             return true;
         }
+    }
+    return false;
+}
+
+/* A contestant that gets no answer leaves the queue, and says why a moment later. */
+static bool awaits_provider(const struct call *call, const struct lock_queue *queue)
+{
+    const struct move *m = move_of(call);
+
+    if (has_unanswered(call, queue, 0)) {
+        return true;
     }
     return m->consulted && !state_lease(call_state(call), m->chosen) &&
            !outsider_on(call, m->consulted).flags;
@@ -313,15 +334,24 @@ static void refuse_blocker(struct call *call, uint64_t lease)
               "version. Stop that client first");
 }
 
-/* A step-down leaves the holder's member if it can. NULL: the call has ended, or goes on in a later
+/* A step-down leaves the holder's member if it can. */
+static const struct state_kv *best_in(const struct call *call, const struct lock_queue *queue,
+                                      enum demand demand)
+{
+    raft_id member = own_contestant(call_state(call), queue->holder.lease).member;
+    const struct state_kv *best = first_in(call, queue, member, demand);
+
+    return best && !blocker_of(call, queue, best) ? best : first_in(call, queue, 0, demand);
+}
+
+/* A slow provider is no reason for the last resort. NULL: the call has ended, or goes on in a later
  * step. */
 static const struct state_kv *choose(struct call *call, const struct lock_queue *queue)
 {
-    raft_id member = own_contestant(call_state(call), queue->holder.lease).member;
-    const struct state_kv *chosen = first_in(call, queue, member, false);
+    const struct state_kv *chosen = best_in(call, queue, ALIKE);
 
-    if (!chosen || blocker_of(call, queue, chosen)) {
-        chosen = first_in(call, queue, 0, false);
+    if (!chosen && !has_unanswered(call, queue, STANDBY_DIFFERS)) {
+        chosen = best_in(call, queue, ABLE);
     }
     const struct state_kv *blocker = chosen ? blocker_of(call, queue, chosen) : NULL;
     if (!chosen) {

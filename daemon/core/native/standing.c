@@ -88,6 +88,11 @@ static struct cursor kept_units(struct blob *units)
     return printable(units, size);
 }
 
+static struct cursor parts_of(const struct admin_request *r)
+{
+    return printable(r->parts, r->parts ? r->parts->size : 0);
+}
+
 /* A contestant that has nothing to say gets no note. */
 void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
                      struct state_txn *txn)
@@ -103,7 +108,8 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
         .confirmed = r->confirms,
         .name = native_lock_name(call),
         .why = kept_why(why),
-        .units = kept_units(r->units)};
+        .units = kept_units(r->units),
+        .parts = parts_of(r)};
 
     if (note.member && (note.setup || note.units.left || note.flags & ~(uint32_t)NOTE_ABILITIES ||
                         notes_find(call_state(call), note.name, note.lease).flags)) {
@@ -149,8 +155,39 @@ static uint64_t failures_here(const struct call *call)
     return failures;
 }
 
+static bool differs_from(const struct call *call, const struct note *of_holder)
+{
+    return of_holder->flags && of_holder->setup != native_request(call)->setup;
+}
+
+/* Do more contestants have the addresses and units of this one than those of the holder? */
+static bool outnumbers(const struct call *call, struct state_kv at, const struct note *of_holder)
+{
+    const struct state *state = call_state(call);
+    int lead = -1;
+
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+         i++) {
+        const struct note n = notes_find(state, native_lock_name(call), at.lease);
+
+        if (n.flags) {
+            lead += (n.setup == native_request(call)->setup) - (n.setup == of_holder->setup);
+        }
+    }
+    return lead > 0;
+}
+
 /* Two contestants that each prefer their own member must not take the lock from each other. */
-static void put_preference(const struct call *call, const struct note *of_holder, struct jw *j)
+static bool may_take_over(const struct call *call, const struct state_kv *holder)
+{
+    const struct note of_holder =
+        notes_find(call_state(call), native_lock_name(call), holder->lease);
+
+    return !(of_holder.flags & NOTE_PREFERRED) &&
+           (!differs_from(call, &of_holder) || outnumbers(call, *holder, &of_holder));
+}
+
+static void put_preference(const struct call *call, const struct state_kv *holder, struct jw *j)
 {
     const raft_id preferred = preferred_member(call);
 
@@ -158,26 +195,36 @@ static void put_preference(const struct call *call, const struct note *of_holder
         jw_null(j, "preferred");
         return;
     }
-    jw_bool(j, "preferred",
-            preferred == call->calls->config.id && !(of_holder->flags & NOTE_PREFERRED));
+    jw_bool(j, "preferred", preferred == call->calls->config.id && may_take_over(call, holder));
     jw_u64(j, "failures", failures_here(call));
+}
+
+void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j)
+{
+    const struct admin_request *r = native_request(call);
+    const struct note of_holder =
+        notes_find(call_state(call), native_lock_name(call), holder->lease);
+
+    if (differs_from(call, &of_holder)) {
+        jw_bool(j, "differs", true);
+        lock_put_difference(j, "difference",
+                            &(struct note){.setup = r->setup, .parts = parts_of(r)}, &of_holder);
+    }
 }
 
 void native_put_standing(const struct call *call, const struct state_kv *own,
                          const struct state_kv *holder, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
-    const struct note of_holder =
-        notes_find(call_state(call), native_lock_name(call), holder->lease);
 
     native_put_drained(call, j);
-    jw_flag(j, "differs", of_holder.flags && of_holder.setup != r->setup);
+    native_put_difference(call, holder, j);
     jw_flag(j, "outdone", r->note_flags & NOTE_STARTS && !r->runs && is_outdone(call, *own));
     if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {
         jw_u64(j, "choice", standby_choice(call_state(call), own));
     }
     if (r->text[0] || r->member_id) {
-        put_preference(call, &of_holder, j);
+        put_preference(call, holder, j);
     }
 }
 

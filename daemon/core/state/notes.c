@@ -1,6 +1,6 @@
 /* The key has a hash of the name, and the lease. The value: u32 flags, u32 member, u64 setup, u16
- * size, the name, u8 size, the reason; u16 size, the units; u64 confirmed. Empty fields at the end
- * are left out. Later versions may append fields. */
+ * size, the name, u8 size, the reason; u16 size, the units; u64 confirmed; u16 size, the parts.
+ * Empty fields at the end are left out. Later versions may append fields. */
 #include "core/state/notes.h"
 
 #include <inttypes.h>
@@ -42,6 +42,7 @@ static struct note decode(const struct kv_item *item)
     n.why = part_of(&at, cursor_u8(&at));
     n.units = part_of(&at, cursor_u16(&at));
     n.confirmed = cursor_u64(&at);
+    n.parts = part_of(&at, cursor_u16(&at));
     return n;
 }
 
@@ -91,12 +92,16 @@ void notes_put(const struct state *s, const struct note *n, struct buf *memory,
     buf_put(memory, n->name.data, n->name.left);
     buf_put_u8(memory, (uint8_t)n->why.left);
     buf_put(memory, n->why.data, n->why.left);
-    if (n->units.left || n->confirmed) {
+    if (n->units.left || n->confirmed || n->parts.left) {
         buf_put_u16(memory, (uint16_t)n->units.left);
         buf_put(memory, n->units.data, n->units.left);
     }
-    if (n->confirmed) {
+    if (n->confirmed || n->parts.left) {
         buf_put_u64(memory, n->confirmed);
+    }
+    if (n->parts.left) {
+        buf_put_u16(memory, (uint16_t)n->parts.left);
+        buf_put(memory, n->parts.data, n->parts.left);
     }
 
     const struct state_op put = {.type = STATE_OP_PUT,

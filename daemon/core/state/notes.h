@@ -38,6 +38,7 @@ struct note {
     struct cursor name;
     struct cursor why;   /* it does not work, or could not: printable UTF-8 */
     struct cursor units; /* their names, with blanks between: printable UTF-8 */
+    struct cursor parts; /* what `setup` is a hash of, in the same form. It may be missing */
 };
 
 struct note notes_find(const struct state *s, struct cursor name, uint64_t lease);

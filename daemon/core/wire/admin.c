@@ -17,7 +17,7 @@ struct admin_request admin_request_take(struct admin_request *r)
 {
     const struct admin_request taken = *r;
 
-    r->key = r->value = r->from = r->lock = r->cgroup = r->units = NULL;
+    r->key = r->value = r->from = r->lock = r->cgroup = r->units = r->parts = NULL;
     r->conditions = NULL;
     return taken;
 }
@@ -32,6 +32,7 @@ void admin_request_done(struct admin_request *r)
     blob_unref(taken.lock);
     blob_unref(taken.cgroup);
     blob_unref(taken.units);
+    blob_unref(taken.parts);
     mem_free(taken.conditions);
 }
 
@@ -62,6 +63,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                   {"cgroup", m->cgroup.len, ADMIN_CGROUP_MAX},
                   {"lingering_cgroup", m->lingering_cgroup.len, ADMIN_CGROUP_MAX},
                   {"units", m->units.len, ADMIN_UNITS_MAX},
+                  {"parts", m->parts.len, ADMIN_PARTS_MAX},
                   {"the value", value_size, STATE_VALUE_MAX}};
 
     if (!field_is_text(&m->command) || !field_is_text(&m->address) || !field_is_text(&m->text) ||
@@ -158,6 +160,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.setup = r->setup;
     m.confirms = r->confirms;
     m.units = blob_view(r->units);
+    m.parts = blob_view(r->parts);
     m.reason = r->reason;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
@@ -215,6 +218,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .setup = m->setup,
         .confirms = m->confirms,
         .units = field_copy_blob(m->units.data, m->units.len),
+        .parts = field_copy_blob(m->parts.data, m->parts.len),
         .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,

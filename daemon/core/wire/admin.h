@@ -20,6 +20,7 @@ enum {
     ADMIN_MESSAGE_MAX = 4096, /* bytes of an error's sentence */
     ADMIN_CGROUP_MAX = 4095,  /* bytes of a control group's path */
     ADMIN_UNITS_MAX = 32768,  /* bytes of the names of a lock's units; a note keeps fewer */
+    ADMIN_PARTS_MAX = 1000,   /* bytes of the words for its addresses and units */
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
 };
 
@@ -78,6 +79,7 @@ struct admin_request {
     uint32_t note_flags;      /* these four go into its note (core/state/notes.h) */
     uint64_t setup, confirms;
     struct blob *units; /* names with blanks between; NULL: none */
+    struct blob *parts; /* of `setup`, in the same form */
     uint32_t reason;    /* remove-lease: enum lock_end */
     uint64_t after;     /* watch-key: a revision. leases: an id */
     struct admin_run run;

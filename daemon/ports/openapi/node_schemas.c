@@ -226,6 +226,10 @@ const struct schema node_schemas[] = {
               "`unavailable` if its member does not answer, cannot write, or is being removed.")
         FIELD("place", INTEGER_OR_NULL, "Its place among those that wait, from 1, or null if it is outside the queue.")
         FIELD("why", F_STRING | F_ABSENT, "The reason, without the output of a script."))},
+    {"DifferingHost", "A waiting host whose addresses or units are not those of the holder. It is the last resort.", FIELDS(
+        FIELD("member", INTEGER_OR_NULL, "The id of its member, or null if that is unknown.")
+        FIELD("place", F_INTEGER, "Its place among those that wait, from 1.")
+        FIELD("why", F_STRING, "The difference, for people."))},
     {"HeldLock", "A lock that has a holder.", FIELDS(
         ALL_OF("ListedLock", 0)
         FIELD("value", F_STRING, "The holder's value, cut to 100 bytes.")
@@ -235,6 +239,7 @@ const struct schema node_schemas[] = {
         FIELD("waiting", F_INTEGER, "The number of contestants that wait.")
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
         FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted, unfit or unavailable.")
+        FIELD_OF("differing", F_OBJECT | F_LIST | F_ABSENT, "DifferingHost", "Up to 8 of them. They still count as standbys.")
         FLAG("no_standby", "if the lock is a service's, is not paused, and `standbys` is 0.")
         FIELD("why", F_STRING | F_ABSENT, "Why the holder is starting, stopping or stuck, or its service is down, without the output of a script.")
         ALL_OF("HolderDetails", 0))},

@@ -193,7 +193,7 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
     terminal_safe(out, !json_is_integer(id) ? "?" : name && name[0] ? name : number);
 }
 
-/* `mark` follows a contestant that is not ready. */
+/* `mark` follows a contestant that is not ready, or differs from the holder. */
 static void put_line(const json_t *answer, const json_t *row, const char *comma, const char *mark,
                      struct buf *out)
 {
@@ -202,11 +202,12 @@ static void put_line(const json_t *answer, const json_t *row, const char *comma,
 
     for (size_t i = 0; i < count; i++) {
         json_t *place = json_integer((json_int_t)i + 1);
+        const bool is_marked = cell_find_row(json_object_get(row, "unready"), "place", place) ||
+                               cell_find_row(json_object_get(row, "differing"), "place", place);
 
         buf_put_str(out, i ? comma : "");
         put_member(answer, json_array_get(line, i), out);
-        buf_put_str(out,
-                    cell_find_row(json_object_get(row, "unready"), "place", place) ? mark : "");
+        buf_put_str(out, is_marked ? mark : "");
         json_decref(place);
     }
     if (count && answer_number(row, "waiting", 0) > count) {
@@ -252,6 +253,9 @@ static void put_hosts(const json_t *answer, const json_t *row, const char *label
     }
     ANSWER_FOREACH (host, json_object_get(row, "unready")) {
         put_host(answer, host, answer_or_dash(host, "state"), label, out);
+    }
+    ANSWER_FOREACH (host, json_object_get(row, "differing")) {
+        put_host(answer, host, "the last resort", label, out);
     }
 }
 

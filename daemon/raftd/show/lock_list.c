@@ -82,6 +82,24 @@ static void put_units(struct jw *j, struct cursor units)
     jw_array_end(j);
 }
 
+static void put_differing(struct jw *j, const struct state *state, struct cursor name,
+                          const struct lock_hosts *h)
+{
+    const struct note of_holder = notes_find(state, name, h->line.first.lease);
+
+    jw_array(j, "differing");
+    for (uint32_t i = 0; i < h->differing_count; i++) {
+        const struct note own = notes_find(state, name, h->differing[i].lease);
+
+        jw_object(j, NULL);
+        lock_changes_put_member(j, "member", h->differing[i].member);
+        jw_u64(j, "place", h->differing[i].place);
+        lock_put_difference(j, "why", &own, &of_holder);
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+}
+
 /* Returns the number of steps that it took. */
 static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor name)
 {
@@ -108,6 +126,9 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
             jw_object_end(j);
         }
         jw_array_end(j);
+    }
+    if (h.differing_count) {
+        put_differing(j, node_state(v->node), name, &h);
     }
     return h.steps;
 }

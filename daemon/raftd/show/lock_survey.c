@@ -51,6 +51,13 @@ static void add_waiting(struct reading *r, const struct note *n, uint32_t obstac
     }
 }
 
+static void add_differing(struct lock_hosts *h, struct lock_differing differing)
+{
+    if (h->differing_count < LOCK_UNREADY_MAX) {
+        h->differing[h->differing_count++] = differing;
+    }
+}
+
 static void read_queue(const struct node *node, mono_ms now, struct cursor name, struct reading *r)
 {
     const struct state *state = node_state(node);
@@ -66,8 +73,12 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
         const struct note n = notes_find(state, name, at.lease);
         const struct lock_unready host = {.member = own_contestant(state, at.lease).member,
                                           .place = place};
+        const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
 
-        add_waiting(r, &n, standby_obstacles(&facts, &at, 0) & counted, host);
+        add_waiting(r, &n, obstacles & counted, host);
+        if (obstacles & STANDBY_DIFFERS) {
+            add_differing(r->hosts, (struct lock_differing){at.lease, host.member, place});
+        }
     }
 }
 

@@ -23,6 +23,11 @@ struct lock_unready {
     struct cursor why;
 };
 
+struct lock_differing { /* it has other addresses or units than the holder */
+    uint64_t lease;
+    uint32_t member, place;
+};
+
 struct lock_hosts {
     struct state_line line;
     bool is_service, has_outsider;
@@ -32,6 +37,8 @@ struct lock_hosts {
     struct cursor units; /* of the holder; without one, of the first host that names any */
     uint32_t unready_count;
     struct lock_unready unready[LOCK_UNREADY_MAX];
+    uint32_t differing_count;
+    struct lock_differing differing[LOCK_UNREADY_MAX];
 };
 
 void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,

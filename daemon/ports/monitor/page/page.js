@@ -382,7 +382,8 @@ function pauseLines(lock) {
 // Lines for a pause, and for each host that is stuck, out or not ready, or says why it stops or starts.
 function fillHosts(cell, lock) {
   const state = lock.stuck ? "stuck" : lock.why && !lock.down && ["stopping", "starting"].find(phase => lock[phase]);
-  const hosts = [...state ? [{...lock, state}] : [], ...lock.unready ?? []];
+  const differing = (lock.differing ?? []).map(host => ({...host, state: "the last resort"}));
+  const hosts = [...state ? [{...lock, state}] : [], ...lock.unready ?? [], ...differing];
   list(cell, "p", [...pauseLines(lock), ...hosts], (line, {text, member, state, why}) => {
     const reason = why ? `: ${printable(why)}` : "";
     const tone = {stuck: "bad", down: "bad", drained: "muted"}[state] ?? "warn";
@@ -390,9 +391,10 @@ function fillHosts(cell, lock) {
   });
 }
 
-function waitingText({waiting, waiting_members: line = [], unready = []}) {
+function waitingText({waiting, waiting_members: line = [], unready = [], differing = []}) {
   if (!line.some(Boolean)) return waiting ? plural(waiting, "client") : "";
-  const names = line.map((id, i) => memberName(id) + (unready.some(host => host.place === i + 1) ? "\u00a0(!)" : ""));
+  const marked = [...unready, ...differing];
+  const names = line.map((id, i) => memberName(id) + (marked.some(host => host.place === i + 1) ? "\u00a0(!)" : ""));
   return names.join(", ") + (waiting > line.length ? ` and ${number(waiting - line.length)} more` : "");
 }
 

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "../call/desk.h"
+#include "core/call/skip.h"
+#include "core/native/lock.h"
 #include "core/node/locks/contest.h"
 #include "core/node/locks/lock_end.h"
 #include "core/state/notes.h"
@@ -537,6 +539,155 @@ static void a_revocation_carries_its_reason(void **state)
     }
 }
 
+/* ---- Contestants that differ from the holder ---- */
+
+enum { USUAL = 7, TYPO = 8 }; /* values of `setup` */
+
+static struct admin_request with_setup(uint64_t lease, uint64_t setup)
+{
+    return (struct admin_request){
+        .lease = lease, .yields = true, .note_flags = NOTE_SERVICE, .setup = setup};
+}
+
+/* It sends no request, so the queue keeps this order. */
+static void enter_noted(uint64_t lease, uint64_t setup, uint32_t flags)
+{
+    const struct note n = {.lease = lease,
+                           .flags = NOTE_SERVICE | flags,
+                           .member = (raft_id)lease,
+                           .setup = setup,
+                           .name = cursor_over("a", 1)};
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+
+    enter(lease, n.member, true, LONG_S);
+    state_txn_init(&txn);
+    notes_put(state_now(), &n, &memory, &txn);
+    apply(state_txn_blob(&txn));
+    buf_done(&memory);
+}
+
+/* Lease 2 is on this member. */
+static void line_up_with_a_typo(void **state, uint32_t flags_of_last)
+{
+    desk_open(state, 3, 2);
+    enter_noted(1, USUAL, 0);
+    enter_noted(2, TYPO, 0);
+    enter_noted(3, USUAL, flags_of_last);
+}
+
+/* The first renewals write the note and the member, if they have changed. */
+static const char *line_after_renewals(void)
+{
+    for (int i = 0; i < 3; i++) {
+        (void)desk_answer(ask(NATIVE_HOLD, with_setup(1, USUAL)));
+        desk_run(100);
+    }
+    return line_text();
+}
+
+static void a_renewal_skips_a_contestant_that_differs(void **state)
+{
+    line_up_with_a_typo(state, 0);
+    assert_string_equal(line_after_renewals(), "13");
+    enter(2, 2, true, 0);
+    assert_string_equal(line_after_renewals(), "132");
+}
+
+static void only_a_better_contestant_passes_one_that_differs(void **state)
+{
+    line_up_with_a_typo(state, 0);
+    evict(3);
+    enter(4, 3, true, LONG_S); /* it has no note */
+    assert_string_equal(line_after_renewals(), "1234");
+}
+
+static void an_evicted_contestant_that_differs_keeps_its_place(void **state)
+{
+    line_up_with_a_typo(state, 0);
+    evict(2);
+    assert_string_equal(line_after_renewals(), "123");
+}
+
+static void a_step_down_passes_a_contestant_that_differs(void **state)
+{
+    line_up_with_a_typo(state, 0);
+    (void)ask(NATIVE_MOVE, TO(0));
+    (void)answer_with(3);
+    assert_string_equal(line_text(), "1!3*");
+}
+
+static void a_contestant_that_differs_is_the_last_resort(void **state)
+{
+    line_up_with_a_typo(state, 0);
+    evict(3);
+    (void)ask(NATIVE_MOVE, TO(0));
+    (void)answer_with(2);
+    assert_string_equal(line_text(), "1!2*3");
+}
+
+static void a_slow_provider_is_no_reason_for_the_last_resort(void **state)
+{
+    struct client renewal;
+
+    line_up_with_a_typo(state, NOTE_CONSULTS);
+    (void)ask_for_10_s(NATIVE_MOVE, TO(0));
+    desk_until(own_contestant(state_now(), 3).is_starting);
+    desk_native(&renewal, desk.socket, NATIVE_RENEW, NULL, NULL, LEASE(3), 0);
+    (void)desk_answer(&renewal);
+    desk_run(5000);
+    assert_string_equal(line_text(), "123*");
+}
+
+/* The second transaction was made before the holder was asked. */
+static void a_transfer_reaches_a_contestant_that_differs(void **state)
+{
+    line_up_with_a_typo(state, 0);
+    struct blob *late = skip_differing(&(struct call){.calls = &desk.calls}, cursor_over("a", 1));
+    (void)ask(NATIVE_MOVE, TO(2));
+    (void)answer_with(2);
+    assert_string_equal(line_after_renewals(), "1!2*3");
+    (void)transact(desk.rig, desk.id, late);
+    desk_run(100);
+    assert_string_equal(line_text(), "1!2*3");
+}
+
+static void a_preferred_contestant_that_differs_needs_a_majority(void **state)
+{
+    struct admin_request prefers = with_setup(2, TYPO);
+
+    prefers.member_id = 2;
+    desk_open(state, 3, 2);
+    enter_noted(1, USUAL, 0);
+    enter_noted(2, TYPO, 0);
+    assert_has(desk_answer(ask(NATIVE_HOLD, prefers)), "\"preferred\":false");
+    enter_noted(3, TYPO, 0);
+    assert_has(desk_answer(ask(NATIVE_HOLD, prefers)), "\"preferred\":true");
+}
+
+static void the_difference_is_named(void **state)
+{
+    static const char *const cases[][3] = {
+        {"a b", "b c", "it has a, and the holder has c"},
+        {"a ab b", "ab", "it has a b, which the holder lacks"},
+        {NULL, "a", "it lacks a, which the holder has"},
+        {"a", "", "it has other addresses or units than the holder"}};
+
+    desk_open(state, 3, 2);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *own = cases[i][0] ? cases[i][0] : "";
+        const struct note notes[] = {
+            {.setup = cases[i][0] != NULL, .parts = cursor_over(own, strlen(own))},
+            {.setup = USUAL, .parts = cursor_over(cases[i][1], strlen(cases[i][1]))}};
+        struct buf text = BUF_INIT;
+        struct jw json = jw_open(&text);
+
+        lock_put_difference(&json, "why", &notes[0], &notes[1]);
+        assert_has(buf_str(&text), cases[i][2]);
+        buf_done(&text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -565,6 +716,15 @@ int main(void)
         desk_test(a_removal_passes_no_contestant_that_has_to_keep_its_place),
         desk_test(a_renewal_gives_a_contestant_its_missing_member),
         desk_test(a_revocation_carries_its_reason),
+        desk_test(a_renewal_skips_a_contestant_that_differs),
+        desk_test(only_a_better_contestant_passes_one_that_differs),
+        desk_test(an_evicted_contestant_that_differs_keeps_its_place),
+        desk_test(a_step_down_passes_a_contestant_that_differs),
+        desk_test(a_contestant_that_differs_is_the_last_resort),
+        desk_test(a_slow_provider_is_no_reason_for_the_last_resort),
+        desk_test(a_transfer_reaches_a_contestant_that_differs),
+        desk_test(a_preferred_contestant_that_differs_needs_a_majority),
+        desk_test(the_difference_is_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
