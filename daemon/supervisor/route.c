@@ -13,6 +13,7 @@
 enum { END_MS = 2000 }; /* for the runner to kill a call */
 
 #define ELSEWHERE "the provider routes the address elsewhere"
+#define ADVICE "If the provider is that slow, raise attach-timeout"
 
 /* ---- Calls ---- */
 
@@ -127,7 +128,8 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
                                            has_claim ? deadline_term_at(&t->deadline) : 0,
                                        .is_paused = t->is_paused,
                                        .is_served_elsewhere = t->is_served_elsewhere,
-                                       .consultation = c->supervisor->consultation};
+                                       .consultation = c->supervisor->consultation,
+                                       .timeouts = t->attach_timeouts};
 
     read_reports(r, c);
     const enum attach_call call = attach_step(&r->attach, &facts, mono_now_ms());
@@ -159,14 +161,28 @@ static const char *why_away(const struct route *r)
     return r->unheard[0] ? r->unheard : r->unmoved[0] ? r->unmoved : ELSEWHERE;
 }
 
+static void tell_arrival(const struct route *r, const struct resource_context *c)
+{
+    const struct attach *a = &r->attach;
+    const uint64_t took_ms = mono_now_ms() - r->missed_at;
+
+    ctl_note(c->ctl, "raftctl: lock: the provider routes the address to this host, after %s",
+             human_duration_text(took_ms).text);
+    if (a->facts.timeouts && took_ms > a->rules.timeout_ms) {
+        ctl_warn("lock",
+                 "the address needed %s, but attach-timeout is %s. So the previous holder gave up "
+                 "too early. Raise attach-timeout on each host",
+                 human_duration_text(took_ms).text, human_duration_text(a->rules.timeout_ms).text);
+    }
+}
+
 static void tell(struct route *r, const struct resource_context *c, bool is_away)
 {
     if (is_away && !r->missed_at) {
         r->missed_at = mono_now_ms();
         ctl_note(c->ctl, "raftctl: lock: " ELSEWHERE ", so it is moved");
     } else if (!is_away && r->missed_at) {
-        ctl_note(c->ctl, "raftctl: lock: the provider routes the address to this host, after %s",
-                 human_duration_text(mono_now_ms() - r->missed_at).text);
+        tell_arrival(r, c);
         r->missed_at = 0;
         r->unmoved[0] = 0;
     }
@@ -182,11 +198,11 @@ static void follow(struct route *r, const struct resource_context *c, bool is_fi
     tell(r, c, is_away);
     if (verdict == ATTACH_FAILED) {
         (void)ctl_fail(&r->resource.error, -RD_ENOT_READY,
-                       "the address did not arrive within %s: %s",
-                       human_duration_text(r->attach.rules.timeout_ms).text, ailment);
+                       "the address did not arrive within %s: %s. " ADVICE,
+                       human_duration_text(attach_timeout_ms(&r->attach)).text, ailment);
         struct trouble *trouble = resource_report_error(&r->resource, EVENT_FAILED);
         trouble->is_routine = trouble->may_pass = true;
-        trouble->ending = ENDING_CHECK_FAILED;
+        trouble->ending = ENDING_ATTACH_TIMEOUT;
     } else if (is_first || strcmp(ailment, r->ailment) != 0 ||
                (is_away && !c->supervisor->tenure.ailment[0])) {
         struct supervisor_event *up = resource_report(&r->resource, EVENT_UP);

@@ -149,6 +149,7 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
     a->is_outdone = answer_says(json, "outdone");
     a->is_preferred = answer_says(json, "preferred");
     a->failures = answer_number(json, "failures", 0);
+    a->attach_timeouts = answer_number(json, "attach_timeouts", 0);
     a->choice = answer_number(json, "choice", 0);
     refuse_own_holder(l, a);
     mind_setup(l, json);
@@ -268,6 +269,7 @@ static void fill_removal(struct uplink *l, const struct query *q, struct admin_r
                                             [ENDING_DIED] = LOCK_END_DIED,
                                             [ENDING_CHECK_FAILED] = LOCK_END_CHECK_FAILED,
                                             [ENDING_ADDRESS_TAKEN] = LOCK_END_ADDRESS_TAKEN,
+                                            [ENDING_ATTACH_TIMEOUT] = LOCK_END_ATTACH_TIMEOUT,
                                             [ENDING_STOPPED] = LOCK_END_STOPPED};
 
     r->yields = true;

@@ -135,12 +135,18 @@ static bool is_outdone(const struct call *call, struct state_kv at)
     return false;
 }
 
+/* NULL: the history does not know the lock. */
+static const struct lock_record *record_of(const struct call *call)
+{
+    const struct cursor name = native_lock_name(call);
+
+    return lock_history_find(node_lock_history(call->calls->config.node), name.data, name.left);
+}
+
 /* Of the holders on this member, since the last one that has left in good order. */
 static uint64_t failures_here(const struct call *call)
 {
-    const struct cursor name = native_lock_name(call);
-    const struct lock_record *r =
-        lock_history_find(node_lock_history(call->calls->config.node), name.data, name.left);
+    const struct lock_record *r = record_of(call);
     uint64_t failures = 0;
 
     for (uint32_t i = 0; r && r->log && i < r->log->count; i++) {
@@ -222,6 +228,8 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
     jw_flag(j, "outdone", r->note_flags & NOTE_STARTS && !r->runs && is_outdone(call, *own));
     if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {
         jw_u64(j, "choice", standby_choice(call_state(call), own));
+    } else if (r->note_flags & NOTE_CONSULTS) {
+        jw_u64(j, "attach_timeouts", lock_verdict_attach_timeouts(record_of(call)));
     }
     if (r->text[0] || r->member_id) {
         put_preference(call, holder, j);

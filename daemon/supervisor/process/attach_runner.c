@@ -95,6 +95,7 @@ static void carry_out(struct attach_runner *c)
         buf_put_str(&why, "the lock was not renewed in time");
     } else if (script.end.status) {
         runner_describe(&script, &why);
+        buf_put_str(&why, script.end.is_late ? " (see attach-timeout)" : "");
     } else if (call == ATTACH_WHERE) {
         take_answer(&script, &report.answer, &why);
     }

@@ -4,6 +4,7 @@
 
 enum {
     PAUSE_MS_MIN = 1000,
+    DOUBLINGS_MAX = 4,
     CONSULT_MS = 3000,                 /* of the budget, for each consultation */
     CONSULT_BURST_MS = 9 * CONSULT_MS, /* so ten need no pause */
 };
@@ -25,9 +26,15 @@ void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms n
     a->ask.at = mono_earlier(a->ask.at, now + rules->interval_ms);
 }
 
+/* A12 */
+uint64_t attach_timeout_ms(const struct attach *a)
+{
+    return a->rules.timeout_ms << min_u64(a->facts.timeouts, DOUBLINGS_MAX);
+}
+
 uint64_t attach_call_ms(const struct attach *a)
 {
-    return a->rules.timeout_ms / 3;
+    return attach_timeout_ms(a) / 3;
 }
 
 static void ask_later(struct attach *a, mono_ms now)
@@ -139,7 +146,7 @@ static mono_ms fails_at(const struct attach *a)
 {
     const bool is_timed = a->holds && !a->is_here && !a->facts.is_paused;
 
-    return is_timed ? a->away_since + a->rules.timeout_ms : UINT64_MAX;
+    return is_timed ? a->away_since + attach_timeout_ms(a) : UINT64_MAX;
 }
 
 enum attach_verdict attach_judge(const struct attach *a, mono_ms now)

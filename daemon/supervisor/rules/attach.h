@@ -1,4 +1,4 @@
-/* attach.h - when the script of --attach is called, and what its answers mean. The rules A1 to A11 are
+/* attach.h - when the script of --attach is called, and what its answers mean. The rules A1 to A12 are
  * in docs/design/supervisor.md.
  *
  * One call runs at a time. Pure: all times are arguments. Threads: one. Ownership: plain data. */
@@ -31,6 +31,7 @@ struct attach_facts {    /* from the supervisor */
     bool is_paused;
     bool is_served_elsewhere; /* the holder is on another member, and no longer starting */
     uint64_t consultation;    /* it grows when a planned move needs a fresh answer */
+    uint64_t timeouts;        /* the number of holders in a row that have failed before this one */
 };
 
 struct attach { /* read only, except for `rules` by attach_retune() */
@@ -56,6 +57,7 @@ void attach_release(struct attach *a, mono_ms now);
 
 /* The call that has to start now. It is killed after attach_call_ms(), and attach_take() follows. */
 enum attach_call attach_step(struct attach *a, const struct attach_facts *facts, mono_ms now);
+uint64_t attach_timeout_ms(const struct attach *a); /* as it applies now */
 uint64_t attach_call_ms(const struct attach *a);
 void attach_take(struct attach *a, enum attach_answer answer, mono_ms now); /* any, for a `move` */
 

@@ -16,6 +16,7 @@ enum ending {                  /* the reason for a release, which is only for pe
               ENDING_CHECK_FAILED,
               ENDING_STOPPED,
               ENDING_ADDRESS_TAKEN,
+              ENDING_ATTACH_TIMEOUT,
 };
 
 /* The requests of proto/PROTOCOL.md. */
@@ -65,6 +66,7 @@ struct answer { /* also a message of a stream */
     bool is_evicted;   /* the lease still has the time of its last renewal */
     bool is_drained, is_outdone, is_preferred; /* "Notes" in proto/PROTOCOL.md */
     uint64_t failures;
+    uint64_t attach_timeouts; /* that have ended the holders before this one, in a row */
     uint64_t choice;          /* the last one of this standby by a planned move; 0: none */
     bool is_served_elsewhere; /* the holder is on another member, and no longer starting */
     const char *pause; /* says where the lock is paused, and what ends that; NULL: it is not */

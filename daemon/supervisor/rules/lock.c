@@ -185,6 +185,7 @@ static enum deadline_verdict take_claim(const struct step *x)
     t->is_asked = a->holds && a->is_asked;
     t->is_awaited = a->holds && a->is_awaited;
     t->is_served_elsewhere = !a->holds && a->is_served_elsewhere;
+    t->attach_timeouts = max_u64(t->attach_timeouts, a->attach_timeouts);
     x->s->is_taken = !a->holds;
     deadline_keep_alive(&t->deadline, a->remaining_ms, x->now);
     if (x->s->settings.follows_start && !a->holds && a->is_awaited) { /* the stream is silent */

@@ -72,6 +72,7 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     char cluster_id[64];
     bool is_asked, is_awaited; /* as in struct answer */
     bool is_served_elsewhere;  /* the same */
+    uint64_t attach_timeouts;  /* the same, but it does not shrink */
     bool is_paused;     /* the lock is tied to this member, and the operator runs the service */
     bool has_waited;    /* behind another holder */
     bool is_replaced;   /* the lock is lost, and the next holder may be starting */

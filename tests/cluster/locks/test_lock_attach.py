@@ -245,6 +245,29 @@ def test_a_host_that_may_not_move_fails_after_the_timeout(cloud):
     wait_until(lambda: cloud.write() in (1, 3), 30, "another host gets the writes")
 
 
+@pytest.mark.long
+def test_a_provider_that_is_slower_than_the_timeout(cloud):
+    provider = cloud.provider
+    provider.slow.update((1, 2))
+    jobs = [cloud.serve(number, timeout="2s") for number in (1, 2)]
+
+    def logs():
+        return "".join(job.err for job in jobs)
+
+    def has_arrived():
+        if len(provider.accepted) >= earlier + 3:  # the pauses between three moves are longer than 2 s
+            provider.route(provider.accepted[-1])
+        return "but attach-timeout is 2.0s" in logs()
+
+    wait_until(lambda: "did not arrive within 4.0s" in logs(), 60, "the second holder has waited twice as long")
+    earlier = len(provider.accepted)
+    change = cloud.node.get("/v1/history?lock=m").obj["changes"][1]
+    assert change["cause"] == "attach_timeout" and "attach-timeout ran out on n" in change["reason"]
+    assert "raise attach-timeout" in logs()
+    wait_until(has_arrived, 60, "the address arrives")
+    cloud.until_served_by(provider.routed)
+
+
 def test_the_timeout_does_not_count_in_a_pause(cloud):
     first, = cloud.line_up(1, timeout="2s")
     cloud.node.ok("pause", "m")

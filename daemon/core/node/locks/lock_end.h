@@ -1,4 +1,4 @@
-/* lock_end.h - why a holder has left. It is only for people: no decision depends on it.
+/* lock_end.h - why a holder has left. Only waiting times depend on it.
  *
  * A revocation carries the reason as a compare that always holds. So each node learns it from the
  * entry, nothing is stored, and earlier versions ignore it. Threads: any. */
@@ -17,6 +17,7 @@ enum lock_end {
     LOCK_END_MOVED,
     LOCK_END_EVICTED,
     LOCK_END_ADDRESS_TAKEN = 9, /* lock_history.h has the numbers before it */
+    LOCK_END_ATTACH_TIMEOUT,
 };
 
 /* The reason that a client means by this number. */

@@ -1,6 +1,7 @@
 /* lock_history.h - the holders of locks, as one node saw them change.
  *
- * It is for people, and for the delay of a preferred member. Each held lock has a record, which says since
+ * It is for people, for the delay of a preferred member, and for the time that an address has to
+ * arrive. Each held lock has a record, which says since
  * when it is held. At most LOCK_HISTORY_NAMES records also have a log of their changes, and stay
  * when their lock is free. docs/design/holders.md has the reasons for the rules.
  *
@@ -27,7 +28,7 @@ enum {
 enum {
     LOCK_CAUSE_ACQUIRED = LOCK_END_EVICTED + 1, /* the lock was free */
     LOCK_CAUSE_UNSEEN,                          /* the change was at its time or earlier */
-    LOCK_CAUSES = LOCK_END_ADDRESS_TAKEN + 1,
+    LOCK_CAUSES = LOCK_END_ATTACH_TIMEOUT + 1,
 };
 
 static inline bool lock_cause_is_end(unsigned cause)

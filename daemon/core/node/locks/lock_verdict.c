@@ -123,7 +123,22 @@ uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_chan
 bool lock_verdict_is_failure(const struct lock_change *change)
 {
     return change->cause == LOCK_END_DIED || change->cause == LOCK_END_EXPIRED ||
-           change->cause == LOCK_END_CHECK_FAILED || change->cause == LOCK_END_ADDRESS_TAKEN;
+           change->cause == LOCK_END_CHECK_FAILED || change->cause == LOCK_END_ADDRESS_TAKEN ||
+           change->cause == LOCK_END_ATTACH_TIMEOUT;
+}
+
+uint32_t lock_verdict_attach_timeouts(const struct lock_record *r)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; r && r->log && i < r->log->count; i++) {
+        const unsigned cause = r->log->changes[i].cause;
+
+        if (lock_cause_is_end(cause)) {
+            count = cause == LOCK_END_ATTACH_TIMEOUT ? count + 1 : 0;
+        }
+    }
+    return count;
 }
 
 /* Its holders usually end by themselves, and it was free for longer than it has now been held. */

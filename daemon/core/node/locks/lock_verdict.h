@@ -19,6 +19,8 @@ struct lock_flaps { /* within LOCK_FLAP_MS */
 };
 
 bool lock_verdict_is_failure(const struct lock_change *change);
+/* The number of holders that have last ended in this way, in a row. `r` may be NULL. */
+uint32_t lock_verdict_attach_timeouts(const struct lock_record *r);
 /* Is the lock a service's, if its holder leaves by this change and no other one follows? The
  * record has a log. */
 bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change);

@@ -23,6 +23,7 @@
     X(LOCK_END_DIED, "died", "the holder died", "on")                                              \
     X(LOCK_END_CHECK_FAILED, "check_failed", "the check failed", "on")                             \
     X(LOCK_END_ADDRESS_TAKEN, "address_taken", "another host answered for the address", NULL)      \
+    X(LOCK_END_ATTACH_TIMEOUT, "attach_timeout", "attach-timeout ran out", "on")                   \
     X(LOCK_END_EXPIRED, "expired", "the lease expired", "on")                                      \
     X(LOCK_END_MOVED, "moved", "the lock was moved", "from")                                       \
     X(LOCK_END_EVICTED, "evicted", "the holder was evicted", "from")                               \

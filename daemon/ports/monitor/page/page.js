@@ -52,7 +52,8 @@ const LOCK_TROUBLES = [
   ["all_out", "Lock without a holder", "warn", "has no host that is ready", "have no host that is ready"],
 ];
 // The other causes are words already.
-const LOCK_CAUSES = {check_failed: "check failed", address_taken: "address taken", unseen: "not seen here"};
+const LOCK_CAUSES = {check_failed: "check failed", address_taken: "address taken", attach_timeout: "attach timeout",
+  unseen: "not seen here"};
 
 // A proxy may serve the page under a path, with or without a slash at its end.
 const base = location.origin + location.pathname.replace(/\/?$/, "/");

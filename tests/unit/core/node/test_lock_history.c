@@ -255,6 +255,19 @@ static void test_only_a_new_holder_is_a_change(void **state)
     assert_string_equal(changes("m/inner"), "10 1 acquired");
 }
 
+static void test_timeouts_of_a_provider_count_in_a_row(void **state)
+{
+    (void)state;
+    assert_int_equal(lock_verdict_attach_timeouts(record("m")), 0);
+    run_for("m", 0, LOCK_END_ATTACH_TIMEOUT);
+    run_for("m", 0, LOCK_END_ATTACH_TIMEOUT);
+    enter("m", 2);
+    assert_int_equal(lock_verdict_attach_timeouts(record("m")), 2);
+    assert_int_equal(record("m")->log->failures, 2);
+    leave(2, LOCK_END_STOPPED);
+    assert_int_equal(lock_verdict_attach_timeouts(record("m")), 0);
+}
+
 /* ---- Service or job ---- */
 
 static void test_a_job_is_not_abandoned(void **state)
@@ -660,6 +673,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_each_cause_and_gap),
+        TEST(test_timeouts_of_a_provider_count_in_a_row),
         TEST(test_the_gap_includes_a_time_without_a_leader),
         TEST(test_an_evicted_waiter_does_not_run),
         TEST(test_only_a_new_holder_is_a_change),

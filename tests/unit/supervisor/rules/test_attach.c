@@ -3,7 +3,7 @@
  *      hold, release, retune [interval=MS] [timeout=MS]
  *      here, elsewhere, fails, moved       the call ends
  *      timer                               at the time that was due
- *      facts [claim=UNTIL] [paused] [served] [consultation=NUMBER]
+ *      facts [claim=UNTIL] [paused] [served] [consultation=NUMBER] [timeouts=NUMBER]
  *
  * A holder's claim does not end unless `facts` says so. */
 #include <inttypes.h>
@@ -35,7 +35,8 @@ static void take_event(const char *line, mono_ms now)
     } else if (has(line, "facts")) {
         facts = (struct attach_facts){number(line, "claim=", facts.claim_until),
                                       has(line, "paused"), has(line, "served"),
-                                      number(line, "consultation=", facts.consultation)};
+                                      number(line, "consultation=", facts.consultation),
+                                      number(line, "timeouts=", facts.timeouts)};
     } else if (has(line, "here") || has(line, "elsewhere")) {
         attach_take(&attach, has(line, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE, now);
     } else if (!has(line, "timer")) {

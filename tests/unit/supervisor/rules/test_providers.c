@@ -135,7 +135,7 @@ static void run_host(struct world *w, struct host *h)
     }
     h->away_since = is_paused || h->attach.facts.is_paused ? w->now : h->away_since;
     h->was_here &= !is_served; /* A7 */
-    const struct attach_facts facts = {h->claim_until, is_paused, is_served, 0};
+    const struct attach_facts facts = {h->claim_until, is_paused, is_served, 0, 0};
     const enum attach_call call = attach_step(&h->attach, &facts, w->now);
     if (call) {
         call_provider(w, h, call);
