@@ -289,7 +289,7 @@ const struct schema node_schemas[] = {
         FIELD("previous", INTEGER_OR_NULL, "The member of the previous holder.")
         FIELD("gap_ms", INTEGER_OR_NULL, "How long the lock had no holder before this one, or null if that is unknown.")
         FIELD("gap_max_ms", F_INTEGER | F_ABSENT, "Only if the previous program may have ended earlier: gap_ms together with the TTL of an "
-              "expired lease, and with a time without a leader just before."))},
+              "expired lease, with a time without a leader just before, and with holders that may not have run."))},
     {0},
 };
 /* clang-format on */

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from harness import CALM, wait_until
 from lock_jobs import finish, holding, run, waiting
-from viewing import DOUBTFUL, PROVEN, SERVICE, STARTS, STUCK, contend, noted
+from viewing import DOUBTFUL, PROVEN, SERVICE, STARTS, STUCK, as_contestant, contend, noted
 from views import SHORT, installed, sample
 
 FILE = "log/locks"
@@ -114,6 +114,17 @@ def test_a_crash_a_stop_and_a_lost_file(node):
     holder = node.start().ok("holder", "m")
     assert holder["lease"] == second and holder["since_bound"] and holder["since_ms"] >= before[1]["at_ms"]
     assert shown(node, 1) == [(None, "unseen")]
+
+
+def test_a_power_cut(node):
+    for value, ttl in (("holder", "5s"), ("standby", "7s")):
+        as_contestant(node, "enter-lock", "m", node.ok("add-lease", "--ttl", ttl)["lease"], value=value)
+    node.kill()
+    contend(node.start(), "m", "next")
+    wait_until(lambda: history(node)["changes"][-1]["value"] == "next", 60, "the old leases expire")
+    changes = history(node)["changes"]
+    assert changes[-1]["gap_ms"] is None and "gap_max_ms" not in changes[-1]
+    assert [change["value"] for change in changes] == ["holder", None, "next"]
 
 
 def test_a_restored_cluster_knows_only_a_bound(node):

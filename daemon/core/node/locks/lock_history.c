@@ -310,6 +310,30 @@ static bool is_run_once(const struct state *state, const struct lock_record *r)
            runs_find(state, r->name, r->name_size).revision != 0;
 }
 
+/* A client that yields runs only after a renewal as the holder, so its lease then lasts for a whole
+ * TTL. A tenth is left for a renewal that was under way. */
+static bool has_never_run(const struct lock_record *r, const struct lock_change *begin,
+                          const struct lock_change *end)
+{
+    return r->says_why && end->cause == LOCK_END_EXPIRED && lock_cause_is_end(begin->cause) &&
+           !begin->is_evicted && begin->term == end->term &&
+           end->at_ms + end->ttl_ms / 10 < begin->at_ms + end->ttl_ms;
+}
+
+static void retract_holder(struct lock_change *begin, struct lock_change *end)
+{
+    if (end->fence) {
+        end->gap_ms = begin->gap_ms + max_u64(end->at_ms, begin->at_ms) - begin->at_ms;
+    }
+    end->ttl_ms = 0;
+    *begin = (struct lock_change){.at_ms = begin->at_ms,
+                                  .gap_ms = LOCK_HISTORY_NO_GAP,
+                                  .ttl_ms = begin->ttl_ms,
+                                  .term = begin->term,
+                                  .previous = begin->previous,
+                                  .cause = begin->cause};
+}
+
 static void note_change(struct lock_record *r, const struct event *e, const struct state_kv *holder)
 {
     struct lock_change change = {.at_ms = e->at_ms,
@@ -329,6 +353,9 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     }
     if (!change.fence) {
         r->log->is_abandoned = lock_verdict_abandons(r, &change) && !is_run_once(e->state, r);
+    }
+    if (r->fence && has_never_run(r, &r->log->changes[r->log->count - 1], &change)) {
+        retract_holder(&r->log->changes[r->log->count - 1], &change);
     }
     take_holder(r, e, holder);
     r->cause = change.cause;

@@ -40,7 +40,7 @@ struct lock_change {
     uint64_t at_ms;
     uint64_t fence;   /* of the holder from then on; 0: there is none */
     uint64_t gap_ms;  /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
-    uint64_t ttl_ms;  /* of the previous holder if its lease expired, else 0 */
+    uint64_t ttl_ms;  /* of the previous holder if its lease expired and it may have run, else 0 */
     raft_term term;   /* of the entry */
     raft_id member;   /* of the holder; 0: not known */
     raft_id previous; /* the member of the previous holder */
@@ -50,6 +50,13 @@ struct lock_change {
     uint8_t value_size;
     uint8_t value[LOCK_HISTORY_VALUE_MAX];
 };
+
+/* The lease of a client has expired that was the first in the queue, and never ran. The change
+ * before this one has no holder. */
+static inline bool lock_change_follows_idle(const struct lock_change *change)
+{
+    return change->cause == LOCK_END_EXPIRED && !change->ttl_ms;
+}
 
 struct lock_log {
     struct lock_change *changes; /* the oldest first; at least one */

@@ -44,6 +44,9 @@ void lock_verdict_put_reason(const struct lock_change *change, const char *name,
     } else if (place) {
         buf_printf(out, " %s node %" PRIu32, place, change->previous);
     }
+    if (lock_change_follows_idle(change)) {
+        buf_put_str(out, "; that client was next, and never ran");
+    }
     if (change->is_evicted) {
         buf_put_str(out, "; this client was evicted while it waited, and does not run");
     }
@@ -69,13 +72,18 @@ static uint32_t leaders_until(const struct leader_history *leaders, const struct
     return count < leaders->count && next->leader && next->term == end->term ? count + 1 : 0;
 }
 
-/* For how long a lack of leaders may have delayed the end of a holder that began at `begin_ms`. A
- * release waits for a leader. A lease gets more time from each new one, at most its TTL and a
- * grace. */
+/* For how long after an election this end may have been delayed by it. A release waits for a
+ * leader. A lease gets more time from each new one, at most its TTL and a grace. */
+static uint64_t reach_of(const struct lock_change *end)
+{
+    return end->ttl_ms ? end->ttl_ms + end->ttl_ms / 2 : REPEAT_MS;
+}
+
+/* For how long a lack of leaders may have delayed the end of a holder that began at `begin_ms`. */
 static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
                          const struct leader_history *leaders)
 {
-    uint64_t reach_ms = end->ttl_ms ? end->ttl_ms + end->ttl_ms / 2 : REPEAT_MS;
+    uint64_t reach_ms = reach_of(end);
     uint64_t from_ms = end->at_ms;
 
     for (uint32_t i = leaders_until(leaders, end); i-- > 0;) {
@@ -94,6 +102,38 @@ static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
     return LOCK_HISTORY_NO_GAP;
 }
 
+/* NULL: this node did not see how the holder began that this change ends. */
+static const struct lock_change *begin_of(const struct lock_log *log, const struct lock_change *end)
+{
+    return end > log->changes && end[-1].term ? end - 1 : NULL;
+}
+
+/* For how long before its end the program of a holder may have stopped, or LOCK_HISTORY_NO_GAP. */
+static uint64_t lost_before(const struct lock_change *end, const struct lock_change *begin,
+                            const struct leader_history *leaders)
+{
+    uint64_t begin_ms = begin ? begin->at_ms : 0;
+    uint64_t delay_ms = delay_of(end, begin_ms, leaders);
+
+    if (delay_ms == LOCK_HISTORY_NO_GAP) {
+        return begin && begin->term == end->term ? end->ttl_ms : delay_ms;
+    }
+    return max_u64(min_u64(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms)), end->ttl_ms);
+}
+
+/* May its last renewal be from the time when it waited, as after a power cut of all hosts? */
+static bool may_not_have_run(const struct lock_change *end, const struct lock_change *begin,
+                             const struct leader_history *leaders)
+{
+    if (!begin || end->cause != LOCK_END_EXPIRED || !lock_cause_is_end(begin->cause)) {
+        return false;
+    }
+    const uint64_t delay_ms = delay_of(end, 0, leaders);
+    return !begin->fence ||
+           since(begin->at_ms, end->at_ms) <
+               (delay_ms == LOCK_HISTORY_NO_GAP ? reach_of(end) : delay_ms + end->ttl_ms);
+}
+
 uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
                               const struct leader_history *leaders)
 {
@@ -102,20 +142,19 @@ uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_chan
     if (change->gap_ms == LOCK_HISTORY_NO_GAP || (was_free && change == log->changes)) {
         return LOCK_HISTORY_NO_GAP;
     }
-    const struct lock_change *end = was_free ? change - 1 : change;
-    const struct lock_change *begin = end > log->changes && end[-1].term ? end - 1 : NULL;
+    const struct lock_change *end = was_free ? change - 1 : change, *begin = begin_of(log, end);
 
-    if (change->is_evicted || (begin && begin->is_evicted)) {
+    while (may_not_have_run(end, begin, leaders) && !begin->is_evicted) {
+        end = begin;
+        begin = begin_of(log, end);
+    }
+    if (change->is_evicted || (begin && begin->is_evicted) || lock_change_follows_idle(end)) {
         return LOCK_HISTORY_NO_GAP;
     }
-    uint64_t begin_ms = begin ? begin->at_ms : 0;
-    uint64_t delay_ms = delay_of(end, begin_ms, leaders);
-
-    if (delay_ms == LOCK_HISTORY_NO_GAP) {
-        return begin && begin->term == end->term ? change->gap_ms + end->ttl_ms : delay_ms;
-    }
-    uint64_t lost_ms = min_u64(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms));
-    return change->gap_ms + max_u64(lost_ms, end->ttl_ms);
+    const uint64_t lost_ms = lost_before(end, begin, leaders);
+    return lost_ms == LOCK_HISTORY_NO_GAP
+               ? lost_ms
+               : max_u64(change->gap_ms, since(end->at_ms, change->at_ms)) + lost_ms;
 }
 
 /* ---- Service or job ---- */

@@ -175,14 +175,14 @@ static void test_each_cause_and_gap(void **state)
     mark(6, OWN_ASKED);
     now = 60;
     leave(6, LOCK_END_DIED);
-    now = 70;
+    now = 20070;
     leave(7, LOCK_END_EXPIRED);
-    now = 95;
+    now = 20095;
     enter("m", 8);
     assert_string_equal(changes("m"),
                         "0 1 acquired, 10 2 released 0+0, 20 3 died 0+0, 30 4 check_failed 0+0, "
-                        "40 5 moved 0+0, 50 6 evicted 0+10000, 60 7 died 0+0, 70 - expired, "
-                        "95 8 acquired 25+10000");
+                        "40 5 moved 0+0, 50 6 evicted 0+10000, 60 7 died 0+0, 20070 - expired, "
+                        "20095 8 acquired 25+10000");
     assert_int_equal(record("m")->log->holders, 8);
     assert_int_equal(record("m")->log->failures, 4);
     text.size = 0;
@@ -235,6 +235,80 @@ static void test_the_gap_includes_a_time_without_a_leader(void **state)
     leave(3, LOCK_END_DIED);
     assert_string_equal(changes("m"), "0 1 acquired, 79000 2 expired 0+39000, 90000 3 died 0+0, "
                                       "201000 4 died");
+}
+
+/* All hosts lose their power at 20 s, and have a leader again at 44 s. */
+static void cut_the_power(void)
+{
+    see(0, 1, LEADER_HISTORY_FORMED);
+    for (uint64_t lease = 1; lease <= 3; lease++) {
+        enter("m", lease);
+    }
+    see(43000, 0, LEADER_HISTORY_STARTED_UNCLEAN);
+    see(44000, 1, LEADER_HISTORY_ELECTED);
+    enter("m", 4);
+}
+
+static void expire_at(uint64_t at_ms, uint64_t lease)
+{
+    now = at_ms;
+    leave(lease, LOCK_END_EXPIRED);
+}
+
+static void test_a_power_cut_leaves_no_bound_and_no_idle_holder(void **state)
+{
+    (void)state;
+    cut_the_power();
+    for (uint64_t lease = 1; lease <= 3; lease++) {
+        expire_at(54000 + lease, lease);
+    }
+    assert_string_equal(changes("m"),
+                        "0 1 acquired, 54001 - expired, 54002 - expired, 54003 4 expired");
+    text.size = 0;
+    lock_verdict_put_reason(&record("m")->log->changes[2], "web", &text);
+    assert_string_equal(buf_str(&text),
+                        "the lease expired on web; that client was next, and never ran");
+}
+
+static void test_another_client_may_have_run_without_a_renewal(void **state)
+{
+    (void)state;
+    yields = false;
+    cut_the_power();
+    for (uint64_t lease = 1; lease <= 3; lease++) {
+        expire_at(54000 + lease, lease);
+    }
+    assert_string_equal(changes("m"),
+                        "0 1 acquired, 54001 2 expired, 54002 3 expired, 54003 4 expired");
+}
+
+static void test_the_grace_of_a_new_leader_is_no_proof_of_a_run(void **state)
+{
+    (void)state;
+    cut_the_power();
+    now = 44100;
+    leave(1, LOCK_END_DIED);
+    expire_at(55000, 2);
+    assert_string_equal(changes("m"), "0 1 acquired, 44100 2 died, 55000 3 expired");
+}
+
+static void test_the_gap_includes_standbys_that_were_dead(void **state)
+{
+    (void)state;
+    see(0, 1, LEADER_HISTORY_FORMED);
+    for (uint64_t lease = 1; lease <= 5; lease++) {
+        enter("m", lease);
+    }
+    expire_at(60000, 1);
+    expire_at(63000, 2);
+    expire_at(65000, 3);
+    expire_at(75000, 4);
+    expire_at(76000, 5);
+    now = 80000;
+    enter("m", 6);
+    assert_string_equal(changes("m"), "0 1 acquired, 60000 - expired, 63000 - expired, "
+                                      "65000 4 expired 5000+10000, 75000 - expired, "
+                                      "76000 - expired, 80000 6 acquired 4000+11000");
 }
 
 static void test_only_a_new_holder_is_a_change(void **state)
@@ -673,6 +747,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_each_cause_and_gap),
+        TEST(test_a_power_cut_leaves_no_bound_and_no_idle_holder),
+        TEST(test_another_client_may_have_run_without_a_renewal),
+        TEST(test_the_grace_of_a_new_leader_is_no_proof_of_a_run),
+        TEST(test_the_gap_includes_standbys_that_were_dead),
         TEST(test_timeouts_of_a_provider_count_in_a_row),
         TEST(test_the_gap_includes_a_time_without_a_leader),
         TEST(test_an_evicted_waiter_does_not_run),
