@@ -300,6 +300,46 @@ tests:
               summary: "The holder of a lock is stuck"
               description: "The holder cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME --force moves the lock while that work still runs, so two hosts may then do it."
 
+  - name: a host has lost its lock, and still has a unit
+    interval: 30s
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x10'
+      - series: 'raftd_lock_held{job="raftd",instance="a",lock="db"}'
+        values: '1x10'
+      - series: 'raftd_lock_leftover{job="raftd",instance="a",lock="db"}'
+        values: '0x1 1x2 0x5'
+      - series: 'raftd_locks_leftover{job="raftd",instance="a"}'
+        values: '0x1 1x2 0x5'
+    alert_rule_test:
+      - {eval_time: 30s, alertname: RaftdLockLeftover}
+      - eval_time: 1m30s
+        alertname: RaftdLockLeftover
+        exp_alerts:
+          - exp_labels: {severity: critical, lock: db}
+            exp_annotations:
+              summary: "A host still has a unit of the lock db"
+              description: "That host does not hold the lock, and cannot stop the unit. If it is a mount, two hosts may write to one disk. raftctl locks names the host and the unit. Stop the unit there, or turn that host off."
+      - {eval_time: 4m, alertname: RaftdLockLeftover}
+
+  - name: a unit is left of a lock whose name is hidden
+    interval: 30s
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x10'
+      - series: 'raftd_locks_leftover{job="raftd",instance="a"}'
+        values: '0x1 1x2 0x5'
+    alert_rule_test:
+      - {eval_time: 30s, alertname: RaftdLockLeftover}
+      - eval_time: 1m30s
+        alertname: RaftdLockLeftover
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "A host still has a unit of a lock"
+              description: "That host does not hold the lock, and cannot stop the unit. If it is a mount, two hosts may write to one disk. raftctl locks names the host and the unit. Stop the unit there, or turn that host off."
+      - {eval_time: 4m, alertname: RaftdLockLeftover}
+
   - name: locks that flap, a job in each minute, and a node that catches up
     interval: 30s
     input_series:

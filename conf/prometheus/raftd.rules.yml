@@ -97,7 +97,7 @@ groups:
 
       # raftd tells a service's lock from a job's: see monitoring.md. A node that was cut off or absent may know
       # less than the others, so half of those with a leader have to agree. If [http] show_locks is no, there are
-      # no names, and the second part of each of these four rules applies.
+      # no names, and the second part of each of these rules applies.
       - alert: RaftdLockWithoutHolder
         expr: avg by (lock) (raftd_lock_abandoned{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5 or (quantile(0.5, raftd_locks_abandoned{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_lock_held{job="raftd"})
         for: 1m
@@ -125,6 +125,15 @@ groups:
         annotations:
           summary: "The holder of {{ with $labels.lock }}the lock {{ . }}{{ else }}a lock{{ end }} is stuck"
           description: "The holder cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME --force moves the lock while that work still runs, so two hosts may then do it."
+
+      # It does not wait, because the next holder is running already.
+      - alert: RaftdLockLeftover
+        expr: avg by (lock) (raftd_lock_leftover{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5 or (quantile(0.5, raftd_locks_leftover{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_lock_held{job="raftd"})
+        labels:
+          severity: critical
+        annotations:
+          summary: "A host still has a unit of {{ with $labels.lock }}the lock {{ . }}{{ else }}a lock{{ end }}"
+          description: "That host does not hold the lock, and cannot stop the unit. If it is a mount, two hosts may write to one disk. raftctl locks names the host and the unit. Stop the unit there, or turn that host off."
 
       # A pause does not expire, so it may have been forgotten.
       - alert: RaftdLockPaused

@@ -150,9 +150,11 @@ def test_services(make_cluster, tmp_path):
     before = scrape([node])
     noted(node, "alone", SERVICE | STUCK, "db.service does not stop")
     noted(node, "never-held", SERVICE, "no carrier", outside=True)
-    wait_until(lambda: node.status()["abandoned_locks"] and node.status()["stuck_locks"], 10, "both have a note")
+    noted(node, "alone", SERVICE | STUCK, "data.mount is active", outside=True)
+    wait_until(lambda: all(node.status()[f"{state}_locks"] for state in ("abandoned", "stuck", "leftover")), 10,
+               "all have a note")
     assert firing(tmp_path, before, scrape([node])) == {
-        "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockWithoutHolder"}
+        "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockLeftover", "RaftdLockWithoutHolder"}
 
 
 def test_a_member_that_stays_drained(make_cluster, tmp_path):

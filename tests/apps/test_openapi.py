@@ -189,6 +189,7 @@ def a_service(api, http, node):
     noted(node, "service", SERVICE | DOUBTFUL | PROVEN, "its check fails")
     with Exec(node, options=("--attach", "echo elsewhere; : $1"), lock="service"):
         wait_until(lambda: any("differing" in lock for lock in http.ask("getOverview")["locks"]), 30, "it differs")
+    noted(node, "service", SERVICE | STUCK, "it does not stop", outside=True)
     noted(node, "out", SERVICE, outside=True, units="a.service")
     wait_until(lambda: any(lock.get("all_out") for lock in http.ask("getOverview")["free_locks"]), 30, "it is out")
     assert api.ask("getLock", name="service")["stuck"]

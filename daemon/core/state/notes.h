@@ -14,7 +14,7 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                  NOTE_STARTS = 4,   /* as a holder, it is starting unless it sends `runs` */
                  NOTE_DOUBTFUL = 8, /* its check fails while it waits */
                  NOTE_PROVEN = 16,  /* its check has passed while it waited */
-                 NOTE_STUCK = 32,   /* it cannot stop its work, so it keeps the lock */
+                 NOTE_STUCK = 32,   /* it cannot stop its work. A holder then keeps the lock */
                  NOTE_OUTSIDE = 64, /* raftd sets this one and the next two */
                  NOTE_PREFERRED = 128,
                  NOTE_DRAINED = 256,

@@ -125,6 +125,7 @@ const struct schema node_schemas[] = {
         FIELD("abandoned_locks", F_INTEGER, "The number of free locks that seem to be a service's.")
         FIELD("flapping_locks", F_INTEGER, "The number of locks that change their holder too often.")
         FIELD("stuck_locks", F_INTEGER, "The number of locks whose holder cannot stop its work.")
+        FIELD("leftover_locks", F_INTEGER, "The number of locks with a unit that is left on a host without the lock.")
         FIELD("no_standby_locks", F_INTEGER, "The number of held services that no contestant could take over.")
         FIELD("paused_locks", F_INTEGER, "The number of locks that are paused.")
         FIELD("maintenance", F_OBJECT | F_NULL, "The permit of `raftctl maintain`, or null if no member has it.")
@@ -217,11 +218,12 @@ const struct schema node_schemas[] = {
         FIELD_OF("changes", F_OBJECT | F_LIST, "BriefLockChange", "The newest 4 to 32 changes, as far as the node knows any.")
         CUT
         FLAG("service", "if a contestant says that the lock should have a standby.")
+        FLAG("leftover", "if a host that does not hold the lock cannot stop one of its units.")
         FIELD("units", F_STRING | F_LIST | F_ABSENT, "The holder's systemd units, or without a holder those of another host. Names beyond 1,000 bytes are left out.")
         FIELD_OF("unready", F_OBJECT | F_LIST | F_ABSENT, "UnreadyHost", "Up to 8 hosts that wait but have a fault, or are outside the queue."))},
     {"UnreadyHost", "A host that wants a lock, but is not ready for it.", FIELDS(
         FIELD("member", INTEGER_OR_NULL, "The id of its member, or null if that is unknown.")
-        FIELD("state", F_STRING, "Outside the queue: `out` or `drained`. In the queue: `evicted`; `unfit` if it cannot run its program or fails "
+        FIELD("state", F_STRING, "Outside the queue: `out`, `drained`, or `stuck` if it cannot stop a unit. In the queue: `evicted`; `unfit` if it cannot run its program or fails "
               "its check; `doubtful` if that check has passed on no standby, so that this one still counts as a standby; "
               "`unavailable` if its member does not answer, cannot write, or is being removed.")
         FIELD("place", INTEGER_OR_NULL, "Its place among those that wait, from 1, or null if it is outside the queue.")

@@ -397,6 +397,7 @@ static void put_lock_troubles(const json_t *status, struct buf *out)
 {
     static const char *const troubles[][2] = {{"abandoned_locks", "without a holder"},
                                               {"stuck_locks", "stuck"},
+                                              {"leftover_locks", "with a leftover"},
                                               {"flapping_locks", "flapping"},
                                               {"paused_locks", "paused"},
                                               {"no_standby_locks", "without a standby"}};

@@ -18,7 +18,7 @@ static bool has(const json_t *row, const char *flag)
 
 /* ---- States ---- */
 
-enum { ABANDONED, STUCK, FLAPPING, PAUSED, NO_STANDBY, ALL_OUT, TROUBLES };
+enum { ABANDONED, STUCK, LEFTOVER, FLAPPING, PAUSED, NO_STANDBY, ALL_OUT, TROUBLES };
 enum { EVICTED = TROUBLES, STOPPING, DOWN, STARTING, HELD, FREE, STATES };
 enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further places in the order by state */
 
@@ -30,6 +30,7 @@ static const struct {
 } states[STATES] = {
     [ABANDONED] = {"abandoned", "NO HOLDER", "the service does not run, and its queue is empty"},
     [STUCK] = {"stuck", "STUCK", "the holder cannot stop its work, so it keeps the lock"},
+    [LEFTOVER] = {"leftover", "LEFTOVER", "a host without the lock cannot stop a unit"},
     [FLAPPING] = {"flapping", "FLAPPING", "the holder changes again and again"},
     [PAUSED] = {"paused", "PAUSED", "the lock does not move, and the service may be down"},
     [NO_STANDBY] = {"no_standby", "NO STANDBY", "no other host could take over"},
@@ -161,6 +162,7 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
         const char *verbs[2];
     } troubles[] = {[ABANDONED] = {"abandoned_locks", {"has no holder", "have no holder"}},
                     [STUCK] = {"stuck_locks", {"is stuck", "are stuck"}},
+                    [LEFTOVER] = {"leftover_locks", {"has a leftover", "have leftovers"}},
                     [FLAPPING] = {"flapping_locks", {"is flapping", "are flapping"}},
                     [PAUSED] = {"paused_locks", {"is paused", "are paused"}},
                     [NO_STANDBY] = {"no_standby_locks", {"has no standby", "have no standby"}}};
@@ -252,7 +254,10 @@ static void put_hosts(const json_t *answer, const json_t *row, const char *label
         put_host(answer, row, states[state].flag, label, out);
     }
     ANSWER_FOREACH (host, json_object_get(row, "unready")) {
-        put_host(answer, host, answer_or_dash(host, "state"), label, out);
+        const char *word = answer_or_dash(host, "state");
+
+        put_host(answer, host, strcmp(word, "stuck") == 0 ? "stuck without the lock" : word, label,
+                 out);
     }
     ANSWER_FOREACH (host, json_object_get(row, "differing")) {
         put_host(answer, host, "the last resort", label, out);

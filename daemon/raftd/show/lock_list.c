@@ -112,6 +112,7 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
     lock_put_pause(j, v->node, name);
     jw_flag(j, "service", h.is_service);
     jw_flag(j, "no_standby", h.lacks_standby);
+    jw_flag(j, "leftover", h.has_leftover);
     if (h.units.left) {
         put_units(j, h.units);
     }
@@ -193,7 +194,8 @@ enum group { ABANDONED, FREE_IN_TROUBLE, FREE, HELD_IN_TROUBLE, OTHER };
 static enum group group_of(const struct lock_facts *f)
 {
     if (f->is_held) {
-        return f->is_moving || f->is_flapping || f->is_stuck || f->is_paused || f->lacks_standby
+        return f->is_moving || f->is_flapping || f->is_stuck || f->has_leftover || f->is_paused ||
+                       f->lacks_standby
                    ? HELD_IN_TROUBLE
                    : OTHER;
     }

@@ -82,6 +82,22 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     }
 }
 
+/* It is listed whatever else its member does. A host that has restarted has two such notes. */
+static void add_leftover(struct reading *r, const struct note *n)
+{
+    static const char stuck[] = "stuck";
+    struct lock_hosts *h = r->hosts;
+
+    h->has_outsider = h->has_leftover = true;
+    (void)add_member(r, n->member);
+    for (uint32_t i = 0; i < h->unready_count; i++) {
+        if (h->unready[i].member == n->member && h->unready[i].state == stuck) {
+            return;
+        }
+    }
+    add_unready(h, (struct lock_unready){stuck, n->member, 0, n->why});
+}
+
 /* A host that steps outside or returns has two leases for a moment, and each has a note. */
 static bool read_note(void *reading, const struct note *n)
 {
@@ -94,7 +110,9 @@ static bool read_note(void *reading, const struct note *n)
     if (!r->hosts->line.length && !r->hosts->units.left) {
         r->hosts->units = n->units;
     }
-    if (n->flags & NOTE_OUTSIDE && !is_only_paused && add_member(r, n->member)) {
+    if (n->flags & NOTE_OUTSIDE && n->flags & NOTE_STUCK) {
+        add_leftover(r, n);
+    } else if (n->flags & NOTE_OUTSIDE && !is_only_paused && add_member(r, n->member)) {
         r->hosts->has_outsider = true;
         add_unready(r->hosts, n->flags & NOTE_DRAINED ? drained : out);
     }
@@ -159,6 +177,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
                                  .is_abandoned = was_left || (is_blocked && h.is_service),
                                  .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
                                  .is_stuck = m.is_stuck,
+                                 .has_leftover = h.has_leftover,
                                  .is_paused = is_paused,
                                  .is_down = m.is_down,
                                  .lacks_standby = h.lacks_standby,
@@ -171,6 +190,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
         all->abandoned += f.is_abandoned;
         all->flapping += f.is_flapping;
         all->stuck += f.is_stuck;
+        all->leftover += f.has_leftover;
         all->paused += f.is_paused;
         all->no_standby += f.lacks_standby;
     }

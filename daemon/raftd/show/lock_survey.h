@@ -31,6 +31,7 @@ struct lock_differing { /* it has other addresses or units than the holder */
 struct lock_hosts {
     struct state_line line;
     bool is_service, has_outsider;
+    bool has_leftover;   /* a host outside the line cannot stop its work */
     bool lacks_standby;  /* only a held service can, and not in a pause */
     uint32_t standbys;   /* waiting contestants that could take over */
     uint32_t steps;      /* what it took to read them */
@@ -49,14 +50,15 @@ struct lock_facts {
     const struct lock_record *record; /* NULL: the lock has no log */
     uint64_t waiting, holders, failures;
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
-    bool is_down;    /* as in struct lock_marks */
-    bool is_moving;  /* its holder is evicted, stops or starts */
-    bool is_blocked; /* it is free, and a host waits outside the line */
+    bool has_leftover; /* as in struct lock_hosts */
+    bool is_down;      /* as in struct lock_marks */
+    bool is_moving;    /* its holder is evicted, stops or starts */
+    bool is_blocked;   /* it is free, and a host waits outside the line */
 };
 
 struct lock_survey { /* the locks that are held or were lately, have notes or are paused; by name */
     uint32_t count, steps;
-    uint64_t abandoned, flapping, stuck, paused, no_standby;
+    uint64_t abandoned, flapping, stuck, leftover, paused, no_standby;
     struct lock_facts locks[LOCK_SURVEY_MAX];
 };
 

@@ -266,6 +266,7 @@ static void put_data(struct jw *j, const struct report_status *s)
     jw_u64(j, "abandoned_locks", s->abandoned_locks);
     jw_u64(j, "flapping_locks", s->flapping_locks);
     jw_u64(j, "stuck_locks", s->stuck_locks);
+    jw_u64(j, "leftover_locks", s->leftover_locks);
     jw_u64(j, "no_standby_locks", s->no_standby_locks);
     jw_u64(j, "paused_locks", s->paused_locks);
     put_maintenance(j, &s->maintenance);

@@ -101,6 +101,7 @@ struct report_status {
     unsigned level;
     uint64_t keys, leases, key_watches;
     uint64_t locks, abandoned_locks, flapping_locks, stuck_locks, no_standby_locks, paused_locks;
+    uint64_t leftover_locks;
     struct report_maintenance {
         raft_id member; /* 0: none */
         const char *name;

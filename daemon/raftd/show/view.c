@@ -307,6 +307,7 @@ static void view_data(const struct server *s, struct report_status *out)
     out->abandoned_locks = survey.abandoned;
     out->flapping_locks = survey.flapping;
     out->stuck_locks = survey.stuck;
+    out->leftover_locks = survey.leftover;
     out->no_standby_locks = survey.no_standby;
     out->paused_locks = survey.paused;
 }

@@ -135,6 +135,8 @@ struct supervisor_event {
     const char *doubt;  /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
     bool has_passed;    /* EVENT_FITNESS: that check has passed, and not only at its first run */
     uint64_t consulted; /* EVENT_FITNESS: the number of the last consultation that has ended */
+    /* EVENT_FITNESS: what does not stop on this host, which is unfit; NULL: nothing */
+    const char *leftover;
     uint64_t began;
     bool is_starting;
     bool is_told;     /* EVENT_UP: the resource makes its own notes */

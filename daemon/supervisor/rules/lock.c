@@ -39,7 +39,8 @@ static struct query next_question(const struct step *x)
     q.why = q.is_stuck ? x->t->stuck : q.is_doubtful ? x->s->doubt : x->t->ailment;
     if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
         q.type = QUERY_NOTE_LOCK;
-        q.why = x->s->unfit;
+        q.is_stuck = x->s->leftover[0] != 0;
+        q.why = q.is_stuck ? x->s->leftover : x->s->unfit;
     }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
         q.names_group = q.names_group && !settings->resources[i].outlasts_group;
@@ -48,8 +49,24 @@ static struct query next_question(const struct step *x)
     return q;
 }
 
+/* S6. It never names the lost lease, which would keep the next holder waiting. */
+static struct query alarm_question(const struct step *x)
+{
+    const uint64_t lease = x->t->alarm_lease;
+
+    return (struct query){.type = lease ? QUERY_NOTE_LOCK : QUERY_ADD_LEASE,
+                          .lease = lease,
+                          .ttl_ms = lease ? 0 : x->s->settings.ttl_ms,
+                          .is_stuck = lease != 0,
+                          .why = lease ? x->t->stuck : ""};
+}
+
 static void ask(const struct step *x)
 {
+    if (supervisor_raises_alarm(x->s)) {
+        step_send(x, alarm_question(x));
+        return;
+    }
     if (x->s->has_stream && !x->t->lease) { /* the stream is about a lease that is gone */
         step_disconnect(x);
         step_connect(x);
@@ -94,6 +111,11 @@ static enum deadline_verdict take_entry(const struct step *x)
     return DEADLINE_NONE;
 }
 
+static mono_ms next_note_at(const struct step *x)
+{
+    return x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS);
+}
+
 /* The note is only for people, so a refusal does not matter. raftd 0.3.0 does not know the
  * request. */
 static enum deadline_verdict take_note(const struct step *x)
@@ -104,7 +126,7 @@ static enum deadline_verdict take_note(const struct step *x)
         standing_take_orders(x);
     }
     x->t->deadline.open = false;
-    deadline_ask_by(&x->t->deadline, x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS));
+    deadline_ask_by(&x->t->deadline, next_note_at(x));
     return DEADLINE_NONE;
 }
 
@@ -206,6 +228,19 @@ static enum deadline_verdict take_news(const struct step *x)
     return DEADLINE_NONE;
 }
 
+/* After a refusal it tries again at its usual pace. */
+static void take_alarm(const struct step *x)
+{
+    const int refusal = x->in->trouble.code;
+    const bool is_granted = !refusal && x->in->answer.to == QUERY_ADD_LEASE;
+
+    if (is_granted || refusal == -RD_ENO_LEASE) {
+        x->t->alarm_lease = is_granted ? x->in->answer.lease : 0;
+    }
+    x->t->alarm.open = false;
+    deadline_ask_by(&x->t->alarm, is_granted ? 0 : next_note_at(x));
+}
+
 static bool take(const struct step *x, enum deadline_verdict *out)
 {
     static enum deadline_verdict (*const takers[])(const struct step *) = {
@@ -217,6 +252,10 @@ static bool take(const struct step *x, enum deadline_verdict *out)
     const struct trouble *refusal = &x->in->trouble;
     struct deadline *d = &x->t->deadline;
 
+    if (supervisor_raises_alarm(x->s) && (to == QUERY_ADD_LEASE || to == QUERY_NOTE_LOCK)) {
+        take_alarm(x);
+        return true;
+    }
     if (!refusal->code || to == QUERY_WATCH_HOLDER || to == QUERY_MOVE_LOCK ||
         to == QUERY_SET_VALUE || (to == QUERY_NOTE_LOCK && refusal->code != -RD_ENO_LEASE)) {
         *out = takers[to](x);
@@ -264,6 +303,9 @@ static bool send_release(const struct step *x)
     if (x->s->link == LINK_CLOSED && x->now >= x->s->retry.at) {
         step_connect(x);
     } else if (x->s->link == LINK_OPEN && !t->has_sent_release) {
+        if (t->alarm_lease) { /* only the answer to the last removal is reported */
+            step_send(x, (struct query){.type = QUERY_REMOVE_LEASE, .lease = t->alarm_lease});
+        }
         step_send(x, (struct query){.type = QUERY_REMOVE_LEASE,
                                     .lease = t->lease,
                                     .only_entry = t->is_orphan ? t->entered : 0,

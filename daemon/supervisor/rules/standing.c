@@ -56,6 +56,17 @@ static void take_doubt(const struct step *x)
     }
 }
 
+/* S6 */
+static void take_leftover(const struct step *x)
+{
+    const char *leftover = x->in->leftover ? x->in->leftover : "";
+
+    if (strncmp(leftover, x->s->leftover, sizeof x->s->leftover - 1) != 0) {
+        STEP_PRINT(x->s->leftover, "%s", leftover);
+        deadline_wake(&x->t->deadline);
+    }
+}
+
 /* A10. A host that has got no answer is unfit, and confirms nothing. */
 static void take_consultation(const struct step *x)
 {
@@ -74,6 +85,7 @@ struct fitness standing_take_fitness(const struct step *x)
     struct supervisor *s = x->s;
 
     take_doubt(x);
+    take_leftover(x);
     take_consultation(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
     if (s->is_drained) {

@@ -53,6 +53,7 @@ void step_connect(const struct step *x)
     rd_assert(s->link == LINK_CLOSED);
     rd_assert(s->settings.kind->outlasts_link || !x->t->deadline.fence);
     deadline_skip_answer(&x->t->deadline);
+    deadline_skip_answer(&x->t->alarm);
     s->link = LINK_OPENING;
     s->has_to_wait = false;
     s->where[0] = 0;

@@ -383,6 +383,7 @@ static void on_stuck(const struct step *x)
               x->t->deadline.lost ? "The lock is lost, so another host may run beside it"
                                   : "The lock stays here until that ends, or until raftctl evict");
     deadline_wake(&x->t->deadline);
+    deadline_wake(&x->t->alarm);
 }
 
 static void on_ends(const struct step *x)
@@ -432,10 +433,13 @@ static bool renews(const struct supervisor *s)
 
 static mono_ms talk_at(const struct supervisor *s)
 {
-    if (!renews(s) || s->link == LINK_OPENING) {
+    const bool is_alarm = supervisor_raises_alarm(s);
+
+    if (!(renews(s) || is_alarm) || s->link == LINK_OPENING) {
         return UINT64_MAX;
     }
-    return s->link == LINK_OPEN ? deadline_due(&s->tenure.deadline) : s->retry.at;
+    return s->link == LINK_OPEN ? deadline_due(is_alarm ? &s->tenure.alarm : &s->tenure.deadline)
+                                : s->retry.at;
 }
 
 static void talk(const struct step *x)
@@ -447,7 +451,8 @@ static void talk(const struct step *x)
     if (x->s->link == LINK_CLOSED) {
         step_connect(x);
     } else {
-        deadline_asked(&x->t->deadline, x->now); /* S1 */
+        deadline_asked(supervisor_raises_alarm(x->s) ? &x->t->alarm : &x->t->deadline,
+                       x->now); /* S1 */
         x->s->settings.kind->ask(x);
     }
 }

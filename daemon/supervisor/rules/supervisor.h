@@ -2,7 +2,7 @@
  *
  * They are up only under a *claim*: the leadership of the local node, or a lock. They start in
  * their order, and stop in reverse. The last one is the program. docs/design/supervisor.md has the
- * phases and the rules S1 to S5.
+ * phases and the rules S1 to S6.
  *
  * Pure: events in, effects out, and the time is an argument. Threads: one. Ownership: plain data,
  * so a guardian can continue with a copy. The texts of the settings are borrowed. */
@@ -93,11 +93,13 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool runs;                              /* all were ready, */
     mono_ms ran_at;                         /* at this time */
     char stuck[256];                        /* see EVENT_STUCK; "": it is not */
-    bool has_escaped;                       /* one has left the control group */
-    bool is_orphan;                         /* see EVENT_ORPHANED */
-    bool returns;                           /* to PHASE_OUTSIDE, after the release */
-    bool has_failed;                        /* and it pauses there */
-    mono_ms stopped_at; /* when the program was stopped against its will; 0: it was not */
+    struct deadline alarm; /* only its questions count: see supervisor_raises_alarm() */
+    uint64_t alarm_lease;  /* 0: none yet */
+    bool has_escaped;      /* one has left the control group */
+    bool is_orphan;        /* see EVENT_ORPHANED */
+    bool returns;          /* to PHASE_OUTSIDE, after the release */
+    bool has_failed;       /* and it pauses there */
+    mono_ms stopped_at;    /* when the program was stopped against its will; 0: it was not */
     enum ending ending;
     mono_ms release_by;
     bool has_sent_release; /* on this link */
@@ -134,9 +136,10 @@ struct supervisor { /* read only, outside this directory */
     bool told_missing, told_waiting, told_doubt, told; /* by a note; the last: by any */
 
     /* Its standing (standing.h) */
-    char unfit[1024]; /* why this host stays outside; "": it does not */
-    char doubt[256];  /* as in the last EVENT_FITNESS; "": none */
-    bool is_proven;   /* its check has passed while it waited */
+    char unfit[1024];   /* why this host stays outside; "": it does not */
+    char doubt[256];    /* as in the last EVENT_FITNESS; "": none */
+    char leftover[256]; /* the same */
+    bool is_proven;     /* its check has passed while it waited */
     bool is_drained;
     char paused[640]; /* as `pause` of the last answer; "": none */
     bool is_paused_here;
@@ -161,6 +164,13 @@ void supervisor_describe(const struct supervisor *s, char *text, size_t size);
 static inline const char *supervisor_program_name(const struct supervisor *s)
 {
     return s->settings.program ? s->settings.program : "The holder";
+}
+
+/* S6. The lock is lost, and a resource does not stop. A note with a new lease says so. */
+static inline bool supervisor_raises_alarm(const struct supervisor *s)
+{
+    return s->phase == PHASE_STOPPING && s->tenure.deadline.lost && s->tenure.stuck[0] &&
+           s->settings.kind == &claim_of_lock;
 }
 
 /* Was the last resource told to start? From then on, the claim is never sought again. */

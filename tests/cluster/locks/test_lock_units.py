@@ -1,6 +1,7 @@
 """raftctl lock --unit, with a stand-in for systemctl and real control groups. tests/systemd has the real systemd.
 
 Each host is a mount namespace. The service takes a file lock that all hosts share, so an overlap is not missed."""
+import concurrent.futures
 import os
 import signal
 
@@ -119,6 +120,34 @@ def test_a_busy_mount_keeps_the_lock(hosts):
     assert not a.runs() and not b.runs()
     (a.dir / "busy").unlink()
     b.until_it_runs()
+
+
+@pytest.mark.parametrize("is_killed", [False, True], ids=["lost", "killed"])
+def test_a_host_without_the_lock_reports_its_busy_mount(hosts, is_killed):
+    """After the kill, ExecStopPost= reports it."""
+    a, b = hosts
+    node = a.node
+    first, _ = pair(hosts, "--ttl", "1h")
+    lease = node.ok("holder", "m")["lease"]
+    (a.dir / "busy").touch()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            if is_killed:
+                a.own.kill()
+                first.wait()
+                a.own.wait_for("populated 0")
+                pool.submit(a.clean_up)
+            else:
+                (a.service / "cgroup.kill").write_text("1")
+            wait_until(lambda: not a.runs(), 30, "the service has ended")
+            node.ok("remove-lease", lease)
+            b.until_it_runs()
+            wait_until(lambda: "m: n1 is stuck without the lock: data.mount is active" in
+                       node.run("locks", text=True).stderr, 30, "locks shows it")
+            assert " LEFTOVER" in node.run("locks", text=True).stdout and sample(node, "leftover") == 1
+        finally:
+            (a.dir / "busy").unlink()
+    wait_until(lambda: sample(node, "leftover") == 0, 30, "the note has ended")
 
 
 @pytest.mark.parametrize("unit, companion", [("db.socket", ""), ("web.socket", "web.service"),

@@ -30,6 +30,7 @@ const ABSENCES = ["started", "stopped", "paused", "removed"];  // the node does 
 const LOCK_STATES = [
   ["abandoned", "no holder", "alarm strong bad", "The service does not run, and its queue is empty."],
   ["stuck", "stuck", "alarm strong bad", "The holder cannot stop its work, so it keeps the lock."],
+  ["leftover", "leftover", "alarm strong bad", "A host without the lock cannot stop a unit."],
   ["flapping", "flapping", "alarm strong warn", "The holder changes again and again."],
   ["paused", "paused", "alarm strong warn", "The lock does not move, and the service may be down."],
   ["no_standby", "no standby", "alarm strong warn", "No other host could take over."],
@@ -46,6 +47,7 @@ const PHASES = ["evicted", "stopping", "down", "starting"];  // a trouble of the
 const LOCK_TROUBLES = [
   ["abandoned", "Lock without a holder", "bad", "has no holder", "have no holder"],
   ["stuck", "Stuck holder", "bad", "is stuck", "are stuck"],
+  ["leftover", "Unit without its lock", "bad", "has a leftover", "have leftovers"],
   ["flapping", "Flapping lock", "warn", "is flapping", "are flapping"],
   ["paused", "Paused lock", "warn", "is paused", "are paused"],
   ["no_standby", "Service without a standby", "warn", "has no standby", "have no standby"],
@@ -385,10 +387,11 @@ function fillHosts(cell, lock) {
   const state = lock.stuck ? "stuck" : lock.why && !lock.down && ["stopping", "starting"].find(phase => lock[phase]);
   const differing = (lock.differing ?? []).map(host => ({...host, state: "the last resort"}));
   const hosts = [...state ? [{...lock, state}] : [], ...lock.unready ?? [], ...differing];
-  list(cell, "p", [...pauseLines(lock), ...hosts], (line, {text, member, state, why}) => {
+  list(cell, "p", [...pauseLines(lock), ...hosts], (line, {text, member, state, place, why}) => {
+    const where = state === "stuck" && place === null ? " without the lock" : "";
     const reason = why ? `: ${printable(why)}` : "";
     const tone = {stuck: "bad", down: "bad", drained: "muted"}[state] ?? "warn";
-    put(line, text ?? `${memberName(member)} is ${state}${reason}`, tone);
+    put(line, text ?? `${memberName(member)} is ${state}${where}${reason}`, tone);
   });
 }
 

@@ -29,8 +29,8 @@ static const char *const queries[] = {"add-lease",    "enter-lock", "hold-lock",
 static const char *const events[] = {
     "timer", "signal", "orphaned", "fitness", "reload", "link-up", "link-down", "answer",
     "up",    "failed", "ails",     "stuck",   "ends",   "expired", "escaped",   "down"};
-static const char *const endings[] = {"released", "died", "check-failed", "stopped",
-                                      "address-taken"};
+static const char *const endings[] = {"released", "died",          "check-failed",
+                                      "stopped",  "address-taken", "attach-timeout"};
 static const char *const kinds[] = {"program", "check", "address", "unit"};
 static const struct resource_traits traits[] = {
     {0}, {.is_watched = true}, {.linger_ms = 2250}, {.outlasts_group = true, .is_watched = true}};
@@ -102,6 +102,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "value")},
         .doubt = has(line, "doubtful") ? "the check fails" : NULL,
+        .leftover = has(line, "leftover") ? text : NULL,
         .has_passed = has(line, "passed"),
         .consulted = number(line, "consulted=", 0),
         .began = EPOCH + number(line, "began=", 0),
@@ -156,7 +157,7 @@ static void put_query(const struct query *q, struct buf *out)
     if (q->fence) {
         buf_printf(out, " fence=%" PRIu64, q->fence);
     }
-    if (q->type == QUERY_MOVE_LOCK) {
+    if (q->type == QUERY_MOVE_LOCK || (s.tenure.alarm_lease && q->lease)) {
         buf_printf(out, " lease=%" PRIu64, q->lease);
     }
     if (q->linger_ms) {
