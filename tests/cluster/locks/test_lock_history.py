@@ -116,7 +116,8 @@ def test_a_crash_a_stop_and_a_lost_file(node):
     assert shown(node, 1) == [(None, "unseen")]
 
 
-def test_a_power_cut(node):
+def test_a_power_cut(make_cluster):
+    node = make_cluster(1).formed()[1]
     for value, ttl in (("holder", "5s"), ("standby", "7s")):
         as_contestant(node, "enter-lock", "m", node.ok("add-lease", "--ttl", ttl)["lease"], value=value)
     node.kill()

@@ -1,9 +1,9 @@
 /* lock_history.h - the holders of locks, as one node saw them change.
  *
  * It is for people, for the delay of a preferred member, and for the time that an address has to
- * arrive. Each held lock has a record, which says since
- * when it is held. At most LOCK_HISTORY_NAMES records also have a log of their changes, and stay
- * when their lock is free. docs/design/holders.md has the reasons for the rules.
+ * arrive. Each held lock has a record, which says since when it is held. At most
+ * LOCK_HISTORY_NAMES records also have a log of their changes, and stay when their lock is free.
+ * docs/design/holders.md has the reasons for the rules.
  *
  * Times are on the wall clock. Threads: that of the state. Ownership: all zeros is an empty
  * history. Records are borrowed until the next call that changes it. */
