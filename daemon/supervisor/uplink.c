@@ -84,12 +84,12 @@ void uplink_put_difference(const json_t *answer, struct buf *out)
 {
     const char *difference = answer_text(answer, "difference");
 
-    buf_put_str(out, "the holder has other addresses or units than this host, so a move would "
-                     "change the service. ");
+    buf_put_str(out, "the holder has other addresses or units than this host, or only one of "
+                     "them has --attach, so a move would change the service. ");
     if (difference) {
         terminal_printf(out, "This host differs: %s. ", difference);
     }
-    buf_put_str(out, "Give the lock the same address, unit and attach on each host");
+    buf_put_str(out, "Give the lock the same settings on each host");
 }
 
 static void mind_setup(struct uplink *l, const json_t *json)
