@@ -106,8 +106,9 @@ def draw_round(chance: random.Random) -> tuple[int, Callable[[Cluster], Round]]:
     trouble = chance.choice(troubles.BESIDE_STEPS) if chance.random() < 0.3 else troubles.NONE
     drawn = [(step, at, (at + chance.randint(1, 2)) % 3, draw_interruption(chance, step))
              for step, at in zip(draw_steps(chance, trouble), chance.sample(range(3), 2))]
-    return len(drawn), lambda cluster: Round(
-        [Act(step, cluster.members[at], cluster.members[other], cut) for step, at, other, cut in drawn], trouble, True)
+    may_fail = len(drawn) > 1 or trouble != troubles.NONE or any(cut for *_, cut in drawn)
+    return len(drawn), lambda cluster: Round([Act(step, cluster.members[at], cluster.members[other], cut)
+                                              for step, at, other, cut in drawn], trouble, may_fail)
 
 
 def operator(seed: int, count: int) -> Iterator[Case]:
