@@ -8,10 +8,11 @@ supervisor_lib = static_library('supervisor',
   'address/address.c', 'address/announce.c', 'address/borrowed.c', 'address/cidr.c', 'address/filter.c',
   'address/host.c', 'address/netlink.c', 'address/others.c', 'address/probe.c', 'address/source.c',
   'address/spelling.c', 'address/timely.c',
-  'units/drop_in.c', 'units/gate.c', 'units/mount_users.c', 'units/packages.c', 'units/systemctl.c',
-  'units/unit_manager.c', 'units/units.c',
-  'check.c', 'commands.c', 'details.c', 'dry_run.c', 'loop.c', 'notifier.c', 'once.c', 'program.c', 'reader.c',
-  'record.c', 'reload.c', 'reload_socket.c', 'route.c', 'route_memo.c', 'service.c', 'uplink.c', 'warnings.c',
+  'units/drop_in.c', 'units/gate.c', 'units/gate_text.c', 'units/mount_users.c', 'units/packages.c',
+  'units/systemctl.c', 'units/unit_manager.c', 'units/units.c',
+  'check.c', 'commands.c', 'details.c', 'dry_run.c', 'loop.c', 'notifier.c', 'once.c', 'program.c',
+  'reader.c', 'record.c', 'reload.c', 'reload_socket.c', 'route.c', 'route_memo.c', 'service.c', 'uplink.c',
+  'warnings.c',
   include_directories: inc, dependencies: [supervisor_needs, libmnl], c_args: warnings)
 supervisor = declare_dependency(link_with: supervisor_lib, include_directories: inc, dependencies: supervisor_needs)
 pin_script = meson.current_source_dir() / 'process/pin.ld'

@@ -11,6 +11,7 @@
 #include "base/fd.h"
 #include "client/output.h"
 #include "supervisor/units/gate.h"
+#include "supervisor/units/gate_text.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -91,47 +92,6 @@ uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *
     }
     globfree(&found);
     return count;
-}
-
-/* ---- The text of a gate ---- */
-
-static void put_comment(const char *lock, bool is_named, struct buf *out)
-{
-    buf_printf(out, "# From raftctl: this unit starts only while this host holds the lock %s.\n",
-               lock);
-    if (is_named) {
-        buf_printf(
-            out,
-            "# To end that, take the unit out of the lock's file, or disable raftd-lock@%s.\n"
-            "# Then delete this file, run systemctl daemon-reload, and start the unit.\n",
-            lock);
-    } else {
-        buf_printf(out,
-                   "# It belongs to a unit of that lock, and raftd-lock@%s deletes this file when\n"
-                   "# that has ended. If you disable raftd-lock@%s, delete this file yourself.\n",
-                   lock, lock);
-    }
-}
-
-/* systemd 257 does not test a condition before an automatic restart, but runs ExecCondition=. */
-static void put_gate(const struct team *t, const struct slot *s, struct buf *out)
-{
-    const char *lock = t->host.lock, *file = s->is_handler ? "claimed" : "held";
-
-    put_comment(lock, team_is_named(t, s), out);
-    buf_printf(out, "[Unit]\nConditionPathExists=" GATE_RUNTIME "%s/%s\n", lock, file);
-    for (uint32_t i = 0; i < t->named; i++) {
-        if (s->after & 1U << i) {
-            buf_printf(out, "After=%s\n", t->slots[i].unit.id);
-        }
-    }
-    if (t->precedes_lock && team_is_named(t, s)) {
-        buf_printf(out, "Before=raftd-lock@%s.service\n", lock);
-    }
-    if (unit_is(&s->unit, ".service")) {
-        buf_printf(out, "[Service]\nExecCondition=+test -e " GATE_RUNTIME "%s/%s\n", lock, file);
-        buf_printf(out, "EnvironmentFile=-" GATE_RUNTIME "%s/%s\n", lock, file);
-    }
 }
 
 /* ---- Its place ---- */
@@ -230,7 +190,7 @@ static int write_gate(const struct team *t, const struct slot *s, bool is_dry, s
 
     (void)snprintf(name.text, sizeof name.text, "%s%s.conf",
                    team_is_named(t, s) ? GATE_OF_NAMED : GATE_OF_COMPANION, t->host.lock);
-    put_gate(t, s, &text);
+    gate_text_put(t, s, &text);
     dir = has_text(&dir, name.text, &text) ? dir : choose_place(s->unit.id);
     if (!has_text(&dir, name.text, &text)) {
         code = is_dry ? try_place(&dir) : make_directories(dir);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -56,8 +57,22 @@ void gate_remove(const char *dir, const char *name)
 
 /* ---- Opening and closing ---- */
 
+/* A unit that was killed may not have removed its own file. */
+static void forget_units(const char *dir)
+{
+    glob_t found = {0};
+
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    (void)glob(gate_path_of(dir, "*" GATE_UP).text, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        (void)unlink(found.gl_pathv[i]);
+    }
+    globfree(&found);
+}
+
 int gate_prepare(const char *dir, const struct buf *environment)
 {
+    forget_units(dir);
     const int code = gate_put(dir, "promised", environment);
 
     return code ? code : gate_put(dir, "granted", environment);

@@ -2,7 +2,8 @@
  * units (drop_in.h). None of this needs systemd.
  *
  * A unit can start only while `held` exists, and a handler only while `claimed` does. `groups`
- * lists the control groups of the services while they may run. Functions return 0 or -errno.
+ * lists the control groups of the services while they may run. A unit that another one needs has
+ * the file UNIT.up while it is up. Functions return 0 or -errno.
  * Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UNITS_GATE_H
 #define RAFTD_SUPERVISOR_UNITS_GATE_H
@@ -10,9 +11,10 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
+#include "supervisor/rules/units/unit.h"
 
-#define GATE_RUNTIME "/run/raftd-lock/" /* and the name of the lock */
 #define GATE_CGROUPS "/sys/fs/cgroup"
+#define GATE_UP ".up"
 
 struct gate_path {
     char text[1280];

@@ -86,6 +86,7 @@ static struct fitness judge(struct resource *r, struct resource_context *c)
     if (code < 0) {
         remember(u, AGENDA_UNFIT, has_died);
     }
+    c->fitness.leftover = u->last.is_stuck ? u->last.why : NULL;
     return agenda_fitness(&u->last, mono_now_ms());
 }
 

@@ -122,9 +122,9 @@ def test_a_busy_mount_keeps_the_lock(hosts):
     b.until_it_runs()
 
 
-@pytest.mark.parametrize("is_killed", [False, True], ids=["lost", "killed"])
-def test_a_host_without_the_lock_reports_its_busy_mount(hosts, is_killed):
-    """After the kill, ExecStopPost= reports it."""
+@pytest.mark.parametrize("how", ["lost", "killed", "restarted"])
+def test_a_host_without_the_lock_reports_its_busy_mount(hosts, how):
+    """After a kill, ExecStopPost= reports it, and then the next raftctl."""
     a, b = hosts
     node = a.node
     first, _ = pair(hosts, "--ttl", "1h")
@@ -132,11 +132,11 @@ def test_a_host_without_the_lock_reports_its_busy_mount(hosts, is_killed):
     (a.dir / "busy").touch()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         try:
-            if is_killed:
+            if how != "lost":
                 a.own.kill()
                 first.wait()
                 a.own.wait_for("populated 0")
-                pool.submit(a.clean_up)
+                pool.submit(a.clean_up) if how == "killed" else a.lock("--ttl", "1h")
             else:
                 (a.service / "cgroup.kill").write_text("1")
             wait_until(lambda: not a.runs(), 30, "the service has ended")

@@ -137,8 +137,9 @@ static bool matters(const struct agenda *a, const struct slot *s)
         return true;
     }
     const bool shows_in_its_group = unit_is_daemon(&s->unit) || unit_is_job(&s->unit);
-    return s->has_stirred ||
-           (a->phase == AGENDA_HOLDS && (!shows_in_its_group || hold_watches(&a->team, s)));
+    const bool may_be_skipped = s->has_run && s->needs && !s->unit.has_processes;
+    return s->has_stirred || (a->phase == AGENDA_HOLDS &&
+                              (!shows_in_its_group || may_be_skipped || hold_watches(&a->team, s)));
 }
 
 static void look(const struct turn *x)

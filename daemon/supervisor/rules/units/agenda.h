@@ -1,5 +1,5 @@
 /* agenda.h - decides what the unit manager does with the units of a lock. docs/design/supervisor.md
- * has the rules U1 to U14.
+ * has the rules U1 to U16.
  *
  * The unit manager runs up to two commands at once: a *look*, which is `systemctl show`, and an
  * *action*. A new one replaces the one that still runs.
@@ -34,6 +34,7 @@ struct agenda_report {
     mono_ms until;    /* a standby reports again before this time */
     bool restarts;    /* AGENDA_UP: a unit does, or has since the last report */
     bool is_paused;   /* AGENDA_UP: the gate is open, and the operator starts the units */
+    bool is_stuck;    /* AGENDA_UNFIT: a unit does not stop */
     bool was_stopped; /* AGENDA_FAILED: in good order, as by systemctl stop */
     char why[UNIT_WHY_SIZE];
 };

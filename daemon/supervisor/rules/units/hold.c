@@ -1,5 +1,6 @@
-/* With the lock: the start, and whether the units work (U3, U9, U12 to U14). */
+/* With the lock: the start, and whether the units work (U3, U9, U12 to U16). */
 #include "base/human.h"
+#include "supervisor/rules/units/needs.h"
 #include "supervisor/rules/units/order.h"
 #include "supervisor/rules/units/turn.h"
 
@@ -11,7 +12,7 @@ void hold_begin(const struct turn *x)
     x->a->hold = (struct agenda_hold){.is_paused = x->in->is_paused};
     x->t->is_open = false;
     TEAM_EACH (x->t, s) {
-        s->is_started = false;
+        s->is_started = s->has_run = s->is_owed = false;
     }
 }
 
@@ -34,6 +35,7 @@ void hold_pause(const struct turn *x)
     a->began = x->now;
     TEAM_EACH (x->t, s) {
         s->is_started &= unit_is_job(&s->unit);
+        s->has_run = s->is_owed = false;
     }
     survey_renew(x, false);
     turn_outdate(x);
@@ -48,7 +50,40 @@ static void end_start(const struct turn *x)
     x->a->hold.attempts = 0;
     TEAM_EACH (x->t, s) {
         s->is_started |= s->is_picked;
+        s->has_run |= s->is_picked;
     }
+}
+
+/* U16. A unit is down, and a daemon that it needs has restarted since it last ran. So its gate may
+ * have skipped its start. systemd soon forgets why a unit is down. */
+static void find_owed(const struct turn *x)
+{
+    TEAM_EACH (x->t, s) {
+        const struct unit *u = &s->unit;
+        const uint64_t runs = needs_runs(x->t, s);
+
+        s->is_owed &= !s->is_started;
+        if (unit_is_active(u) || unit_awaits_restart(u)) {
+            s->has_run = true;
+            s->runs = runs;
+        } else if (s->has_run && unit_is_down(u) && !s->may_run) {
+            s->has_run = false;
+            s->is_owed = (!runs || runs != s->runs) && !unit_has_failed(u) && !unit_is_job(u) &&
+                         !needs_may_idle(x->t, s);
+            s->is_started &= !s->is_owed;
+        }
+    }
+}
+
+/* The first start of a named unit need not wait for a look, because a second one does no harm. */
+static bool awaits_daemons(const struct team *t)
+{
+    TEAM_EACH (t, s) {
+        if (s->is_picked && (s->is_owed || !team_is_named(t, s)) && !needs_runs(t, s)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A failure of systemctl is judged after the next look. */
@@ -142,8 +177,11 @@ static bool start_next(const struct turn *x)
         turn_act(x, CHORE_OPEN);
     }
     const struct slot *first =
-        a->action || a->hold.is_up || a->hold.is_paused ? NULL : order_pick_start(x->t);
+        a->action || a->hold.is_paused ? NULL : order_pick_start(x->t, a->hold.is_up);
     char why[UNIT_WHY_SIZE];
+    if (first && awaits_daemons(x->t)) {
+        return false;
+    }
     if (first && !unit_is_active(&first->unit) &&
         installation_forbids(&a->installation, x->now, why)) {
         FAIL(x, "%s", why)->was_stopped = true;
@@ -155,6 +193,7 @@ static bool start_next(const struct turn *x)
 
         TEAM_EACH (x->t, s) {
             s->may_run |= s->is_picked;
+            s->runs = s->is_picked ? needs_runs(x->t, s) : s->runs;
         }
         a->hold.attempt_at = x->now;
         turn_act(x, is_awaited ? CHORE_START : CHORE_LAUNCH);
@@ -229,11 +268,11 @@ static bool is_watched(const struct turn *x, const struct slot *s)
         return false;
     }
     if (team_is_named(t, s)) { /* with RestartMode=direct, its start outlasts a crash */
-        return s->is_started || is_paused ||
+        return (s->is_started && !s->is_owed) || is_paused ||
                (s->is_picked && x->a->action == CHORE_START && !s->may_run &&
                 !unit_is_down(&s->unit));
     }
-    return is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s));
+    return !s->is_owed && (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
 }
 
 /* A false condition ends a start with success, so only the state tells. */
@@ -249,10 +288,14 @@ static struct life_verdict judge(const struct turn *x)
                                          .is_on_demand = is_on_demand(x->t, s),
                                          .is_optional = !team_is_named(x->t, s)};
 
-        if (!is_watched(x, s)) {
+        if (is_watched(x, s)) {
+            life_judge(&s->life, &s->unit, &rules, x->now, &verdict);
+        } else if (s->is_owed && (team_is_named(x->t, s) || hold_watches(x->t, s))) {
+            verdict = (struct life_verdict){.news = LIFE_AILS, .restarts = true};
+            STEP_PRINT(verdict.why, "%s is starting", s->unit.id);
+        } else {
             continue;
         }
-        life_judge(&s->life, &s->unit, &rules, x->now, &verdict);
         restarts |= verdict.restarts;
         worst = verdict.news > worst.news ? verdict : worst;
         if (s->had_processes != s->unit.has_processes) {
@@ -304,6 +347,9 @@ void hold_work(const struct turn *x)
     }
     if (a->hold.has_failed) {
         return;
+    }
+    if (a->has_news && a->hold.has_reset && !a->hold.is_paused) {
+        find_owed(x);
     }
     const bool is_started = start_next(x);
     if (a->hold.is_paused) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "supervisor/rules/step.h"
+#include "supervisor/rules/units/needs.h"
 
 #define BIT(number) (1U << (unsigned)(number))
 
@@ -115,36 +116,42 @@ static bool is_enabled(const struct team *t, const struct slot *s)
     return false;
 }
 
-/* 0: raftctl does not start it. systemd refuses a socket whose service runs already. */
-static uint32_t start_rank(const struct team *t, const struct slot *s)
+/* 0: raftctl does not start it. systemd refuses a socket whose service runs already, so a socket
+ * starts just before the named unit of its place. */
+static uint32_t start_rank(const struct team *t, const struct slot *s, bool only_owed)
 {
     const struct unit *u = &s->unit;
 
-    if (!s->is_guarded || s->is_started) {
+    if (!s->is_guarded || s->is_started || (only_owed && !s->is_owed)) {
         return 0;
     }
     if (team_is_named(t, s)) {
         const bool is_job = unit_is_job(u) || team_is_triggered(t, s, ".timer");
 
-        return is_job ? 0 : 2 + (uint32_t)(s - t->slots);
+        return is_job ? 0 : 2 + 2 * (uint32_t)(s - t->slots);
     }
-    if (!is_enabled(t, s)) {
+    if (!s->is_owed && !is_enabled(t, s) && !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
         return 0;
     }
-    return unit_is(u, ".socket") || unit_is(u, ".automount") ? 1 : 2 + TEAM_NAMED_MAX;
+    return unit_is(u, ".socket") || unit_is(u, ".automount") ? 1 + 2 * s->place
+                                                             : 2 + 2 * TEAM_NAMED_MAX;
 }
 
-struct slot *order_pick_start(struct team *t)
+struct slot *order_pick_start(struct team *t, bool only_owed)
 {
     struct slot *first = NULL;
+    uint32_t lowest = UINT32_MAX;
 
     TEAM_EACH (t, s) {
-        if (start_rank(t, s) && (!first || start_rank(t, s) < start_rank(t, first))) {
+        const uint32_t rank = start_rank(t, s, only_owed);
+
+        if (rank && rank < lowest) {
             first = s;
+            lowest = rank;
         }
     }
     TEAM_EACH (t, s) {
-        s->is_picked = first && start_rank(t, s) == start_rank(t, first);
+        s->is_picked = start_rank(t, s, only_owed) == lowest;
     }
     return first;
 }

@@ -14,7 +14,7 @@ void order_plan(struct team *t);
 bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 
 /* These set `is_picked` of the units whose turn it is, and return the first; NULL: none is left. */
-struct slot *order_pick_start(struct team *t);
+struct slot *order_pick_start(struct team *t, bool only_owed);
 struct slot *order_pick_stop(struct team *t,
                              bool (*is_left)(const struct team *t, const struct slot *s));
 

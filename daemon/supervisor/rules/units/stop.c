@@ -19,6 +19,7 @@ static void begin_round(const struct turn *x)
     x->a->stop.is_judged = false;
     TEAM_EACH (x->t, s) {
         s->told_at = 0;
+        s->resists = false;
     }
 }
 
@@ -63,8 +64,9 @@ static void tell(const struct turn *x, enum agenda_news news, const char *id, co
     if (x->a->stop.is_ordered) {
         (void)turn_report(x, news, "%s%s", id, what);
     } else {
-        (void)turn_report(x, AGENDA_UNFIT, "%s%s", id,
-                          news == AGENDA_STOPS ? " is being stopped" : what);
+        const char *rest = news == AGENDA_STOPS ? " is being stopped" : what;
+
+        turn_report(x, AGENDA_UNFIT, "%s%s", id, rest)->is_stuck = news == AGENDA_STUCK;
     }
 }
 
@@ -109,9 +111,24 @@ static bool spares_handlers(const struct turn *x)
     return p->is_ordered && x->now < p->kill_at && !p->is_sealed;
 }
 
-/* False: all were told. */
+/* U4. The stop of a barrier, or of a link to the disk, would fail or do harm below a mount that is
+ * busy. It waits for the next round, unless the lock is being lost. */
+static bool awaits_mount(const struct turn *x)
+{
+    TEAM_EACH (x->t, s) {
+        if (s->resists && s->needs && is_left(x->t, s)) {
+            return x->now < x->a->stop.kill_at;
+        }
+    }
+    return false;
+}
+
+/* False: all were told, or the others have to wait. */
 static bool stop_next(const struct turn *x)
 {
+    if (awaits_mount(x)) {
+        return false;
+    }
     const struct slot *first =
         order_pick_stop(x->t, spares_handlers(x) ? is_untold_work : is_untold);
 
@@ -134,6 +151,7 @@ void stop_take(const struct turn *x, enum chore_type action)
 
         TEAM_EACH (x->t, s) {
             s->told_at = s->is_picked ? x->now : s->told_at;
+            s->resists |= s->is_picked && x->in->has_failed && unit_is(&s->unit, ".mount");
         }
         turn_outdate(x);
         x->a->look.last_ms = pace.last_ms;

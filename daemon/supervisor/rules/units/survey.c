@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "supervisor/rules/units/needs.h"
 #include "supervisor/rules/units/order.h"
 #include "supervisor/rules/units/turn.h"
 
@@ -125,6 +126,7 @@ bool survey_tend(const struct turn *x)
         turn_act(x, CHORE_LIST_EARLIER);
     } else if (v->gated != 1 + x->t->version) {
         order_plan(x->t);
+        needs_plan(x->t);
         TEAM_EACH (x->t, s) {
             s->is_picked = team_needs_gate(s);
         }

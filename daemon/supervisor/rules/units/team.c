@@ -482,6 +482,12 @@ bool team_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SI
         return SAY("more than %d units are related to %s, so some of them are not guarded",
                    TEAM_MAX, u->id);
     }
+    if (s == t->slots && unit_is(u, ".mount") && strstr(u->what, "/dev/") == u->what) {
+        return SAY("%s mounts a block device, to which an earlier holder may still write. That "
+                   "corrupts the file system. Name a barrier before it, such as raftd-reserve@: "
+                   "see \"Shared disks\" in raftctl(1)",
+                   u->id);
+    }
     if (s->is_guarded && !team_is_named(t, s) && unit_needs_its_stop(u)) {
         return SAY("%s has no process that could be killed, and the lock moves even if its stop "
                    "fails. If two hosts must never have it, name it in the file",

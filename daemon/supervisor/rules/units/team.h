@@ -24,13 +24,19 @@ struct slot {
     bool is_ordered;   /* `earlier` is known */
     uint32_t earlier;  /* of a named unit: bits for the named units that systemd orders before it */
     uint32_t after;    /* and for those that its gate orders before it */
+    uint32_t place;    /* in the order of the file: the number of a named unit (needs.h) */
+    uint32_t needs;    /* bits for the named units that its gate requires to be up */
 
     /* What the agenda knows */
     bool was_warned, was_gated, had_processes;
     bool has_stirred; /* its processes have come or gone since it was read */
     bool is_started;  /* in this claim */
     bool may_run;     /* it was told to start after the last report */
+    bool has_run;     /* it was started or seen running, and has not been seen down since */
+    bool is_owed;     /* its gate may have skipped a start, so that start is repeated */
+    uint64_t runs;    /* needs_runs() at the last time for `has_run` */
     mono_ms told_at;  /* to stop, in this round; 0: it was not */
+    bool resists;     /* it is a mount, and systemctl has failed to stop it in this round */
     struct life life;
 
     struct unit unit;

@@ -13,6 +13,7 @@ static const struct {
 } fields[] = {FIELD("Id", id),
               FIELD("Slice", slice),
               FIELD("Where", where),
+              FIELD("What", what),
               FIELD("LoadState", load),
               FIELD("ActiveState", active),
               FIELD("SubState", sub),
@@ -237,6 +238,9 @@ static void read_line(struct unit *u, const char *line, const char *lock)
     const size_t size = strcspn(line, "=\n");
     const char *value = line + size + 1;
 
+    if (memmem(line, strcspn(line, "\n"), GATE_CLEAN_UP, strlen(GATE_CLEAN_UP))) {
+        return; /* that command is the gate's, and undoes no work */
+    }
     for (uint32_t i = 0; line[size] == '=' && unit_property(i); i++) {
         const char *name = unit_property(i);
 
@@ -302,6 +306,11 @@ bool unit_name_is(const char *name, const char *suffix)
 bool unit_is(const struct unit *u, const char *suffix)
 {
     return unit_name_is(u->id, suffix);
+}
+
+bool unit_is_mount(const struct unit *u)
+{
+    return unit_is(u, ".mount") || unit_is(u, ".automount");
 }
 
 bool unit_is_daemon(const struct unit *u)

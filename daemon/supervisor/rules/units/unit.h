@@ -15,6 +15,8 @@
 #define GATE_OF_NAMED "zz-raftd-lock@"
 #define GATE_OF_COMPANION "zz-raftd-with@"
 #define GATE_OF_0_4_0 "zz-raftd-lock.conf"
+#define GATE_RUNTIME "/run/raftd-lock/" /* and the name of the lock: the files that a gate tests */
+#define GATE_CLEAN_UP "rm -f " GATE_RUNTIME
 
 enum { UNIT_NAME_SIZE = 256, UNIT_PATH_SIZE = 1024, UNIT_RELATIONS_SIZE = 8192 };
 
@@ -40,7 +42,7 @@ struct unit { /* the texts are systemd's properties */
     char invocation[40], restarts[24], began_at[24], active_at[24];
     char remains[4], accepts[4], transient[4], can_stop[4];
     char bus_name[2], stop_command[2], clean_up_command[2]; /* only whether it has one */
-    char condition[4];
+    char condition[4], what[8];               /* only the beginning of a mount's source */
     char groups[UNIT_GROUPS][UNIT_PATH_SIZE]; /* control groups; "": none */
     char relations[UNIT_RELATIONS_SIZE];      /* for unit_next_relation() */
     bool has_more_relations;                  /* than fit there */
@@ -72,6 +74,7 @@ const char *unit_group(const struct unit *u, uint32_t number); /* "": none, or a
 
 bool unit_name_is(const char *name, const char *suffix);
 bool unit_is(const struct unit *u, const char *suffix);
+bool unit_is_mount(const struct unit *u);  /* or an automount */
 bool unit_is_job(const struct unit *u);    /* Type=oneshot, and it ends with its command */
 bool unit_is_set_up(const struct unit *u); /* Type=oneshot, and it stays active */
 bool unit_is_daemon(const struct unit *u); /* any other service */

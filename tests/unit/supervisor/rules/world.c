@@ -66,6 +66,32 @@ static bool is_set_up(const struct model *m)
     return world_get(m, "RemainAfterExit")[0];
 }
 
+static void say(struct world *w, const char *text)
+{
+    buf_put_str(&w->story, w->story.size ? ", " : " -> ");
+    if (w->told_at != w->now) {
+        buf_printf(&w->story, "%" PRIu64 ": ", w->now - WORLD_EPOCH);
+        w->told_at = w->now;
+    }
+    buf_put_str(&w->story, text);
+}
+
+/* By anything. False: its gate skips the start. */
+static bool start(struct world *w, struct model *m)
+{
+    bool passes = w->is_open && !world_get(m, "skips")[0];
+
+    for (uint32_t i = 0; i < w->agenda.team.named; i++) {
+        const struct model *needed = world_unit(w, w->agenda.team.slots[i].name);
+
+        passes &= !(m->needs >> i & 1) || strcmp(world_get(needed, "ActiveState"), "active") == 0;
+    }
+    if (passes) {
+        world_set(w, m, world_get(m, "slow")[0] ? "starts" : "runs");
+    }
+    return passes;
+}
+
 void world_set(struct world *w, struct model *m, const char *word)
 {
     const char *value = strchr(word, '=');
@@ -85,7 +111,11 @@ void world_set(struct world *w, struct model *m, const char *word)
             return;
         }
     }
-    if (strcmp(word + (*word == '-'), "processes") == 0) {
+    if (strcmp(word, "tries") == 0) {
+        world_set(w, m, "ends");
+        say(w, m->name);
+        buf_put_str(&w->story, start(w, m) ? " starts" : " is skipped");
+    } else if (strcmp(word + (*word == '-'), "processes") == 0) {
         m->has_processes = *word != '-';
     } else {
         put(m, word + (*word == '-'), value ? value + 1 : *word == '-' ? "" : "yes");
@@ -158,16 +188,6 @@ static void show(const struct world *w, const struct model *m, struct buf *out)
 
 /* ---- The story ---- */
 
-static void say(struct world *w, const char *text)
-{
-    buf_put_str(&w->story, w->story.size ? ", " : " -> ");
-    if (w->told_at != w->now) {
-        buf_printf(&w->story, "%" PRIu64 ": ", w->now - WORLD_EPOCH);
-        w->told_at = w->now;
-    }
-    buf_put_str(&w->story, text);
-}
-
 static void say_picked(struct world *w, const char *verb)
 {
     say(w, verb);
@@ -186,9 +206,9 @@ static void take_report(struct world *w, const struct agenda_report *r)
     w->report = *r;
     if (is_new && r->news != AGENDA_STOPS && (r->news != AGENDA_UNFIT || r->why[0])) {
         say(w, r->is_paused ? "PAUSED" : words[r->news]);
-        buf_printf(&w->story, "%s%s%s%s%s", r->restarts ? " restarts" : "",
-                   r->was_stopped ? " stopped" : "", r->why[0] ? " '" : "", r->why,
-                   r->why[0] ? "'" : "");
+        buf_printf(&w->story, "%s%s%s%s%s%s", r->is_stuck ? " stuck" : "",
+                   r->restarts ? " restarts" : "", r->was_stopped ? " stopped" : "",
+                   r->why[0] ? " '" : "", r->why, r->why[0] ? "'" : "");
     }
     if (w->on_report) {
         w->on_report();
@@ -240,6 +260,7 @@ static void write_gates(struct world *w, struct agenda_event *out)
                            : team_is_named(t, s)     ? GATE_OF_NAMED
                                                      : GATE_OF_COMPANION;
 
+        m->needs = gate && s->is_picked ? s->needs : m->needs;
         if (!gate == !m->gate || (gate ? !s->is_picked : !agenda_knows_team(&w->agenda))) {
             continue;
         }
@@ -278,8 +299,7 @@ static bool start_or_stop(struct world *w, enum chore_type chore, struct agenda_
         struct model *m = s->is_picked ? world_unit(w, s->unit.id) : NULL;
         const bool is_slow = m && world_get(m, "slow")[0];
 
-        if (m && chore != CHORE_STOP && w->is_open && !world_get(m, "skips")[0]) {
-            world_set(w, m, is_slow ? "starts" : "runs");
+        if (m && chore != CHORE_STOP && start(w, m)) {
             ends &= !is_slow || chore == CHORE_LAUNCH;
         } else if (m && chore == CHORE_STOP && world_get(m, "busy")[0]) {
             out->has_failed = true;

@@ -11,7 +11,7 @@ enum { WORLD_EPOCH = 1000000, WORLD_UNITS_MAX = 24, WORLD_WORDS_MAX = 32 };
 struct model { /* of a unit */
     char name[64];
     char words[WORLD_WORDS_MAX][160]; /* properties, and habits such as `slow` */
-    uint32_t count, order;
+    uint32_t count, order, needs;
     bool has_processes, is_listed;
     const char *gate, *loaded_gate; /* a prefix; NULL: none */
 };
@@ -34,7 +34,8 @@ struct world {
 
 void world_begin(struct world *w, const struct agenda_settings *settings, bool has_leftovers);
 struct model *world_unit(struct world *w, const char *name); /* an inactive one, if it is new */
-/* A property, a state such as `runs`, or a habit, which `-slow` ends. Commas separate a list. */
+/* A property, a state such as `runs`, or a habit, which `-slow` ends. Commas separate a list. With
+ * `tries`, something else than raftctl starts the unit. */
 void world_set(struct world *w, struct model *m, const char *word);
 const char *world_get(const struct model *m, const char *name); /* "": it has no such property */
 bool world_is_at_rest(const struct model *m);

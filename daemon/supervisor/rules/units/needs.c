@@ -1,0 +1,154 @@
+#include "supervisor/rules/units/needs.h"
+
+#include <string.h>
+
+#include "base/crc.h"
+
+#define BIT(number) (1U << (unsigned)(number))
+
+enum {
+    NOWHERE = TEAM_NAMED_MAX,
+    REQUIRES = RELATION_STARTS | RELATION_ENDS_WITH | RELATION_AFTER,
+};
+
+/* ---- Places ---- */
+
+/* `relations`: those of a companion to another unit that put both in one place. */
+static bool belongs_to(const struct team *t, const struct slot *s, uint32_t place,
+                       unsigned relations)
+{
+    TEAM_EACH (t, other) {
+        if (other->place == place &&
+            (team_relation(t, other, s) & (RELATION_STARTS | RELATION_TRIGGERS) ||
+             team_relation(t, s, other) & relations)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void place_companions(struct team *t, uint32_t place, unsigned relations)
+{
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        TEAM_EACH (t, s) {
+            if (s->is_guarded && !s->is_handler && !team_is_named(t, s) && s->place == NOWHERE &&
+                belongs_to(t, s, place, relations)) {
+                s->place = place;
+                has_grown = true;
+            }
+        }
+    }
+}
+
+/* If an earlier unit of the file starts this one and waits for it, both would wait for each other.
+ * So this one takes the place of that unit. A file may also name a unit twice. */
+static uint32_t place_of_named(const struct team *t, const struct slot *s)
+{
+    const struct slot *first = team_find(t, s->unit.id);
+    uint32_t place = first && first < s ? first->place : (uint32_t)(s - t->slots);
+
+    TEAM_EACH (t, other) {
+        if (other->place < place && team_relation(t, other, s) & RELATION_STARTS &&
+            !(s->after & BIT(other->place))) {
+            place = other->place;
+        }
+    }
+    return place;
+}
+
+/* ---- Needs ---- */
+
+/* raftctl starts no job. A timer or a path does no work that another unit could need. */
+static bool can_be_needed(const struct team *t, const struct slot *s)
+{
+    const struct unit *u = &s->unit;
+
+    if (!s->is_guarded || unit_is_job(u) || team_is_triggered(t, s, ".timer")) {
+        return false;
+    }
+    return unit_is_mount(u) || unit_is(u, ".service") || unit_is(u, ".socket");
+}
+
+static uint32_t needs_of(const struct team *t, const struct slot *s)
+{
+    uint32_t needs = 0;
+
+    for (uint32_t i = 0; s->place != NOWHERE && i < t->named; i++) {
+        const struct slot *other = &t->slots[i];
+        const bool is_required = (team_relation(t, s, other) & REQUIRES) == REQUIRES && other != s;
+
+        needs |= (i < s->place || is_required) && can_be_needed(t, other) ? BIT(i) : 0;
+    }
+    return needs;
+}
+
+/* A companion has the place of the first named unit that starts it. If none does, it has the place
+ * of the last one with which it ends. */
+void needs_plan(struct team *t)
+{
+    TEAM_EACH (t, s) {
+        s->place = NOWHERE;
+    }
+    for (uint32_t i = 0; i < t->named; i++) {
+        t->slots[i].place = place_of_named(t, &t->slots[i]);
+        place_companions(t, t->slots[i].place, RELATION_TRIGGERS);
+    }
+    for (uint32_t i = t->named; i-- > 0;) {
+        place_companions(t, i, RELATION_TRIGGERS | RELATION_ENDS_WITH);
+    }
+    TEAM_EACH (t, s) {
+        s->needs = needs_of(t, s);
+    }
+}
+
+bool needs_is_needed(const struct team *t, const struct slot *s)
+{
+    const struct slot *first = team_find(t, s->unit.id);
+
+    TEAM_EACH (t, other) {
+        if (first && team_is_named(t, first) && other->needs & BIT(first - t->slots)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool needs_may_idle(const struct team *t, const struct slot *s)
+{
+    TEAM_EACH (t, trigger) {
+        if (trigger->is_guarded && team_relation(t, trigger, s) & RELATION_TRIGGERS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only a daemon is restarted by systemd itself. */
+uint64_t needs_runs(const struct team *t, const struct slot *s)
+{
+    uint64_t hash = 0;
+
+    for (uint32_t i = 0; i < t->named; i++) {
+        const struct unit *u = &t->slots[i].unit;
+
+        if (!(s->needs & BIT(i)) || !unit_is_daemon(u) || needs_may_idle(t, &t->slots[i])) {
+            continue;
+        }
+        if (!unit_is_active(u)) {
+            return 0;
+        }
+        hash = hash64(hash, u->invocation, strlen(u->invocation));
+    }
+    return hash | 1;
+}
+
+bool needs_is_pulled_early(const struct team *t, const struct slot *s)
+{
+    for (uint32_t i = 0; i < t->named; i++) {
+        if (team_relation(t, &t->slots[i], s) & RELATION_STARTS && s->needs >> (i + 1)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,138 @@
+#include "supervisor/units/gate_text.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "supervisor/rules/units/needs.h"
+#include "supervisor/units/gate.h"
+
+#define NAMED_EACH(t, bits, other)                                                                 \
+    TEAM_EACH (t, other)                                                                           \
+        if (team_is_named(t, other) && (bits) >> ((other) - (t)->slots) & 1U)
+
+/* ---- Paths ---- */
+
+/* systemd reads a backslash in a command, but not in a condition. So the name has none. */
+static struct gate_path up_file_of(const struct team *t, const struct unit *u)
+{
+    struct gate_path path;
+
+    (void)snprintf(path.text, sizeof path.text, GATE_RUNTIME "%s/%.250s" GATE_UP, t->host.lock,
+                   u->id);
+    for (char *at = path.text; (at = strchr(at, '\\'));) {
+        *at = '_';
+    }
+    return path;
+}
+
+static void put_path(const char *path, bool is_in_command, struct buf *out)
+{
+    for (const char *at = path; *at; at++) {
+        if (*at == '%' || (*at == '$' && is_in_command)) {
+            buf_printf(out, "%c%c", *at, *at);
+        } else if (is_in_command && (isspace((unsigned char)*at) || strchr("\"'\\", *at))) {
+            buf_printf(out, "\\x%02x", (unsigned)*at);
+        } else {
+            buf_put_u8(out, (uint8_t)*at);
+        }
+    }
+    buf_put_u8(out, '\n');
+}
+
+/* ---- Sections ---- */
+
+static void put_comment(const char *lock, bool is_named, struct buf *out)
+{
+    buf_printf(out, "# From raftctl: this unit starts only while this host holds the lock %s.\n",
+               lock);
+    if (!is_named) {
+        buf_printf(out, "# It belongs to a unit of that lock.\n");
+    }
+    buf_printf(out,
+               "# Do not delete this file, or two hosts may run the unit. When no host has the\n"
+               "# unit under that lock, raftctl lock %s --free-units deletes it.\n",
+               lock);
+}
+
+/* systemd itself tests a condition, and would hang with the server of such a mount. */
+static bool may_hang(const struct unit *mount)
+{
+    static const char *const types[] = {"nfs", "cifs", "smb", "ceph", "gluster", "fuse", "9p"};
+
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (strncmp(mount->type, types[i], strlen(types[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void put_conditions(const struct team *t, const struct slot *s, struct buf *out)
+{
+    NAMED_EACH (t, s->needs, other) {
+        const struct unit *u = &other->unit;
+
+        if (!unit_is_mount(u)) {
+            buf_printf(out, "ConditionPathExists=%s\n", up_file_of(t, u).text);
+        } else if (u->where[0] && !(may_hang(u) && unit_is(&s->unit, ".service"))) {
+            buf_put_str(out, "ConditionPathIsMountPoint=");
+            put_path(u->where, false, out);
+        }
+    }
+}
+
+/* systemd 257 does not test a condition before an automatic restart, but runs ExecCondition=. */
+static void put_commands(const struct team *t, const struct slot *s, const char *file,
+                         struct buf *out)
+{
+    buf_printf(out, "ExecCondition=+test -e " GATE_RUNTIME "%s/%s", t->host.lock, file);
+    NAMED_EACH (t, s->needs, other) {
+        if (!unit_is_mount(&other->unit)) {
+            buf_printf(out, " -a -e %s", up_file_of(t, &other->unit).text);
+        }
+    }
+    buf_put_u8(out, '\n');
+    NAMED_EACH (t, s->needs, other) {
+        if (unit_is_mount(&other->unit) && other->unit.where[0]) {
+            buf_put_str(out, "ExecCondition=+mountpoint -q ");
+            put_path(other->unit.where, true, out);
+        }
+    }
+}
+
+/* The unit itself says that it is up, so the next one can be started by hand at once. */
+static void put_up_file(const struct team *t, const struct slot *s, struct buf *out)
+{
+    const struct gate_path path = up_file_of(t, &s->unit);
+
+    buf_printf(out, "ExecStartPost=+touch %s\n", path.text);
+    if (!needs_may_idle(t, s)) {
+        buf_printf(out, "ExecStopPost=-+" GATE_CLEAN_UP "%s\n", path.text + strlen(GATE_RUNTIME));
+    }
+}
+
+void gate_text_put(const struct team *t, const struct slot *s, struct buf *out)
+{
+    const char *lock = t->host.lock, *file = s->is_handler ? "claimed" : "held";
+    const bool has_up_file = !unit_is_mount(&s->unit) && needs_is_needed(t, s);
+
+    put_comment(lock, team_is_named(t, s), out);
+    buf_printf(out, "[Unit]\nConditionPathExists=" GATE_RUNTIME "%s/%s\n", lock, file);
+    put_conditions(t, s, out);
+    NAMED_EACH (t, s->after, other) {
+        buf_printf(out, "After=%s\n", other->unit.id);
+    }
+    if (t->precedes_lock && team_is_named(t, s)) {
+        buf_printf(out, "Before=raftd-lock@%s.service\n", lock);
+    }
+    if (unit_is(&s->unit, ".service")) {
+        buf_printf(out, "[Service]\nEnvironmentFile=-" GATE_RUNTIME "%s/%s\n", lock, file);
+        put_commands(t, s, file, out);
+    } else if (has_up_file) {
+        buf_put_str(out, "[Socket]\n");
+    }
+    if (has_up_file) {
+        put_up_file(t, s, out);
+    }
+}

@@ -1,0 +1,10 @@
+/* gate_text.h - the drop-in that is the gate of a unit (U1, U11, U15). Threads: one. */
+#ifndef RAFTD_SUPERVISOR_UNITS_GATE_TEXT_H
+#define RAFTD_SUPERVISOR_UNITS_GATE_TEXT_H
+
+#include "base/buf.h"
+#include "supervisor/rules/units/team.h"
+
+void gate_text_put(const struct team *t, const struct slot *s, struct buf *out);
+
+#endif
