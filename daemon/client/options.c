@@ -114,6 +114,10 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_FORCE_UNMOUNT] = {"force-unmount", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                            "kill the processes that keep a mount of --unit busy when it stops",
                            KEY_LIVE},
+    [OPT_RESET_AFTER] = {"reset-after", 0, OPTION_DURATION, "D", 1000, DAY_MS, NULL,
+                         "reset this host if a --unit has not stopped this long after SIGKILL "
+                         "(default: never)",
+                         KEY_LIVE},
     [OPT_ATTACH] = {"attach", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                     "calls a provider: SCRIPT where prints here or elsewhere, and SCRIPT move "
                     "routes the address to this host",

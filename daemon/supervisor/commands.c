@@ -163,15 +163,20 @@ static void copy_texts(const char **texts, size_t count)
 static int check_options(const struct invocation *inv, struct ctl_error *e)
 {
     const enum option_id idle = inv->set[OPT_FORCE] ? OPT_FORCE : OPT_INTERFACE;
+    const enum option_id of_units = inv->set[OPT_RESET_AFTER] ? OPT_RESET_AFTER : OPT_FORCE_UNMOUNT;
 
     if (inv->set[idle] && !inv->addresses.count) {
         (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without an address. Add --address IP",
                        ctl_options[idle].name);
         return lock_file_blame(inv, inv->line[idle], e);
     }
-    if (inv->set[OPT_FORCE_UNMOUNT] && !inv->units.count) {
-        (void)ctl_fail(e, -RD_EUSAGE, "--force-unmount has no effect without a unit. Add --unit");
-        return lock_file_blame(inv, inv->line[OPT_FORCE_UNMOUNT], e);
+    if (inv->set[of_units] && !inv->units.count) {
+        (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a unit. Add --unit",
+                       ctl_options[of_units].name);
+        return lock_file_blame(inv, inv->line[of_units], e);
+    }
+    if (inv->set[OPT_RESET_AFTER] && reset_check_host("", e)) {
+        return lock_file_blame(inv, inv->line[OPT_RESET_AFTER], e);
     }
     if (inv->set[OPT_NOTIFY_TIMEOUT] && !inv->set[OPT_NOTIFY]) {
         (void)ctl_fail(e, -RD_EUSAGE, "--notify-timeout has no effect without --notify. Add that");
@@ -432,6 +437,9 @@ static int clean_up(struct holding *h, struct ctl_error *e)
     }
     reload_socket_remove(h->service.dir);
     gate_remove(h->service.dir, "record");
+    if (!gate_kill(h->service.dir)) {
+        gate_remove(h->service.dir, RESET_FILE);
+    }
     return code;
 }
 

@@ -136,7 +136,9 @@ void service_follow(struct service *s, const struct resource_context *c)
         write_record(s, c);
     }
     if (v->phase == PHASE_STOPPING && s->phase != PHASE_STOPPING) {
-        systemd_extend(&s->systemd, (uint32_t)v->settings.grace_ms + STOP_MS);
+        const uint64_t reset_ms = options_number(c->inv, OPT_RESET_AFTER, 0); /* H5 */
+
+        systemd_extend(&s->systemd, (uint32_t)(v->settings.grace_ms + reset_ms) + STOP_MS);
     }
     s->phase = v->phase;
     supervisor_describe(v, status, sizeof status);

@@ -71,6 +71,8 @@ foreach name, sources : rules_test_sources
     link_whole: mutated, dependencies: [base, cmocka], include_directories: inc, c_args: traces_args,
     build_by_default: false)
 endforeach
+unit_mutants += executable('supervisor-units-reset-mutants', '../unit/supervisor/units/test_reset.c',
+  link_whole: mutated, dependencies: [supervisor, cmocka], include_directories: inc, build_by_default: false)
 foreach name : ['absence', 'departure', 'maintenance']
   unit_mutants += executable('core-health-' + name + '-mutants', '../unit/core/health/test_' + name + '.c',
     woven['health'], 'switch.c', dependencies: [base, cmocka], include_directories: inc,

@@ -7,7 +7,7 @@ rules_sources = files(
   # The machine
   'step.c', 'words.c', 'standing.c', 'lock.c', 'leadership.c', 'supervisor.c',
   # The units of a lock
-  'units/unit.c', 'units/life.c', 'units/installation.c',
+  'units/unit.c', 'units/life.c', 'units/installation.c', 'units/healing.c',
   'units/team.c', 'units/needs.c', 'units/order.c', 'units/turn.c', 'units/survey.c', 'units/stop.c',
   'units/standby.c', 'units/hold.c', 'units/agenda.c')
 rules_lib = static_library('rules', rules_sources, include_directories: inc, dependencies: base, c_args: warnings)

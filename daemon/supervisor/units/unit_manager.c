@@ -173,6 +173,16 @@ static void treat_users(struct unit_manager *s, enum chore_type chore)
     finish(s, 0, NULL);
 }
 
+bool unit_manager_kill(const struct unit_manager_task *task)
+{
+    const bool may_run = gate_kill(task->dir.text);
+
+    if (may_run) {
+        reset_after_kill(&task->reset, mono_now_ms());
+    }
+    return may_run;
+}
+
 static void treat_gate(struct unit_manager *s, enum chore_type chore)
 {
     if (chore == CHORE_OPEN) {
@@ -182,8 +192,9 @@ static void treat_gate(struct unit_manager *s, enum chore_type chore)
     } else if (chore == CHORE_SEAL) {
         gate_seal(s->dir);
     } else if (chore == CHORE_KILL) {
-        (void)gate_kill(s->dir);
+        (void)unit_manager_kill(&s->task);
     } else {
+        healing_disarm(s->task.reset.healing);
         gate_remove(s->dir, "groups");
     }
 }
@@ -423,11 +434,11 @@ void unit_manager_run(void *arg)
     }
 }
 
-uint32_t unit_manager_try(const struct unit_manager_task *task, struct unit_manager_report *out)
+uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
+                          struct unit_manager_report *out)
 {
     struct unit_manager *s = new_manager(task, -1, false);
     const struct team *t = &s->agenda.team;
-    const mono_ms until = ctl_deadline(CTL_TIMEOUT_DEFAULT_MS);
     uint32_t refused = 0;
 
     s->report.agenda = (struct agenda_report){.news = AGENDA_UNFIT};

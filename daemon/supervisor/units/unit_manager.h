@@ -10,6 +10,7 @@
 #include "supervisor/process/spawn.h"
 #include "supervisor/rules/units/agenda.h"
 #include "supervisor/units/gate.h"
+#include "supervisor/units/reset.h"
 
 struct unit_manager_order {
     enum agenda_order order;
@@ -23,6 +24,7 @@ struct unit_manager_task { /* all borrowed. The texts are not in the command lin
     const struct option_values *names;
     const char *lock;
     struct gate_path dir; /* gate.h */
+    struct reset reset;
     struct agenda_settings settings;
     struct unit_manager_order last;
 };
@@ -38,10 +40,14 @@ struct unit_manager_report {
     struct unit_manager_units units;
 };
 
+/* gate_kill(), and the reset if that is due. It allocates nothing. */
+bool unit_manager_kill(const struct unit_manager_task *task);
+
 void unit_manager_run(void *task); /* for subprocess_start() */
 
 /* For --dry-run: the first verdict, in this process. Returns the number of the named unit that is
  * refused, from 1; 0: none is. */
-uint32_t unit_manager_try(const struct unit_manager_task *task, struct unit_manager_report *out);
+uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
+                          struct unit_manager_report *out);
 
 #endif

@@ -6,12 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "config/config.h"
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
-    AGAIN_MS = 1000, /* between two starts of a unit manager */
-    STUCK_MS = 2000, /* after the grace */
+    AGAIN_MS = 1000,     /* between two starts of a unit manager */
+    STUCK_MS = 2000,     /* after the grace */
+    COUNTDOWN_MS = 5000, /* at least, between two reports of the time until the reset */
 };
 
 static const char has_died[] = "the process exec-units, which runs the units, has died";
@@ -94,7 +96,7 @@ static struct fitness judge(struct resource *r, struct resource_context *c)
 
 static bool enforce(void *units)
 {
-    return gate_kill(((const struct units *)units)->task.dir.text);
+    return unit_manager_kill(&((const struct units *)units)->task);
 }
 
 static struct guard_times times_of(const struct resource_context *c)
@@ -154,6 +156,7 @@ static void start(struct resource *r, struct resource_context *c)
     if (code) {
         fail(r, "cannot guard the units: ", err_text(code));
     } else {
+        healing_arm(u->task.reset.healing);
         give_order(u, AGENDA_START);
     }
 }
@@ -213,6 +216,24 @@ static void mind_guardian(struct units *u, const struct resource_context *c)
     }
 }
 
+/* H7. The time is true until the next report, because it is an upper bound. */
+static void tell_stuck(struct units *u, const struct resource_context *c)
+{
+    const mono_ms now = mono_now_ms();
+    const mono_ms kill_at = mono_later(now, mono_earlier(u->kill_at, times_of(c).kill_at));
+    const mono_ms reset_at = healing_reset_at(u->task.reset.healing, kill_at);
+    const uint64_t left_ms = mono_left(now, reset_at);
+
+    u->stuck_at = UINT64_MAX;
+    (void)snprintf(u->stuck, sizeof u->stuck, "%s", u->last.why);
+    if (reset_at != UINT64_MAX) {
+        u->stuck_at = now + max_u64(COUNTDOWN_MS, left_ms / 4);
+        (void)snprintf(u->stuck, sizeof u->stuck, "the host resets within %" PRIu64 "s, because %s",
+                       left_ms / 1000 + 1, u->last.why);
+    }
+    resource_report(&u->resource, EVENT_STUCK)->trouble.text = u->stuck;
+}
+
 static void turn(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
@@ -232,8 +253,7 @@ static void turn(struct resource *r, struct resource_context *c)
     if (code < 0) {
         fail(r, "", has_died);
     } else if (!r->has_report && mono_now_ms() >= u->stuck_at) {
-        u->stuck_at = UINT64_MAX;
-        resource_report(r, EVENT_STUCK)->trouble.text = u->last.why;
+        tell_stuck(u, c);
     }
     r->fds[1] = u->guard.pid ? u->guard.fd : -1;
     r->due = mono_earlier(u->stuck_at, u->manager.pid ? UINT64_MAX : u->manager_at);
@@ -250,7 +270,8 @@ static void stop(struct resource *r, struct resource_context *c)
         u->manager_at = 0;
     }
     remember(u, AGENDA_STOPS, AGENDA_NO_ANSWER);
-    u->stuck_at = ctl_deadline(STUCK_MS + (is_orphan ? 0 : u->task.settings.grace_ms));
+    u->kill_at = ctl_deadline(is_orphan ? 0 : u->task.settings.grace_ms);
+    u->stuck_at = u->kill_at + STUCK_MS;
     gate_close(u->task.dir.text);
     if (u->guard.pid) {
         guard_set_grace(&u->guard, u->task.settings.grace_ms);
@@ -277,13 +298,16 @@ static void reload(struct resource *r, struct resource_context *c)
     struct units *u = r->self;
 
     u->task.settings = settings_of(c->inv, c->supervisor->settings.grace_ms);
+    u->task.reset.healing->after_ms = options_number(c->inv, OPT_RESET_AFTER, 0);
+    u->stuck_at = c->supervisor->tenure.stuck[0] ? 0 : u->stuck_at;
     send_order(u);
 }
 
 static int ask_systemd(struct units *u, const struct invocation *inv, struct ctl_error *e)
 {
     struct unit_manager_report report;
-    const uint32_t refused = unit_manager_try(&u->task, &report);
+    const mono_ms until = ctl_deadline(options_number(inv, OPT_TIMEOUT, CTL_TIMEOUT_DEFAULT_MS));
+    const uint32_t refused = unit_manager_try(&u->task, until, &report);
     const struct fitness fitness = agenda_fitness(&report.agenda, mono_now_ms());
 
     u->names = report.units;
@@ -338,6 +362,21 @@ static int check_host(const struct invocation *inv, const char *dir, struct ctl_
     return 0;
 }
 
+/* --clean-up goes on with the time that raftctl had. */
+static int open_reset(struct units *u, const struct invocation *inv, struct ctl_error *e)
+{
+    const int code = reset_open(&u->task.reset, "", u->task.dir.text, inv->args[0]);
+
+    if (code && inv->set[OPT_RESET_AFTER]) {
+        return ctl_fail(e, code, "--reset-after cannot write %s/" RESET_FILE ": %s",
+                        u->task.dir.text, err_text(code));
+    }
+    if (!inv->set[OPT_CLEAN_UP]) {
+        u->task.reset.healing->after_ms = options_number(inv, OPT_RESET_AFTER, 0);
+    }
+    return 0;
+}
+
 int units_open(struct units *u, const struct invocation *inv, const char *dir, uint64_t grace_ms,
                struct ctl_error *e)
 {
@@ -361,5 +400,8 @@ int units_open(struct units *u, const struct invocation *inv, const char *dir, u
     if (code) {
         return code;
     }
-    return inv->set[OPT_DRY_RUN] ? ask_systemd(u, inv, e) : check_host(inv, dir, e);
+    if (inv->set[OPT_DRY_RUN]) {
+        return ask_systemd(u, inv, e);
+    }
+    return check_host(inv, dir, e) ? e->code : open_reset(u, inv, e);
 }

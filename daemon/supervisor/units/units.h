@@ -17,7 +17,9 @@ struct units {
     struct unit_manager_units names;
     struct agenda_report last; /* that says whether it is fit, works, or does not stop */
     mono_ms manager_at;        /* a new unit manager may start then */
-    mono_ms stuck_at;          /* UINT64_MAX: it is not being stopped, or is stuck already */
+    mono_ms stuck_at;          /* raftctl says then that it is stuck; UINT64_MAX: it need not */
+    mono_ms kill_at;           /* the grace of the present stop ends */
+    char stuck[64 + UNIT_WHY_SIZE];
 };
 
 /* `dir`: the runtime directory (gate.h); NULL: there is none. With --dry-run, it only asks systemd

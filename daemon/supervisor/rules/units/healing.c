@@ -1,0 +1,32 @@
+#include "supervisor/rules/units/healing.h"
+
+void healing_arm(struct healing *h)
+{
+    h->killed_at = 0;
+    h->is_armed = true;
+}
+
+void healing_disarm(struct healing *h)
+{
+    h->is_armed = false;
+}
+
+bool healing_take_kill(struct healing *h, mono_ms now)
+{
+    const bool is_due = now >= healing_reset_at(h, now);
+
+    if (is_due || !h->killed_at) {
+        h->killed_at = now;
+    }
+    return is_due;
+}
+
+mono_ms healing_reset_at(const struct healing *h, mono_ms kill_at)
+{
+    const uint64_t after_ms = h->after_ms; /* a reload may change it meanwhile */
+
+    if (!h->is_armed || !after_ms) {
+        return UINT64_MAX;
+    }
+    return (h->killed_at ? h->killed_at : kill_at) + after_ms;
+}

@@ -1,0 +1,73 @@
+#include "supervisor/units/reset.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "supervisor/units/gate.h"
+
+#define TRIGGER "proc/sysrq-trigger"
+
+static const ino_t host_namespace = 0xEFFFFFFC; /* of process ids; fixed since Linux 3.8 */
+
+int reset_check_host(const char *root, struct ctl_error *e)
+{
+    struct stat own;
+
+    if (stat(gate_path_of(root, "proc/self/ns/pid").text, &own) == 0 &&
+        own.st_ino != host_namespace) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--reset-after cannot be used in a container, because it would reset the "
+                        "outer host. Delete it");
+    }
+    const int code = access(gate_path_of(root, TRIGGER).text, W_OK) ? -errno : 0;
+    if (code && (code != -EACCES || geteuid() == 0)) { /* another user can only try the file */
+        return ctl_fail(e, -RD_EINVALID,
+                        "--reset-after cannot write /" TRIGGER ": %s. It needs a kernel with "
+                        "CONFIG_MAGIC_SYSRQ, and a unit without ProtectKernelTunables=",
+                        err_text(code));
+    }
+    return 0;
+}
+
+int reset_open(struct reset *r, const char *root, const char *dir, const char *lock)
+{
+    static struct healing unshared;
+    const int fd = open(gate_path_of(dir, RESET_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int code = fd < 0 ? -errno : -posix_fallocate(fd, 0, sizeof unshared);
+    void *shared =
+        code ? MAP_FAILED
+             : mmap(NULL, sizeof unshared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_LOCKED, fd, 0);
+
+    code = !code && shared == MAP_FAILED ? -errno : code;
+    (void)close(fd);
+    r->healing = code ? &unshared : shared;
+    (void)snprintf(r->log, sizeof r->log, "%s/dev/kmsg", root);
+    (void)snprintf(r->trigger, sizeof r->trigger, "%s/" TRIGGER, root);
+    (void)snprintf(r->message, sizeof r->message,
+                   "<2>raftctl: the units of the lock %.300s do not stop, so this host resets "
+                   "itself (reset-after)\n",
+                   lock);
+    return code;
+}
+
+static void write_to(const char *path, const char *text)
+{
+    const int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    (void)!write(fd, text, strlen(text));
+    (void)close(fd);
+}
+
+/* H2. A sync or a request to systemd could wait for the disk that hangs. */
+void reset_after_kill(const struct reset *r, mono_ms now)
+{
+    if (healing_take_kill(r->healing, now)) {
+        write_to(r->log, r->message);
+        write_to(r->trigger, "b");
+    }
+}
