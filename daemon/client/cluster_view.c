@@ -62,6 +62,7 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         .is_drained = answer_says(node, "drained"),
         .can_drain = json_object_get(node, "drained"),
         .can_drain_others = strverscmp(answer_or_dash(status, "version"), "0.5.0") >= 0,
+        .compares_hosts = strverscmp(answer_or_dash(status, "version"), "0.6.0") >= 0,
         .is_settled = answer_number(health, "told_by", 0) && !answer_says(health, "unsettled"),
         .term = answer_number(status, "term", 0),
         .count = (uint32_t)min_u64(json_array_size(rows), CLUSTER_VIEW_MEMBERS_MAX)};

@@ -29,7 +29,8 @@ struct cluster_view {                      /* all zeros: there is no answer */
     const char *store;                     /* of the node that has answered, as are the next six */
     bool is_voter, is_learner, is_drained, is_removed;
     bool can_drain, can_drain_others;
-    bool is_settled; /* a leader has reported, and no missing link is too new to be shown */
+    bool compares_hosts; /* its list of locks names the hosts that differ from a holder */
+    bool is_settled;     /* a leader has reported, and no missing link is too new to be shown */
     uint64_t term;
     uint32_t voters, count;
     struct member_view members[CLUSTER_VIEW_MEMBERS_MAX];

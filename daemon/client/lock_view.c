@@ -161,6 +161,8 @@ static void add_lock(struct locks_view *v, json_t *row)
                                .why = answer_or_dash(row, "why"),
                                .is_service = answer_says(row, "service"),
                                .has_units = json_object_get(row, "units"),
+                               .units = json_object_get(row, "units"),
+                               .has_differing = json_object_get(row, "differing"),
                                .is_paused = pause,
                                .age_ms = age_of(row, answer_number(v->answer, "now_ms", 0)),
                                .is_stopping = answer_says(row, "stopping"),

@@ -148,6 +148,8 @@ const struct option ctl_options[OPT_COUNT] = {
          "for ExecStopPost= of raftd-lock@.service: end what a killed raftctl has left"},
     [OPT_RELOAD] = {"reload", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                     "for ExecReload= of raftd-lock@.service: apply the changes of its file"},
+    [OPT_FREE_UNITS] = {"free-units", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                        "let the units that the lock no longer has start on this host again"},
     [OPT_HOOK] = {"hook", 0, OPTION_TEXT, "DIR|CMD", 0, 0, NULL,
                   "a directory whose executable files run in the order of their names, or one "
                   "executable file; they get no arguments"},
@@ -590,7 +592,8 @@ static void check_complete(struct parser *p)
     }
     const bool needs_no_cmd = inv->set[OPT_FLOATING] || inv->set[OPT_ATTACH] ||
                               inv->set[OPT_UNIT] || inv->set[OPT_LOCK_FILE] ||
-                              inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD];
+                              inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD] ||
+                              inv->set[OPT_FREE_UNITS];
     if (inv->args_count + needs_no_cmd < command_args(inv->command).min) {
         MISTAKE(p, "an argument is missing: %s", inv->command->args);
     }

@@ -65,6 +65,7 @@ enum option_id {
     OPT_DRY_RUN,
     OPT_CLEAN_UP,
     OPT_RELOAD,
+    OPT_FREE_UNITS,
     OPT_HOOK,
     OPT_HOOK_TIMEOUT,
     OPT_WAIT_TIMEOUT,

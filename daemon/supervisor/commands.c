@@ -13,6 +13,7 @@
 #include "core/state/notes.h"
 #include "supervisor/check.h"
 #include "supervisor/dry_run.h"
+#include "supervisor/free_units.h"
 #include "supervisor/lockfile/lock_file.h"
 #include "supervisor/loop.h"
 #include "supervisor/reload_socket.h"
@@ -454,13 +455,31 @@ static int try_out(struct holding *h, struct ctl_error *e)
     return dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions, e);
 }
 
+/* --reload and --free-units take no other option. */
+static int run_alone(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const enum option_id own = inv->set[OPT_RELOAD] ? OPT_RELOAD : OPT_FREE_UNITS;
+    const char *name = ctl_options[own].name;
+
+    for (enum option_id id = OPT_GLOBALS; id < OPT_COUNT; id++) {
+        if (inv->set[id] && id != own) {
+            return ctl_fail(e, -RD_EUSAGE, "--%s takes no other option. Leave out --%s", name,
+                            ctl_options[id].name);
+        }
+    }
+    if (inv->rest[0]) {
+        return ctl_fail(e, -RD_EUSAGE, "--%s runs no command. Leave it out", name);
+    }
+    return own == OPT_RELOAD ? reload_ask(ctl, inv, e) : free_units_run(ctl, inv, e);
+}
+
 int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)
 {
     static struct holding h; /* large, and it keeps the copies */
     struct invocation *inv = &h.inv;
 
-    if (given->set[OPT_RELOAD]) {
-        return result_of(reload_ask(ctl, given, e), e);
+    if (given->set[OPT_RELOAD] || given->set[OPT_FREE_UNITS]) {
+        return result_of(run_alone(ctl, given, e), e);
     }
     *inv = *given;
     h.ctl = *ctl;

@@ -10,7 +10,7 @@ supervisor_lib = static_library('supervisor',
   'address/spelling.c', 'address/timely.c',
   'units/drop_in.c', 'units/gate.c', 'units/gate_text.c', 'units/mount_users.c', 'units/packages.c',
   'units/reset.c', 'units/systemctl.c', 'units/unit_manager.c', 'units/units.c',
-  'check.c', 'commands.c', 'details.c', 'dry_run.c', 'loop.c', 'notifier.c', 'once.c', 'program.c',
+  'check.c', 'commands.c', 'details.c', 'dry_run.c', 'free_units.c', 'loop.c', 'notifier.c', 'once.c', 'program.c',
   'reader.c', 'record.c', 'reload.c', 'reload_socket.c', 'route.c', 'route_memo.c', 'service.c', 'uplink.c',
   'warnings.c',
   include_directories: inc, dependencies: [supervisor_needs, libmnl], c_args: warnings)

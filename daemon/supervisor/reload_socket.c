@@ -84,17 +84,6 @@ bool reload_socket_answer(int client, enum reload_answer answer, const char *tex
 
 /* ---- lock --reload ---- */
 
-static int refuse_options(const struct invocation *inv, struct ctl_error *e)
-{
-    for (enum option_id id = OPT_GLOBALS; id < OPT_COUNT; id++) {
-        if (inv->set[id] && id != OPT_RELOAD) {
-            return ctl_fail(e, -RD_EUSAGE, "--reload applies only the unit's file. Leave out --%s",
-                            ctl_options[id].name);
-        }
-    }
-    return inv->rest[0] ? ctl_fail(e, -RD_EUSAGE, "--reload runs no command. Leave it out") : 0;
-}
-
 static int fail_to_connect(const char *name, int code, struct ctl_error *e)
 {
     if (code == -EACCES) {
@@ -162,9 +151,6 @@ int reload_ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     char answer[ANSWER_SIZE] = "";
     struct gate_path dir;
 
-    if (refuse_options(inv, e)) {
-        return e->code;
-    }
     (void)snprintf(dir.text, sizeof dir.text, GATE_RUNTIME "%s", inv->args[0]);
     int code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
     if (code == -RD_ENOT_READY) { /* it may have noticed by itself that its file is mended */

@@ -23,9 +23,10 @@ static void warn_of_old_gates(struct invocation *inv)
 {
     struct buf warning = BUF_INIT;
 
-    buf_put_str(&warning,
-                "a unit that is no longer in the file cannot start. Delete its drop-in, run "
-                "systemctl daemon-reload, and start it. This lock has: ");
+    buf_printf(&warning,
+               "a unit that is no longer in the file cannot start. When no host has it in its "
+               "file, run raftctl lock %s --free-units. This lock has: ",
+               inv->args[0]);
     if (inv->set[OPT_LOCK_FILE] &&
         drop_in_list_gates(inv->args[0], !inv->units.count, &warning) > inv->units.count) {
         lock_file_warn(inv, OPT_LOCK_FILE, 0, buf_str(&warning));

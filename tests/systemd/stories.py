@@ -2,6 +2,7 @@
 import contextlib
 import os
 import re
+import shlex
 import typing
 from collections.abc import Iterator
 
@@ -86,7 +87,7 @@ def prepare(host: Host, file: str, files: dict[str, str]) -> None:
 def clean_up(host: Host, files: dict[str, str]) -> None:
     names = " ".join(f"'{name.replace('@.', '@*.')}'" for name in files if "/" not in name)
     host.shell(f"""systemctl stop {LOCK}; systemctl stop {names} || true; systemctl reset-failed
-        cd /etc/systemd/system; rm -f {" ".join(files)} /etc/raftd/locks/{NAME}.conf *.wants/{LOCK}.service
+        cd /etc/systemd/system; rm -f {shlex.join(files)} /etc/raftd/locks/{NAME}.conf *.wants/{LOCK}.service
         find . -xtype l -delete; rm -f {units.GATES}/*.d/zz-raftd-*@{NAME}.conf; systemctl daemon-reload""")
 
 

@@ -196,7 +196,7 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
     uint32_t count = 1;
 
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
-        if (*o != OPT_LOCK_FILE && *o != OPT_DRY_RUN && *o != OPT_CLEAN_UP && *o != OPT_RELOAD) {
+        if (ctl_options[*o].key) {
             r.ids[count] = *o;
             names[count++] = ctl_options[*o].name;
         }

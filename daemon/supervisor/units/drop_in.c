@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "client/answer.h"
 #include "client/output.h"
 #include "supervisor/units/gate.h"
 #include "supervisor/units/gate_text.h"
@@ -94,7 +95,49 @@ uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *
     return count;
 }
 
-/* ---- Its place ---- */
+/* With its directory, if that is empty then. The path is cut there. */
+static int remove_gate(char *path)
+{
+    if (unlink(path) != 0) {
+        return -errno;
+    }
+    *strrchr(path, '/') = 0;
+    (void)rmdir(path);
+    return 0;
+}
+
+static void add_once(json_t *units, const char *unit)
+{
+    ANSWER_FOREACH (other, units) {
+        if (strcmp(json_string_value(other), unit) == 0) {
+            return;
+        }
+    }
+    (void)json_array_append_new(units, json_string(unit));
+}
+
+int drop_in_remove_gates(const char *lock, drop_in_keeps_fn *keeps, const void *arg, json_t *freed,
+                         struct ctl_error *e)
+{
+    glob_t found = find_gates();
+    int kept = 0, code = 0;
+
+    for (size_t i = 0; code == 0 && i < found.gl_pathc; i++) {
+        const struct gate g = gate_at(found.gl_pathv[i], lock);
+
+        if (!g.is_own || keeps(g.unit, g.is_of_companion, arg)) {
+            kept += g.is_own;
+        } else if ((code = remove_gate(found.gl_pathv[i]))) {
+            (void)ctl_fail(e, code, "cannot remove the gate %s: %s", g.path, err_text(code));
+        } else {
+            add_once(freed, g.unit);
+        }
+    }
+    globfree(&found);
+    return code ? code : kept;
+}
+
+/* ---- The place of a gate ---- */
 
 /* The path itself, or the directory in which it would be made. */
 static struct gate_path nearest(struct gate_path path)
@@ -238,11 +281,7 @@ static bool remove_outdated(const struct team *t, const glob_t *found)
     for (size_t i = 0; i < found->gl_pathc; i++) {
         const struct gate g = gate_at(found->gl_pathv[i], t->host.lock);
 
-        if (is_outdated(t, &g) && unlink(g.path) == 0) {
-            has_changed = true;
-            *strrchr(found->gl_pathv[i], '/') = 0;
-            (void)rmdir(found->gl_pathv[i]);
-        }
+        has_changed |= is_outdated(t, &g) && remove_gate(found->gl_pathv[i]) == 0;
     }
     return has_changed;
 }

@@ -1,0 +1,173 @@
+/* A unit without its gate can start at any time. So a gate is removed only if raftd knows of no
+ * host that could run the unit under the lock. */
+#include "supervisor/free_units.h"
+
+#include <string.h>
+
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/cluster_view.h"
+#include "client/lock_view.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "supervisor/process/runner.h"
+#include "supervisor/units/drop_in.h"
+
+struct survey {
+    const char *name;
+    struct cluster_view cluster;
+    struct locks_view list;
+    const struct listed_lock *lock;
+};
+
+static int look(struct ctl *ctl, const struct invocation *inv, struct survey *s,
+                struct ctl_error *e)
+{
+    struct buf text = BUF_INIT, label = BUF_INIT;
+
+    cluster_view_take(&s->cluster, command_query(ctl, "status", (struct admin_request){0}, e));
+    int code = s->cluster.status ? locks_list(ctl, inv, &text, e) : e->code;
+    if (code == 0 && !s->cluster.leader) {
+        code = ctl_fail(e, -RD_ENO_LEADER,
+                        "this member knows no leader, so it cannot tell whether a host still has "
+                        "the lock. Nothing was changed");
+    }
+    locks_view_take(&s->list, answer_parse(&text));
+    terminal_label(&label, s->name, strlen(s->name));
+    s->lock = locks_view_find(&s->list, buf_str(&label));
+    buf_done(&text);
+    buf_done(&label);
+    return code;
+}
+
+/* ---- The units that the lock still has ---- */
+
+static bool is_wanted(const struct listed_lock *lock)
+{
+    return lock->fence || lock->waiting_count || lock->unready_count;
+}
+
+/* Do all hosts have the units of the holder? */
+static bool is_agreed(const struct survey *s)
+{
+    bool is_any_outside = false;
+
+    for (uint32_t i = 0; i < s->lock->unready_count; i++) {
+        is_any_outside |= s->lock->unready[i].fault >= LISTED_OUT;
+    }
+    return s->lock->fence && s->cluster.compares_hosts && !s->lock->has_differing &&
+           !is_any_outside;
+}
+
+/* raftd leaves out the names that do not fit. A running raftctl removes the gates of its former
+ * companions by itself. */
+static bool is_kept(const char *unit, bool is_companion, const void *survey)
+{
+    const struct survey *s = survey;
+    size_t size = strlen(unit);
+
+    if (!is_wanted(s->lock)) {
+        return false;
+    }
+    if (!is_agreed(s) || (is_companion && s->lock->has_units)) {
+        return true;
+    }
+    ANSWER_FOREACH (name, s->lock->units) {
+        if (json_is_string(name) && strcmp(json_string_value(name), unit) == 0) {
+            return true;
+        }
+        size += json_string_length(name) + 1;
+    }
+    return size >= ADMIN_UNITS_MAX;
+}
+
+static void put_hosts(const struct survey *s, struct buf *out)
+{
+    const struct listed_lock *lock = s->lock;
+
+    for (uint32_t i = 0; i < s->cluster.count; i++) {
+        const uint32_t id = s->cluster.members[i].id;
+
+        if (lock->holder == id || listed_waiting_on(lock, id) || listed_unready_on(lock, id)) {
+            buf_put_str(out, out->size ? ", " : "");
+            cluster_view_put_member(&s->cluster, id, out);
+        }
+    }
+}
+
+static int refuse(const struct survey *s, struct ctl_error *e)
+{
+    struct buf hosts = BUF_INIT;
+
+    put_hosts(s, &hosts);
+    (void)ctl_fail(e, -RD_ECONFLICT,
+                   "%s may still run these units under the lock, so their gates stay. First "
+                   "disable raftd-lock@%s on each host, or take the unit out of each host's file "
+                   "and restart the lock there. See raftctl locks",
+                   hosts.size ? buf_str(&hosts) : "another client", s->name);
+    buf_done(&hosts);
+    return e->code;
+}
+
+/* ---- The command ---- */
+
+static int reload_systemd(struct ctl_error *e)
+{
+    static const char *const words[] = {"systemctl", "daemon-reload", NULL};
+    struct runner runner = {0};
+    struct buf why = BUF_INIT;
+
+    runner_run(&runner, &(struct runner_task){.argv = words, .group = RUNNER_SAME_GROUP});
+    runner_describe(&runner, &why);
+    const int code = runner.end.status == 0
+                         ? 0
+                         : ctl_fail(e, -RD_EDAEMON,
+                                    "the gates are removed, but systemctl daemon-reload has "
+                                    "failed: %s. Repeat that command",
+                                    buf_str(&why));
+    buf_done(&why);
+    return code;
+}
+
+static int say_freed(const struct ctl *ctl, const char *name, json_t *freed, struct ctl_error *e)
+{
+    struct buf text = BUF_INIT;
+
+    if (ctl->json) {
+        return ctl_print_json(json_pack("{sO}", "freed", freed), e);
+    }
+    ANSWER_FOREACH (unit, freed) {
+        buf_printf(&text, "%s can start without the lock\n", json_string_value(unit));
+    }
+    if (!text.size) {
+        buf_printf(&text, "this host has no gates of %s\n", name);
+    }
+    return ctl_print(&text, e);
+}
+
+static int free_gates(const struct ctl *ctl, const struct survey *s, struct ctl_error *e)
+{
+    json_t *freed = json_array();
+    const int kept = drop_in_remove_gates(s->name, is_kept, s, freed, e);
+    int code = kept < 0 ? kept : 0;
+
+    if (code == 0 && json_array_size(freed)) {
+        code = reload_systemd(e);
+    } else if (kept > 0) {
+        code = refuse(s, e);
+    }
+    code = code ? code : say_freed(ctl, s->name, freed, e);
+    json_decref(freed);
+    return code;
+}
+
+int free_units_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct survey s = {.name = inv->args[0]};
+    int code = look(ctl, inv, &s, e);
+
+    code = code ? code : free_gates(ctl, &s, e);
+    locks_view_take(&s.list, NULL);
+    cluster_view_take(&s.cluster, NULL);
+    return code;
+}

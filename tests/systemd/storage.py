@@ -1,0 +1,107 @@
+"""The gates: no unit starts while an earlier one is down, and none is freed too early. tests/vm has real disks."""
+from collections.abc import Callable
+
+import stories
+import units
+from hosts import Host, Hosts, expect, wait_until
+from stories import ENABLED, LOCK, NAME, await_run, holder_of, runs, service, story
+
+WHERE = "/srv/my data"
+MOUNT = "srv-my\\x20data.mount"
+FILE = f"unit = disk.service\nunit = {MOUNT}\nunit = app.service\n"
+FREE = f"raftctl lock {NAME} --free-units"
+ONESHOT = "[Service]\nType=oneshot\nRemainAfterExit=yes\n"
+FILES = {"disk.service": f"{ONESHOT}ExecStart=/bin/true\n",
+         MOUNT: f"[Mount]\nWhat=tmpfs\nWhere={WHERE}\nType=tmpfs\nOptions=_netdev\n",
+         "app.service": service(more=f"ExecStartPre=touch '{WHERE}/written'")}
+
+
+def boot_of_a_holder(hosts: Hosts) -> str:
+    """The boot's own job for the service is due at the moment when the first unit is up."""
+    files = {**FILES, "disk.service": f"{ONESHOT}ExecStart=sh -c 'touch /run/disk; sleep 1'\n",
+             "late.service": f"{ONESHOT}ExecStart=sh -c 'until [ -e /run/disk ]; do sleep 0.05; done'\n" + ENABLED,
+             "app.service": service(f"After=late.service\nRequiresMountsFor='{WHERE}'",
+                                    f"ExecStartPre=touch '{WHERE}/written'") + ENABLED}
+    with story(hosts, FILE, files) as (holder, standby):
+        standby.run("systemctl", "stop", LOCK)
+        holder.reboot()
+        units.await_holder([holder], NAME)
+        holder.run("test", "-e", f"{WHERE}/written")
+        expect(not (holder.root / WHERE[1:] / "written").exists(), "the service has written below its mount")
+    return "the service has waited for its mount"
+
+
+def starts_by_hand(hosts: Hosts) -> str:
+    with story(hosts, FILE, FILES) as (holder, standby):
+        holder.shell(f"raftctl pause {NAME}; systemctl stop app '{MOUNT}' disk; systemctl start app '{MOUNT}'")
+        expect(not runs(holder, "app") and not runs(holder, MOUNT), "a unit has started without the first one")
+        holder.shell("systemctl start disk; systemctl start app")
+        expect(not runs(holder, "app"), "the service has started without its mount")
+        holder.shell(f"systemctl start '{MOUNT}'; systemctl start app")
+        expect(runs(holder, "app"), "the units do not start by hand in their order")
+        holder.shell(f"raftctl resume {NAME}")
+        expect(not (holder.root / WHERE[1:] / "written").exists(), "the service has written below its mount")
+    return "in a pause, each unit has started only after the earlier ones"
+
+
+def two_crashes(hosts: Hosts) -> str:
+    """The gate skips the restart of the second service, so raftctl has to start it."""
+    files = {"db.service": service(more="Restart=always\nRestartSec=2"), "app.service": service(more="Restart=always")}
+    with story(hosts, "unit = db app\n", files) as (holder, standby):
+        fence, before = holder_of(holder)["fence"], len(stories.lines(holder, "starts"))
+        holder.shell("systemctl kill -s KILL db; until [ $(systemctl show -P SubState db) != running ]; do :; done\n"
+                     "systemctl kill -s KILL app")
+        wait_until(lambda: len(stories.lines(holder, "starts")) == before + 2, 30, "both services start again")
+        await_run(holder, "db", "app")
+        expect(units.await_holder([holder, standby], NAME) == holder and holder_of(holder)["fence"] == fence,
+               "the lock has moved")
+    return "the lock has stayed"
+
+
+def barrier_without_its_tool(hosts: Hosts) -> str:
+    host = hosts[0]
+    file = f"unit = raftd-drbd@db\nunit = {MOUNT}\n"
+    stories.prepare(host, file + "reset-after = 1m\n", FILES)
+    try:
+        said = host.fails(stories.DRY_RUN)
+        expect("cannot be used in a container" in said, said)
+        units.write_file(host, NAME, file)
+        mounts = host.journal(MOUNT).count("Mounted")
+        host.run("systemctl", "start", LOCK)
+        stories.await_status(host, "outside .*raftd-drbd@db.service")
+        expect("Install drbd-utils" in host.journal("raftd-drbd@db"), host.journal("raftd-drbd@db"))
+        expect(host.journal(MOUNT).count("Mounted") == mounts, "the disk was mounted")
+    finally:
+        stories.clean_up(host, FILES)
+    return "nothing was mounted, and a container has refused reset-after"
+
+
+def removal(hosts: Hosts) -> str:
+    """The steps of the manual for one unit, and then for the lock. A step that is too early is refused."""
+    def is_refused(host: Host) -> None:
+        said = host.fails(f"{FREE} && systemctl start app db")
+        expect("so their gates stay" in said, said)
+
+    files = {"db.service": service("Wants=part.service"), "part.service": service(), "app.service": service()}
+    with story(hosts, "unit = db app\n", files) as (first, second):
+        for host in (first, second):
+            is_refused(first)
+            units.write_file(host, NAME, "unit = db\n")
+            host.run("systemctl", "restart", LOCK)
+            stories.await_status(host, "^(waiting:|holding)")
+        wait_until(lambda: first.run(*FREE.split(), check=False) == "app.service can start without the lock\n", 30,
+                   "the unit is free")
+        first.run("systemctl", "start", "app")
+        await_run(first, "app", "db")
+        first.shell(f"systemctl stop app; systemctl disable --now {LOCK}")
+        stories.await_move(first, second)
+        is_refused(first)
+        second.shell(f"systemctl disable --now {LOCK}")
+        said = first.shell(f"{FREE} && systemctl start db")
+        await_run(first, "db", "part")
+        second.run("systemctl", "start", "db", "app")
+        expect(not runs(second, "db") and not runs(second, "app"), "the other host keeps its gates")
+    return f"{said.count('can start')} units were freed, and only when no host had them"
+
+
+TESTS: list[Callable[[Hosts], str]] = [boot_of_a_holder, starts_by_hand, two_crashes, barrier_without_its_tool, removal]
