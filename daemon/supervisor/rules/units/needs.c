@@ -135,10 +135,11 @@ uint64_t needs_runs(const struct team *t, const struct slot *s)
         if (!(s->needs & BIT(i)) || !unit_is_daemon(u) || needs_may_idle(t, &t->slots[i])) {
             continue;
         }
-        if (!unit_is_active(u)) {
+        if (unit_is_active(u)) {
+            hash = hash64(hash, u->invocation, strlen(u->invocation));
+        } else if (t->slots[i].is_started) {
             return 0;
         }
-        hash = hash64(hash, u->invocation, strlen(u->invocation));
     }
     return hash | 1;
 }

@@ -16,7 +16,8 @@ bool needs_is_needed(const struct team *t, const struct slot *s);
 /* A socket or the like starts it again, so it counts as up once it has started. */
 bool needs_may_idle(const struct team *t, const struct slot *s);
 
-/* Identifies the present runs of the daemons that the unit needs. 0: one of them is not active. */
+/* Identifies the present runs of the daemons that the unit needs. 0: one of them was started, and
+ * is not active. Its own limits end a wait for it (life.h). */
 uint64_t needs_runs(const struct team *t, const struct slot *s);
 
 /* Does a named unit start it at a time when its gate is still closed? */
