@@ -8,6 +8,7 @@ places = {
   'SBINDIR': prefix / get_option('sbindir'),
   'ETCDIR': etc,
   'DOCDIR': docdir,
+  'SHAREDIR': prefix / get_option('datadir') / 'raftd',
   'DATADIR': data_dir,
   'SOCKET': admin_socket,
 }
@@ -16,23 +17,24 @@ if is_service
   units = ['raftd-api.socket', 'raftd-backup.timer', 'raftd-reboot.timer']
   install_data(units, install_dir: unitdir)
   foreach unit : ['raftd', 'raftd-backup', 'raftd-follow', 'raftd-lock@', 'raftd-maintain', 'raftd-reboot',
-      'raftd-wait-online']
-    configure_file(input: unit + '.service.in', output: unit + '.service',
-      configuration: places, install_dir: unitdir)
-    units += unit + '.service'
+      'raftd-wait-online', 'barriers/raftd-drbd@', 'barriers/raftd-reserve@']
+    name = fs.name(unit) + '.service'
+    configure_file(input: unit + '.service.in', output: name, configuration: places, install_dir: unitdir)
+    units += name
   endforeach
+  install_data('barriers/drbd', 'barriers/reserve', install_dir: places['SHAREDIR'])
   install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
 
   boot_copies = []
   foreach unit : needs_boot_copies ? units : []
     boot_copies += unitdir / unit
   endforeach
-  install_data('copy-for-boot', 'needrestart.conf', install_dir: prefix / get_option('datadir') / 'raftd')
+  install_data('copy-for-boot', 'needrestart.conf', install_dir: places['SHAREDIR'])
   meson.add_install_script('show-output', files('copy-for-boot'), boot_copies)
 endif
 
 # An existing configuration is never replaced. The sample is always installed.
-install_data('raftd.conf', install_dir: prefix / get_option('datadir') / 'raftd')
+install_data('raftd.conf', install_dir: places['SHAREDIR'])
 meson.add_install_script('show-output', files('create-missing-config'), etc / 'raftd.conf',
   is_service ? [] : [data_dir, admin_socket])
 

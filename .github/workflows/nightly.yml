@@ -52,3 +52,15 @@ jobs:
       - uses: actions/checkout@v6
       - run: scripts/test-systemd
       - run: scripts/test-systemd --remove-rules
+
+  vm:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - name: Install Python for the script
+        run: apt-get update && apt-get install -y --no-install-recommends python3
+      - uses: actions/checkout@v6
+      - run: scripts/test-vm

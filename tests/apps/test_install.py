@@ -44,6 +44,8 @@ def test_all_files_are_installed(installed):
                  "lib/systemd/system/raftd-backup.service", "lib/systemd/system/raftd-backup.timer",
                  "lib/systemd/system/raftd-reboot.service", "lib/systemd/system/raftd-reboot.timer",
                  "lib/systemd/system/raftd-maintain.service",
+                 "lib/systemd/system/raftd-reserve@.service", "share/raftd/reserve",
+                 "lib/systemd/system/raftd-drbd@.service", "share/raftd/drbd",
                  "lib/sysusers.d/raftd.conf", "share/raftd/raftd.conf", "share/man/man8/raftd.8",
                  "share/man/man1/raftctl.1", "share/man/man5/raftd.conf.5", "share/man/man7/raftd-http.7",
                  "share/man/man7/raftd-recovery.7", "share/bash-completion/completions/raftctl",

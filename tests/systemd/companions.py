@@ -181,9 +181,11 @@ def sql(host: Host, text: str) -> str:
 
 
 def db_recipe(name: str) -> str:
-    """A container has no block device, so a directory that the hosts share is the disk."""
-    text = re.sub(r"\bdb\b", NAME, recipe(name)).replace("Type=ext4", "Options=bind")
-    return text.replace("mount /dev/", "mount --bind /dev/").replace("/dev/disk/by-label/pgdata", "/shared/disk")
+    """A container has no block device and cannot reset, so a directory that the hosts share is the disk. tests/vm runs
+    the lines that are left out."""
+    text = re.sub(r"(?m)^.*(mkfs|sg3-utils|raftd-reserve|reset-after|Type=ext4).*\n", "", recipe(name))
+    text = re.sub(r"\bdb\b", NAME, text).replace("Options=_netdev", "Options=bind")
+    return text.replace("mount /dev/", "mount --bind /dev/").replace("/dev/disk/by-id/DISK", "/shared/disk")
 
 
 @contextlib.contextmanager
@@ -196,7 +198,7 @@ def postgresql_story(hosts: Hosts) -> Iterator[tuple[Host, Host]]:
             host.shell(db_recipe("db-install"))
         pair[0].shell(db_recipe("db-copy"))
         for count, host in enumerate(pair, 1):
-            host.shell(db_recipe("db-lock").replace("pg_isready\n", "pg_isready\nttl = 5s\n"))
+            host.shell(db_recipe("db-lock").replace("\ngrace = ", "\nttl = 5s\ngrace = "))
             expect(units.await_holder(pair[:count], NAME) == pair[0], "the first host holds the lock")
         sql(pair[0], "create table t (n int)")
         yield pair[0], pair[1]

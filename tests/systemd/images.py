@@ -105,19 +105,19 @@ def booted(count: int, directory: pathlib.Path, tar: pathlib.Path, package: path
         yield hosts
 
 
-def has_packages() -> bool:
-    """Installs those that are missing, or says why it cannot."""
-    script = '. "${0%/*}/common" && need_packages "${packages_systemd[@]}"'
+def has_packages(packages: str) -> bool:
+    """Of this list in scripts/packages. Installs those that are missing, or says why it cannot."""
+    script = f'. "${{0%/*}}/common" && need_packages "${{{packages}[@]}}"'
     return subprocess.run(["bash", "-c", script, pathlib.Path(sys.argv[0]).resolve()], check=False).returncode == 0
 
 
-def run_program(run: Callable[[pathlib.Path], int], keeps_directory: bool) -> int:
+def run_program(run: Callable[[pathlib.Path], int], keeps_directory: bool, packages: str = "packages_systemd") -> int:
     """Gives `run` a new directory. Returns the exit status."""
     name = pathlib.Path(sys.argv[0]).name
     if os.getuid() != 0:
-        print(f"{name}: only root can boot containers", file=sys.stderr)
+        print(f"{name}: only root can boot the hosts", file=sys.stderr)
         return 77
-    if not has_packages():
+    if not has_packages(packages):
         return 1
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the containers end, too
     directory = pathlib.Path(tempfile.mkdtemp(prefix="raftd-systemd-"))

@@ -1,0 +1,220 @@
+"""The scripts of the barriers, with a real raftd and stand-ins for their tools. tests/vm has the real disks."""
+import os
+import shutil
+import signal
+import socket
+import subprocess
+
+import pytest
+from exec_jobs import Exec
+from harness import RAFTCTL, ROOT, wait_until
+from lock_jobs import holding
+
+HOST = socket.gethostname()
+RESERVE, DRBD = ROOT / "conf/barriers/reserve", ROOT / "conf/barriers/drbd"
+POWER = ROOT / "conf/examples/power.sh"
+
+# A disk with one reservation, in the file `reservation`: its host and its key.
+SG_PERSIST = r"""[ ! -e plain ] || { echo 'PR in (Read reservation): command not supported'; exit 9; }
+read -r owner key <reservation
+for word; do case $word in --param-sark=*) other=${word#*=} ;; --param-rk=*) own=${word#*=} ;; esac; done
+case $* in
+*--read-reservation*)
+    if [ -n "$key" ]; then echo "    Key=$key"; else echo 'there is NO reservation held'; fi ;;
+*--preempt-abort*) exit 5 ;;
+*--register-ignore*) [ "$owner" != $ME ] || echo $ME $other >reservation ;;
+*--preempt*)
+    [ ! -e overtaken ] || { mv overtaken reservation; exit 24; }
+    [ $other = $key ] && echo $ME $own >reservation ;;
+*--reserve*) [ "${owner:-$ME}" = $ME ] && echo $ME $own >reservation ;;
+esac"""
+DRBDADM = """case $1 in
+dump) cat resource ;;
+dstate) if [ -e race ]; then mv race running; echo UpToDate/UpToDate; sh running || true; else cat dstate; fi ;;
+role) cat role ;;
+primary) echo Primary/Unknown >role ;;
+secondary) echo Secondary/Unknown >role ;;
+esac"""
+RESOURCE = '  protocol C;\n  fencing resource-and-stonith;\n  fence-peer "/usr/share/raftd/drbd alone";\n'
+
+
+class Bench:
+    """A directory that is the PATH of the scripts, their working directory, and their runtime directory."""
+
+    def __init__(self, directory):
+        self.dir, self.groups = directory, []
+        self.env = {"PATH": str(directory), "RUNTIME_DIRECTORY": str(directory), "RAFTD_LOCK": "db", "ME": "me"}
+        for name in ("sh", "cat", "grep", "mv", "perl", "sed", "sleep", "uname"):
+            (directory / name).symlink_to(shutil.which(name))
+        (directory / "raftctl").symlink_to(RAFTCTL)
+
+    def tool(self, name, script):
+        self.write(name, f"#!/bin/sh\n{script}\n").chmod(0o755)
+
+    def write(self, name, text):
+        (self.dir / "draft").write_text(text)
+        return (self.dir / "draft").rename(self.dir / name)
+
+    def read(self, name):
+        return (self.dir / name).read_text().strip()
+
+    def run(self, *words, **env):
+        """The exit status, and all output. A process that is left keeps running until the end of the test."""
+        with (self.dir / "output").open("w") as output:
+            process = subprocess.Popen(words, env={**self.env, **env}, cwd=self.dir, stdout=output, stderr=output,
+                                       start_new_session=True)
+        self.groups.append(process)
+        ended = os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)  # so the id of its group stays valid
+        return ended.si_status, self.read("output")
+
+    def fails(self, why, *words, **env):
+        status, output = self.run(*words, **env)
+        assert status == 1 and why in output, output
+
+
+@pytest.fixture
+def bench(tmp_path):
+    bench = Bench(tmp_path)
+    yield bench
+    for process in bench.groups:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+
+@pytest.fixture
+def node(single, bench):
+    """The scripts run under the lock db."""
+    with Exec(single[1], "sleep", "1d", options=("--ttl", "1h"), lock="db") as job:
+        holding(job)
+        bench.env.update(RAFTCTL_SOCKET=str(single[1].socket), RAFTD_FENCE=str(single[1].ok("holder", "db")["fence"]))
+        yield single[1]
+
+
+def value(node, key):
+    return {kv["key"]: kv["value"] for kv in node.ok("list", key)["kvs"]}.get(key)
+
+
+def lose_the_lock(node):
+    node.ok("remove-lease", node.ok("holder", "db")["lease"])
+
+
+# ---- raftd-reserve@ ----
+
+@pytest.fixture
+def disk(bench):
+    for name, script in {"sg_persist": SG_PERSIST, "sg_turs": "", "lsblk": "echo ${KIND:-disk}"}.items():
+        bench.tool(name, script)
+    bench.env["RAFTD_FENCE"] = "20"
+    return bench
+
+
+@pytest.mark.parametrize("before", ["", "other 0x13", "me 0x5", "me 0x14"])
+def test_the_holder_takes_the_reservation(disk, before):
+    disk.write("reservation", before + "\n")
+    assert disk.run(RESERVE, "/dev/sda") == (0, "/dev/sda is reserved for this host, with the fence 20")
+    assert disk.read("reservation") == "me 0x14"
+
+
+@pytest.mark.parametrize("before, why", [("other 0x15", "above this holder's fence 20"),
+                                         ("other 0xffffffffffffffff", "--clear"), ("other 0x14", "another host has")])
+def test_a_late_start_leaves_the_reservation(disk, before, why):
+    disk.write("reservation", before + "\n")
+    disk.fails(why, RESERVE, "/dev/sda")
+    assert disk.read("reservation") == before
+
+
+def test_a_start_that_is_overtaken_fails(disk):
+    disk.write("reservation", "first 0x13\n")
+    disk.write("overtaken", "third 0x15\n")
+    disk.fails("another host has", RESERVE, "/dev/sda")
+    assert disk.read("reservation") == "third 0x15"
+
+
+def test_a_disk_that_cannot_be_reserved_is_named(disk):
+    disk.write("plain", "")
+    disk.fails("/dev/sda has no persistent reservations", RESERVE, "/dev/sda")
+    disk.fails("has the type 'mpath'", RESERVE, "/dev/sda", KIND="mpath")
+    disk.fails("only under a lock", RESERVE, "/dev/sda", RAFTD_FENCE="")
+    (disk.dir / "sg_persist").unlink()
+    disk.fails("Install sg3-utils", RESERVE, "/dev/sda")
+
+
+# ---- raftd-drbd@ ----
+
+@pytest.fixture
+def mirror(bench, node):
+    bench.tool("drbdadm", DRBDADM)
+    bench.tool("logger", "")
+    for name, text in {"resource": RESOURCE, "dstate": "UpToDate/DUnknown\n", "role": "Secondary/Unknown\n"}.items():
+        bench.write(name, text)
+    bench.env["DRBD_RESOURCE"] = "r0"
+    return bench
+
+
+def test_an_outdated_copy_is_not_promoted(mirror, node):
+    node.ok("put", "raftd-drbd/r0", "other")
+    for verb in ("ready", "start"):
+        mirror.fails("only other has the current data of r0", DRBD, verb, "r0")
+    node.ok("put", "raftd-drbd/r0", HOST)
+    assert mirror.run(DRBD, "ready", "r0") == (0, "")
+    mirror.fails("raftctl: get: ", DRBD, "start", "r0", RAFTCTL_SOCKET=str(mirror.dir / "absent"))
+    mirror.write("dstate", "Inconsistent/UpToDate\n")
+    mirror.fails("this copy of r0 is Inconsistent", DRBD, "start", "r0")
+    assert mirror.read("role") == "Secondary/Unknown"
+
+
+@pytest.mark.parametrize("old, new, why", [("C", "A", "protocol C"), ("-and-stonith", "-only", "resource-and-stonith"),
+                                           ("drbd alone", "crm-fence-peer.sh", "needs the handler")])
+def test_an_unsafe_resource_is_refused(mirror, old, new, why):
+    mirror.write("resource", RESOURCE.replace(old, new))
+    mirror.fails(why, DRBD, "start", "r0")
+
+
+def test_only_the_holder_goes_on_alone(mirror, node):
+    assert mirror.run(DRBD, "alone")[0] == 1
+    assert mirror.run(DRBD, "start", "r0")[0] == 0 and mirror.read("role") == "Primary/Unknown"
+    assert mirror.run(DRBD, "alone")[0] == 4 and value(node, "raftd-drbd/r0") == HOST
+    node.ok("del", "raftd-drbd/r0")
+    lose_the_lock(node)
+    assert mirror.run(DRBD, "alone")[0] == 1 and value(node, "raftd-drbd/r0") is None
+    assert mirror.run(DRBD, "stop", "r0")[0] == 0 and mirror.read("role") == "Secondary/Unknown"
+
+
+def test_the_key_is_deleted_only_if_both_copies_are_current(mirror, node):
+    """The link breaks again just after the primary has seen both copies."""
+    node.ok("put", "raftd-drbd/r0", HOST)
+    assert mirror.run(DRBD, "start", "r0")[0] == 0
+    mirror.write("race", f"{DRBD} alone")
+    wait_until(lambda: "conflict" in mirror.read("output"), 30, "the deletion is refused")
+    assert value(node, "raftd-drbd/r0") == HOST
+    mirror.write("dstate", "UpToDate/UpToDate\n")
+    wait_until(lambda: value(node, "raftd-drbd/r0") is None, 30, "the key is deleted")
+
+
+# ---- The example raftd-power@ ----
+
+@pytest.fixture
+def power(bench, node):
+    bench.tool("fence_dummy", "cat >asked; [ ! -e broken ]")
+    bench.env["RAFTD_POWER_OPTIONS"] = str(bench.write("power.conf", "agent=fence_dummy\nip=10.0.0.254\n"))
+    return bench
+
+
+def test_the_agent_resets_a_holder_that_has_not_unmounted(power, node):
+    node.ok("put", "raftd-power/db", "web9")
+    assert power.run(POWER, "ready")[0] == 0 and power.read("asked").split() == ["ip=10.0.0.254", "action=monitor"]
+    power.write("broken", "")
+    assert power.run(POWER, "ready")[0] == 1
+    power.fails("web9 may still write to the disk", POWER, "start")
+    assert value(node, "raftd-power/db") == "web9"
+    (power.dir / "broken").unlink()
+    assert power.run(POWER, "start")[0] == 0 and value(node, "raftd-power/db") == HOST
+    assert power.read("asked").split() == ["ip=10.0.0.254", "action=reboot", "plug=web9"]
+
+
+def test_a_stop_spares_the_host_only_if_the_disk_is_free(power, node):
+    assert power.run(POWER, "start")[0] == 0 and not (power.dir / "asked").exists()
+    assert "stays" in power.run(POWER, "stop", power.dir / "absent")[1] and value(node, "raftd-power/db") == HOST
+    assert power.run(POWER, "stop", "/dev/null")[0] == 0 and value(node, "raftd-power/db") is None
+    lose_the_lock(node)
+    power.fails("stale_fence", POWER, "start")
