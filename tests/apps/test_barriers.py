@@ -31,6 +31,8 @@ esac"""
 DRBDADM = """case $1 in
 dump) cat resource ;;
 dstate) if [ -e race ]; then mv race running; echo UpToDate/UpToDate; sh running || true; else cat dstate; fi ;;
+cstate) [ -e connected ] || echo StandAlone ;;
+connect) echo >connected ;;
 role) cat role ;;
 primary) echo Primary/Unknown >role ;;
 secondary) echo Secondary/Unknown >role ;;
@@ -186,7 +188,7 @@ def test_the_key_is_deleted_only_if_both_copies_are_current(mirror, node):
     assert mirror.run(DRBD, "start", "r0")[0] == 0
     mirror.write("race", f"{DRBD} alone")
     wait_until(lambda: "conflict" in mirror.read("output"), 30, "the deletion is refused")
-    assert value(node, "raftd-drbd/r0") == HOST
+    assert value(node, "raftd-drbd/r0") == HOST and (mirror.dir / "connected").exists()
     mirror.write("dstate", "UpToDate/UpToDate\n")
     wait_until(lambda: value(node, "raftd-drbd/r0") is None, 30, "the key is deleted")
 
