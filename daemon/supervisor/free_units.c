@@ -18,6 +18,7 @@ struct survey {
     struct cluster_view cluster;
     struct locks_view list;
     const struct listed_lock *lock;
+    json_t *freed; /* the names of units */
 };
 
 static int look(struct ctl *ctl, const struct invocation *inv, struct survey *s,
@@ -59,11 +60,20 @@ static bool is_agreed(const struct survey *s)
            !is_any_outside;
 }
 
+static bool lists(const json_t *names, const char *unit)
+{
+    ANSWER_FOREACH (name, names) {
+        if (json_is_string(name) && strcmp(json_string_value(name), unit) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* raftd leaves out the names that do not fit. A running raftctl removes the gates of its former
  * companions by itself. */
-static bool is_kept(const char *unit, bool is_companion, const void *survey)
+static bool is_kept(const struct survey *s, const char *unit, bool is_companion)
 {
-    const struct survey *s = survey;
     size_t size = strlen(unit);
 
     if (!is_wanted(s->lock)) {
@@ -73,12 +83,21 @@ static bool is_kept(const char *unit, bool is_companion, const void *survey)
         return true;
     }
     ANSWER_FOREACH (name, s->lock->units) {
-        if (json_is_string(name) && strcmp(json_string_value(name), unit) == 0) {
-            return true;
-        }
         size += json_string_length(name) + 1;
     }
-    return size >= ADMIN_UNITS_MAX;
+    return lists(s->lock->units, unit) || size >= ADMIN_UNITS_MAX;
+}
+
+/* A unit may have two gates. */
+static bool goes(const char *unit, bool is_companion, void *survey)
+{
+    struct survey *s = survey;
+    const bool is_free = !is_kept(s, unit, is_companion);
+
+    if (is_free && !lists(s->freed, unit)) {
+        (void)json_array_append_new(s->freed, json_string(unit));
+    }
+    return is_free;
 }
 
 static void put_hosts(const struct survey *s, struct buf *out)
@@ -145,28 +164,26 @@ static int say_freed(const struct ctl *ctl, const char *name, json_t *freed, str
     return ctl_print(&text, e);
 }
 
-static int free_gates(const struct ctl *ctl, const struct survey *s, struct ctl_error *e)
+static int free_gates(const struct ctl *ctl, struct survey *s, struct ctl_error *e)
 {
-    json_t *freed = json_array();
-    const int kept = drop_in_remove_gates(s->name, is_kept, s, freed, e);
+    const int kept = drop_in_remove_gates(s->name, goes, s, e);
     int code = kept < 0 ? kept : 0;
 
-    if (code == 0 && json_array_size(freed)) {
+    if (code == 0 && json_array_size(s->freed)) {
         code = reload_systemd(e);
     } else if (kept > 0) {
         code = refuse(s, e);
     }
-    code = code ? code : say_freed(ctl, s->name, freed, e);
-    json_decref(freed);
-    return code;
+    return code ? code : say_freed(ctl, s->name, s->freed, e);
 }
 
 int free_units_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct survey s = {.name = inv->args[0]};
+    struct survey s = {.name = inv->args[0], .freed = json_array()};
     int code = look(ctl, inv, &s, e);
 
     code = code ? code : free_gates(ctl, &s, e);
+    json_decref(s.freed);
     locks_view_take(&s.list, NULL);
     cluster_view_take(&s.cluster, NULL);
     return code;

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/fd.h"
-#include "client/answer.h"
 #include "client/output.h"
 #include "supervisor/units/gate.h"
 #include "supervisor/units/gate_text.h"
@@ -106,18 +105,7 @@ static int remove_gate(char *path)
     return 0;
 }
 
-static void add_once(json_t *units, const char *unit)
-{
-    ANSWER_FOREACH (other, units) {
-        if (strcmp(json_string_value(other), unit) == 0) {
-            return;
-        }
-    }
-    (void)json_array_append_new(units, json_string(unit));
-}
-
-int drop_in_remove_gates(const char *lock, drop_in_keeps_fn *keeps, const void *arg, json_t *freed,
-                         struct ctl_error *e)
+int drop_in_remove_gates(const char *lock, drop_in_goes_fn *goes, void *arg, struct ctl_error *e)
 {
     glob_t found = find_gates();
     int kept = 0, code = 0;
@@ -125,12 +113,10 @@ int drop_in_remove_gates(const char *lock, drop_in_keeps_fn *keeps, const void *
     for (size_t i = 0; code == 0 && i < found.gl_pathc; i++) {
         const struct gate g = gate_at(found.gl_pathv[i], lock);
 
-        if (!g.is_own || keeps(g.unit, g.is_of_companion, arg)) {
+        if (!g.is_own || !goes(g.unit, g.is_of_companion, arg)) {
             kept += g.is_own;
         } else if ((code = remove_gate(found.gl_pathv[i]))) {
             (void)ctl_fail(e, code, "cannot remove the gate %s: %s", g.path, err_text(code));
-        } else {
-            add_once(freed, g.unit);
         }
     }
     globfree(&found);

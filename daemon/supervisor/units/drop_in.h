@@ -5,8 +5,6 @@
 #ifndef RAFTD_SUPERVISOR_UNITS_DROP_IN_H
 #define RAFTD_SUPERVISOR_UNITS_DROP_IN_H
 
-#include <jansson.h>
-
 #include "base/buf.h"
 #include "client/error.h"
 #include "supervisor/rules/units/agenda.h"
@@ -19,11 +17,10 @@ int drop_in_write_gates(const struct agenda *a, struct ctl_error *e);
 /* The gates of a lock on this host, for people. Returns the number of named units among them. */
 uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *paths);
 
-/* Removes each gate of the lock that is not kept, and appends its unit to the array. Returns the
- * number of those that are kept, or the error. systemd has yet to reload. */
-typedef bool drop_in_keeps_fn(const char *unit, bool is_companion, const void *arg);
-int drop_in_remove_gates(const char *lock, drop_in_keeps_fn *keeps, const void *arg, json_t *freed,
-                         struct ctl_error *e);
+/* Removes each gate of the lock for which `goes` is true. Returns the number of the others, or the
+ * error. systemd has yet to reload. */
+typedef bool drop_in_goes_fn(const char *unit, bool is_companion, void *arg);
+int drop_in_remove_gates(const char *lock, drop_in_goes_fn *goes, void *arg, struct ctl_error *e);
 
 /* systemd knows the dependencies of a unit only while it is loaded. So this adds each unit to the
  * team whose file mentions a guarded one, or that has the gate of a companion. */
