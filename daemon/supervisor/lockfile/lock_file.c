@@ -196,7 +196,8 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
     uint32_t count = 1;
 
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
-        if (ctl_options[*o].key) {
+        if (*o != OPT_LOCK_FILE && *o != OPT_DRY_RUN && *o != OPT_CLEAN_UP && *o != OPT_RELOAD &&
+            *o != OPT_FREE_UNITS) {
             r.ids[count] = *o;
             names[count++] = ctl_options[*o].name;
         }

@@ -247,8 +247,8 @@ static void each_key_says_what_a_reload_does(void **state)
     (void)state;
     for (const enum option_id *o = command_find(command_table, "lock")->options; *o != OPT_END;
          o++) {
-        const bool is_no_key =
-            *o == OPT_LOCK_FILE || *o == OPT_DRY_RUN || *o == OPT_CLEAN_UP || *o == OPT_RELOAD;
+        const bool is_no_key = *o == OPT_LOCK_FILE || *o == OPT_DRY_RUN || *o == OPT_CLEAN_UP ||
+                               *o == OPT_RELOAD || *o == OPT_FREE_UNITS;
 
         assert_int_equal(ctl_options[*o].key == KEY_NONE, is_no_key);
     }
