@@ -88,7 +88,7 @@ def node(single, bench):
     """The scripts run under the lock db."""
     with Exec(single[1], "sleep", "1d", options=("--ttl", "1h"), lock="db") as job:
         holding(job)
-        bench.env.update(RAFTCTL_SOCKET=str(single[1].socket), RAFTD_FENCE=str(single[1].ok("holder", "db")["fence"]))
+        bench.env.update(RAFTCTL_SOCKET=str(single[1].sock), RAFTD_FENCE=str(single[1].ok("holder", "db")["fence"]))
         yield single[1]
 
 

@@ -13,6 +13,7 @@ CONF = ROOT / "conf"
 EXAMPLES = CONF / "examples"
 UNITS = sorted([*(BUILD / "conf").glob("*.service"), *CONF.glob("*.timer"), *EXAMPLES.glob("*.service"),
                 *EXAMPLES.glob("*.target")])
+BARRIER = EXAMPLES / "raftd-power@.service"  # it runs no application
 SHELL = [*sorted(EXAMPLES.glob("*.sh")), *sorted((EXAMPLES / "hooks.d").iterdir())]
 
 
@@ -32,12 +33,14 @@ def test_systemd_accepts_the_unit(unit, tmp_path):
     for path in UNITS:
         text = re.sub(r"(/\S+/|(?<=Start=))raftctl\b", str(RAFTCTL), path.read_text())
         text = re.sub(r"/\S+/raftd (?=-c)", f"{RAFTD} ", text).replace("/usr/bin/app", "/bin/true")
+        text = re.sub(r"=/\S+/share/raftd/", f"={CONF}/barriers/", text)
+        text = text.replace("=/usr/local/sbin/raftd-power", f"={EXAMPLES}/power.sh")
         (tmp_path / path.name).write_text(text)
     done = run("systemd-analyze", "verify", "--man=no", tmp_path / unit.name)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
-@pytest.mark.parametrize("unit", sorted(EXAMPLES.glob("*.service")), ids=name)
+@pytest.mark.parametrize("unit", sorted({*EXAMPLES.glob("*.service")} - {BARRIER}), ids=name)
 def test_unit_starts_the_application_again(unit):
     """After each end with any exit status: a crash of Go has 2. Only failures of raftctl itself are final."""
     said = dict(re.findall(r"^(\w+)=(.*)$", unit.read_text(), re.M))

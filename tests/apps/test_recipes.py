@@ -26,7 +26,8 @@ esac"""
 
 def test_each_block_is_run_or_marked():
     marks = re.findall(r"^(.*)\n```\w", PAGE.read_text(), re.M)
-    tests = "".join(path.read_text() for name in ("systemd", "apps") for path in ROOT.glob(f"tests/{name}/*.py"))
+    tests = "".join(path.read_text() for name in ("systemd", "apps", "vm")
+                    for path in ROOT.glob(f"tests/{name}/*.py"))
     for mark in set(marks) - {"<!-- not run -->"}:
         name = re.fullmatch(r"<!-- example: (\S+) -->", mark)
         assert name, "put `<!-- example: NAME -->` above the block, and run it in a test"
