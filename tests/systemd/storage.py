@@ -76,7 +76,7 @@ def barrier_without_its_tool(hosts: Hosts) -> str:
     return "nothing was mounted, and a container has refused reset-after"
 
 
-def removal(hosts: Hosts) -> str:
+def freed_units(hosts: Hosts) -> str:
     """The steps of the manual for one unit, and then for the lock. A step that is too early is refused."""
     def is_refused(host: Host) -> None:
         said = host.fails(f"{FREE} && systemctl start app db")
@@ -104,4 +104,5 @@ def removal(hosts: Hosts) -> str:
     return f"{said.count('can start')} units were freed, and only when no host had them"
 
 
-TESTS: list[Callable[[Hosts], str]] = [boot_of_a_holder, starts_by_hand, two_crashes, barrier_without_its_tool, removal]
+TESTS: list[Callable[[Hosts], str]] = [boot_of_a_holder, starts_by_hand, two_crashes, barrier_without_its_tool,
+                                       freed_units]
