@@ -70,7 +70,7 @@ def dead_voter(cluster: Cluster, idle: Hosts) -> Iterator[None]:
 
 @contextlib.contextmanager
 def maintenance_by_hand(cluster: Cluster, idle: Hosts) -> Iterator[None]:
-    """The operator who has the permit stops that member after the other steps. The cluster has to go on working."""
+    """One member is in maintenance during the steps, and stops afterwards. The cluster has to keep its quorum."""
     host = idle[0]
     host.run(*MAINTAIN.split())
     cluster.await_service()
