@@ -240,13 +240,33 @@ static void examine(const struct subject *x, const char *text, const char *place
     buf_done(&grep_line);
 }
 
-/* A device or a FIFO is not opened, and a file with a zero byte is no script. */
-static void examine_file(const struct subject *x, const char *path)
+/* As in `sh FILE`, `bash -e FILE` and `. FILE`. */
+static bool has_shell(const struct step *s)
+{
+    static const char *const shells[] = {"sh", "bash", "dash", ".", "source"};
+
+    for (uint32_t i = 0; i < s->count; i++) {
+        const char *slash = strrchr(s->words[i], '/');
+        const char *name = slash ? slash + 1 : s->words[i];
+
+        for (size_t k = 0; k < sizeof shells / sizeof shells[0]; k++) {
+            if (strcmp(name, shells[k]) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Only what can run is opened. A data file may be on the service's disk, where a read can hang and
+ * keeps the mount busy. A file with a zero byte is no script. */
+static void examine_file(const struct subject *x, const char *path, bool is_for_shell)
 {
     static char text[SCRIPT_SIZE];
     struct stat file;
 
-    if (path[0] != '/' || stat(path, &file) || !S_ISREG(file.st_mode) || !file.st_size) {
+    if (path[0] != '/' || stat(path, &file) || !S_ISREG(file.st_mode) || !file.st_size ||
+        !(is_for_shell || file.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH))) {
         return;
     }
     const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -313,7 +333,7 @@ void script_lint(struct invocation *inv)
         while (*text) {
             text = read_step(text, &s);
             for (uint32_t word = 0; word < s.count; word++) {
-                examine_file(&x, s.words[word]);
+                examine_file(&x, s.words[word], has_shell(&s));
             }
         }
     }

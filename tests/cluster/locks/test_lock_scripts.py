@@ -150,6 +150,15 @@ def test_a_dry_run_warns_of_checks_that_always_pass(node, tmp_path, in_script):
         assert ("stops keepalived" in done.stderr) == (line in STOPS), line
 
 
+def test_the_data_file_of_a_check_is_not_read(node, tmp_path):
+    """It may be on a disk that hangs. The time of its last access would show a read."""
+    probe = tmp_path / "probe"
+    probe.write_text("\n")
+    os.utime(probe, (1, 2))
+    done = node.run("lock", "m", "--dry-run", "--check", f"echo >>{probe} && sync {probe}", "--", "true", text=True)
+    assert (done.returncode, probe.stat().st_atime) == (0, 1), done.stderr
+
+
 def test_the_start_warns_of_a_search_that_finds_raftctl(node, start):
     holding(start(node, *LONG, "--check", "pgrep -f other")).said("--check: it searches command lines")
 
