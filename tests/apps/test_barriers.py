@@ -182,6 +182,15 @@ def test_only_the_holder_goes_on_alone(mirror, node):
     assert mirror.run(DRBD, "stop", "r0")[0] == 0 and mirror.read("role") == "Secondary/Unknown"
 
 
+def test_an_old_holder_does_not_connect(mirror, node):
+    assert mirror.run(DRBD, "start", "r0")[0] == 0
+    node.ok("put", "raftd-drbd/r0", "other")
+    (mirror.dir / "raftctl").unlink()
+    mirror.tool("raftctl", f'echo >>asked; exec {RAFTCTL} "$@"')
+    wait_until(lambda: (mirror.dir / "asked").exists() and (mirror.dir / "asked").stat().st_size > 1, 30, "two rounds")
+    assert value(node, "raftd-drbd/r0") == "other" and not (mirror.dir / "connected").exists()
+
+
 def test_the_key_is_deleted_only_if_both_copies_are_current(mirror, node):
     """The link breaks again just after the primary has seen both copies."""
     node.ok("put", "raftd-drbd/r0", HOST)

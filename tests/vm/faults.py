@@ -41,9 +41,8 @@ def keep_busy(guest: Guest) -> None:
     guest.shell(f"systemd-run --quiet --unit=forgotten -p DefaultDependencies=no sh -c 'cd {MOUNT}; exec sleep 1d'")
 
 
-def await_unmount(guest: Guest) -> str:
-    """Says how the old holder has got rid of the mount."""
-    resets = guest.resets
+def await_unmount(guest: Guest, resets: int) -> str:
+    """Says how the old holder has got rid of the mount. It had reset so often before the fault."""
     wait_until(lambda: guest.attempt(f"sleep 2; ! grep -q ' {MOUNT} ' /proc/1/mounts", 20)[0] == 0 and
                guest.attempt("[ -e /run/raftd-lock/db/groups ]", 20)[0] == 1, PATIENCE_S, f"{guest} has unmounted")
     return f"{guest} has {'reset itself' if guest.resets > resets else 'unmounted'}"
@@ -62,18 +61,20 @@ def move(db: Database, holder: Guest, standby: Guest) -> str:
 
 def paused(db: Database, holder: Guest, standby: Guest) -> str:
     """The clock of the guest stands still, so it still believes in its lease."""
+    resets = holder.resets
     holder.tell_qemu("stop")
     db.await_writes(standby)
     holder.tell_qemu("cont")
-    return await_unmount(holder)
+    return await_unmount(holder, resets)
 
 
 def stopped(db: Database, holder: Guest, standby: Guest) -> str:
     """The clock of the guest jumps."""
+    resets = holder.resets
     holder.process.send_signal(signal.SIGSTOP)
     db.await_writes(standby)
     holder.process.send_signal(signal.SIGCONT)
-    return await_unmount(holder)
+    return await_unmount(holder, resets)
 
 
 def hung_disk(db: Database, holder: Guest, standby: Guest) -> str:
@@ -85,7 +86,9 @@ def hung_disk(db: Database, holder: Guest, standby: Guest) -> str:
 
 
 def hung_and_cut(db: Database, holder: Guest, standby: Guest) -> str:
-    """V1. The reset is late, so the writes that wait arrive when the next holder has mounted the disk."""
+    """V1. The reset is late, so the writes that wait arrive when the next holder has mounted the disk.
+    DRBD keeps them frozen, so there the reload has to bring back the early reset."""
+    resets = holder.resets
     change_file(holder, "grace = 30s\\nreset-after = 1h")
     with no_reset(holder), disks.hanging(holder.number):
         holder.set_link(False)
@@ -94,7 +97,7 @@ def hung_and_cut(db: Database, holder: Guest, standby: Guest) -> str:
         said = db.await_view(f".*{holder}.*the host resets within.*")
     db.await_writes(standby)
     holder.attempt("sleep 10; systemctl reload raftd-lock@db", 60)
-    return f"'{said}'; {await_unmount(holder)}"
+    return f"'{said}'; {await_unmount(holder, resets)}"
 
 
 def panic(db: Database, holder: Guest, standby: Guest) -> str:
@@ -145,7 +148,7 @@ def lost_quorum(db: Database, holder: Guest, standby: Guest) -> str:
     change_file(holder, QUICK.replace(f"{RESET_S}s", "30s"))
     with no_reset(holder):
         holder.set_link(False)
-        said = await_unmount(holder)
+        said = await_unmount(holder, holder.resets)
         time.sleep(40)  # for a wrong reset to show
         holder.set_link(True)
     return said
