@@ -7,6 +7,7 @@
 enum grpc_code {
     CODE_UNKNOWN = 2,
     CODE_INVALID = 3,
+    CODE_DEADLINE = 4,
     CODE_NOT_FOUND = 5,
     CODE_DENIED = 7,
     CODE_EXHAUSTED = 8,

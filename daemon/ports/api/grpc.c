@@ -89,15 +89,18 @@ static bool waits_for_turn(const struct rpc *r)
     return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0;
 }
 
-/* False: it does not wait for its client. */
+/* False: it waits neither for its client nor for its deadline. */
 static bool sweep_rpc(struct rpc *r)
 {
-    const struct grpc_config *config = &r->session->grpc->config;
+    const struct grpc *g = r->session->grpc;
+    const struct grpc_config *config = &g->config;
     bool is_stopping = config->entrance->is_draining;
     bool owes = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
 
-    if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
-        (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
+    if (r->deadline && !r->has_status && g->calls->now >= r->deadline) {
+        rpc_expire(r);
+    } else if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
+               (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
         rpc_cut(r, is_stopping ? calls_stop_error(false)->why
                                : "the request was not complete within 10 s: send it again");
     } else if (waited(r, FLOW_OUT, owes && !(is_stopping && waits_for_turn(r))) >=
@@ -106,7 +109,7 @@ static bool sweep_rpc(struct rpc *r)
         r->waits_since[FLOW_OUT] = 0;
         rpc_reset(r);
     }
-    return owes || r->is_ready || rpc_lacks_bytes(r);
+    return owes || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);
 }
 
 /* Clients spread their calls over all members that take connections. So a removed node takes none,

@@ -34,6 +34,7 @@ struct rpc {
     bool is_ready, is_lasting;
     size_t memory[FLOWS];
     mono_ms waits_since[FLOWS]; /* for the client, as a sweep has seen; 0: it does not */
+    mono_ms deadline;           /* by grpc-timeout; 0: none */
 
     const struct etcd_method *method; /* NULL: the path is unknown */
     nghttp2_rcbuf *token;             /* NULL: it has none */
@@ -107,6 +108,7 @@ extern const struct sink rpc_sink;
 void rpc_refuse(struct rpc *r, const struct call_error *error);
 void rpc_refuse_http(struct rpc *r, const char *status, const char *why);
 void rpc_cut(struct rpc *r, const char *why);
+void rpc_expire(struct rpc *r);
 void rpc_reset(struct rpc *r); /* drops what the client has not read */
 
 /* grpc_request.c: requests. */

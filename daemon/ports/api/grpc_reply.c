@@ -176,6 +176,11 @@ void rpc_cut(struct rpc *r, const char *why)
     finish_cut(r, why, false);
 }
 
+void rpc_expire(struct rpc *r)
+{
+    finish(r, (struct etcd_status){CODE_DEADLINE, "context deadline exceeded"}, false);
+}
+
 void rpc_refuse(struct rpc *r, const struct call_error *error)
 {
     if (!r->has_status) {

@@ -1,5 +1,6 @@
 /* What an rpc receives: its headers, and the bytes of its requests. */
 #include <endian.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/call/calls.h"
@@ -21,6 +22,26 @@ static void refuse(struct rpc *r, enum etcd_failure failure, const char *why)
 
 /* ---- Within nghttp2's callbacks ---- */
 
+enum { RPC_GRACE_MS = 100 };
+
+/* Up to 8 digits and a unit; 0 for other text. Go repeats even a write if it learns of the end from
+ * the server, so raftd is a little later than the client's own timer. */
+static mono_ms timeout_of(nghttp2_vec text)
+{
+    static const char units[] = "HMSmun";
+    static const uint64_t per_ms[][2] = {{3600000, 1}, {60000, 1}, {1000, 1},
+                                         {1, 1},       {1, 1000},  {1, 1000000}};
+    const size_t digits = strspn((const char *)text.base, "0123456789");
+    const char *unit = strchr(units, text.base[digits]);
+
+    if (digits == 0 || digits > 8 || digits + 1 != text.len || !unit || !*unit) {
+        return 0;
+    }
+    const uint64_t *scale = per_ms[unit - units];
+    const uint64_t ms = strtoull((const char *)text.base, NULL, 10) * scale[0] / scale[1];
+    return ms + ms / 100 + RPC_GRACE_MS;
+}
+
 void rpc_header(struct rpc *r, nghttp2_rcbuf *name, nghttp2_rcbuf *value)
 {
     const nghttp2_vec n = nghttp2_rcbuf_get_buf(name), v = nghttp2_rcbuf_get_buf(value);
@@ -31,6 +52,8 @@ void rpc_header(struct rpc *r, nghttp2_rcbuf *name, nghttp2_rcbuf *value)
         r->is_post = IS(v, "POST");
     } else if (IS(n, "content-type")) {
         r->is_grpc = IS(v, "application/grpc") || IS(v, "application/grpc+proto");
+    } else if (IS(n, "grpc-timeout")) {
+        r->deadline = timeout_of(v) ? r->session->grpc->calls->now + timeout_of(v) : 0;
     } else if (IS(n, "hasleader")) {
         r->wants_leader = IS(v, "true");
     } else if (IS(n, "token") || (IS(n, "authorization") && !r->token)) {

@@ -25,9 +25,11 @@ struct users {
     uint32_t count, capacity;
 };
 
-static const struct user *find(const struct users *users, const char *name, size_t size)
+/* The next line with this name after `last`, which may be NULL. */
+static const struct user *find_next(const struct users *users, const struct user *last,
+                                    const char *name, size_t size)
 {
-    for (uint32_t i = 0; i < users->count; i++) {
+    for (uint32_t i = last ? (uint32_t)(last - users->items) + 1 : 0; i < users->count; i++) {
         const struct user *user = &users->items[i];
 
         if (strlen(user->name) == size && memcmp(user->name, name, size) == 0) {
@@ -37,12 +39,28 @@ static const struct user *find(const struct users *users, const char *name, size
     return NULL;
 }
 
+static const struct user *find(const struct users *users, const char *name, size_t size)
+{
+    return find_next(users, NULL, name, size);
+}
+
 static bool has_secret(const struct user *user, const void *secret, size_t size)
 {
     uint8_t hash[USER_HASH_SIZE];
 
     rd_assert(SHA256(secret, size, hash));
     return user && CRYPTO_memcmp(hash, user->hash, sizeof hash) == 0;
+}
+
+static const struct user *find_by_secret(const struct users *users, const char *name,
+                                         size_t name_size, const void *secret, size_t size)
+{
+    const struct user *user = find(users, name, name_size);
+
+    while (!has_secret(user, secret, size) && user) {
+        user = find_next(users, user, name, name_size);
+    }
+    return user;
 }
 
 /* ---- The file ---- */
@@ -84,8 +102,14 @@ static const char *add_line(struct users *users, char *line, size_t size)
     if (wrong || !user.name[0]) {
         return wrong;
     }
-    if (find(users, user.name, strlen(user.name))) {
-        return "an earlier line has the same name; delete one";
+    const struct user *first = find(users, user.name, strlen(user.name));
+    if (first && find_next(users, first, user.name, strlen(user.name))) {
+        return "two earlier lines have the same name, and a user has at most two secrets; delete "
+               "the oldest line";
+    }
+    if (first && strcmp(first->prefix, user.prefix) != 0) {
+        return "an earlier line has the same name and another prefix; give both secrets of a user "
+               "the same prefix, or delete one line";
     }
     if (has_secret(&user, "", 0)) {
         return "this is the hash of an empty secret; raftctl new-user prints a line with a random "
@@ -140,7 +164,10 @@ const struct user *users_find_same(const struct users *users, const struct user 
 {
     const struct user *found = find(users, user->name, strlen(user->name));
 
-    return found && memcmp(found, user, sizeof *user) == 0 ? found : NULL;
+    while (found && memcmp(found, user, sizeof *user) != 0) {
+        found = find_next(users, found, user->name, strlen(user->name));
+    }
+    return found;
 }
 
 bool users_equal(const struct users *a, const struct users *b)
@@ -153,9 +180,7 @@ bool users_equal(const struct users *a, const struct users *b)
 
 const struct user *users_log_in(const struct users *users, const char *name, const char *secret)
 {
-    const struct user *user = find(users, name, strlen(name));
-
-    return has_secret(user, secret, strlen(secret)) ? user : NULL;
+    return find_by_secret(users, name, strlen(name), secret, strlen(secret));
 }
 
 void users_put_token(const struct user *user, const struct uuid *cluster, struct buf *out)
@@ -179,27 +204,35 @@ static const struct user *by_basic(const struct users *users, const char *encode
     (void)base64_decode(encoded, strlen(encoded), &pair);
     const char *name = buf_str(&pair);
     size_t size = strcspn(name, ":");
-    const struct user *user = find(users, name, size);
-    bool is_right = name[size] == ':' && has_secret(user, name + size + 1, pair.size - size - 1);
+    const struct user *user =
+        name[size] == ':' ? find_by_secret(users, name, size, name + size + 1, pair.size - size - 1)
+                          : NULL;
 
     buf_done(&pair);
-    return is_right ? user : NULL;
+    return user;
+}
+
+static bool has_token(const struct user *user, const char *token, const struct uuid *cluster)
+{
+    struct buf right = BUF_INIT;
+
+    users_put_token(user, cluster, &right);
+    bool is_right =
+        strlen(token) == right.size && CRYPTO_memcmp(token, right.data, right.size) == 0;
+    buf_done(&right);
+    return is_right;
 }
 
 static const struct user *by_token(const struct users *users, const char *token,
                                    const struct uuid *cluster)
 {
-    const struct user *user = find(users, token, strcspn(token, ":"));
-    struct buf right = BUF_INIT;
+    const size_t size = strcspn(token, ":");
+    const struct user *user = find(users, token, size);
 
-    if (!user) {
-        return NULL;
+    while (user && !has_token(user, token, cluster)) {
+        user = find_next(users, user, token, size);
     }
-    users_put_token(user, cluster, &right);
-    bool is_right =
-        strlen(token) == right.size && CRYPTO_memcmp(token, right.data, right.size) == 0;
-    buf_done(&right);
-    return is_right ? user : NULL;
+    return user;
 }
 
 enum etcd_failure users_identify(const struct users *users, const char *credentials,

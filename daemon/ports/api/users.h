@@ -2,7 +2,7 @@
  *
  * A line is `NAME sha256:HEX [PREFIX]`. Secrets are long and random, so one fast hash is enough. A
  * token is NAME:HMAC, keyed with that hash. So each member with the same line accepts it, and no
- * member stores it.
+ * member stores it. While a secret is changed, a name has two lines, and each is a `struct user`.
  *
  * Threads: any. Ownership: a user is borrowed from its list. */
 #ifndef RAFTD_PORTS_API_USERS_H

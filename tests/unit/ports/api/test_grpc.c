@@ -118,7 +118,7 @@ static void a_request_may_come_byte_by_byte(void **state)
 {
     open_alone(state, WIDE);
     put_request(PUT, "{'key':'aw==','value':'dg=='}");
-    send_begin(1, PUT, "grpc-timeout 1n\n");
+    send_begin(1, PUT, "grpc-timeout 1H\n");
     for (size_t i = 0; i < bytes.size; i++) {
         send_frame(NGHTTP2_DATA, 0, 1, bytes.data + i, 1);
         frames_expect_silence(2);
@@ -129,6 +129,22 @@ static void a_request_may_come_byte_by_byte(void **state)
     ask(3, RANGE, "{'key':'aw=='}");
     frames_expect("3 200; 3 end 0; ");
     assert_has(take_message(3, TYPE(range_response)), "\"value\":\"dg==\"");
+}
+
+static void a_call_ends_after_its_timeout(void **state)
+{
+    open_alone(state, WIDE);
+    open_stream(1, WATCH, WATCH_K, "grpc-timeout 2S\n");
+    frames_expect("1 200; ");
+    open_stream(3, WATCH, WATCH_K, "grpc-timeout 3000000u\n");
+    frames_expect("3 200; ");
+    open_stream(5, WATCH, WATCH_K, "grpc-timeout 1x\n");
+    frames_expect("5 200; ");
+    frames_expect_silence(2000);
+    frames_expect("1 end 4 context deadline exceeded; 1 reset 0; ");
+    frames_expect_silence(700);
+    frames_expect("3 end 4 context deadline exceeded; 3 reset 0; ");
+    frames_expect_silence(3000);
 }
 
 static void refusals_end_only_their_stream(void **state)
@@ -495,6 +511,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         grpc_test(settings_come_at_once),
         grpc_test(a_request_may_come_byte_by_byte),
+        grpc_test(a_call_ends_after_its_timeout),
         grpc_test(refusals_end_only_their_stream),
         grpc_test(other_protocols_get_a_status_of_http),
         grpc_test(a_stream_takes_several_requests_in_one_frame),

@@ -47,6 +47,7 @@ static void mistakes_name_their_line(void **state)
     (void)state;
     LOAD("# users\n\nann s:1\n", ":3: the line is not NAME");
     LOAD("ann" HASH "\nann" HASH " /p", ":2: an earlier line has the same name");
+    LOAD("ann" HASH "\nann" HASH "\nann" HASH, ":3: two earlier lines have the same name");
     LOAD("ann" EMPTY_HASH, ":1: this is the hash of an empty secret");
     LOAD("ann" HASH "\0 /p", ":1: the line has a zero byte");
     LOAD("# users\rann" HASH, "carriage return");
