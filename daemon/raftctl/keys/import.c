@@ -55,7 +55,35 @@ struct lines {
     struct buf key, value;
     struct buf lease; /* that the last comment has named */
     uint64_t number;
+    uint64_t wide, first_wide; /* the lines with a third column, and the number of the first */
 };
+
+static void look_for_spreadsheet(struct lines *l, const char *text, size_t size)
+{
+    if (l->list->count == 0 && key_text_is_title(&l->key, &l->value)) {
+        ctl_warn("import",
+                 "line %" PRIu64 " looks like a row of titles, and is taken as the key '%s'. To "
+                 "skip it, put # before it",
+                 l->number, buf_str(&l->key));
+    }
+    if (key_text_has_more_columns(text, size) && l->wide++ == 0) {
+        l->first_wide = l->number;
+    }
+}
+
+#define WIDE                                                                                       \
+    " a third column, which is taken as a part of the value. Delete it, or write \\t for a tab "   \
+    "that belongs to the value"
+
+static void warn_of_columns(const struct lines *l)
+{
+    if (l->wide == 1) {
+        ctl_warn("import", "line %" PRIu64 " has" WIDE, l->first_wide);
+    } else if (l->wide) {
+        ctl_warn("import", "line %" PRIu64 " and %" PRIu64 " more have" WIDE, l->first_wide,
+                 l->wide - 1);
+    }
+}
 
 static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
 {
@@ -73,6 +101,7 @@ static int read_line(struct lines *l, const char *text, size_t size, struct ctl_
         key_text_read_lease(text, size, &l->lease);
         return 0;
     }
+    look_for_spreadsheet(l, text, size);
     /* Without its lease, it would block an election of etcd for ever. */
     if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
         key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
@@ -97,6 +126,9 @@ static int read_lines(const char *at, size_t size, struct key_list *out, struct 
         l.number++;
         code = read_line(&l, at, (size_t)(stop - at), e);
         at = stop + 1;
+    }
+    if (code == 0) {
+        warn_of_columns(&l);
     }
     buf_done(&l.key);
     buf_done(&l.value);

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/err.h"
 #include "client/terminal.h"
@@ -150,6 +151,37 @@ int key_text_read(const char *line, size_t size, struct buf *key, struct buf *va
         return -RD_EINVALID;
     }
     return 1;
+}
+
+bool key_text_has_more_columns(const char *line, size_t size)
+{
+    const struct piece all = trim(line, line + size);
+    const char *tab = memchr(all.at, '\t', (size_t)(all.end - all.at));
+    const struct piece value = trim(tab ? tab : all.end, all.end);
+
+    return !is_quoted(value) && memchr(value.at, '\t', (size_t)(value.end - value.at));
+}
+
+/* Only the first column of the text counts. */
+static bool is_one_of(const struct buf *text, const char *const *words)
+{
+    const uint8_t *tab = text->size ? memchr(text->data, '\t', text->size) : NULL;
+    const size_t size = tab ? (size_t)(tab - text->data) : text->size;
+
+    while (*words &&
+           (strlen(*words) != size || strncasecmp(*words, (char *)text->data, size) != 0)) {
+        words++;
+    }
+    return *words != NULL;
+}
+
+bool key_text_is_title(const struct buf *key, const struct buf *value)
+{
+    static const char *const keys[] = {"key",     "keys",      "name",   "path",
+                                       "setting", "parameter", "option", NULL};
+    static const char *const values[] = {"value", "values", "val", "data", "content", NULL};
+
+    return is_one_of(key, keys) && is_one_of(value, values);
 }
 
 void key_text_read_lease(const char *line, size_t size, struct buf *lease)

@@ -21,6 +21,10 @@ void key_text_put_lease(const char *lease, struct buf *out);
  * -RD_EINVALID: *why is the reason. Replaces the content of `key` and `value`. */
 int key_text_read(const char *line, size_t size, struct buf *key, struct buf *value,
                   const char **why);
+/* Of a line with a key: has it a third column? That is a part of the value. */
+bool key_text_has_more_columns(const char *line, size_t size);
+/* Could they be the titles of a spreadsheet's columns? */
+bool key_text_is_title(const struct buf *key, const struct buf *value);
 /* If the line is a comment of key_text_put_lease(), its lease replaces the content of `lease`. */
 void key_text_read_lease(const char *line, size_t size, struct buf *lease);
 

@@ -49,6 +49,13 @@ def test_import_of_a_text_edited_by_hand(single):
     assert single[1].ok("import", stdin=b"app/limit\t40\rapp/none\t1\r")["imported"] == 2, "line ends of old Macs"
 
 
+def test_import_warns_of_a_spreadsheet(single):
+    done = single[1].run("import", stdin=b"Key\tValue\tNote\r\na\t1\t\r\nb\t2\tsince May\r\n", text=True)
+    assert done.returncode == 0 and "line 1 looks like a row of titles" in done.stderr
+    assert "line 1 and 1 more have a third column" in done.stderr
+    assert single[1].run("import", stdin=b'a\t\t1\t\nkey\tvalue\nb\t"1\t2"\nc\t1\\t2\n').stderr == b""
+
+
 def test_a_mistake_prevents_the_whole_import(single):
     node = single[1]
     for text, what in [("a\t1\nb 2\n", "line 2: no tab after the key"), ("a\t1\n\nb\tC:\\dir", "line 3: a backslash"),
