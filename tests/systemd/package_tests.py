@@ -47,6 +47,9 @@ def first_start(hosts: Hosts) -> str:
     limits = host.run("sh", "-c", f"cat /proc/{host.show('MainPID')}/limits")
     expect(re.search(r"^Max core file size +0 +0 ", limits, re.M), limits)
     expect(ms < READY_MS_MAX, ms)
+    # As a container that has mounted the directory.
+    host.run("sh", "-ec", "mkdir /run/mounted; mount --bind /run/raftd /run/mounted; systemctl stop raftd; "
+             "systemctl start raftd; raftctl -s /run/mounted/raftd.sock status; umount /run/mounted")
     return f"unconfigured, ready after {ms} ms"
 
 
