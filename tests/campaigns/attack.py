@@ -1,15 +1,17 @@
 #!/usr/bin/python3
 """attack.py - attack a whole cluster with two faults at a time, and check all that its clients were told.
 
-usage: attack.py [--runs N] [--seed S] [--jobs N]
+usage: attack.py [--runs N] [--fault NAME] [--seed S] [--jobs N]
        attack.py --removed-rules [--seed S] [--jobs N]
        attack.py --minutes N [--seed S]
 
 A run starts three or five nodes in network namespaces. Half of the runs have TLS between the nodes, and a quarter have
 some nodes of the previous release. In half of the runs that fill no disk, 6 in 100 values have 100 to 500 KB. Four
-rounds of two faults follow: partitions, also between followers only, resets, kills, freezes, slow, hung and full disks,
-changes of members, hand-overs, restarts, and kills and freezes of raftctl. The seed decides the faults, but not the
-timing of the processes. Clients on the socket, /v1/, etcd's JSON and gRPC read, write, hold locks and watch. Others ask
+rounds of two faults follow: partitions, also between followers only, links that drop only large packets, resets,
+kills, freezes, slow, hung and full disks, changes of members, hand-overs, restarts, and kills and freezes of raftctl.
+The seed decides the faults, but not the timing of the processes.
+
+Clients on the socket, /v1/, etcd's JSON and gRPC read, write, hold locks and watch. Others ask
 each node whether it leads. On each member, `raftctl lock` of the build under test runs a short job and a service, and
 is started again whenever it ends. The checks:
   linearizable  one order of all reads and writes explains each answer, and agrees with the clock
@@ -26,6 +28,7 @@ is started again whenever it ends. The checks:
 A run does not count if a fault has no proof that it landed, or if an entrance has too few operations. The next seed
 then takes its place. A run that fails keeps its history and logs, and prints its evidence.
 
+--fault NAME     each round has this fault
 --removed-rules  builds a raftd whose rules can be removed one at a time. Without its rule, each check has to fail
 --minutes N      one cluster with the same clients and checks, under kills and hand-overs. Memory, descriptors and
                  disk have to level off. That takes about three minutes, so give at least 10
@@ -52,7 +55,7 @@ from whole.endurance import endure
 from whole.entrances import ENTRANCES
 from whole.faults import FAULTS
 from whole.hosts import Programs
-from whole.plan import draw
+from whole.plan import CHANGES, draw
 from whole.run import Counts, Result, attack, why_unavailable
 
 PREVIOUS_RELEASE = "0.5.0"
@@ -95,7 +98,7 @@ def tell_totals(counts: Counts) -> None:
     say(f"errors: {', '.join(errors)}")
 
 
-def many_runs(runs: int, first_seed: int, jobs: int) -> bool:
+def many_runs(runs: int, first_seed: int, jobs: int, fault: str | None) -> bool:
     programs, seeds = Programs(old=previous_release()), itertools.count(first_seed)
     began, passed, failed, void = time.monotonic(), 0, [], 0
     counts: Counts = collections.Counter()
@@ -103,7 +106,7 @@ def many_runs(runs: int, first_seed: int, jobs: int) -> bool:
     with processes(min(jobs, runs) or 1) as pool:
         while True:
             while len(pending) < min(jobs, runs - passed - len(failed)) and void < passed + 5:
-                plan = draw(seed := next(seeds), programs.old is not None)
+                plan = draw(seed := next(seeds), programs.old is not None, always=fault)
                 pending[pool.submit(attack, plan, programs)] = seed, plan
             if not pending:
                 break
@@ -113,7 +116,7 @@ def many_runs(runs: int, first_seed: int, jobs: int) -> bool:
             say(f"seed {seed}: {'FAILED' if result.found else verdict}, {result.seconds:.0f} s; {plan}")
             if result.found:
                 failed.append(seed)
-                tell_failure(result, f"--seed {seed} --runs 1")
+                tell_failure(result, f"--seed {seed} --runs 1" + (f" --fault '{fault}'" if fault else ""))
             elif result.lacks:
                 void += 1
             else:
@@ -160,6 +163,7 @@ def main() -> int:
     mode.add_argument("--runs", type=int, default=20, metavar="N", help="that count (default: 20)")
     mode.add_argument("--removed-rules", action="store_true")
     mode.add_argument("--minutes", type=float, metavar="N")
+    parser.add_argument("--fault", choices=[name for name in FAULTS if name not in CHANGES], metavar="NAME")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 30), metavar="S",
                         help="of the first run (default: random)")
     parser.add_argument("--jobs", type=int, default=2, metavar="N", help="runs at the same time (default: 2)")
@@ -174,7 +178,7 @@ def main() -> int:
         elif options.minutes is not None:
             is_ok = one_long_run(options.minutes, options.seed)
         else:
-            is_ok = many_runs(options.runs, options.seed, options.jobs)
+            is_ok = many_runs(options.runs, options.seed, options.jobs, options.fault)
     except KeyboardInterrupt:
         return 130
     say(f"attack: {'ok' if is_ok else 'FAILED'}")

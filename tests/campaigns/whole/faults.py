@@ -157,6 +157,12 @@ def one_way(nodes: list[Node], chance: random.Random) -> list[Link]:
     return list(itertools.product(*sides))
 
 
+def large_packets(scene: Scene) -> bool:
+    """Heartbeats and acknowledgements pass, so the links seem to work."""
+    shape = scene.random.choice([alone, halves, lambda nodes, _: list(itertools.permutations(nodes, 2))])
+    return partition(shape, match=f"ip length > {scene.random.choice([160, 200, 300])}")(scene)
+
+
 def refuse(scene: Scene) -> bool:
     """The leader lives, but its port answers as if it were dead. So the others elect early."""
     scene.begin()
@@ -410,6 +416,7 @@ FAULTS: dict[str, Callable[[Scene], bool]] = {
     "two followers": partition(two_followers, leader_share=1), "star": partition(star, leader_share=1),
     "bare majority": partition(bare_majority, leader_share=1),
     "one-way": partition(one_way, match=f"tcp dport {PEER_PORT}"), "refused port": refuse, "resets": reset,
+    "large packets": large_packets,
     "kill": kill, "kill all": kill_all, "freeze": freeze, "hand-over": hand_over, "rolling restart": rolling_restart,
     "raftctl killed": kill_raftctl, "raftctl frozen": freeze_raftctl,
     "slow disk": slow_disk, "hung disk": hung_disk, "full disk": full_disk,

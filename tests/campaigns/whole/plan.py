@@ -45,7 +45,7 @@ def round_of(chance: random.Random, first: str, second: str) -> Round:
             Fault(second, chance.randrange(1 << 30), delay_s, chance.uniform(0.4, 1.0)))
 
 
-def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS)) -> Plan:
+def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS), always: str | None = None) -> Plan:
     chance = random.Random(seed)
     nodes = voters = chance.choice([3, 3, 5])
     is_mixed = chance.random() < MIXED_SHARE and may_mix
@@ -56,6 +56,7 @@ def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS)) -> Pl
         possible = [name for name in usable if voters + CHANGES.get(name, 0) in VOTERS]
         first = "other version" if is_mixed and number == 1 else chance.choice(possible)
         second = chance.choice([name for name in possible if name not in CHANGES or first not in CHANGES])
+        second = always or second
         voters += CHANGES.get(first, 0) + CHANGES.get(second, 0)
         rounds.append(round_of(chance, first, second))
     fills = any(fault.name == "full disk" for pair in rounds for fault in pair)
