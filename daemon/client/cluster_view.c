@@ -60,6 +60,8 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         .is_learner = answer_is(status, "role", "learner"),
         .is_removed = answer_is(status, "state", "removed"),
         .is_drained = answer_says(node, "drained"),
+        .has_expired = json_integer_value(json_object_get(json_object_get(status, "tls"),
+                                                          "cert_expires_in_s")) < 0,
         .can_drain = json_object_get(node, "drained"),
         .can_drain_others = strverscmp(answer_or_dash(status, "version"), "0.5.0") >= 0,
         .compares_hosts = strverscmp(answer_or_dash(status, "version"), "0.6.0") >= 0,

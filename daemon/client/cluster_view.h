@@ -28,6 +28,7 @@ struct cluster_view {                      /* all zeros: there is no answer */
     uint32_t self, leader, in_maintenance; /* 0: none is known */
     const char *store;                     /* of the node that has answered, as are the next six */
     bool is_voter, is_learner, is_drained, is_removed;
+    bool has_expired; /* its certificate */
     bool can_drain, can_drain_others;
     bool compares_hosts; /* its list of locks names the hosts that differ from a holder */
     bool is_settled;     /* a leader has reported, and no missing link is too new to be shown */

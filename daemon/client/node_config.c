@@ -10,6 +10,18 @@ const char *node_config_path(const struct invocation *inv)
     return inv->set[OPT_CONFIG] ? inv->text[OPT_CONFIG] : CONFIG_DEFAULT_PATH;
 }
 
+void node_config_ca_key(const struct invocation *inv, char out[PATH_MAX])
+{
+    const char *config = node_config_path(inv), *slash = strrchr(config, '/');
+
+    if (inv->set[OPT_CA_KEY]) {
+        (void)snprintf(out, PATH_MAX, "%s", inv->text[OPT_CA_KEY]);
+    } else {
+        (void)snprintf(out, PATH_MAX, "%.*stls/ca.key", slash ? (int)(slash - config) + 1 : 0,
+                       config);
+    }
+}
+
 int node_config_read(const char *path, const char *const *overrides, uint32_t overrides_count,
                      struct config *out, struct ctl_error *e)
 {

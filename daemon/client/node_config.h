@@ -2,6 +2,8 @@
 #ifndef RAFTD_CLIENT_NODE_CONFIG_H
 #define RAFTD_CLIENT_NODE_CONFIG_H
 
+#include <limits.h>
+
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/options.h"
@@ -9,6 +11,9 @@
 
 /* The file of --config, or the one that raftd reads by default. */
 const char *node_config_path(const struct invocation *inv);
+
+/* The file of --ca-key, or tls/ca.key beside the configuration. */
+void node_config_ca_key(const struct invocation *inv, char out[PATH_MAX]);
 
 /* Loads that file as raftd does. 0, or a negative code and the error. */
 int node_config_load(const struct invocation *inv, struct config *out, struct ctl_error *e);

@@ -201,6 +201,10 @@ const struct option ctl_options[OPT_COUNT] = {
                      "the new host takes the place of this member, given by its id or name"},
     [OPT_RENEW] = {"renew", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "a new certificate for the member NAME; the cluster does not change"},
+    [OPT_TRUST] = {"trust", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "the member NAME is to trust the authority of --ca-key, too"},
+    [OPT_TRUST_ONLY] = {"trust-only", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                        "the member NAME is to trust no other authority, and no node without TLS"},
     [OPT_HOST] = {"host", 0, OPTION_TEXT, "NAME[,...]", 0, 0, NULL,
                   "more names or IP addresses for the certificate, which HTTPS clients use"},
 };
@@ -224,8 +228,9 @@ static const struct {
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
     {"join", OPT_FORCE,
-     "go on if this host lacks the invited address, if no member answers, or if a renewed "
-     "certificate has fewer names"},
+     "go on if this host lacks the invited address, if no member answers, if a renewed "
+     "certificate has fewer names, or if another member lacks the step before"},
+    {"new-authority", OPT_NAME, "the name of the cluster, if it has none yet"},
     {"maintain", OPT_CHECK,
      "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},
     {"maintain", OPT_WAIT_TIMEOUT, "give up if it cannot begin by then (default: never)"},

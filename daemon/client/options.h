@@ -89,6 +89,8 @@ enum option_id {
     OPT_DAYS,
     OPT_REPLACE,
     OPT_RENEW,
+    OPT_TRUST,
+    OPT_TRUST_ONLY,
     OPT_HOST,
     OPT_COUNT,
     OPT_GLOBALS = OPT_VERSION + 1,

@@ -191,7 +191,7 @@ const struct option option_table[OPTIONS] = {
     {"tls", "optional", "no",
      "yes: also talk to members without TLS, while you switch TLS on node by node. Until all "
      "nodes have \"no\" here, members without a certificate are trusted.",
-     0, 0, FIELD(tls_optional), OPTION_YES_NO, 0},
+     0, 0, FIELD(tls_optional), OPTION_YES_NO, OPTION_RELOADABLE},
 
     {"log", "level", "info",
      "The least important messages that are logged: error, warning, notice, info or debug.",

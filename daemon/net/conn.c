@@ -258,8 +258,7 @@ static void conn_part(struct conn *c, const char *why, const char *told)
     struct peer_refusal refusal = {.code = -RD_EINVALID};
     struct peer_msg msg = {.type = PEER_REFUSAL, .refusal = &refusal};
 
-    tls_destroy(c->tls);
-    c->tls = NULL;
+    conn_use_tls(c, NULL);
     c->state = CONN_OPEN;
     conn_set_blocked(c, false);
     if (told) {
@@ -287,10 +286,10 @@ static void conn_tls_wait(struct conn *c)
     }
 }
 
-void conn_be_plain(struct conn *c)
+void conn_use_tls(struct conn *c, struct tls_context *tls)
 {
     tls_destroy(c->tls);
-    c->tls = NULL;
+    c->tls = tls ? tls_new(tls, c->fd, c->is_dialled ? TLS_DIALS : TLS_ACCEPTS) : NULL;
 }
 
 /* The handshake has failed. It has not consumed any byte of a plain frame. */
@@ -301,7 +300,7 @@ static void conn_tls_broken(struct conn *c)
     c->speaks_plain = tls_is_plain(c->tls);
     bool is_told = c->speaks_plain && !c->is_dialled;
     if (is_told && c->env->plain_too) {
-        conn_be_plain(c);
+        conn_use_tls(c, NULL);
         conn_set_blocked(c, false);
         conn_open(c);
         return;
@@ -353,7 +352,7 @@ static bool conn_begins_as_tls(const struct conn *c)
 
 bool conn_is_outdated(const struct conn *c)
 {
-    return c->tls && tls_context_of(c->tls) != c->env->tls;
+    return c->era != c->env->era;
 }
 
 bool conn_accepts_peer(const struct conn *c)
@@ -687,6 +686,7 @@ static struct conn *conn_new(struct conn_env *env, int fd, const struct sockaddr
     struct conn *c = mem_zalloc(sizeof *c);
 
     c->env = env;
+    c->era = env->era;
     c->fd = fd;
     c->ops = ops;
     c->arg = arg;
@@ -706,7 +706,7 @@ struct conn *conn_accepted(struct conn_env *env, int fd, const struct sockaddr *
 {
     struct conn *c = conn_new(env, fd, from, ops, arg);
 
-    c->tls = env->tls ? tls_new(env->tls, fd, TLS_ACCEPTS) : NULL;
+    conn_use_tls(c, env->tls);
     conn_begin(c);
     return c;
 }
@@ -730,7 +730,6 @@ int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size
     struct conn *c = conn_new(env, fd, to, ops, arg);
     c->state = CONN_CONNECTING;
     c->is_dialled = true;
-    c->tls = env->tls ? tls_new(env->tls, fd, TLS_DIALS) : NULL;
     conn_set_blocked(c, true);
     *out = c;
     return 0;

@@ -84,6 +84,7 @@ struct conn {
     struct tls *tls;   /* NULL: plain */
     struct buf record; /* with TLS: bytes from the queue that have to be written next */
     size_t record_at;
+    uint32_t era; /* env->era when it began */
     bool is_dialled;
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
     char peer[SOCKET_TEXT_SIZE]; /* ip:port */
@@ -102,6 +103,7 @@ struct conn_env {
     /* For new connections; NULL: no TLS. The owner of the env holds the reference. */
     struct tls_context *tls;
     bool plain_too; /* accepted connections may use plain frames instead */
+    uint32_t era;   /* counts the changes of these two */
 };
 
 void conn_env_init(struct conn_env *env, struct event_base *base, struct net_stats *stats);
@@ -123,8 +125,8 @@ int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size
 /* The peer's kernel has not acknowledged the dial, or some of the bytes since. */
 bool conn_awaits_kernel(const struct conn *c);
 
-/* Call this right after conn_dial(): no TLS on this connection, although env->tls is set. */
-void conn_be_plain(struct conn *c);
+/* Call this right after conn_dial(). NULL, or no call: the connection has no TLS. */
+void conn_use_tls(struct conn *c, struct tls_context *tls);
 
 /* Fails the connection with -ETIMEDOUT and `why` (static text) after this time. 0: no deadline. */
 void conn_set_deadline(struct conn *c, uint32_t ms, const char *why);
@@ -137,7 +139,7 @@ void conn_distrust(struct conn *c);
  * written when the socket can take it. This may fail the connection. */
 void conn_flush(struct conn *c);
 
-/* Did it begin with a certificate or authorities that are not in force any more? */
+/* Did it begin with settings of TLS that are not in force any more? */
 bool conn_is_outdated(const struct conn *c);
 bool conn_accepts_peer(const struct conn *c); /* its certificate, by env->tls */
 void conn_review_peer(struct conn *c);        /* fails the connection otherwise */

@@ -39,6 +39,7 @@ void net_take_hello(struct net *n, const struct peer_hello *hello)
     struct peer_hello less = *hello;
 
     n->empty = hello->empty;
+    n->has_tls_fault = hello->tls.fault != PEER_TLS_SOUND;
     net_set_hello_of(n, NODE_MEMBER, hello);
     less.cluster = (struct uuid){{0}};
     less.session = less.membership_index = 0;
@@ -46,6 +47,7 @@ void net_take_hello(struct net *n, const struct peer_hello *hello)
     net_set_hello_of(n, NODE_FAMILIAR, &less);
     less.cluster_name[0] = 0;
     less.member_list[0] = 0;
+    less.tls = (struct peer_tls){0};
     less.uri[0] = 0; /* it may contain a password */
     net_set_hello_of(n, NODE_STRANGER, &less);
 }

@@ -240,6 +240,21 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
     }
 }
 
+/* The node does not learn of it, and the member's own connection stays. */
+static void inbound_pass_trial(struct inbound *in, const struct peer_hello *hello)
+{
+    struct net *n = in->net;
+    struct conn *c = in->conn;
+    const enum node_relation relation = n->ops.relation(n->ops.arg, hello);
+
+    inbound_forget(in);
+    (void)net_put_hello(n, c, relation);
+    conn_drain(c);
+    if (relation == NODE_MEMBER) {
+        trial_heard(n, hello);
+    }
+}
+
 static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
 {
     struct peer_refusal refusal;
@@ -253,6 +268,8 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
         inbound_protocol_error(in, "more than 100 hellos within a second");
     } else if (news == SAID_NEW && inbound_check(in, hello, &refusal)) {
         inbound_refuse(in, hello, &refusal);
+    } else if (hello->trial) {
+        inbound_pass_trial(in, hello);
     } else if (news == SAID_NEW) {
         inbound_accept(in, hello);
     }

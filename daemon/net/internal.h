@@ -2,10 +2,11 @@
  *
  * net.c       the targets, sending, and struct net, which has all connections
  * hello.c     our hello, and what both kinds of connections do with a peer's hello
- * link.c      a connection that this node dials
+ * link.c      a connection that this node dials, with dial.c
  * inbound.c   a connection that another node has dialled
  * duplicates.c  which of two processes with the same id counts
  * renew.c     replaces connections after a reload of certificates
+ * trial.c     finds out whether a link could be made again
  * Links and inbound connections carry their frames on conn.c.
  *
  * Threads:   loop thread only. */
@@ -16,14 +17,15 @@
 
 #include "base/prng.h"
 #include "net/conn.h"
+#include "net/dial.h"
 #include "net/listener.h"
 #include "net/log_limit.h"
 #include "net/net.h"
 #include "net/resolver.h"
 
 enum {
-    NET_HELLO_MS = 3000,   /* for the peer's hello */
-    NET_CONNECT_MS = 3000, /* per address */
+    NET_HELLO_MS = 3000, /* for the peer's hello */
+    NET_TRIAL_MS = 5000, /* for a member to dial back */
     NET_RESOLVE_MS = 3000,
     NET_PROBE_MS = 1000, /* for this long a probe dials again, because the node may be starting */
     NET_STALE_CONNECT_MS = 100, /* when a peer dials us, an older dial to it is repeated */
@@ -38,7 +40,6 @@ enum {
     NET_RELATIONS = NODE_MEMBER + 1,
     NET_RENEW_MS = 250,     /* between two connections that are replaced after a reload */
     NET_RENEWED_MS = 30000, /* time for a replaced link to be up again */
-    NET_ADDRESSES_MAX = 8,  /* addresses of one name */
     NET_WHY_SIZE = 640,
     NET_TROUBLE_SIZE = NET_WHY_SIZE + 32,
 };
@@ -61,13 +62,23 @@ enum link_state {
     LINK_UP,
 };
 
+struct errand { /* of a link that is a trial */
+    enum peer_trial kind;
+    raft_id id;
+    struct tls_context *tls; /* a reference of its own; NULL: no TLS */
+    bool plain_too;
+};
+
 struct link {
     TAILQ_ENTRY(link) entry; /* in net->links */
     SLIST_ENTRY(link) dead;  /* in net->dead_links */
     struct net *net;
-    raft_id id;     /* 0: it is a probe, and in no list */
+    raft_id id;     /* 0: it is a probe or a trial, and in no list */
     raft_id found;  /* by a probe */
-    mono_ms opened; /* a probe */
+    mono_ms opened; /* a probe or a trial */
+    struct errand errand;
+    bool is_answered;                /* a trial: the member has dialled back */
+    struct link *asking, *answering; /* the last trials with this member, or NULL */
     char address[RAFT_ADDRESS_SIZE];
     struct host_port name;
     bool name_valid;
@@ -75,13 +86,10 @@ struct link {
     mono_ms since; /* in this state */
     /* WAITING: until the next attempt; RESOLVING: until it is given up; later: see is_urgent */
     struct event timer;
-    struct conn *conn;                /* CONNECTING, HELLO, UP */
+    struct conn *conn;                /* HELLO, UP */
     struct resolver_request *request; /* RESOLVING */
-    struct sockaddr_storage addresses[NET_ADDRESSES_MAX];
-    socklen_t sizes[NET_ADDRESSES_MAX];
-    uint32_t addresses_count, addresses_next;
-    bool is_urgent;  /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
-    bool plain_next; /* dial the next address without TLS, because its node has none */
+    struct dial dial;                 /* CONNECTING */
+    bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
     uint32_t tries;      /* attempts since the link was up */
     struct said said;
@@ -105,6 +113,8 @@ struct link *link_new(struct net *n, const struct node_target *target);
 struct link *link_find(const struct net *n, raft_id id); /* NULL: no such target */
 /* Dials now if the link waits for its next attempt. Call it when there is a hello to send. */
 void link_dial(struct link *l);
+/* Gives up the attempt that is under way, and dials again. */
+void link_restart(struct link *l);
 /* The peer's process `incarnation` has just sent us a hello, so the peer can be reached. Dials
  * without waiting, and gives up a link to an earlier process. */
 void link_poke(struct link *l, uint64_t incarnation);
@@ -159,6 +169,13 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
  * another process, it is closed. May drop the link, to dial it again. */
 void duplicate_settle(struct link *l);
 
+/* ---- Trials (trial.c) ---- */
+
+void trial_put_hello(struct link *trial);
+/* A member has sent this hello, which is of a trial. */
+void trial_heard(struct net *n, const struct peer_hello *hello);
+void trials_close(struct link *l);
+
 /* ---- struct net (net.c) ---- */
 
 struct net {
@@ -177,6 +194,7 @@ struct net {
         uint64_t hash;
     } hellos[NET_RELATIONS]; /* our hello for each relation; the nodes that we dial get all of it */
     bool empty;              /* our log is empty */
+    bool has_tls_fault;      /* our hello names one */
     struct buf scratch;
     TAILQ_HEAD(link_list, link) links;
     SLIST_HEAD(link_dead, link) dead_links;

@@ -11,8 +11,6 @@
 #include "base/mem.h"
 #include "net/internal.h"
 
-static const struct conn_ops link_ops;
-
 /* ---- The end of an attempt or a link ---- */
 
 static void link_set_state(struct link *l, enum link_state state)
@@ -34,6 +32,7 @@ static void link_let_go(struct link *l)
         resolver_cancel(l->request);
         l->request = NULL;
     }
+    dial_stop(&l->dial);
     if (l->conn) {
         conn_close(l->conn);
         l->conn = NULL;
@@ -76,15 +75,23 @@ __attribute__((format(printf, 2, 3))) static void link_set_why(struct link *l, c
     va_end(args);
 }
 
+/* 0: it is a probe. */
+static raft_id link_peer(const struct link *l)
+{
+    return l->errand.kind ? l->errand.id : l->id;
+}
+
 /* At most one line a minute for each peer and reason. */
 static void link_log(struct link *l, const char *message, int code)
 {
+    const raft_id id = link_peer(l);
     uint32_t suppressed;
 
-    if (l->id && log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, "", code, l->why),
-                                  mono_now_ms(), &suppressed)) {
-        log_notice("net", message, LOG_U64("peer", l->id), LOG_STR("address", l->address),
-                   LOG_STR("why", l->why), LOG_U64("suppressed", suppressed));
+    if (id && log_limit_allows(&l->net->log_limit, log_limit_key_why(id, "", code, l->why),
+                               mono_now_ms(), &suppressed)) {
+        log_notice("net", l->errand.kind ? "a link works, but could not be made again" : message,
+                   LOG_U64("peer", id), LOG_STR("address", l->address), LOG_STR("why", l->why),
+                   LOG_U64("suppressed", suppressed));
         l->told_down = true;
     }
 }
@@ -120,7 +127,7 @@ static void link_lost(struct link *l, int code)
     l->is_urgent = has_worked;
     if (has_worked) {
         link_arm(l, 0);
-    } else {
+    } else if (!l->errand.kind) {
         link_back_off(l);
     }
 }
@@ -191,7 +198,7 @@ static void link_up(struct link *l, const struct peer_hello *hello)
         log_info("net", "link up", LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer),
                  LOG_STR("version", hello->version), LOG_U64("protocol", protocol));
     }
-    if (l->net->config.plain_too && !l->conn->tls) {
+    if (l->net->conns.plain_too && !l->conn->tls) {
         log_notice("net", "link without TLS: the other node has none yet", LOG_U64("peer", l->id),
                    LOG_STR("address", l->conn->peer), LOG_STR("do", "set [tls] there"));
     }
@@ -277,26 +284,30 @@ static void link_message(void *arg, struct peer_msg *msg)
     peer_msg_done(msg);
 }
 
-static void link_connected(void *arg)
+static void link_connected(struct link *l)
 {
-    struct link *l = arg;
+    const raft_id id = link_peer(l);
     struct peer_refusal refusal;
 
-    if (!l->id && l->conn->tls) {
+    if (!id && l->conn->tls) {
         probe_read_certificate(l);
         return;
     }
     /* A node gets no hello from us before its certificate has shown that it is the one we dialled. */
-    if (net_check_certificate(l->conn, l->id, &refusal)) {
-        link_refuse(l, &(struct peer_hello){.id = l->id}, &refusal);
+    if (net_check_certificate(l->conn, id, &refusal)) {
+        link_refuse(l, &(struct peer_hello){.id = id}, &refusal);
         return;
     }
     link_set_state(l, LINK_HELLO);
     l->said = (struct said){0};
     conn_set_deadline(l->conn, NET_HELLO_MS, "timed out");
-    net_greet(l->net);
-    l->told = l->net->hellos[NODE_MEMBER].hash;
-    (void)net_put_hello(l->net, l->conn, NODE_MEMBER);
+    if (l->errand.kind) {
+        trial_put_hello(l);
+    } else {
+        net_greet(l->net);
+        l->told = l->net->hellos[NODE_MEMBER].hash;
+        (void)net_put_hello(l->net, l->conn, NODE_MEMBER);
+    }
     conn_flush(l->conn);
 }
 
@@ -326,61 +337,12 @@ void link_send_hello(struct link *l)
 
 /* ---- An attempt: resolve, connect ---- */
 
-static void link_set_connect_why(struct link *l, const char *peer, int code, const char *why)
-{
-    if (code == -RD_ETLS) {
-        link_set_why(l, "%s %s", peer, why);
-    } else if (code == -ECONNREFUSED) {
-        link_set_why(l, "connection refused by %s", peer);
-    } else if (code == -ETIMEDOUT) {
-        link_set_why(l, "%s does not answer", peer);
-    } else {
-        link_set_why(l, "cannot connect to %s: %s", peer, err_text(code));
-    }
-}
-
-/* Dials the next address of the name. After the last one the attempt has failed. */
-static void link_connect(struct link *l, int code)
-{
-    while (l->addresses_next < l->addresses_count) {
-        const struct sockaddr_storage *to = &l->addresses[l->addresses_next];
-        socklen_t size = l->sizes[l->addresses_next];
-        l->addresses_next++;
-        code = conn_dial(&l->net->conns, (const struct sockaddr *)to, size,
-                         l->net->config.user_timeout_ms, &link_ops, l, &l->conn);
-        if (code == 0 && l->plain_next) {
-            conn_be_plain(l->conn);
-        }
-        l->plain_next = false;
-        if (code == 0) {
-            l->dialled = ++l->net->order;
-            link_set_state(l, LINK_CONNECTING);
-            conn_set_deadline(l->conn, NET_CONNECT_MS, "");
-            if (l->is_urgent) {
-                link_arm(l, NET_REDIAL_MS);
-            }
-            return;
-        }
-        link_set_connect_why(l, l->address, code, "");
-    }
-    link_lost(l, code);
-}
-
 static void link_failed(void *arg, int code, const char *why)
 {
     struct link *l = arg;
-    struct conn *c = l->conn;
+    const struct conn *c = l->conn;
 
-    l->conn = NULL; /* closed */
-    if (l->state == LINK_CONNECTING) {
-        link_set_connect_why(l, c->peer, code, why);
-        if (c->speaks_plain && l->net->config.plain_too) { /* dial the same address without TLS */
-            l->plain_next = true;
-            l->addresses_next--;
-        }
-        link_connect(l, code);
-        return;
-    }
+    l->conn = NULL;         /* closed */
     if (code == -RD_ETLS) { /* the peer checks our certificate after our side of the handshake */
         link_set_why(l, "%s %s", c->peer, why);
     } else if (l->state == LINK_HELLO) {
@@ -393,11 +355,54 @@ static void link_failed(void *arg, int code, const char *why)
     link_lost(l, code);
 }
 
-static const struct conn_ops link_ops = {
-    .connected = link_connected,
-    .message = link_message,
-    .failed = link_failed,
-};
+static void link_log_silent(struct link *l, const char *silent)
+{
+    uint32_t suppressed;
+
+    if (l->id && silent[0] &&
+        log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, silent, -ETIMEDOUT, ""),
+                         mono_now_ms(), &suppressed)) {
+        log_warning("net", "an address of a member does not answer, so another one is used",
+                    LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
+                    LOG_STR("silent", silent), LOG_STR("used", l->conn->peer),
+                    LOG_STR("do", "open the firewall for it, or take it out of the name"));
+    }
+}
+
+static void link_dialled(void *arg, struct conn *c, const char *silent)
+{
+    static const struct conn_ops ops = {.message = link_message, .failed = link_failed};
+    struct link *l = arg;
+
+    c->ops = &ops;
+    c->arg = l;
+    l->conn = c;
+    link_log_silent(l, silent);
+    link_connected(l);
+}
+
+static void link_dial_failed(void *arg, int code, const char *why)
+{
+    link_set_why(arg, "%s", why);
+    link_lost(arg, code);
+}
+
+static void link_connect(struct link *l)
+{
+    const struct conn_env *env = &l->net->conns;
+    const struct dial_manner manner = {.tls = l->errand.kind ? l->errand.tls : env->tls,
+                                       .plain_too =
+                                           l->errand.kind ? l->errand.plain_too : env->plain_too,
+                                       .user_timeout_ms = l->net->config.user_timeout_ms,
+                                       .follows_loss = l->is_urgent};
+
+    l->dialled = ++l->net->order;
+    link_set_state(l, LINK_CONNECTING);
+    if (l->is_urgent) {
+        link_arm(l, NET_REDIAL_MS);
+    }
+    dial_start(&l->dial, &manner);
+}
 
 static void link_resolved(void *arg, const struct evutil_addrinfo *list, const char *why)
 {
@@ -405,19 +410,12 @@ static void link_resolved(void *arg, const struct evutil_addrinfo *list, const c
 
     (void)event_del(&l->timer);
     l->request = NULL;
-    l->addresses_count = 0;
-    l->addresses_next = 0;
-    for (; list && l->addresses_count < NET_ADDRESSES_MAX; list = list->ai_next) {
-        if (list->ai_addrlen <= sizeof l->addresses[0]) {
-            memcpy(&l->addresses[l->addresses_count], list->ai_addr, list->ai_addrlen);
-            l->sizes[l->addresses_count] = (socklen_t)list->ai_addrlen;
-            l->addresses_count++;
-        }
-    }
-    if (l->addresses_count == 0) {
+    if (dial_take(&l->dial, list)) {
+        link_connect(l);
+    } else {
         link_set_why(l, "resolving %s: %s", l->name.host, why ? why : "no addresses");
+        link_lost(l, -RD_ENOT_FOUND);
     }
-    link_connect(l, -RD_ENOT_FOUND);
 }
 
 void link_dial(struct link *l)
@@ -441,10 +439,9 @@ void link_dial(struct link *l)
 static void link_repeat_lost_dial(struct link *l)
 {
     l->is_urgent = false;
-    if (conn_awaits_kernel(l->conn)) {
+    if (l->conn ? conn_awaits_kernel(l->conn) : dial_awaits_kernel(&l->dial)) {
         link_let_go(l);
-        l->addresses_next--;
-        link_connect(l, -ETIMEDOUT);
+        link_connect(l);
     }
 }
 
@@ -478,21 +475,29 @@ void link_renew(struct link *l)
     link_dial(l);
 }
 
+void link_restart(struct link *l)
+{
+    link_let_go(l);
+    link_set_state(l, LINK_WAITING);
+    link_dial(l);
+}
+
 void link_poke(struct link *l, uint64_t incarnation)
 {
     bool stale_link = l->state == LINK_UP && incarnation > l->hello->incarnation;
-    bool is_dialling = l->state == LINK_RESOLVING ||
-                       (l->state == LINK_CONNECTING && l->conn->state == CONN_CONNECTING);
-    bool stale_dial = is_dialling && mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
+    bool is_silent = l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
+    bool is_old = mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
+    bool stale_dial = l->state == LINK_RESOLVING ? is_old : is_silent && (is_old || l->dial.code);
 
     if (stale_link) {
         link_set_why(l, "node %" PRIu32 " has restarted", l->id);
         link_lost(l, -ECONNRESET);
-    } else if (stale_dial) { /* it began when the host was down, or its name was not known */
-        link_let_go(l);
-        link_set_state(l, LINK_WAITING);
     }
-    link_dial(l);
+    if (stale_dial) { /* it began when the peer was down, or its name was not known */
+        link_restart(l);
+    } else {
+        link_dial(l);
+    }
 }
 
 /* ---- Creation ---- */
@@ -511,8 +516,10 @@ struct link *link_find(const struct net *n, raft_id id)
 
 struct link *link_new(struct net *n, const struct node_target *target)
 {
+    static const struct dial_ops ops = {link_dialled, link_dial_failed};
     struct link *l = mem_zalloc(sizeof *l);
 
+    dial_init(&l->dial, &n->conns, &ops, l);
     l->net = n;
     l->id = target->id;
     memcpy(l->address, target->address, sizeof l->address);
@@ -536,7 +543,9 @@ struct link *link_new(struct net *n, const struct node_target *target)
 
 void link_close(struct link *l)
 {
+    trials_close(l);
     link_let_go(l);
+    tls_context_unref(l->errand.tls);
     l->state = LINK_WAITING;
     if (l->id) {
         TAILQ_REMOVE(&l->net->links, l, entry);

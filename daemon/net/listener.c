@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/socket.h"
@@ -282,6 +283,7 @@ struct listener *listener_open(struct event_base *base, struct listener_kind *ki
 
 int listener_add(struct listener *l, int fd)
 {
+    (void)socket_limit_segments(fd); /* for a socket of systemd, unless it is a Unix socket */
     if (listen(fd, l->kind->backlog)) {
         int code = -errno;
 
@@ -367,6 +369,22 @@ bool listener_would_be_local(const struct host_port *address)
     }
     evutil_freeaddrinfo(list);
     return is_local;
+}
+
+/* A name is not looked up, because that would block the loop. */
+bool listener_has_host(const struct host_port *address)
+{
+    const struct evutil_addrinfo hints = {.ai_socktype = SOCK_DGRAM,
+                                          .ai_flags = EVUTIL_AI_NUMERICHOST};
+    struct evutil_addrinfo *list = NULL;
+
+    if (evutil_getaddrinfo(address->host, NULL, &hints, &list)) {
+        return true;
+    }
+    const int fd = listener_socket(list, SOCK_DGRAM, 0);
+    evutil_freeaddrinfo(list);
+    fd_close(fd);
+    return fd != -EADDRNOTAVAIL;
 }
 
 bool listener_is_local(const struct listener *l)

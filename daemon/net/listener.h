@@ -80,5 +80,6 @@ void listener_address(const struct listener *l, char *text, size_t size);
 bool listener_is_local(const struct listener *l);
 /* The same for an address that is not bound. Blocks while it resolves the host; false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
+bool listener_has_host(const struct host_port *address); /* false: it is surely not this machine */
 
 #endif

@@ -257,6 +257,11 @@ bool net_is_connected(const struct net *n, raft_id id)
     return l && l->state == LINK_UP;
 }
 
+bool net_is_plain(const struct net *n, raft_id id)
+{
+    return net_is_connected(n, id) && !link_find(n, id)->conn->tls;
+}
+
 const char *net_address(const struct net *n, raft_id id)
 {
     return net_is_connected(n, id) ? link_find(n, id)->address : "";

@@ -91,10 +91,10 @@ int net_open(struct event_base *base, const struct net_config *config, const str
              struct net **out);
 void net_close(struct net *n);
 
-/* New certificates are in force (only if there was TLS from the start). New connections use them
- * at once. Existing connections are replaced one after the other, because an authority that was
- * trusted before may not be trusted any more. */
-void net_set_tls(struct net *n, struct tls_context *tls);
+/* Replaces these two of net_config; `tls` is not NULL. New connections use them at once. Existing
+ * connections are replaced one after the other, because what was trusted before may not be trusted
+ * any more. */
+void net_set_tls(struct net *n, struct tls_context *tls, bool plain_too);
 
 /* Sets our own hello. If it has changed, it is sent on every connection at once; nodes that are
  * not members get only parts of it. Call this also when our knowledge of the members has
@@ -117,6 +117,17 @@ struct link *net_probe_open(struct net *n, const char *address);
 struct net_found net_probe_result(const struct link *probe);
 void net_probe_close(struct link *probe);
 
+/* Finds out whether the links that are up could be made again in both directions, if this node had
+ * these two of net_config. The links themselves stay. */
+void net_try(struct net *n, struct tls_context *tls, bool plain_too);
+enum net_trial {
+    NET_TRIAL_PASSED, /* or none is possible: there is no link, or the peer is older than 0.6.0 */
+    NET_TRIAL_OPEN,
+    NET_TRIAL_UNREACHED,  /* our dial has failed, and `why` is a borrowed sentence */
+    NET_TRIAL_UNANSWERED, /* the peer has not dialled back */
+};
+enum net_trial net_tried(const struct net *n, raft_id id, const char **why);
+
 /* Queues a message. It is encoded at once and stays the caller's. If there is no accepted link,
  * it is dropped. Heartbeats, votes and replies overtake entries between two frames. */
 void net_send(struct net *n, raft_id to, const struct peer_msg *msg);
@@ -129,6 +140,7 @@ bool net_has_work(const struct net *n); /* the next turn has to begin at once */
 
 /* Our dialled link is up, the hello accepted. */
 bool net_is_connected(const struct net *n, raft_id id);
+bool net_is_plain(const struct net *n, raft_id id); /* that link is up, and has no TLS */
 /* The address of that link; "": there is none. */
 const char *net_address(const struct net *n, raft_id id);
 /* The IP address of a member, at which it was dialled. It stays unchanged if there is no link. */

@@ -7,7 +7,8 @@
  * closed, unless their node has dialled again in the meantime. So if the others refuse the new
  * certificates, each NET_RENEWED_MS costs one link, which leaves time to restore the old ones. A
  * peer whose authority is not accepted any more loses its connections without that wait, unless
- * that applies to most peers. */
+ * that applies to most peers. While the certificate of either end has expired, the connection is
+ * kept, because no other one could be made. */
 
 #include "base/log.h"
 #include "net/internal.h"
@@ -34,6 +35,11 @@ static bool waits(struct net *n)
     return false;
 }
 
+static bool would_return(const struct net *n, const struct peer_hello *hello)
+{
+    return !n->has_tls_fault && (!hello || hello->tls.fault == PEER_TLS_SOUND);
+}
+
 /* Replaces one link that is up. True: there are links with old certificates; a link that is not
  * up yet is checked again later. */
 static bool renew_link(struct net *n)
@@ -46,7 +52,7 @@ static bool renew_link(struct net *n)
             continue;
         }
         found = true;
-        if (l->state == LINK_UP) {
+        if (l->state == LINK_UP && would_return(n, l->hello)) {
             log_info("net", "link dialled again: certificates were reloaded",
                      LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer));
             link_renew(l);
@@ -58,17 +64,19 @@ static bool renew_link(struct net *n)
 
 static bool renew_inbound(struct inbound_list *list)
 {
+    bool found = false;
     struct inbound *in;
 
     TAILQ_FOREACH (in, list, entry) {
-        if (conn_is_outdated(in->conn)) {
+        found |= conn_is_outdated(in->conn);
+        if (conn_is_outdated(in->conn) && would_return(in->net, in->hello)) {
             log_info("net", "connection closed: certificates were reloaded",
                      LOG_U64("peer", in->id), LOG_STR("address", in->conn->peer));
             inbound_close(in);
-            return true;
+            break;
         }
     }
-    return false;
+    return found;
 }
 
 static void review_inbound(struct inbound_list *list)
@@ -123,9 +131,19 @@ void net_renew(evutil_socket_t fd, short what, void *arg)
     }
 }
 
-void net_set_tls(struct net *n, struct tls_context *tls)
+void net_set_tls(struct net *n, struct tls_context *tls, bool plain_too)
 {
-    tls_context_unref(n->conns.tls);
+    struct tls_context *old = n->conns.tls;
+    struct link *l;
+
     n->conns.tls = tls_context_ref(tls);
+    n->conns.plain_too = plain_too;
+    n->conns.era++;
+    tls_context_unref(old);
+    TAILQ_FOREACH (l, &n->links, entry) {
+        if (l->state == LINK_CONNECTING) {
+            link_restart(l);
+        }
+    }
     (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
 }

@@ -11,6 +11,17 @@
  * without an answer. */
 enum { KEEPALIVE_IDLE_S = 2, KEEPALIVE_INTERVAL_S = 1, KEEPALIVE_PROBES = 10 };
 
+/* A switch or a tunnel may drop large packets in silence, while small ones keep the link alive. A
+ * segment of this size fits IPv6's smallest MTU, 1280. The limit holds for both directions. */
+enum { SEGMENT_BYTES = 1220 };
+
+int socket_limit_segments(int fd)
+{
+    const int size = SEGMENT_BYTES;
+
+    return setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &size, sizeof size) ? -errno : 0;
+}
+
 int socket_tune(int fd, uint32_t user_timeout_ms)
 {
     const struct {
@@ -30,7 +41,7 @@ int socket_tune(int fd, uint32_t user_timeout_ms)
             return -errno;
         }
     }
-    return 0;
+    return socket_limit_segments(fd);
 }
 
 void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],

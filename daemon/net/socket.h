@@ -13,7 +13,10 @@ enum {
     SOCKET_TEXT_SIZE = 56, /* the same with brackets and port */
 };
 
-/* Sets no delay, keepalive, and that a link is dead after user_timeout_ms without an answer.
+/* Keeps the packets of both ends small enough for each network. Call it before the connection is
+ * made, or on the listener. */
+int socket_limit_segments(int fd);
+/* Also sets no delay, keepalive, and that a link is dead after user_timeout_ms without an answer.
  * Accepted connections inherit this from their listener. */
 int socket_tune(int fd, uint32_t user_timeout_ms);
 

@@ -60,11 +60,6 @@ void tls_allow_http2(struct tls *t)
     rd_assert(SSL_set_app_data(t->ssl, protocols) == 1);
 }
 
-const struct tls_context *tls_context_of(const struct tls *t)
-{
-    return t->context;
-}
-
 /* ---- Sentences ---- */
 
 /* The sentences depend on the other side: a member or an HTTP client. */

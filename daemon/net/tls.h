@@ -71,6 +71,15 @@ struct tls_times tls_context_times(const struct tls_context *x);
 bool tls_context_is_prepared(const struct tls_context *x); /* TLS_PREPARED; NULL is allowed */
 /* Would peers with the same authorities refuse the certificate now? Returns the reason, or NULL. */
 const char *tls_context_refused_now(const struct tls_context *x);
+/* What a hello says of it at this time, in seconds since 1970. The mode is left to the caller. */
+struct peer_tls tls_context_told(const struct tls_context *x, int64_t now);
+/* Is its key useless for TLS 1.3? Then this appends a sentence without a full stop. */
+bool tls_context_has_useless_key(const struct tls_context *x, struct buf *why);
+/* Does TLS_CA or TLS_CLIENT_CA admit more than it seems to? Then this appends such a sentence. */
+bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file file,
+                                     struct buf *why);
+bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file file,
+                                   struct buf *why);
 
 /* Do clients written in Go accept certificates of a cluster with this name? They refuse a
  * certificate if the host part of one of its URIs could not be a host name. */
@@ -90,7 +99,6 @@ struct tls *tls_new(struct tls_context *x, int fd, enum tls_end end);
 void tls_destroy(struct tls *t); /* NULL is allowed. A static libssl has the name tls_free. */
 /* Before the handshake of TLS_SERVES: ALPN chooses h2 if the client does not offer http/1.1. */
 void tls_allow_http2(struct tls *t);
-const struct tls_context *tls_context_of(const struct tls *t);
 
 /* Continues the handshake. 0: done. -EAGAIN: wait for the descriptor. -RD_ETLS; -ECONNRESET: an
  * accepted connection has ended; other -errno. */

@@ -6,7 +6,6 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -212,7 +211,7 @@ static int verify_chain(const SSL_CTX *ctx, X509 *cert, STACK_OF(X509) * chain, 
         X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(verify);
         X509_VERIFY_PARAM_set_auth_level(rules, SSL_CTX_get_security_level(ctx));
         X509_VERIFY_PARAM_set_depth(rules, TLS_DEPTH_MAX);
-        X509_STORE_CTX_set_flags(verify, now ? 0 : X509_V_FLAG_NO_CHECK_TIME);
+        X509_STORE_CTX_set_flags(verify, TLS_TRUST_FLAGS | (now ? 0 : X509_V_FLAG_NO_CHECK_TIME));
         (void)X509_STORE_CTX_set_purpose(verify, purpose);
         error = X509_verify_cert(verify) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(verify);
     }
@@ -305,42 +304,6 @@ static int check_name(const struct tls_context *x, const struct tls_files *files
     return 0;
 }
 
-/* ---- Times ---- */
-
-static int64_t seconds_of(const ASN1_TIME *time)
-{
-    struct tm tm;
-
-    return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
-}
-
-static void note_cert_times(struct tls_times *t, const X509 *cert)
-{
-    int64_t from = seconds_of(X509_get0_notBefore(cert));
-    int64_t until = seconds_of(X509_get0_notAfter(cert));
-
-    t->cert_from = from > t->cert_from ? from : t->cert_from;
-    t->cert_until = until < t->cert_until ? until : t->cert_until;
-}
-
-static void note_times(struct tls_context *x)
-{
-    STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(x->ctx));
-    STACK_OF(X509) *chain = NULL;
-
-    x->times = (struct tls_times){.cert_until = INT64_MAX, .ca_until = INT64_MAX};
-    note_cert_times(&x->times, SSL_CTX_get0_certificate(x->ctx));
-    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        note_cert_times(&x->times, sk_X509_value(chain, i));
-    }
-    for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
-        const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
-        int64_t until = ca ? seconds_of(X509_get0_notAfter(ca)) : INT64_MAX;
-        x->times.ca_until = until < x->times.ca_until ? until : x->times.ca_until;
-    }
-}
-
 /* ---- The context ---- */
 
 /* In ALPN's format: each name after its length. Not const, because OpenSSL passes them on as
@@ -386,6 +349,7 @@ static void require_certificate(SSL_CTX *ctx)
 {
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_verify_depth(ctx, TLS_DEPTH_MAX);
+    rd_assert(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), TLS_TRUST_FLAGS) == 1);
 }
 
 /* Has the same certificate as the context for members, and those between it and the authority.
@@ -464,7 +428,7 @@ int tls_context_new(const struct tls_files *files, struct tls_context **out, enu
         tls_context_unref(x);
         return code;
     }
-    note_times(x);
+    tls_facts_note(x);
     *out = x;
     return 0;
 }
@@ -511,7 +475,7 @@ struct tls_context *tls_context_from(const struct tls_objects *from, struct buf 
         tls_context_unref(x);
         return NULL;
     }
-    note_times(x);
+    tls_facts_note(x);
     return x;
 }
 
@@ -543,9 +507,4 @@ uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file)
 bool tls_context_is_prepared(const struct tls_context *x)
 {
     return x && tls_is_prepared(SSL_CTX_get0_certificate(x->ctx));
-}
-
-struct tls_times tls_context_times(const struct tls_context *x)
-{
-    return x->times;
 }

@@ -1,4 +1,4 @@
-/* tls_internal.h - shared by tls.c, tls_context.c and tls_name.c only. */
+/* tls_internal.h - shared by tls.c and the files tls_*.c only. */
 #ifndef RAFTD_NET_TLS_INTERNAL_H
 #define RAFTD_NET_TLS_INTERNAL_H
 
@@ -16,9 +16,12 @@ struct tls_context {
     uint32_t refs;
     uint64_t digests[TLS_FILES]; /* of `key`: that of its public half */
     struct tls_times times;
+    struct peer_tls told; /* without mode and fault */
     raft_id id;
     char prefix[TLS_URI_SIZE]; /* the beginning of all names in this cluster: "raftd://CLUSTER/" */
 };
+
+void tls_facts_note(struct tls_context *x); /* sets `times` and `told` */
 
 /* Would a session of this context accept the certificate that the peer of `ssl` has shown? */
 bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end);

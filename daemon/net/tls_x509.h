@@ -7,6 +7,13 @@
 
 #include "net/tls.h"
 
+/* Each certificate in a file of authorities is trusted by itself, also an intermediate one. */
+#define TLS_TRUST_FLAGS X509_V_FLAG_PARTIAL_CHAIN
+
+uint64_t tls_authority_id(const X509 *authority); /* a hash of its public key; never 0 */
+/* The certificate among `known` that has signed `cert`, or NULL. Borrowed. */
+X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known);
+
 /* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
 bool tls_is_prepared(const X509 *cert); /* has it TLS_PREPARED? */

@@ -1,10 +1,17 @@
 /* The certificates of [tls]: read at the start and at a reload, and checked for expiry. */
 
+#include <string.h>
+
 #include "base/err.h"
 #include "base/log.h"
 #include "raftd/internal.h"
 
-enum { CERTS_DAY_S = 24 * 60 * 60, CERTS_WARN_S = 14 * CERTS_DAY_S };
+enum {
+    CERTS_DAY_S = 24 * 60 * 60,
+    CERTS_WARN_S = 14 * CERTS_DAY_S,
+    CERTS_TELL_MS = 1000,
+    CERTS_SKEW_S = 10, /* for a member to report that its certificate has expired */
+};
 
 static void put_error(const struct config *files, const char *path, enum tls_file which,
                       const char *why, struct buf *errors)
@@ -23,7 +30,8 @@ int raftd_certs_load(const struct config *files, const struct config *names, con
                                     .key = files->tls_key,
                                     .ca = files->tls_ca,
                                     .client_ca = client_ca,
-                                    .cluster = names->cluster_name,
+                                    .cluster =
+                                        (names->cluster_name[0] ? names : files)->cluster_name,
                                     .id = names->node_id};
     enum tls_file which = TLS_CERT;
     struct buf why = BUF_INIT;
@@ -37,8 +45,79 @@ int raftd_certs_load(const struct config *files, const struct config *names, con
     return code;
 }
 
+/* The date shows whether the clock is the cause. */
+static enum tls_file put_fault(const struct tls_context *x, struct buf *why)
+{
+    const struct tls_times times = tls_context_times(x);
+    const int64_t now = (int64_t)(mono_wall_ms() / 1000);
+
+    if (now < times.cert_from || now >= times.cert_until) {
+        const bool is_early = now < times.cert_from;
+
+        buf_printf(why, "it %s %s, and the clock of this host shows %s",
+                   is_early ? "is not valid yet. It begins on" : "has expired on",
+                   show_date(is_early ? times.cert_from : times.cert_until).text,
+                   show_date(now).text);
+        return TLS_CERT;
+    }
+    const char *refusal = tls_context_refused_now(x); /* an authority may have expired */
+    if (refusal) {
+        buf_put_str(why, refusal);
+        return TLS_CA;
+    }
+    return tls_context_has_useless_key(x, why) ? TLS_KEY : TLS_FILES;
+}
+
+int raftd_certs_check_usable(const struct tls_context *x, const struct config *files,
+                             const char *path, struct buf *errors)
+{
+    struct buf why = BUF_INIT;
+    const enum tls_file which = put_fault(x, &why);
+
+    if (which != TLS_FILES) {
+        put_error(files, path, which, buf_str(&why), errors);
+    }
+    buf_done(&why);
+    return which == TLS_FILES ? 0 : -RD_ECONFIG;
+}
+
+static void advise_of_files(const struct tls_context *x, const struct config *config,
+                            const char *path, struct buf *out)
+{
+    static const struct {
+        bool (*is_doubtful)(const struct tls_context *x, enum tls_file file, struct buf *why);
+        enum tls_file file;
+    } doubts[] = {{tls_context_ignores_revocations, TLS_CA},
+                  {tls_context_ignores_revocations, TLS_CLIENT_CA},
+                  {tls_context_has_needless_root, TLS_CA},
+                  {tls_context_has_needless_root, TLS_CLIENT_CA}};
+    struct buf why = BUF_INIT;
+
+    buf_put_str(&why, "warning: ");
+    const size_t head = why.size;
+    const enum tls_file faulty = put_fault(x, &why);
+    if (faulty != TLS_FILES) {
+        put_error(config, path, faulty, buf_str(&why), out);
+    }
+    for (size_t i = 0; i < sizeof doubts / sizeof doubts[0]; i++) {
+        why.size = head;
+        if (doubts[i].is_doubtful(x, doubts[i].file, &why)) {
+            put_error(config, path, doubts[i].file, buf_str(&why), out);
+        }
+    }
+    buf_done(&why);
+}
+
 void raftd_certs_advise(const struct config *config, const char *path, struct buf *out)
 {
+    struct tls_context *x = NULL;
+    struct buf ignored = BUF_INIT;
+
+    if (raftd_certs_load(config, config, config->api_client_ca, path, &ignored, &x) == 0 && x) {
+        advise_of_files(x, config, path, out);
+    }
+    tls_context_unref(x);
+    buf_done(&ignored);
     if ((config->http_https || config->api_https) && !tls_name_is_host(config->cluster_name)) {
         buf_printf(
             out,
@@ -63,36 +142,48 @@ int raftd_certs_open(struct server *s)
 
 /* ---- Reload ---- */
 
+static bool has_member_without_tls(const struct server *s)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const raft_id id = m->members[i].id;
+
+        if (net_is_plain(s->net, id) && node_member_tls(s->node, id).mode < PEER_TLS_OPTIONAL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool raftd_certs_need_restart(const struct server *s, const struct config *fresh)
+{
+    if (!fresh->tls_cert[0]) {
+        return s->certs != NULL;
+    }
+    return !fresh->tls_optional && (!s->certs || has_member_without_tls(s));
+}
+
 /* A node may start with a certificate that peers refuse, because it has no other one. A reload
  * never replaces a working certificate with such a one. */
-static int check_times(const struct server *s, const struct tls_context *x,
-                       const struct config *files, struct buf *errors)
+static bool has_to_be_usable(const struct server *s, const struct tls_context *x)
 {
-    struct tls_times times = tls_context_times(x);
-    int64_t now = (int64_t)(mono_wall_ms() / 1000);
-
-    if (now >= times.cert_from && now < times.cert_until) {
-        const char *why = tls_context_refused_now(x); /* an authority may have expired */
-        if (why) {
-            put_error(files, s->source->path, TLS_CA, why, errors);
-        }
-        return why ? -RD_ECONFIG : 0;
-    }
-    put_error(files, s->source->path, TLS_CERT,
-              now < times.cert_from ? "it is not valid yet" : "it has expired", errors);
-    return -RD_ECONFIG;
+    return !s->certs || tls_context_digest(x, TLS_CERT) != tls_context_digest(s->certs, TLS_CERT) ||
+           (!tls_context_equals(x, s->certs) && !tls_context_refused_now(s->certs));
 }
 
 int raftd_certs_reload(struct server *s, const struct config *fresh, struct buf *errors,
                        struct tls_context **out)
 {
+    const char *path = s->source->path;
+
     *out = NULL;
-    if (!s->certs || !fresh->tls_cert[0]) {
-        return 0; /* switching TLS on or off needs a restart */
+    if (raftd_certs_need_restart(s, fresh)) {
+        return 0;
     }
-    int code = raftd_certs_load(fresh, s->config, NULL, s->source->path, errors, out);
-    if (code == 0 && !tls_context_equals(*out, s->certs)) {
-        code = check_times(s, *out, fresh, errors);
+    int code = raftd_certs_load(fresh, s->config, NULL, path, errors, out);
+    if (*out && has_to_be_usable(s, *out)) {
+        code = raftd_certs_check_usable(*out, fresh, path, errors);
     }
     if (code) {
         tls_context_unref(*out);
@@ -101,18 +192,57 @@ int raftd_certs_reload(struct server *s, const struct config *fresh, struct buf 
     return code;
 }
 
-bool raftd_certs_take(struct server *s, struct tls_context *fresh)
+bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh)
 {
-    if (!fresh || tls_context_equals(fresh, s->certs)) {
-        tls_context_unref(fresh);
+    if (!x || (s->certs && tls_context_equals(x, s->certs) &&
+               fresh->tls_optional == s->config->tls_optional)) {
+        tls_context_unref(x);
         return false;
     }
+    if (!s->config->cluster_name[0]) { /* a cluster without TLS needs none */
+        memcpy(s->config->cluster_name, fresh->cluster_name, sizeof fresh->cluster_name);
+    }
     tls_context_unref(s->certs);
-    s->certs = fresh;
+    s->certs = x;
     s->certs_warn_at = 0;
-    net_set_tls(s->net, fresh);
-    monitor_set_tls(s->monitor, fresh);
+    net_set_tls(s->net, x, fresh->tls_optional);
+    monitor_set_tls(s->monitor, x);
     return true;
+}
+
+/* ---- What the other members learn ---- */
+
+static bool refuses_by_clock(const struct server *s, uint64_t now)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const struct peer_tls other = node_member_tls(s->node, m->members[i].id);
+        const bool is_valid_there =
+            other.fault == PEER_TLS_SOUND || other.fault == PEER_TLS_WRONG_CLOCK;
+
+        if (net_is_connected(s->net, m->members[i].id) && other.valid_until && is_valid_there &&
+            (now < other.valid_from || now >= other.valid_until + CERTS_SKEW_S)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void raftd_certs_tell(struct server *s)
+{
+    const uint64_t now = mono_wall_ms() / 1000;
+    struct peer_tls told = {.mode = PEER_TLS_OFF};
+
+    if (s->certs) {
+        told = tls_context_told(s->certs, (int64_t)now);
+        told.mode = s->config->tls_optional ? PEER_TLS_OPTIONAL : PEER_TLS_ON;
+        if (!told.fault && refuses_by_clock(s, now)) {
+            told.fault = PEER_TLS_WRONG_CLOCK;
+        }
+    }
+    node_set_tls(s->node, &told);
+    s->certs_tell_at = s->now + CERTS_TELL_MS;
 }
 
 /* ---- Growing old ---- */
@@ -134,6 +264,9 @@ void raftd_certs_turn(struct server *s)
 {
     struct report_tls view;
 
+    if (s->certs && s->now >= s->certs_tell_at) {
+        raftd_certs_tell(s);
+    }
     if (!s->certs || s->now < s->certs_warn_at) {
         return;
     }
@@ -143,11 +276,11 @@ void raftd_certs_turn(struct server *s)
         log_error("raftd", "the certificate is not valid yet: compare the clocks",
                   LOG_STR("option", "tls.cert"));
     }
-    warn_of("tls.cert", "the certificate of this node", view.cert_until, view.cert_left_s);
-    warn_of("tls.ca", "the authority that expires first", view.ca_until, view.ca_left_s);
+    warn_of("tls.cert", "the certificate of this node", view.cert_until.text, view.cert_left_s);
+    warn_of("tls.ca", "the authority that expires first", view.ca_until.text, view.ca_left_s);
 }
 
 mono_ms raftd_certs_due(const struct server *s)
 {
-    return s->certs ? s->certs_warn_at : UINT64_MAX;
+    return s->certs ? mono_earlier(s->certs_warn_at, s->certs_tell_at) : UINT64_MAX;
 }

@@ -73,25 +73,38 @@ int raftd_api_open(struct server *s);
 int raftd_reload(struct server *s, struct buf *said);
 extern const struct admin_command
     raftd_reload_commands[]; /* `reload`, `check-config`, `log-level` */
-/* Can the files that a configuration names be used? 0, or -RD_ECONFIG with a line in `errors`. */
-int raftd_files_check(const struct config *config, const char *path, struct buf *errors);
 /* Logs the warnings of config_load() and frees them. */
 void raftd_config_warn(struct buf *warnings);
+
+/* check.c. Can the files that a configuration names be used? 0, or -RD_ECONFIG with a line in
+ * `errors`. */
+int raftd_files_check(const struct config *config, const char *path, struct buf *errors);
+/* The same with the rights of the service, if root calls it. The process keeps those groups. */
+int raftd_files_check_as_service(const struct config *config, const char *path, struct buf *errors);
+/* Appends a warning if a setting of [api] hides the locks. */
+void raftd_locks_advise(const struct config *config, const char *path, struct buf *out);
+void raftd_check_run(void *server, struct admin_call *call, struct admin_request *r);
 
 /* certs.c: the certificates of [tls]. Takes the file names from one configuration, and the names
  * that the certificate must have from another. `out` is NULL without [tls]. 0, or -RD_ECONFIG
  * with one line in `errors`. */
 int raftd_certs_load(const struct config *files, const struct config *names, const char *client_ca,
                      const char *path, struct buf *errors, struct tls_context **out);
-/* Appends a warning if the certificates are valid, but some clients will refuse them. */
+/* Would a connection with them work now? 0, or -RD_ECONFIG with one line in `errors`. */
+int raftd_certs_check_usable(const struct tls_context *x, const struct config *files,
+                             const char *path, struct buf *errors);
+/* Appends a line for each thing that is valid, but will not work as it seems to. */
 void raftd_certs_advise(const struct config *config, const char *path, struct buf *out);
 int raftd_certs_open(struct server *s); /* 0, or -RD_ECONFIG after one log line */
+/* If [tls] changed in this way while raftd runs, the other members could refuse this node. */
+bool raftd_certs_need_restart(const struct server *s, const struct config *fresh);
 /* Reads them again. 0 (`out` may be NULL), or -RD_ECONFIG with a line in `errors`. */
 int raftd_certs_reload(struct server *s, const struct config *fresh, struct buf *errors,
                        struct tls_context **out);
-/* Puts new certificates in force. False: they are the same as before. Takes `fresh`, which may
+/* Puts new certificates in force. False: they are the same as before. Takes `x`, which may
  * be NULL. */
-bool raftd_certs_take(struct server *s, struct tls_context *fresh);
+bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh);
+void raftd_certs_tell(struct server *s);         /* brings the hello up to date */
 void raftd_certs_turn(struct server *s);         /* logs what expires soon, once a day */
 mono_ms raftd_certs_due(const struct server *s); /* UINT64_MAX: never */
 

@@ -139,8 +139,11 @@ static void print_errors(struct buf *errors)
 static int check_files(const struct options *o, const struct config *config)
 {
     struct buf errors = BUF_INIT;
-    const int code = raftd_files_check(config, o->source.path, &errors);
+    int code = raftd_files_check(config, o->source.path, &errors);
 
+    if (code == 0 && o->check) {
+        code = raftd_files_check_as_service(config, o->source.path, &errors);
+    }
     print_errors(&errors);
     return code;
 }
@@ -223,13 +226,13 @@ static int run(struct options *o)
         buf_done(&warnings);
         return err_exit_daemon(code);
     }
+    const char *name = o->source.is_missing ? "environment" : o->source.path;
+    raftd_certs_advise(&config, name, &warnings);
     if (o->check) {
-        const char *name = o->source.is_missing ? "environment" : o->source.path;
-        struct buf advice = BUF_INIT;
-        raftd_certs_advise(&config, name, &advice);
-        server_address_advise(&config, name, &advice);
-        server_groups_advise(&config, name, &advice);
-        print_errors(&advice);
+        raftd_locks_advise(&config, name, &warnings);
+        server_address_advise(&config, name, &warnings);
+        server_groups_advise(&config, name, &warnings);
+        print_errors(&warnings);
         (void)printf("%s: valid\n", name);
         return printed();
     }

@@ -12,9 +12,7 @@ struct reload {
     bool certs_changed; /* the content of the files in [tls] changed */
     bool file_changed[TLS_FILES];
     bool users_changed; /* the content of [api] users */
-    /* TLS was switched on or off. This needs a restart, because the other members would refuse
-     * this node */
-    bool tls_switched;
+    bool tls_waits;     /* raftd_certs_need_restart() */
 };
 
 struct changes { /* the options that differ, as SECTION.KEY */
@@ -39,7 +37,7 @@ static void change_cb(void *arg, const struct config_option_info *info)
     struct changes *c = arg;
     bool is_tls = strcmp(info->section, "tls") == 0;
 
-    if ((info->reloadable && !(is_tls && c->reload->tls_switched)) == c->reloadable) {
+    if ((info->reloadable && !(is_tls && c->reload->tls_waits)) == c->reloadable) {
         put_key(c, info->section, info->key);
     }
 }
@@ -94,9 +92,10 @@ static void tell_changes(const struct reload *r, struct buf *said)
 }
 
 /* Applies options that other parts keep a copy of. */
-static void take(struct server *s, struct config *fresh, bool tls_switched)
+static void take(struct server *s, struct config *fresh, bool tls_waits)
 {
-    if (tls_switched) {
+    if (tls_waits) {
+        fresh->tls_optional = s->config->tls_optional;
         memcpy(fresh->tls_cert, s->config->tls_cert, sizeof fresh->tls_cert);
         memcpy(fresh->tls_key, s->config->tls_key, sizeof fresh->tls_key);
         memcpy(fresh->tls_ca, s->config->tls_ca, sizeof fresh->tls_ca);
@@ -111,9 +110,8 @@ static void take(struct server *s, struct config *fresh, bool tls_switched)
 static void reload(struct server *s, struct config *fresh, struct tls_context *certs,
                    struct raftd_access *access, struct buf *said)
 {
-    struct reload r = {.old = s->config,
-                       .fresh = fresh,
-                       .tls_switched = (s->certs != NULL) != (fresh->tls_cert[0] != 0)};
+    struct reload r = {
+        .old = s->config, .fresh = fresh, .tls_waits = raftd_certs_need_restart(s, fresh)};
 
     for (enum tls_file file = TLS_CERT; certs && file <= TLS_CA; file++) {
         r.file_changed[file] =
@@ -121,10 +119,11 @@ static void reload(struct server *s, struct config *fresh, struct tls_context *c
     }
     r.file_changed[TLS_CLIENT_CA] =
         tls_context_digest(access->tls, TLS_CLIENT_CA) != s->client_ca_digest;
-    r.certs_changed = raftd_certs_take(s, certs);
+    r.certs_changed = raftd_certs_take(s, certs, fresh);
     r.users_changed = raftd_access_take(s, access);
     tell_changes(&r, said);
-    take(s, fresh, r.tls_switched);
+    take(s, fresh, r.tls_waits);
+    raftd_certs_tell(s);
 }
 
 void raftd_config_warn(struct buf *warnings)
@@ -147,6 +146,9 @@ int raftd_reload(struct server *s, struct buf *said)
     struct buf warnings = BUF_INIT;
     int code = config_source_load(s->source, fresh, said, &warnings);
 
+    if (code == 0) {
+        raftd_certs_advise(fresh, s->source->path, &warnings);
+    }
     raftd_config_warn(&warnings);
 
     bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
@@ -165,18 +167,6 @@ int raftd_reload(struct server *s, struct buf *said)
         reload(s, fresh, certs, &access, said);
     }
     mem_free(fresh);
-    return code;
-}
-
-int raftd_files_check(const struct config *config, const char *path, struct buf *errors)
-{
-    struct tls_context *certs = NULL;
-    struct raftd_access access = {0};
-    int code = raftd_certs_load(config, config, NULL, path, errors, &certs);
-
-    code = code ? code : raftd_access_load(config, config, path, errors, &access);
-    raftd_access_done(&access);
-    tls_context_unref(certs);
     return code;
 }
 
@@ -206,32 +196,8 @@ static void run_reload(void *server, struct admin_call *call, struct admin_reque
     buf_done(&said);
 }
 
-/* raftd reads the files itself, because it has other rights and variables than its client. */
-static void run_check(void *server, struct admin_call *call, struct admin_request *r)
-{
-    const struct server *s = server;
-    struct config *fresh = mem_zalloc(sizeof *fresh);
-    struct buf errors = BUF_INIT, warnings = BUF_INIT, said = BUF_INIT;
-    struct jw json = jw_begin(&said);
-
-    (void)r;
-    jw_object(&json, NULL);
-    if (config_source_load(s->source, fresh, &errors, &warnings) ||
-        raftd_files_check(fresh, s->source->path, &errors)) {
-        const char *first = buf_str(&errors);
-
-        jw_strn(&json, "mistake", first, strcspn(first, "\n"));
-    }
-    jw_object_end(&json);
-    admin_answer(call, 0, 0, NULL, said.data, said.size);
-    buf_done(&errors);
-    buf_done(&warnings);
-    buf_done(&said);
-    mem_free(fresh);
-}
-
 const struct admin_command raftd_reload_commands[] = {
-    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_check, NULL},
+    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, raftd_check_run, NULL},
     {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level, NULL},
     {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload, NULL},
     {0},

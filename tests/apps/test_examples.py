@@ -146,14 +146,15 @@ def test_fence_is_refused_as_the_page_says(single):
 def test_documented_certificates_pass_strict_checks(tmp_path):
     """Python uses strict checks by default since 3.13."""
     blocks = re.findall(r"^```sh\n(openssl .*?)^```$", (ROOT / "docs/tls.md").read_text(), re.M | re.S)
+    Certs(tmp_path, ids="")
     for commands in blocks:
         done = run("sh", "-e", "-c", commands, cwd=tmp_path)
         assert done.returncode == 0, done.stderr
     certificate = tmp_path / "node.crt"
     done = run("openssl", "verify", "-x509_strict", "-purpose", "sslserver",
-               "-CAfile", tmp_path / "ca-new.crt", certificate)
+               "-CAfile", tmp_path / "ca.crt", certificate)
     assert done.returncode == 0, done.stderr
-    for path, usage in ((tmp_path / "ca-new.crt", "Certificate Sign"), (certificate, "Digital Signature")):
+    for path, usage in ((tmp_path / "ca.crt", "Certificate Sign"), (certificate, "Digital Signature")):
         text = run("openssl", "x509", "-in", path, "-noout", "-text").stdout
         assert usage in text
         for extension in ("Basic Constraints: critical", "Key Usage: critical", "Subject Key Identifier",

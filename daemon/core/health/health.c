@@ -150,6 +150,32 @@ static void put_members(const struct health_facts *f, struct buf *out)
     }
 }
 
+static bool all_share(const struct health_facts *f, const char *no_return)
+{
+    for (uint32_t i = 0; i < f->members_count; i++) {
+        if (strcmp(text_of(f->members[i].no_return), no_return) != 0) {
+            return false;
+        }
+    }
+    return f->members_count > 1;
+}
+
+static void put_no_returns(const struct health_facts *f, struct buf *out)
+{
+    for (uint32_t i = 0; i < f->members_count; i++) {
+        const struct health_member *m = &f->members[i];
+
+        if (m->no_return && all_share(f, m->no_return)) {
+            buf_printf(out, "; no member can make a new connection: on each, %s", m->no_return);
+            return;
+        }
+        if (m->no_return) {
+            put_node(m, out);
+            buf_printf(out, " cannot make a new connection: %s", m->no_return);
+        }
+    }
+}
+
 static void put_reason(const char *reason, struct buf *out)
 {
     if (reason[0]) {
@@ -195,6 +221,7 @@ static const char *put_troubles(const struct health_facts *f, struct buf *out)
     const char *reason = disk_works(f->disk) ? text_of(f->reason) : put_own_disk(f, out);
     put_members(f, out);
     put_links(f, out);
+    put_no_returns(f, out);
     return reason;
 }
 
@@ -246,6 +273,7 @@ static struct health judge_leaderless(const struct health_facts *f, bool quorum,
         put_reason(put_troubles(f, line), line);
     } else {
         put_silent(f, line);
+        put_no_returns(f, line);
         put_reason(text_of(f->reason), line);
     }
     return (struct health){.status = quorum ? HEALTH_NO_LEADER : HEALTH_NO_QUORUM};

@@ -33,9 +33,10 @@ struct health_member {
     const char *name; /* "" or NULL: none */
     bool answers;     /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
-    const char *disk; /* "ok", "low", "slow", "stalled"; NULL: not known */
-    const char *lag;  /* of a voter that cannot write for it: "is far behind"; NULL: none */
-    uint32_t lacks;   /* a bit for each of the members to which it has long had no link */
+    const char *disk;      /* "ok", "low", "slow", "stalled"; NULL: not known */
+    const char *lag;       /* of a voter that cannot write for it: "is far behind"; NULL: none */
+    const char *no_return; /* why its links would not come back after a break; NULL: they would */
+    uint32_t lacks;        /* a bit for each of the members to which it has long had no link */
 };
 
 struct health_facts {           /* text may be NULL or "" */
@@ -48,7 +49,7 @@ struct health_facts {           /* text may be NULL or "" */
     uint64_t voters, need, reachable;
     uint64_t unable;   /* reachable voters that cannot write */
     uint64_t low;      /* those that can, but only from the reserve of their disk */
-    uint64_t unlinked; /* missing links lower the number of tolerated failures by this */
+    uint64_t unlinked; /* links that are missing or would not return lower the tolerance by this */
     const char *disk;
     uint64_t free_bytes, reserve_bytes;
     const struct health_member *members;

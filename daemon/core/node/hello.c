@@ -24,6 +24,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .disk_low = n->disk.space.low,
         .disk = n->disk.state,
         .survivor = refusals_survivor(n, n->now),
+        .tls = n->tls,
         .bindings_count = m->members_count,
     };
     memcpy(out->name, n->config.name, sizeof out->name);
@@ -70,6 +71,7 @@ uint64_t hello_mark(const struct node *n)
     mark = hash64_mix(mark, n->disk.space.low);
     mark = hash64_mix(mark, n->disk.state);
     mark = hash64_mix(mark, n->names.edits);
+    mark = hash64_mix(mark, n->tls_hash);
     mark = hash64_mix(mark, refusals_survivor(n, n->now));
     /* Our hello stays the same, but node_hello_check() may give another result. */
     mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
@@ -94,7 +96,24 @@ void node_set_api_url(struct node *n, const char *url)
     (void)snprintf(n->config.api_url, sizeof n->config.api_url, "%s", url);
 }
 
+void node_set_tls(struct node *n, const struct peer_tls *tls)
+{
+    n->tls = *tls;
+    n->tls_hash = hash64(0, tls, sizeof *tls);
+    n->config.has_no_tls = tls->mode == PEER_TLS_OFF;
+}
+
 /* ---- Hellos of others ---- */
+
+struct peer_tls node_member_tls(const struct node *n, raft_id id)
+{
+    const struct peer_hello *hello = node_peer_hello(n, id);
+
+    if (id == n->config.raft.id) {
+        return n->tls;
+    }
+    return hello ? hello->tls : (struct peer_tls){0};
+}
 
 /* A member answers us without its cluster id until we show that we know it. What it said of its
  * cluster when it connected to us is still true. */

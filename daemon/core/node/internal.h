@@ -89,6 +89,8 @@ struct node {
     struct node_out out;
     struct disk_facts disk;
     struct peer_host host; /* node_set_host() */
+    struct peer_tls tls;   /* node_set_tls() */
+    uint64_t tls_hash;
     struct saving saving;
     struct buf scratch;
 

@@ -333,6 +333,7 @@ void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline);
 void node_cancel(struct node *n, uint64_t token);
 void node_set_uri(struct node *n, const char *uri);
 void node_set_api_url(struct node *n, const char *url);
+void node_set_tls(struct node *n, const struct peer_tls *tls);
 void node_set_host(struct node *n, bool is_drained, bool has_exec); /* see struct peer_host */
 /* A client received the claim that node_public_get() shows now, and may act on it until the
  * claim expires. A successor waits for that. Call this whenever is_leader or its lease leaves
@@ -378,6 +379,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
 const char *node_member_name(const struct node *n, raft_id id);      /* "": not known. Borrowed */
+struct peer_tls node_member_tls(const struct node *n, raft_id id);   /* as it has told last */
 struct peer_host node_member_host(const struct node *n, raft_id id); /* as it has told last */
 /* The advertised address, or else the one in the membership; "": it has neither. Borrowed. */
 const char *node_address(const struct node *n);

@@ -88,6 +88,35 @@ enum peer_disk {
 };
 const char *peer_disk_text(enum peer_disk disk); /* "ok", "stalled"; NULL: unknown */
 
+enum peer_tls_mode {
+    PEER_TLS_UNKNOWN, /* a release before 0.6.0 */
+    PEER_TLS_OFF,
+    PEER_TLS_OPTIONAL,
+    PEER_TLS_ON,
+    PEER_TLS_MODES,
+};
+
+enum peer_tls_fault { /* why a new connection would fail, by the clock of that node */
+                      PEER_TLS_SOUND,
+                      PEER_TLS_EXPIRED,
+                      PEER_TLS_EARLY,
+                      PEER_TLS_AUTHORITY_EXPIRED,
+                      PEER_TLS_WRONG_CLOCK, /* it refuses a certificate that is valid by the clock of its owner */
+                      PEER_TLS_FAULTS,
+};
+
+enum { PEER_TRUSTS_MAX = 6 };
+
+struct peer_tls {
+    enum peer_tls_mode mode;
+    enum peer_tls_fault fault;
+    uint64_t valid_from, valid_until; /* of the certificate, in seconds since 1970 */
+    uint64_t signer;                  /* as tls_authority_id(); 0: not known */
+    uint64_t trusts[PEER_TRUSTS_MAX]; /* 0 ends the list. It is empty if there are more */
+};
+
+enum peer_trial { PEER_TRIAL_NONE, PEER_TRIAL_ASK, PEER_TRIAL_ANSWER }; /* see net/trial.c */
+
 /* The first frame on a connection, from both sides. It is sent again on the same connection when
  * its content changes. `bindings[].seen` changes with every message, so it is as of the start of
  * the connection, or of the hello of a member's new process. */
@@ -109,6 +138,8 @@ struct peer_hello {
     bool disk_low;
     enum peer_disk disk;
     raft_id survivor; /* a node of an earlier cluster that still dials the sender; 0: none */
+    enum peer_trial trial;
+    struct peer_tls tls;
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];     /* of its [api] port; "": it has none */

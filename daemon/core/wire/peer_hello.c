@@ -7,9 +7,10 @@
  * If both together do not fit, the encoder omits the list, then names of other members, and then
  * the URL. Each field has 3 bytes of tag and length. */
 enum {
+    HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
-                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5) + (2 + 9),
+                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5) + (2 + 9) + HELLO_TLS_MAX + (2 + 1),
     HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
     HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
@@ -65,6 +66,11 @@ static bool found_is_valid(const Raftd__Peer__Hello *m)
     return true;
 }
 
+static bool tls_is_valid(const Raftd__Peer__Tls *m)
+{
+    return !m || (m->n_trusts <= PEER_TRUSTS_MAX && (m->valid_from | m->valid_until) >> 42 == 0);
+}
+
 static bool hello_is_valid(const Raftd__Peer__Hello *m)
 {
     return field_is_uuid(&m->cluster) && m->id != 0 && m->store.len > 0 &&
@@ -79,7 +85,8 @@ static bool hello_is_valid(const Raftd__Peer__Hello *m)
            field_text_fits(&m->cluster_name, PEER_NAME_SIZE) &&
            field_text_fits(&m->member_list, PEER_MEMBER_LIST_SIZE) &&
            m->n_bindings <= RAFT_MEMBERS_MAX && bindings_are_valid(m) &&
-           m->n_found <= PEER_FOUND_MAX && found_is_valid(m);
+           m->n_found <= PEER_FOUND_MAX && found_is_valid(m) && tls_is_valid(m->tls) &&
+           m->trial <= PEER_TRIAL_ANSWER;
 }
 
 static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
@@ -111,12 +118,43 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
     to->name.incarnation = from->name_incarnation;
 }
 
+static Raftd__Peer__Tls *tls_pack(struct peer_tls *from, Raftd__Peer__Tls *to)
+{
+    raftd__peer__tls__init(to);
+    to->mode = from->mode;
+    to->fault = from->fault;
+    to->valid_from = from->valid_from;
+    to->valid_until = from->valid_until;
+    to->signer = from->signer;
+    to->trusts = from->trusts;
+    while (to->n_trusts < PEER_TRUSTS_MAX && from->trusts[to->n_trusts]) {
+        to->n_trusts++;
+    }
+    return from->mode ? to : NULL;
+}
+
+/* A value of a later release counts as not told. */
+static void tls_unpack(const Raftd__Peer__Tls *from, struct peer_tls *to)
+{
+    if (!from || from->mode == PEER_TLS_UNKNOWN || from->mode >= PEER_TLS_MODES) {
+        return;
+    }
+    to->mode = (enum peer_tls_mode)from->mode;
+    to->fault = from->fault < PEER_TLS_FAULTS ? (enum peer_tls_fault)from->fault : PEER_TLS_SOUND;
+    to->valid_from = from->valid_from;
+    to->valid_until = from->valid_until;
+    to->signer = from->signer;
+    for (size_t i = 0; i < from->n_trusts && from->trusts[i]; i++) {
+        to->trusts[i] = from->trusts[i];
+    }
+}
+
 static void hello_pack(struct peer_hello *h, struct buf *out)
 {
     Raftd__Peer__Hello m = RAFTD__PEER__HELLO__INIT;
     Raftd__Peer__Binding bindings[RAFT_MEMBERS_MAX];
     Raftd__Peer__Binding *pointers[RAFT_MEMBERS_MAX];
-
+    Raftd__Peer__Tls tls;
     Raftd__Peer__Found found[PEER_FOUND_MAX];
     Raftd__Peer__Found *found_pointers[PEER_FOUND_MAX];
 
@@ -137,6 +175,8 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     m.protocol_min = h->protocol_min;
     m.protocol_max = h->protocol_max;
     m.disk = (Raftd__Peer__Disk)h->disk;
+    m.trial = h->trial;
+    m.tls = tls_pack(&h->tls, &tls);
     m.name = field_mended(h->name, sizeof h->name);
     m.uri = field_mended(h->uri, sizeof h->uri);
     m.api_url = field_mended(h->api_url, sizeof h->api_url);
@@ -207,6 +247,8 @@ int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, st
     h->protocol_min = (uint16_t)m->protocol_min;
     h->protocol_max = (uint16_t)m->protocol_max;
     h->disk = peer_disk_unpack(m->disk);
+    h->trial = (enum peer_trial)m->trial;
+    tls_unpack(m->tls, &h->tls);
     field_copy_text(&m->name, h->name);
     field_copy_text(&m->uri, h->uri);
     field_copy_text(&m->api_url, h->api_url);

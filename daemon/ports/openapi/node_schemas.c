@@ -63,6 +63,10 @@ const struct schema node_schemas[] = {
         FIELD("ability", STRING_OR_NULL, "Whether it can store a write. It can if this is `sound` or `low`, and not if it is `behind`, `needs_snapshot`, `stalled` or `silent`.")
         FIELD("drained", F_BOOLEAN | F_NULL, "True from `raftctl drain` or `maintain` until its end. Null if the member has not reported it.")
         FIELD("exec", F_BOOLEAN | F_NULL, "True if a `raftctl exec` waits or runs there. Null if the member has not reported it.")
+        FIELD("tls", STRING_OR_NULL, "`off`, `optional` or `on`. Null if the member has not reported it.")
+        FIELD("tls_fault", STRING_OR_NULL, "Why it could make no new connection: `expired`, `not_yet_valid`, `authority_expired` or `wrong_clock`.")
+        FIELD("signed_by", STRING_OR_NULL, "The authority that has signed its certificate, as a hash of that authority's public key.")
+        FIELD("trusts", F_STRING | F_LIST, "The authorities in its tls.ca, in the same form. Empty if they are more than six.")
         FIELD("cannot_reach", F_INTEGER | F_LIST, "The ids of the members to which it has had no link for 2 s, although both are known to run."))},
     {"MemberList", "The membership.", FIELDS(
         FIELD("index", F_INTEGER, "The index of the entry with this membership.")

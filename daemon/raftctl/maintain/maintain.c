@@ -262,12 +262,9 @@ static void warn_without_check(const struct run *r)
     }
 }
 
-/* The work may mend the first. An operator may start raftd by hand, as after unlocking a disk. */
-static void warn_of_no_return(struct run *r)
+/* An operator may start raftd by hand, as after unlocking a disk. */
+static void warn_of_no_return(const struct run *r)
 {
-    if ((r->m.has_command || !r->m.reboots) && look_finds_no_return(&r->look)) {
-        ctl_warn("maintain", "%s", buf_str(&r->look.no_return));
-    }
     if (r->m.reboots && host_leaves_raftd_down()) {
         ctl_warn("maintain", "raftd.service is not enabled, so this member stays down after the "
                              "boot. Run: systemctl enable raftd");

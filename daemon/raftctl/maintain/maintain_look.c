@@ -4,6 +4,7 @@
 #include "client/answer.h"
 #include "client/output.h"
 #include "client/progress_line.h"
+#include "client/wait.h"
 #include "raftctl/cluster/quorum.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/host.h"
@@ -278,23 +279,50 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
     }
 }
 
-/* A raftd before 0.6.0 does not know the request. */
-bool look_finds_no_return(struct look *l)
+enum { CHECK_AGAIN_MS = 10 };
+
+/* raftd dials the other members and lets them dial back. A raftd before 0.6.0 does not know the
+ * request. */
+static json_t *ask_for_check(struct look *l)
 {
-    json_t *answer = drain_ask(&l->drain, (struct admin_request){.command = "check-config"},
-                               &(struct ctl_error){0});
-    const char *mistake = answer_text(answer, "mistake");
+    mono_ms tell_at = mono_now_ms() + PROGRESS_UNHEARD_MS;
+
+    for (;;) {
+        json_t *answer = drain_ask(&l->drain, (struct admin_request){.command = "check-config"},
+                                   &(struct ctl_error){0});
+
+        if (!answer_says(answer, "pending") || !wait_again(UINT64_MAX, CHECK_AGAIN_MS)) {
+            return answer;
+        }
+        json_decref(answer);
+        if (mono_now_ms() >= tell_at && !l->no_return.size) {
+            ctl_note(l->drain.ctl, "checking that the other members can connect again ...");
+            tell_at = UINT64_MAX;
+        }
+    }
+}
+
+static bool finds_no_return(struct look *l)
+{
+    json_t *answer = ask_for_check(l);
+    const char *mistake = answer_text(answer, "mistake"), *refusal = answer_text(answer, "refusal");
 
     l->no_return.size = 0;
     if (mistake) {
         terminal_printf(&l->no_return, "raftd would not start again: %s", mistake);
+    } else if (refusal) {
+        terminal_printf(&l->no_return, "this member could not return after a restart: %s", refusal);
+    } else if (!answer && l->view.cluster.has_expired) {
+        buf_put_str(&l->no_return,
+                    "this member could not return after a restart: its certificate has expired");
+    } else if (answer_says(answer, "pending")) {
+        buf_put_str(&l->no_return, "the check of the links was interrupted");
     }
     json_decref(answer);
     return l->no_return.size;
 }
 
-/* The command may have stopped an application for the reboot, so no check runs between the two. It
- * may also mend the configuration. */
+/* The command may have stopped an application for the reboot, so no check runs between the two. */
 void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f)
 {
     const bool returns = m->phase == MAINTENANCE_RETURNING;
@@ -303,8 +331,8 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
     if (m->reboots && !returns) {
         f->obstacles |= obstacle_if(host_is_busy(&l->busy), OBSTACLE_BUSY);
     }
-    if (m->reboots && !returns && (!m->has_command || m->has_run)) {
-        f->obstacles |= obstacle_if(look_finds_no_return(l), OBSTACLE_NO_RETURN);
+    if (!returns) {
+        f->obstacles |= obstacle_if(finds_no_return(l), OBSTACLE_NO_RETURN);
     }
     if (returns || !m->has_run) {
         const bool passes = host_passes_checks(&l->drain, returns ? "after" : "before", &l->check);

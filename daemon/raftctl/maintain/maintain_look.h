@@ -26,7 +26,6 @@ void look_done(struct look *l);
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
 /* Adds the obstacles of the host. That runs its standing checks. */
 void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
-bool look_finds_no_return(struct look *l); /* would raftd refuse its files at a start? */
 int look_await_leader(struct look *l, struct ctl_error *e); /* 0: no hand-over is under way */
 bool look_finds_exec(const struct look *l);
 /* Another member with a contestant, and without the permit. 0: there is none. */

@@ -5,12 +5,15 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/mem.h"
 #include "base/minmax.h"
 #include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/interruption.h"
+#include "client/node_config.h"
 #include "client/output.h"
 #include "client/wait.h"
 #include "raftctl/cluster/changes.h"
@@ -209,6 +212,25 @@ static void warn_of_links(struct removal *r)
                     " failures, and not %" PRIu32 ". raftctl health names the link",
                     next.tolerates, next.with_all_links));
     }
+}
+
+static void warn_of_authority(struct removal *r)
+{
+    const struct invocation *inv = r->drain->inv;
+    struct config *config = mem_zalloc(sizeof *config);
+    struct buf ignored = BUF_INIT;
+    char key[PATH_MAX];
+
+    node_config_ca_key(inv, key);
+    if (access(key, F_OK) == 0 &&
+        config_load(node_config_path(inv), NULL, 0, config, &ignored, NULL) == 0 &&
+        config->node_id == r->drain->member && config->node_id == r->cluster->self) {
+        warn(r, json_sprintf("this host has the authority's key, which invite needs. Copy %s to "
+                             "another member, and then delete it here",
+                             key));
+    }
+    buf_done(&ignored);
+    mem_free(config);
 }
 
 static void warn_of_unfinished(struct removal *r)
@@ -517,6 +539,7 @@ static int prepare(struct removal *r, struct admin_request *req, bool replaces, 
     if (find_member(r, replaces ? req->replaces : req->member_id, req->text, e)) {
         return e->code;
     }
+    warn_of_authority(r);
     if (!replaces) {
         return clear_member(r, e);
     }
@@ -707,6 +730,9 @@ int removal_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struc
     r.warnings = warnings;
     if (d->step == PLANNED_REMOVE && !replaces) {
         warn_of_links(&r);
+    }
+    if (d->step == PLANNED_REMOVE) {
+        warn_of_authority(&r);
     }
     warn_of_last_standbys(&r);
     *obstacles = preview_quorum(*r.cluster, d->member, replaces) |

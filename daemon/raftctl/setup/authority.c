@@ -8,14 +8,18 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "client/output.h"
 #include "raftctl/setup/pem.h"
 #include "raftctl/setup/secret.h"
 
 enum { CHAIN_MAX = 8, DAY_S = 24 * 3600 };
+
+static const time_t earliest_now = 1767225600; /* 2026-01-01. A clock before that is wrong */
 
 struct authority {
     EVP_PKEY *key;
@@ -65,9 +69,11 @@ static bool add_to_subject(X509 *cert, int nid, const char *text)
                                       (const unsigned char *)text, -1, -1, 0) == 1;
 }
 
-/* The validity begins a day ago, because the clock of another host may be behind. */
+/* The validity begins a day ago, because the clock of another host may be behind. The days count
+ * from a time that can be the present, so they are not over when a wrong clock is set. */
 static bool begin(X509 *cert, EVP_PKEY *key, uint32_t days)
 {
+    time_t now = time(NULL) > earliest_now ? time(NULL) : earliest_now;
     BIGNUM *serial = BN_new();
     bool is_done = serial && BN_rand(serial, 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                    BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert));
@@ -75,7 +81,7 @@ static bool begin(X509 *cert, EVP_PKEY *key, uint32_t days)
     BN_free(serial);
     return is_done && X509_set_version(cert, X509_VERSION_3) == 1 &&
            X509_set_pubkey(cert, key) == 1 && X509_gmtime_adj(X509_getm_notBefore(cert), -DAY_S) &&
-           X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL);
+           X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, &now);
 }
 
 static bool sign(X509 *cert, const struct extension *extensions, X509 *issuer, EVP_PKEY *key)
@@ -108,11 +114,28 @@ static bool name_authority(X509 *cert, const char *cluster)
            add_to_subject(cert, NID_commonName, name);
 }
 
+/* A clock that is ahead must not give an authority that is not valid yet. */
+static bool backdate(X509 *cert)
+{
+    return time(NULL) < earliest_now + DAY_S ||
+           ASN1_TIME_set(X509_getm_notBefore(cert), earliest_now);
+}
+
+void authority_warn_of_clock(const char *command)
+{
+    if (time(NULL) < earliest_now) {
+        ctl_warn(command,
+                 "the clock of this host shows %s, which cannot be right. Set it, because it "
+                 "decides which certificates this host accepts",
+                 pem_date(NULL).text);
+    }
+}
+
 int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e)
 {
     EVP_PKEY *pair = new_key();
     X509 *made = X509_new();
-    bool is_made = pair && made && begin(made, pair, AUTHORITY_DAYS) &&
+    bool is_made = pair && made && begin(made, pair, AUTHORITY_DAYS) && backdate(made) &&
                    name_authority(made, cluster) && sign(made, authority_extensions, made, pair);
 
     if (is_made) {
@@ -162,6 +185,10 @@ static void find_chain(struct authority *a)
     }
 }
 
+#define IF_CLOCK_IS_RIGHT                                                                          \
+    "If that is right, the authority has expired or was made with a wrong clock: replace it with " \
+    "raftctl new-authority"
+
 static int check_times(const struct authority *a, const char *key_path, struct ctl_error *e)
 {
     for (uint32_t i = 0; i < a->chain_count; i++) {
@@ -169,15 +196,16 @@ static int check_times(const struct authority *a, const char *key_path, struct c
         const ASN1_TIME *until = X509_get0_notAfter(a->chain[i]);
         if (X509_cmp_current_time(until) <= 0) {
             return ctl_fail(e, -RD_EINVALID,
-                            "the authority of %s expired on %s. Check the clock of this host, or "
-                            "change to a new authority as docs/tls.md describes",
-                            key_path, pem_date(until).text);
+                            "the authority of %s was valid from %s to %s, and the clock of this "
+                            "host shows %s. " IF_CLOCK_IS_RIGHT,
+                            key_path, pem_date(from).text, pem_date(until).text,
+                            pem_date(NULL).text);
         }
         if (X509_cmp_current_time(from) > 0) {
             return ctl_fail(e, -RD_EINVALID,
-                            "the authority of %s is not valid before %s. Check the clock of this "
-                            "host",
-                            key_path, pem_date(from).text);
+                            "the authority of %s is not valid before %s, and the clock of this "
+                            "host shows %s. " IF_CLOCK_IS_RIGHT,
+                            key_path, pem_date(from).text, pem_date(NULL).text);
         }
     }
     return 0;
@@ -261,6 +289,20 @@ int authority_open(const struct authority_files *files, struct authority **out, 
     secret_done(&ca);
     secret_done(&key);
     return code;
+}
+
+int authority_position(const struct buf *ca, const struct buf *key)
+{
+    STACK_OF(X509) *all = pem_certificates(ca);
+    EVP_PKEY *pair = pem_key(key, NULL);
+    const int last = sk_X509_num(all) - 1;
+    const bool fits =
+        pair && last >= 0 && X509_check_private_key(sk_X509_value(all, last), pair) == 1;
+
+    EVP_PKEY_free(pair);
+    pem_free_certificates(all);
+    ERR_clear_error();
+    return fits ? last : -1;
 }
 
 void authority_free(struct authority *a)
@@ -413,7 +455,7 @@ int authority_issue(const struct authority *a, const struct authority_request *r
 
     code = code ? code : make_node(a, request, names, cert, key, e);
     GENERAL_NAMES_free(names);
-    /* An operator's own authority may lack its root, have a weak key, or restrict the names. */
+    /* An operator's own authority may not be in `ca`, have a weak key, or restrict the names. */
     if (code == 0 && !pem_is_usable(&node, e)) {
         return ctl_fail(e, e->code,
                         "members would refuse a certificate of this authority: %s. See \"Your "

@@ -18,6 +18,12 @@ struct authority;
 /* Appends the certificate and the key of a new authority. */
 int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e);
 
+/* Warns if the clock of this host cannot be right. */
+void authority_warn_of_clock(const char *command);
+
+/* If the last certificate in `ca` is that of this key: the number of those before it. Else -1. */
+int authority_position(const struct buf *ca, const struct buf *key);
+
 struct authority_files {
     const char *ca;
     const char *key;  /* may be a pipe */

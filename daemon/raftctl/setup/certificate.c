@@ -46,13 +46,32 @@ bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca)
 
     rd_assert(verify && X509_STORE_CTX_init(verify, NULL, sk_X509_value(chain, 0), chain) == 1);
     X509_STORE_CTX_set0_trusted_stack(verify, trusted);
-    X509_STORE_CTX_set_flags(verify, X509_V_FLAG_NO_CHECK_TIME);
+    X509_STORE_CTX_set_flags(verify, TLS_TRUST_FLAGS | X509_V_FLAG_NO_CHECK_TIME);
     bool is_signed = sk_X509_num(chain) > 0 && X509_verify_cert(verify) == 1;
     X509_STORE_CTX_free(verify);
     pem_free_certificates(chain);
     pem_free_certificates(trusted);
     ERR_clear_error();
     return is_signed;
+}
+
+struct issuers certificate_issuers(const struct buf *cert, const struct buf *ca, struct buf *signer)
+{
+    STACK_OF(X509) *known = pem_certificates(cert), *trusted = pem_certificates(ca);
+    X509 *at = sk_X509_value(known, 0);
+    struct issuers found = {0};
+
+    rd_assert(X509_add_certs(known, trusted, X509_ADD_FLAG_UP_REF) == 1);
+    while (at && found.count < ISSUERS_MAX && (at = tls_issuer_of(at, known))) {
+        if (signer && found.count == 0) {
+            pem_put_certificate(at, signer);
+        }
+        found.ids[found.count++] = tls_authority_id(at);
+        at = X509_self_signed(at, 0) == 1 ? NULL : at;
+    }
+    pem_free_certificates(known);
+    pem_free_certificates(trusted);
+    return found;
 }
 
 static int check_time(const X509 *cert, struct ctl_error *e)

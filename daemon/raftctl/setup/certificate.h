@@ -18,6 +18,17 @@ bool certificate_is_prepared(const struct buf *cert);
 /* Is it signed by an authority in `ca`? Expiry does not count. */
 bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca);
 
+enum { ISSUERS_MAX = 8 };
+
+struct issuers { /* as tls_authority_id() names them: its signer, the signer of that, and so on */
+    uint64_t ids[ISSUERS_MAX];
+    uint32_t count;
+};
+/* Finds them after the certificate and in `ca`. Appends the first one to `signer`, unless that is
+ * NULL. */
+struct issuers certificate_issuers(const struct buf *cert, const struct buf *ca,
+                                   struct buf *signer);
+
 /* Is the certificate of a line valid now, by the clock of this host? 0, or -RD_EINVALID. */
 int certificate_check_time(const struct buf *cert, struct ctl_error *e);
 

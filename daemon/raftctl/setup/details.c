@@ -35,7 +35,8 @@ const char invite_details[] =
     "add --learner. With --renew, NAME is the "
     "name or id of a member, and the invitation has a new certificate for it. That needs no "
     "leader, and "
-    "no restart.";
+    "no restart. --trust and --trust-only name a member in the same way, and are the steps that "
+    "new-authority prints.";
 
 const char invite_examples[] =
     "  raftctl invite web2 10.0.0.2 | ssh web2 'raftctl join && systemctl start raftd'\n"
@@ -58,7 +59,21 @@ const char join_details[] =
     "host names or authorities replaces the certificate and the key.\n\n"
     "With an invitation from invite --renew, it replaces the certificate and the key that [tls] "
     "names, and "
-    "a running raftd uses them at once. The file of the authorities stays as it is.";
+    "a running raftd uses them at once. A member without TLS gets the files and the settings, "
+    "with optional = yes. With an invitation from --trust or --trust-only, it changes only the "
+    "file of the authorities, and the latter also sets optional = no. It refuses a step for which "
+    "another member is not ready.";
 
 const char join_examples[] = "  raftctl join && systemctl start raftd\n"
                              "  raftctl join -c n2/raftd.conf < invitation.txt\n";
+
+const char new_authority_details[] =
+    "Run this on one member. It makes an authority, lets this member trust it, and prints the "
+    "commands that bring it to all members. No step needs a restart. The key of the former "
+    "authority is not needed; if it is in the way, it is kept as ca.key.old. If an earlier change "
+    "is not finished, the command only prints the commands again.\n\n"
+    "In a cluster without TLS, this member gets its certificate at once. It talks without TLS to "
+    "the members that have none, until the last step.";
+
+const char new_authority_examples[] = "  raftctl new-authority\n"
+                                      "  raftctl new-authority --name prod\n";

@@ -33,15 +33,11 @@ struct init {
 
 static int check_arguments(const struct invocation *inv, struct ctl_error *e)
 {
-    const char *name = inv->text[OPT_NAME];
     struct host_port own;
     char address[UNITS_ADDRESS_SIZE];
 
-    if (strlen(name) >= INVITATION_NAME_SIZE || !invitation_is_plain(name)) {
-        return ctl_fail(e, -RD_EUSAGE,
-                        "--name: '%s' cannot be the name of a cluster. Use at most %d letters, "
-                        "digits and hyphens, as in prod",
-                        name, INVITATION_NAME_SIZE - 1);
+    if (invitation_check_cluster(inv->text[OPT_NAME], e)) {
+        return e->code;
     }
     if (endpoint_parse(inv->text[OPT_ADVERTISE], ENDPOINT_PORT, &own)) {
         return ctl_fail(e, -RD_EUSAGE,
@@ -150,6 +146,7 @@ static int open_authority(struct init *i, struct authority **out, struct ctl_err
                                              i->ca_key_path);
     }
     int code = place_check(i->ca_key_path, e);
+    authority_warn_of_clock("init");
     code = code ? code : authority_make(i->node.cluster, &i->ca, &i->ca_key, e);
     return code ? code
                 : authority_from(&i->ca, s->files[SITE_CA], &i->ca_key, i->ca_key_path, out, e);

@@ -50,6 +50,17 @@ bool invitation_is_plain(const char *name)
     return !typed_blank(name) && !typed_blank(name + last) && !typed_same(name, "");
 }
 
+int invitation_check_cluster(const char *name, struct ctl_error *e)
+{
+    if (invitation_is_plain(name)) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EUSAGE,
+                    "--name: '%s' cannot be the name of a cluster. Use at most %d letters, "
+                    "digits and hyphens, as in prod",
+                    name, INVITATION_NAME_SIZE - 1);
+}
+
 uint32_t invitation_draw_id(void)
 {
     uint32_t number;
@@ -80,7 +91,7 @@ static const char *wrong_field(const struct invitation *in)
     if (!invitation_is_plain(in->cluster)) {
         return "name of the cluster";
     }
-    if (in->name[0] ? !invitation_is_plain(in->name) : !in->is_renewal) {
+    if (in->name[0] ? !invitation_is_plain(in->name) : in->kind == INVITATION_NEW_HOST) {
         return "name of the node";
     }
     if (in->id == 0 || !is_address(in->address)) {
@@ -96,7 +107,7 @@ static const char *wrong_field(const struct invitation *in)
             }
         }
     }
-    return in->members_count || in->is_renewal ? NULL : "list of members";
+    return in->members_count || in->kind != INVITATION_NEW_HOST ? NULL : "list of members";
 }
 
 static int check(const struct invitation *in, struct ctl_error *e)
@@ -162,7 +173,7 @@ static void put_key(struct buf *out, const struct buf *text)
 
 static void put_fields(const struct invitation *in, struct buf *out)
 {
-    buf_put_u8(out, in->is_renewal);
+    buf_put_u8(out, (uint8_t)in->kind);
     put_text(out, in->cluster);
     buf_put_u32(out, in->id);
     put_text(out, in->name);
@@ -427,15 +438,15 @@ static bool take_fields(struct cursor *c, struct invitation *in)
 {
     const uint8_t kind = cursor_u8(c);
 
-    in->is_renewal = kind == 1;
     take_text(c, in->cluster, sizeof in->cluster);
     in->id = cursor_u32(c);
     take_text(c, in->name, sizeof in->name);
     take_text(c, in->address, sizeof in->address);
     const uint32_t count = cursor_u8(c);
-    if (kind > 1 || count > INVITATION_MEMBERS_MAX) {
+    if (kind >= INVITATION_KINDS || count > INVITATION_MEMBERS_MAX) {
         return false;
     }
+    in->kind = (enum invitation_kind)kind;
     for (; in->members_count < count; in->members_count++) {
         struct invitation_member *member = &in->members[in->members_count];
         member->id = cursor_u32(c);

@@ -19,14 +19,22 @@ struct invitation_member {
     char address[UNITS_ADDRESS_SIZE]; /* HOST:PORT */
 };
 
+enum invitation_kind { /* a line has the number. All but the first are for a member */
+                       INVITATION_NEW_HOST,
+                       INVITATION_RENEWAL, /* it is to use the certificate */
+                       INVITATION_TRUST, /* it is to trust the authority that has signed the certificate, too */
+                       INVITATION_TRUST_ONLY, /* and no other one */
+                       INVITATION_KINDS,
+};
+
 struct invitation {
-    bool is_renewal; /* a new certificate for a member */
+    enum invitation_kind kind;
     char cluster[INVITATION_NAME_SIZE];
     uint32_t id;
-    char name[INVITATION_NAME_SIZE];  /* "" only in a renewal */
+    char name[INVITATION_NAME_SIZE];  /* "" only for a member */
     char address[UNITS_ADDRESS_SIZE]; /* HOST:PORT */
     struct buf cert, key, ca;         /* PEM: the contents of the three files */
-    uint32_t members_count;           /* 0 only in a renewal */
+    uint32_t members_count;           /* 0 only for a member */
     struct invitation_member members[INVITATION_MEMBERS_MAX]; /* the leader first */
     /* Settings that have to be the same on all nodes. 0: the default. */
     uint64_t election_timeout_ms, heartbeat_ms, state_max_bytes;
@@ -35,6 +43,7 @@ struct invitation {
 /* Can this name of a node or a cluster be written into raftd.conf without quotes, and be read back
  * unchanged? */
 bool invitation_is_plain(const char *name);
+int invitation_check_cluster(const char *name, struct ctl_error *e); /* the same, for --name */
 
 /* A random id is not that of a withdrawn line. It has six digits, which are still easy to type. */
 uint32_t invitation_draw_id(void);

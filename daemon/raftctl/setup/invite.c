@@ -41,14 +41,30 @@ typedef int step_fn(struct invite *v, struct ctl_error *e);
 
 /* ---- The command line ---- */
 
+static bool is_for_member(const struct invocation *inv)
+{
+    return inv->set[OPT_RENEW] || inv->set[OPT_TRUST] || inv->set[OPT_TRUST_ONLY];
+}
+
 static int take_renewal_arguments(struct invite *v, struct ctl_error *e)
 {
-    if (v->inv->args_count > 1 || v->inv->set[OPT_REPLACE] || v->inv->set[OPT_LEARNER]) {
+    const bool *set = v->inv->set;
+    const char *option = set[OPT_RENEW] ? "renew" : set[OPT_TRUST] ? "trust" : "trust-only";
+
+    if (set[OPT_RENEW] + set[OPT_TRUST] + set[OPT_TRUST_ONLY] > 1) {
         return ctl_fail(e, -RD_EUSAGE,
-                        "--renew changes nothing in the cluster, so it takes no address, --replace "
-                        "or --learner. --host adds names to the certificate");
+                        "--trust, --renew and --trust-only are three steps: give one of them to "
+                        "all members, and then the next one");
     }
-    v->in.is_renewal = true;
+    if (v->inv->args_count > 1 || set[OPT_REPLACE] || set[OPT_LEARNER]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "--%s changes nothing in the cluster, so it takes no address, --replace "
+                        "or --learner%s",
+                        option, set[OPT_RENEW] ? ". --host adds names to the certificate" : "");
+    }
+    v->in.kind = set[OPT_RENEW]   ? INVITATION_RENEWAL
+                 : set[OPT_TRUST] ? INVITATION_TRUST
+                                  : INVITATION_TRUST_ONLY;
     return 0;
 }
 
@@ -82,7 +98,7 @@ static int load_config(struct invite *v, struct ctl_error *e)
         return ctl_fail(e, -RD_EINVALID,
                         "%s has no [tls], and an invitation carries a certificate. For a new "
                         "cluster, run raftctl init first. An existing one adds nodes with raftctl "
-                        "add-server, or switches TLS on as docs/tls.md describes",
+                        "add-server, or switches TLS on with raftctl new-authority",
                         node_config_path(v->inv));
     }
     if (code == 0) {
@@ -93,20 +109,16 @@ static int load_config(struct invite *v, struct ctl_error *e)
 
 static int open_authority(struct invite *v, struct ctl_error *e)
 {
-    const char *config = node_config_path(v->inv), *slash = strrchr(config, '/');
-    char usual[PATH_MAX];
+    char key[PATH_MAX];
+    const struct authority_files files = {
+        .ca = v->config.tls_ca, .key = key, .cert = v->config.tls_cert};
 
-    (void)snprintf(usual, sizeof usual, "%.*stls/ca.key", slash ? (int)(slash - config) + 1 : 0,
-                   config);
-    const struct authority_files files = {.ca = v->config.tls_ca,
-                                          .key = v->inv->set[OPT_CA_KEY] ? v->inv->text[OPT_CA_KEY]
-                                                                         : usual,
-                                          .cert = v->config.tls_cert};
+    node_config_ca_key(v->inv, key);
     if (access(files.key, F_OK) && errno == ENOENT) {
         return ctl_fail(e, -RD_ENOT_FOUND,
                         "the authority's key is not in %s. It was made on the host where raftctl "
                         "init ran: run raftctl invite there, or give the key with --ca-key FILE. "
-                        "If it is lost, see \"If the authority's key is lost\" in docs/tls.md",
+                        "If it is lost, make another one with raftctl new-authority",
                         files.key);
     }
     return authority_open(&files, &v->authority, e);
@@ -212,11 +224,7 @@ static int find_renewed(struct invite *v, struct ctl_error *e)
             "invite %s %s",
             roster_label(m).text, m->name[0] ? m->name : "NAME", m->address);
     }
-    v->in.id = m->id;
-    memcpy(v->in.address, m->address, sizeof m->address);
-    if (invitation_is_plain(m->name)) {
-        memcpy(v->in.name, m->name, sizeof m->name);
-    }
+    roster_address(m, &v->in);
     return 0;
 }
 
@@ -429,7 +437,7 @@ static int make_line(struct invite *v, struct ctl_error *e)
                                               .address = v->in.address,
                                               .hosts = v->inv->text[OPT_HOST],
                                               .is_by_hand =
-                                                  v->inv->set[OPT_RENEW] && is_set_up_by_hand(v),
+                                                  is_for_member(v->inv) && is_set_up_by_hand(v),
                                               .days = (uint32_t)v->inv->number[OPT_DAYS]};
     int code = authority_issue(v->authority, &request, &v->in.cert, &v->in.key, e);
 
@@ -552,7 +560,7 @@ static void put_json(struct invite *v, struct buf *out)
     jw_u64(&j, "id", v->in.id);
     jw_str_or_null(&j, "name", v->in.name);
     jw_str(&j, "address", v->in.address);
-    jw_bool(&j, "renewal", v->in.is_renewal);
+    jw_bool(&j, "renewal", is_for_member(v->inv));
     if (v->old) {
         jw_u64(&j, "removed", v->old->id);
     }
@@ -562,7 +570,7 @@ static void put_json(struct invite *v, struct buf *out)
 
 static int fail_unprinted(const struct invite *v, int code, struct ctl_error *e)
 {
-    if (v->in.is_renewal || has_joined(v)) {
+    if (is_for_member(v->inv) || has_joined(v)) {
         (void)ctl_fail(e, code, "the invitation cannot be written: %s. Repeat the command",
                        err_text(code));
     } else {
@@ -599,7 +607,10 @@ static int explain(struct invite *v, struct ctl_error *e)
     (void)e;
     memcpy(m.name, v->in.name, sizeof m.name);
     certificate_describe(&v->in.cert, &about);
-    if (v->in.is_renewal) {
+    if (v->in.kind > INVITATION_RENEWAL) {
+        ctl_note(v->ctl, "with this invitation, %s trusts %s", roster_label(&m).text,
+                 v->in.kind == INVITATION_TRUST ? "this authority, too" : "only this authority");
+    } else if (v->in.kind == INVITATION_RENEWAL) {
         ctl_note(v->ctl, "the new certificate of %s is %s", roster_label(&m).text, buf_str(&about));
     } else if (has_joined(v)) {
         ctl_note(v->ctl, "%s is a member already, at %s; nothing was changed",
@@ -612,7 +623,7 @@ static int explain(struct invite *v, struct ctl_error *e)
     ctl_note(v->ctl,
              "the invitation is a secret: it contains the node's key. Give it to raftctl join on "
              "that host%s",
-             v->in.is_renewal || has_joined(v) ? "" : ", then start raftd there");
+             is_for_member(v->inv) || has_joined(v) ? "" : ", then start raftd there");
     buf_done(&about);
     return 0;
 }
@@ -644,7 +655,7 @@ int invite_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 
     v->ctl = ctl;
     v->inv = inv;
-    for (step_fn *const *step = inv->set[OPT_RENEW] ? renewing : inviting; *step && code == 0;
+    for (step_fn *const *step = is_for_member(inv) ? renewing : inviting; *step && code == 0;
          step++) {
         code = (*step)(v, e);
     }

@@ -401,7 +401,8 @@ int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 
     code = code ? code : line_input_read(&in, e);
     if (code == 0) {
-        code = in.is_renewal ? renewal_take(ctl, inv, &in, e) : take_invitation(ctl, inv, &in, e);
+        code = in.kind == INVITATION_NEW_HOST ? take_invitation(ctl, inv, &in, e)
+                                              : renewal_take(ctl, inv, &in, e);
     }
     invitation_done(&in);
     return code;

@@ -9,6 +9,7 @@
 #include "base/jw.h"
 #include "base/mem.h"
 #include "base/typed.h"
+#include "client/answer.h"
 #include "client/call.h"
 #include "client/node_config.h"
 #include "client/output.h"
@@ -16,8 +17,12 @@
 #include "raftctl/setup/certificate.h"
 #include "raftctl/setup/secret.h"
 #include "raftctl/setup/site.h"
+#include "raftctl/setup/trust.h"
 
 struct renewal {
+    struct ctl *ctl;
+    const struct invocation *inv;
+    bool force, is_reloaded;
     const struct invitation *in;
     const char *path; /* of the configuration */
     char who[INVITATION_NAME_SIZE + 32];
@@ -25,6 +30,8 @@ struct renewal {
     struct node_data data;
     struct buf cert, key, ca; /* that the host has */
     struct stat key_status;
+    struct issuers issuers; /* of the line's certificate */
+    struct buf signer;      /* the certificate of the first one */
 };
 
 /* ---- Checks ---- */
@@ -33,21 +40,42 @@ static int check_identity(const struct renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
 
-    if (!c->tls_cert[0]) {
+    if (!c->node_id) {
         return ctl_fail(
             e, -RD_EINVALID,
-            "the invitation renews the certificate of %s, but %s sets up no node with TLS. "
+            "the invitation is for the member %s, but %s sets up no node with TLS. "
             "Run join on that member. If this host is new, run raftctl invite without --renew",
             r->who, r->path);
     }
-    if (c->node_id != r->in->id || strcmp(c->cluster_name, r->in->cluster) != 0) {
-        return ctl_fail(
-            e, -RD_EINVALID,
-            "the invitation renews the certificate of %s in the cluster %s, but this host is "
-            "%s (node %" PRIu32 ") in the cluster %s. Run join on that member",
-            r->who, r->in->cluster, c->node_name, c->node_id, c->cluster_name);
+    if (c->node_id != r->in->id ||
+        (c->cluster_name[0] && strcmp(c->cluster_name, r->in->cluster) != 0)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "the invitation is for %s in the cluster %s, but this host is %s (node "
+                        "%" PRIu32 ") in the cluster %s. Run join on that member",
+                        r->who, r->in->cluster, c->node_name, c->node_id,
+                        c->cluster_name[0] ? c->cluster_name : "without a name");
     }
     return 0;
+}
+
+/* This host has no authority yet that could vouch for the line, and two clusters may have the same
+ * name and ids. */
+static int check_address(const struct renewal *r, struct ctl_error *e)
+{
+    struct roster roster = {0};
+
+    if (r->data.is_running && roster_ask(r->ctl, &roster, e)) {
+        return e->code;
+    }
+    const struct roster_member *self = roster_by_id(&roster, r->in->id);
+    const char *own = self ? self->address : r->config.advertise;
+    if (r->force || !own[0] || units_same_address(own, r->in->address)) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EWRONG_CLUSTER,
+                    "the invitation is for %s at %s, but this member is at %s, so the invitation "
+                    "may be of another cluster. Run join on that member, or add --force",
+                    r->who, r->in->address, own);
 }
 
 static int check_data(const struct renewal *r, struct ctl_error *e)
@@ -87,19 +115,20 @@ static int read_files(struct renewal *r, struct ctl_error *e)
     return site_read(c->tls_ca, &r->ca, NULL, e);
 }
 
-static int check_certificate(const struct renewal *r, bool force, struct ctl_error *e)
+static int check_certificate(const struct renewal *r, struct ctl_error *e)
 {
     struct buf lost = BUF_INIT;
     int code = 0;
 
     if (!certificate_is_signed_by(&r->in->cert, &r->ca)) {
-        code = ctl_fail(e, -RD_EWRONG_CLUSTER,
-                        "no authority in %s has signed the certificate in the invitation, so the "
-                        "invitation may be of "
-                        "another cluster. If the cluster has a new authority, first add its "
-                        "certificate to that file on each member, and run raftctl reload there",
-                        r->config.tls_ca);
-    } else if (!force && certificate_lost_hosts(&r->cert, &r->in->cert, &lost)) {
+        code = ctl_fail(
+            e, -RD_EWRONG_CLUSTER,
+            "no authority in %s has signed the certificate in the invitation, so the "
+            "invitation may be of "
+            "another cluster. If the cluster has a new authority, first give raftctl join on "
+            "each member the output of: raftctl invite NAME --trust",
+            r->config.tls_ca);
+    } else if (!r->force && certificate_lost_hosts(&r->cert, &r->in->cert, &lost)) {
         code = ctl_fail(e, -RD_EINVALID,
                         "the new certificate lacks names that %s has, and that HTTPS clients may "
                         "use. Repeat raftctl invite with --host %s, or join with --force",
@@ -140,97 +169,252 @@ static int write_files(const struct renewal *r, struct ctl_error *e)
     return code ? code : place_write(c->tls_key, &key, e);
 }
 
-static int reload(struct ctl *ctl, struct ctl_error *e)
-{
-    struct admin_request req = {.timeout_ms = (uint32_t)ctl->timeout_ms};
-    struct ctl_error why;
-    int code = command_ask(ctl, command_find(ctl->commands, "reload"), &req, NULL, &why);
+/* ---- The steps ---- */
 
-    return code ? ctl_fail(e, code,
-                           "the new certificate is written, but raftd still uses the old one: %s. "
-                           "Correct that, and run raftctl reload",
-                           why.message)
-                : 0;
+static bool may_be_early(const struct renewal *r)
+{
+    return r->data.is_running && !r->force;
 }
 
-static int print(const struct ctl *ctl, const struct renewal *r, struct ctl_error *e)
+static int switch_on(const struct renewal *r, struct ctl_error *e)
+{
+    const char *socket = r->ctl->socket;
+    struct site *site = NULL;
+    int code = check_address(r, e);
+
+    code = code ? code : certificate_check_time(&r->in->cert, e);
+    code = code || !may_be_early(r) ? code : trust_check_trusted(r->ctl, &r->issuers, e);
+    if (code) {
+        return code;
+    }
+    code = site_open(r->ctl, r->inv, &site, e);
+    code = code ? code : site_add_tls(site, r->in, e);
+    site_close(site);
+    r->ctl->socket = socket;
+    return code;
+}
+
+static int renew(const struct renewal *r, struct ctl_error *e)
+{
+    const bool keeps_signer =
+        certificate_issuers(&r->cert, &r->ca, NULL).ids[0] == r->issuers.ids[0];
+    int code = check_certificate(r, e);
+
+    if (code == 0 && !keeps_signer && may_be_early(r)) {
+        code = trust_check_trusted(r->ctl, &r->issuers, e);
+    }
+    return code ? code : write_files(r, e);
+}
+
+static int write_authorities(const struct renewal *r, const struct buf *before, struct ctl_error *e)
+{
+    struct buf all = BUF_INIT;
+    const struct place_content content = {
+        .bytes = &all, .rights = {geteuid(), getegid(), 0644}, .keeps_rights = true};
+
+    if (before) {
+        buf_put(&all, before->data, before->size);
+        buf_put_str(&all, all.size && all.data[all.size - 1] != '\n' ? "\n" : "");
+    }
+    buf_put(&all, r->signer.data, r->signer.size);
+    const int code = place_write(r->config.tls_ca, &content, e);
+    buf_done(&all);
+    return code;
+}
+
+static int trust(const struct renewal *r, struct ctl_error *e)
+{
+    if (certificate_is_signed_by(&r->in->cert, &r->ca)) {
+        return 0;
+    }
+    const int code = check_address(r, e);
+    return code ? code : write_authorities(r, &r->ca, e);
+}
+
+static int require_tls(const struct renewal *r, struct ctl_error *e)
+{
+    struct settings_plan *plan = mem_zalloc(sizeof *plan);
+    int code = plan_open(r->path, plan, e);
+
+    if (code == 0) {
+        plan_set(plan, "tls", "optional", "no");
+        code = plan_check(plan, e);
+    }
+    code = code ? code : plan_write(plan, e);
+    plan_done(plan);
+    mem_free(plan);
+    return code;
+}
+
+static int refuse_without_certificate(const struct renewal *r, struct ctl_error *e)
+{
+    return ctl_fail(e, -RD_ENOT_READY,
+                    "%s has no certificate of this authority yet. Nothing was changed. First give "
+                    "raftctl join the output of: raftctl invite %" PRIu32 " --renew",
+                    r->who, r->in->id);
+}
+
+/* With an intermediate authority, the root leaves the file, too. */
+static int trust_only(const struct renewal *r, struct ctl_error *e)
+{
+    if (!certificate_is_signed_by(&r->cert, &r->signer)) {
+        return refuse_without_certificate(r, e);
+    }
+    int code = may_be_early(r) ? trust_check_renewed(r->ctl, &r->issuers, e) : 0;
+    code = code ? code : write_authorities(r, NULL, e);
+    return code || !r->config.tls_optional ? code : require_tls(r, e);
+}
+
+static int take_step(struct renewal *r, struct ctl_error *e)
+{
+    static int (*const steps[INVITATION_KINDS])(const struct renewal *, struct ctl_error *) = {
+        [INVITATION_RENEWAL] = renew,
+        [INVITATION_TRUST] = trust,
+        [INVITATION_TRUST_ONLY] = trust_only};
+    const int lock = site_lock(r->config.tls_key, e);
+    int code = lock < 0 ? lock : read_files(r, e);
+
+    code = code ? code : steps[r->in->kind](r, e);
+    fd_close(lock);
+    return code;
+}
+
+/* ---- raftd ---- */
+
+static bool lists_tls(const json_t *keys)
+{
+    ANSWER_FOREACH (key, keys) {
+        if (json_is_string(key) && strncmp(json_string_value(key), "tls.", strlen("tls.")) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int reload(struct renewal *r, struct ctl_error *e)
+{
+    const struct admin_request req = {.timeout_ms = (uint32_t)r->ctl->timeout_ms};
+    struct ctl_error why;
+    json_t *answer = command_query(r->ctl, "reload", req, &why);
+
+    if (!answer) {
+        return ctl_fail(e, why.code,
+                        "the new files are written, but raftd still uses the old ones: %s. "
+                        "Correct that, and run raftctl reload",
+                        why.message);
+    }
+    r->is_reloaded = !lists_tls(json_object_get(answer, "needs_restart"));
+    json_decref(answer);
+    return 0;
+}
+
+static void put_result(const struct renewal *r, struct buf *out)
+{
+    if (r->in->kind == INVITATION_RENEWAL) {
+        buf_printf(out, "%s has a new certificate, ", r->who);
+        certificate_describe(&r->in->cert, out);
+    } else {
+        buf_printf(out, "%s trusts %s", r->who,
+                   r->in->kind == INVITATION_TRUST ? "the new authority, too"
+                                                   : "only this authority, and requires TLS");
+    }
+    buf_put_str(out, r->is_reloaded       ? ".\nraftd uses it now."
+                     : r->data.is_running ? ".\nraftd will use it after a restart."
+                                          : ".\nraftd does not run, and will use it at its start.");
+}
+
+static int print(const struct renewal *r, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
-    if (ctl->json) {
+    if (r->ctl->json) {
         struct jw j = jw_open(&out);
-        jw_bool(&j, "renewed", true);
+        jw_bool(&j, "renewed", r->in->kind == INVITATION_RENEWAL);
         jw_str(&j, "cluster", r->in->cluster);
         jw_u64(&j, "id", r->in->id);
-        jw_str(&j, "cert", r->config.tls_cert);
-        jw_bool(&j, "reloaded", r->data.is_running);
+        jw_str_or_null(&j, "cert", r->config.tls_cert);
+        jw_bool(&j, "reloaded", r->is_reloaded);
         jw_object_end(&j);
     } else {
-        buf_printf(&out, "%s has a new certificate, ", r->who);
-        certificate_describe(&r->in->cert, &out);
-        buf_put_str(&out, r->data.is_running
-                              ? ".\nraftd uses it now."
-                              : ".\nraftd does not run, and will use it at its start.");
+        put_result(r, &out);
     }
     return ctl_print_line(&out, e);
 }
 
 /* ---- The command ---- */
 
-static int renew(struct ctl *ctl, const struct invocation *inv, struct renewal *r,
-                 struct ctl_error *e)
-{
-    int code = read_files(r, e);
-
-    code = code ? code : node_data_look(ctl, r->config.data_dir, &r->data, e);
-    code = code ? code : check_data(r, e);
-    code = code ? code : check_certificate(r, inv->set[OPT_FORCE], e);
-    code = code ? code : write_files(r, e);
-    code = code || !r->data.is_running ? code : reload(ctl, e);
-    return code ? code : print(ctl, r, e);
-}
-
 /* On a host that was never set up, the file may be missing or lack its id. */
-static bool lacks_tls(const char *path)
+static bool lacks_id(const char *path)
 {
     struct settings_plan *plan = mem_zalloc(sizeof *plan);
     struct ctl_error ignored;
     const bool lacks =
-        plan_open(path, plan, &ignored) == 0 && !plan_get(plan, "tls", "cert", TYPED_TEXT).value[0];
+        plan_open(path, plan, &ignored) == 0 && !plan_get(plan, "node", "id", TYPED_WORD).value[0];
 
     plan_done(plan);
     mem_free(plan);
     return lacks;
 }
 
-static int load(struct ctl *ctl, const struct invocation *inv, struct renewal *r,
-                struct ctl_error *e)
+static int load(struct renewal *r, struct ctl_error *e)
 {
-    int code = node_config_load(inv, &r->config, e);
+    int code = node_config_load(r->inv, &r->config, e);
 
-    if (code && !lacks_tls(r->path)) {
+    if (code && !lacks_id(r->path)) {
         return code;
     }
-    node_config_use_socket(ctl, inv, &r->config);
-    return check_identity(r, e);
+    node_config_use_socket(r->ctl, r->inv, &r->config);
+    code = check_identity(r, e);
+    code = code ? code : node_data_look(r->ctl, r->config.data_dir, &r->data, e);
+    return code ? code : check_data(r, e);
+}
+
+static int apply(struct renewal *r, struct ctl_error *e)
+{
+    int code = load(r, e);
+
+    r->issuers = certificate_issuers(&r->in->cert, &r->in->ca, &r->signer);
+    if (code == 0 && r->config.tls_cert[0]) {
+        code = take_step(r, e);
+    } else if (code == 0) {
+        code =
+            r->in->kind == INVITATION_RENEWAL ? switch_on(r, e) : refuse_without_certificate(r, e);
+    }
+    return code || !r->data.is_running ? code : reload(r, e);
+}
+
+static int run(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
+               bool prints, struct ctl_error *e)
+{
+    struct renewal *r = mem_zalloc(sizeof *r);
+    const char *socket = ctl->socket;
+
+    r->ctl = ctl;
+    r->inv = inv;
+    r->in = in;
+    r->force = inv->set[OPT_FORCE];
+    r->path = node_config_path(inv);
+    (void)snprintf(r->who, sizeof r->who, in->name[0] ? "%s (node %" PRIu32 ")" : "%snode %" PRIu32,
+                   in->name, in->id);
+    int code = apply(r, e);
+    code = code || !prints ? code : print(r, e);
+    ctl->socket = socket; /* it may point into the configuration */
+    secret_done(&r->cert);
+    secret_done(&r->key);
+    secret_done(&r->ca);
+    buf_done(&r->signer);
+    mem_free(r);
+    return code;
 }
 
 int renewal_take(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                  struct ctl_error *e)
 {
-    struct renewal *r = mem_zalloc(sizeof *r);
+    return run(ctl, inv, in, true, e);
+}
 
-    r->in = in;
-    r->path = node_config_path(inv);
-    (void)snprintf(r->who, sizeof r->who, in->name[0] ? "%s (node %" PRIu32 ")" : "%snode %" PRIu32,
-                   in->name, in->id);
-    int code = load(ctl, inv, r, e);
-    const int lock = code ? code : site_lock(r->config.tls_key, e);
-    code = lock < 0 ? lock : renew(ctl, inv, r, e);
-    fd_close(lock);
-    secret_done(&r->cert);
-    secret_done(&r->key);
-    secret_done(&r->ca);
-    mem_free(r);
-    return code;
+int renewal_apply(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
+                  struct ctl_error *e)
+{
+    return run(ctl, inv, in, false, e);
 }

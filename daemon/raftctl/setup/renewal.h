@@ -1,5 +1,5 @@
-/* renewal.h - `join` with a line of `invite --renew`: a member gets a new certificate.
- * Threads: one. */
+/* renewal.h - `join` with a line for a member: it gets a new certificate, or trusts other
+ * authorities. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SETUP_RENEWAL_H
 #define RAFTD_RAFTCTL_SETUP_RENEWAL_H
 
@@ -11,5 +11,8 @@
  * a negative code and the error. */
 int renewal_take(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                  struct ctl_error *e);
+/* The same, but it prints nothing. */
+int renewal_apply(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
+                  struct ctl_error *e);
 
 #endif

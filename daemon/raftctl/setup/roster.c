@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/answer.h"
@@ -20,6 +21,11 @@ static void take_text(const json_t *object, const char *key, char *text, size_t 
     (void)snprintf(text, size, "%s", value ? value : "");
 }
 
+static uint64_t authority_of(const json_t *text)
+{
+    return json_is_string(text) ? strtoull(json_string_value(text), NULL, 16) : 0;
+}
+
 static void take_member(const json_t *json, struct roster_member *m)
 {
     m->id = (uint32_t)answer_number(json, "id", 0);
@@ -31,6 +37,13 @@ static void take_member(const json_t *json, struct roster_member *m)
     /* Both earlier releases report this version. */
     m->is_earlier = answer_is(json, "version", "0.1.0");
     m->is_silent = json_is_false(json_object_get(json, "answers"));
+    m->tells_tls = answer_text(json, "tls") != NULL;
+    m->signer = authority_of(json_object_get(json, "signed_by"));
+    ANSWER_FOREACH (id, json_object_get(json, "trusts")) {
+        if (m->trusts_count < PEER_TRUSTS_MAX) {
+            m->trusts[m->trusts_count++] = authority_of(id);
+        }
+    }
 }
 
 int roster_ask(struct ctl *ctl, struct roster *out, struct ctl_error *e)
@@ -115,6 +128,28 @@ struct roster_label roster_label(const struct roster_member *m)
     (void)snprintf(label.text, sizeof label.text,
                    m->name[0] ? "%s (node %" PRIu32 ")" : "%snode %" PRIu32, m->name, m->id);
     return label;
+}
+
+struct roster_label roster_word(const struct roster_member *m)
+{
+    static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    struct roster_label word;
+
+    if (m->name[0] && !m->name[strspn(m->name, safe)]) {
+        (void)snprintf(word.text, sizeof word.text, "%s", m->name);
+    } else {
+        (void)snprintf(word.text, sizeof word.text, "%" PRIu32, m->id);
+    }
+    return word;
+}
+
+void roster_address(const struct roster_member *m, struct invitation *to)
+{
+    to->id = m->id;
+    memcpy(to->address, m->address, sizeof m->address);
+    if (invitation_is_plain(m->name)) {
+        memcpy(to->name, m->name, sizeof m->name);
+    }
 }
 
 /* ---- Is a member dead? ---- */

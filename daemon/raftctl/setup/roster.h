@@ -5,6 +5,7 @@
 
 #include "client/ctl.h"
 #include "client/error.h"
+#include "core/node/types.h"
 #include "core/raft/membership.h"
 #include "raftctl/setup/invitation.h"
 
@@ -15,6 +16,10 @@ struct roster_member {
     bool is_voter, is_invited, is_silent;
     bool is_earlier; /* its raftd knows no invitations */
     bool is_to_vote; /* a learner that becomes a voter when it has caught up */
+    bool tells_tls;  /* it has reported the next three */
+    uint64_t signer; /* as tls_authority_id(); 0: none */
+    uint64_t trusts[PEER_TRUSTS_MAX];
+    uint32_t trusts_count;
 };
 
 struct roster {
@@ -41,6 +46,9 @@ struct roster_label {
     char text[INVITATION_NAME_SIZE + 24]; /* "web2 (node 7)" or "node 7" */
 };
 struct roster_label roster_label(const struct roster_member *m);
+struct roster_label roster_word(const struct roster_member *m); /* for a command: "web2" or "7" */
+/* Sets the id, the name and the address. */
+void roster_address(const struct roster_member *m, struct invitation *to);
 
 /* Watches the member for a few election timeouts. 0: it did not answer one leader in all that time.
  * -RD_EALREADY_MEMBER: it answers. */

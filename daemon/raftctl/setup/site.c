@@ -611,6 +611,23 @@ int site_write_settings(struct site *s, struct ctl_error *e)
     return code ? code : plan_write(&s->plan, e);
 }
 
+/* raftd reads none of the files before the settings name them, so no mark is needed. */
+int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *e)
+{
+    const struct buf *const bytes[] = {
+        [SITE_KEY] = &in->key, [SITE_CERT] = &in->cert, [SITE_CA] = &in->ca};
+
+    plan_offer(&s->plan, "cluster", "name", in->cluster);
+    plan_tls(s);
+    plan_set(&s->plan, "tls", "optional", "yes");
+    int code = plan_check(&s->plan, e);
+    for (size_t f = SITE_KEY; code == 0 && f <= SITE_CA; f++) {
+        code = site_has(s, (enum site_file)f) ? place_set_aside(s->files[f], ".old", e) : 0;
+        code = code ? code : site_write(s, (enum site_file)f, bytes[f], e);
+    }
+    return code ? code : plan_write(&s->plan, e);
+}
+
 int site_end(const struct site *s, struct ctl_error *e)
 {
     return place_remove(s->files[SITE_MARK], e);

@@ -13,6 +13,7 @@
 #include "client/options.h"
 #include "raftctl/data/owner.h"
 #include "raftctl/data/place.h"
+#include "raftctl/setup/invitation.h"
 #include "raftctl/setup/node_data.h"
 #include "raftctl/setup/settings_plan.h"
 
@@ -70,6 +71,9 @@ int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e);
 
 /* Completes s->plan, and checks that everything can be written. Changes nothing. */
 int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e);
+
+/* Gives a member without TLS these files, and the settings with optional = yes. */
+int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *e);
 
 /* The first write, which sets the mark; and the last one. */
 int site_begin(struct site *s, const char *command, struct ctl_error *e);

@@ -122,6 +122,8 @@ struct server {
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
     mono_ms certs_warn_at;     /* when to check next whether they expire */
+    mono_ms certs_tell_at;     /* when to judge them next for the hello */
+    mono_ms trial_until;       /* until then, `check-config` goes on with the trial of net_try() */
     uint64_t client_ca_digest; /* of the file that is in force */
     mono_ms started;
     uint64_t started_wall_ms; /* the same on the wall clock */

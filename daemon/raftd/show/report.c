@@ -76,6 +76,34 @@ static void put_host(struct jw *j, struct peer_host host)
     }
 }
 
+static void put_authority(struct jw *j, const char *key, uint64_t id)
+{
+    char text[17];
+
+    (void)snprintf(text, sizeof text, "%016" PRIx64, id);
+    jw_str(j, key, id ? text : NULL);
+}
+
+static void put_member_tls(struct jw *j, const struct peer_tls *tls)
+{
+    static const char *const modes[PEER_TLS_MODES] = {
+        [PEER_TLS_OFF] = "off", [PEER_TLS_OPTIONAL] = "optional", [PEER_TLS_ON] = "on"};
+    static const char *const faults[PEER_TLS_FAULTS] = {[PEER_TLS_EXPIRED] = "expired",
+                                                        [PEER_TLS_EARLY] = "not_yet_valid",
+                                                        [PEER_TLS_AUTHORITY_EXPIRED] =
+                                                            "authority_expired",
+                                                        [PEER_TLS_WRONG_CLOCK] = "wrong_clock"};
+
+    jw_str(j, "tls", modes[tls->mode]);
+    jw_str(j, "tls_fault", faults[tls->fault]);
+    put_authority(j, "signed_by", tls->signer);
+    jw_array(j, "trusts");
+    for (size_t i = 0; i < PEER_TRUSTS_MAX && tls->trusts[i]; i++) {
+        put_authority(j, NULL, tls->trusts[i]);
+    }
+    jw_array_end(j);
+}
+
 static void put_member(struct jw *j, const struct report_member *m)
 {
     jw_object(j, NULL);
@@ -96,6 +124,7 @@ static void put_member(struct jw *j, const struct report_member *m)
     put_nonzero(j, "protocol", m->protocol);
     put_answers(j, m);
     put_host(j, m->host);
+    put_member_tls(j, &m->tls);
     jw_object_end(j);
 }
 
@@ -219,9 +248,9 @@ static void put_tls(struct jw *j, const struct report_tls *tls)
         return;
     }
     jw_object(j, "tls");
-    jw_str(j, "cert_not_after", tls->cert_until);
+    jw_str(j, "cert_not_after", tls->cert_until.text);
     jw_i64(j, "cert_expires_in_s", tls->cert_left_s);
-    jw_str(j, "ca_not_after", tls->ca_until);
+    jw_str(j, "ca_not_after", tls->ca_until.text);
     jw_i64(j, "ca_expires_in_s", tls->ca_left_s);
     jw_bool(j, "https", tls->https);
     jw_bool(j, "api_https", tls->api_https);

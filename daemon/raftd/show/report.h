@@ -17,8 +17,7 @@ enum {
     REPORT_LISTEN_MAX = 8,
     REPORT_GROUPS_MAX = 8,
     REPORT_TROUBLE_SIZE = 400, /* an address, the longest refusal, and a count */
-    REPORT_DATE_SIZE = 32,
-    REPORT_LINE_SIZE = 2048, /* of the verdict; a longer one is cut */
+    REPORT_LINE_SIZE = 2048,   /* of the verdict; a longer one is cut */
 };
 
 enum report_answer { REPORT_NOT_KNOWN, REPORT_YES, REPORT_NO };
@@ -40,6 +39,7 @@ struct report_member {
     const char *disk;                       /* as it reports; NULL: not known */
     raft_id cannot_reach[RAFT_MEMBERS_MAX]; /* members that are known to run; 0 ends the list */
     struct peer_host host;
+    struct peer_tls tls;
     bool connected;
     char trouble[REPORT_TROUBLE_SIZE]; /* why there is no link; "": there is one */
 };
@@ -55,6 +55,10 @@ struct report_leader {
     const char *address, *uri, *name; /* of public.leader; "": not known or none */
 };
 
+struct report_date {
+    char text[32]; /* "2036-01-31T12:00:00Z" */
+};
+
 struct report_tls {
     bool is_on;
     bool is_optional;                  /* members without TLS are accepted, too */
@@ -62,7 +66,7 @@ struct report_tls {
     bool api_https;                    /* so does the [api] port */
     int64_t cert_until_s, cert_left_s; /* since 1970; from now */
     int64_t ca_until_s, ca_left_s;     /* of the authority that expires first */
-    char cert_until[REPORT_DATE_SIZE], ca_until[REPORT_DATE_SIZE];
+    struct report_date cert_until, ca_until;
 };
 
 struct report_health {

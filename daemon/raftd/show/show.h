@@ -19,6 +19,7 @@ void show_told(struct server *s, const struct node_public *p);
  * the previous leader had one. */
 void show_warn_of_successor(const struct server *s, raft_id id, bool had_exec, struct buf *out);
 void show_status(struct server *s, struct report_status *out);
+struct report_date show_date(int64_t seconds); /* since 1970 */
 void show_certs(const struct server *s, struct report_tls *out);
 
 /* overview.c: as struct monitor_ops describes them */

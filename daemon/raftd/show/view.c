@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/human.h"
+#include "base/minmax.h"
 #include "core/raft/membership.h"
 #include "core/state/permit.h"
 #include "raftd/show/lock_survey.h"
@@ -115,6 +116,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .protocol = words.protocol,
                                   .invited = invited,
                                   .host = node_member_host(s->node, member->id),
+                                  .tls = node_member_tls(s->node, member->id),
                                   .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
     view_progress(s, out);
@@ -219,15 +221,17 @@ static void view_process(mono_ms now, struct report_status *out)
 
 /* ---- Certificates ---- */
 
-static void date_text(int64_t seconds, char text[REPORT_DATE_SIZE])
+struct report_date show_date(int64_t seconds)
 {
+    struct report_date date;
     time_t t = (time_t)seconds;
     struct tm tm;
 
     (void)gmtime_r(&t, &tm);
-    if (strftime(text, REPORT_DATE_SIZE, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0) {
-        text[0] = 0;
+    if (strftime(date.text, sizeof date.text, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0) {
+        date.text[0] = 0;
     }
+    return date;
 }
 
 void show_certs(const struct server *s, struct report_tls *out)
@@ -243,8 +247,8 @@ void show_certs(const struct server *s, struct report_tls *out)
         out->cert_left_s = times.cert_until - now;
         out->ca_until_s = times.ca_until;
         out->ca_left_s = times.ca_until - now;
-        date_text(times.cert_until, out->cert_until);
-        date_text(times.ca_until, out->ca_until);
+        out->cert_until = show_date(times.cert_until);
+        out->ca_until = show_date(times.ca_until);
     }
 }
 
@@ -346,6 +350,29 @@ static const char *lag_text(const struct node_member_health *m)
     return m->role == RAFT_VOTER ? texts[m->ability] : NULL;
 }
 
+/* NULL: there is none. */
+static const char *tls_fault_text(const struct server *s, const struct node_member_health *m)
+{
+    static const char *const texts[PEER_TLS_FAULTS] = {
+        [PEER_TLS_EXPIRED] = "its certificate has expired",
+        [PEER_TLS_EARLY] = "its certificate is not valid yet by its clock",
+        [PEER_TLS_AUTHORITY_EXPIRED] = "its authority has expired",
+        [PEER_TLS_WRONG_CLOCK] = "its clock refuses the certificate of another member"};
+
+    return m->answers ? texts[node_member_tls(s->node, m->id).fault] : NULL;
+}
+
+/* Each such voter is lost as soon as its links break. */
+static uint32_t voters_with_tls_fault(const struct server *s, const struct node_health *now)
+{
+    uint32_t count = 0;
+
+    for (const struct node_member_health *m = now->members; m < now->members + now->count; m++) {
+        count += m->role == RAFT_VOTER && m->ability == RAFT_SOUND && tls_fault_text(s, m);
+    }
+    return count;
+}
+
 static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh, raft_id id)
 {
     uint32_t lacks = 0;
@@ -392,6 +419,7 @@ static void judge(const struct server *s, const struct node_health *now,
                                    .silent_ms = now->members[i].silent_ms,
                                    .disk = peer_disk_text(now->members[i].disk),
                                    .lag = lag_text(&now->members[i]),
+                                   .no_return = tls_fault_text(s, &now->members[i]),
                                    .lacks = lacks_of(now, &links->mesh, now->members[i].id)};
     }
     out->health.verdict = health_judge(&facts, &line);
@@ -407,6 +435,7 @@ static void view_verdict(const struct server *s, struct report_status *out)
 
     node_health_get(s->node, s->now, &now);
     node_links_get(s->node, &now, &links);
+    links.tolerates -= min_u32(links.tolerates, voters_with_tls_fault(s, &now));
     out->health.unlinked =
         now.tally.sound > now.need ? now.tally.sound - now.need - links.tolerates : 0;
     out->health.is_unsettled = links.is_unsettled;

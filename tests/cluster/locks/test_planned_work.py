@@ -269,13 +269,14 @@ def test_a_reboot_waits_for_an_inhibitor(trio):
 
 
 @pytest.mark.parametrize("mistake, words", [("[frob]\nx = 1", "frob"), ("[api]\nusers = /missing", "/missing")])
-def test_a_reboot_waits_while_raftd_would_not_start(api_trio, tmp_path, mistake, words):
+def test_maintain_waits_while_raftd_would_not_start(api_trio, tmp_path, mistake, words):
     one, good = api_trio[1], tmp_path / "good"
     good.write_text(one.conf.read_text())
     one.conf.write_text(f"{good.read_text()}\n{mistake}\n")
     assert words in maintain(one, "--reboot", *AT_ONCE).ends(124, "raftd would not start again").text
+    maintain(one, *AT_ONCE, "--", "true").ends(124, words)
     assert is_untouched(one)
-    maintain(one, "--reboot", "--", "cp", good, one.conf).ends(0, "maintain: raftd would not start again")
+    maintain(one, "--force", "--", "cp", good, one.conf).ends(0, "--force: raftd would not start again")
 
 
 @pytest.mark.parametrize("wanted_by", ["", "multi-user.target"])

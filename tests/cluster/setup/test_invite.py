@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 from admin_socket import AdminSocket
-from harness import RAFTCTL, ROOT, SLOWDOWN, wait_until
+from harness import RAFTCTL, SLOWDOWN, wait_until
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
 EC = "ec -pkeyopt ec_paramgen_curve:P-256"
@@ -254,7 +254,7 @@ def test_own_authorities(first):
            cat mid.key mid.crt >both.pem
            cat rsa.crt ed.crt old.crt >>ca.crt""", first.tls)
     renew = ("invite", "web1", "--renew", "--ca-key")
-    for key, expected in [("locked.key", "password"), ("old.key", "expired on 2020-01-02"),
+    for key, expected in [("locked.key", "password"), ("old.key", "to 2020-01-02, and the clock"),
                           ("mid.key", "is not the key of")]:
         assert expected in refused(first, *renew, first.tls / key)
     # The last key finds its certificate in node.crt.
@@ -269,32 +269,10 @@ def test_own_authorities(first):
     node.start()
     wait_until(lambda: node.status()["role"] == "learner", 20, "it is a member")
     assert not members(first)[node.name]["auto_promote"]
-    sh("cp mid.crt ca.crt", first.tls)
-    assert "members would refuse" in refused(first, *renew, first.tls / "mid.key")
-
-
-@pytest.mark.long
-@pytest.mark.no_sanitizer("the other tests run the same code")
-def test_the_documented_steps_replace_a_lost_key(first):
-    nodes = [first, grow(first), grow(first)]
-    node = host(first.cluster)
-    stale = works(first, "invite", node.name, node.address).stdout
-    first.ok("remove-server", node.name)
-    (first.tls / "ca.key").unlink()
-    heading = "If the authority's key is lost"
-    assert heading in refused(first, "invite", node.name, node.address, status=7)
-
-    section = (ROOT / "docs/tls.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    steps = "".join(re.findall(r"^```sh\n(.*?)^```$", section, re.M | re.S))
-    sh(f"""etc={first.dir}
-           raftctl() {{
-               [ "$1" = reload ] || set -- "$@" --config $etc/raftd.conf
-               {RAFTCTL} --socket $etc/raftd.sock "$@"
-           }}
-           ssh() (etc={first.cluster.dir}/n${{1#web}}; shift; eval "$*")
-           {steps.replace("/etc/raftd", "$etc")}""", first.tls)
-
-    assert {(n.tls / "ca.crt").read_text() for n in nodes} == {(first.tls / "ca-new.crt").read_text()}
-    assert "not signed by an authority in tls.ca" in join_fails(node, stale)
-    grow(first)
-    nodes[1].restart().ok("put", "k", "v")
+    for each in (node, first):  # the root leaves the file
+        line = works(first, "invite", each.name, "--trust-only", "--ca-key", first.tls / "mid.key").stdout
+        works(each, "join", stdin=line.encode())
+        assert (each.tls / "ca.crt").read_text() == (first.tls / "mid.crt").read_text()
+    node.restart().ok("put", "k", "v")
+    sh("cp ed.crt ca.crt", first.tls)
+    assert "members would refuse" in refused(first, *renew, first.tls / "both.pem")

@@ -76,7 +76,7 @@ def test_every_option(node):
     """The answer lists each changed key alone, under the right one of its two heads. The way back
     works, too. Keys that need a restart change nothing."""
     taken = {"node.uri", "raft.shutdown_transfer_timeout", "storage.stall_timeout", "log.level", "tls.cert", "tls.key",
-             "tls.ca", "api.lease_cgroup"}
+             "tls.ca", "tls.optional", "api.lease_cgroup"}
     follows = {"node.listen": {"node.advertise"}, "api.client_ca": {"http.show_locks"},
                "api.users": {"http.show_locks"}}
     assert set(all_keys(node)) == set(OTHER), "OTHER has every option"

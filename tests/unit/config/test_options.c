@@ -67,7 +67,7 @@ static void table_has_the_released_keys(void **state)
                                 "tls.cert= reloadable\n"
                                 "tls.key= reloadable\n"
                                 "tls.ca= reloadable\n"
-                                "tls.optional=no\n"
+                                "tls.optional=no reloadable\n"
                                 "log.level=info reloadable\n"
                                 "log.format=text\n");
 }

@@ -557,7 +557,7 @@ static void a_dial_without_an_answer_is_given_up(void **state)
     assert_int_equal(stage_link(&s)->state, LINK_CONNECTING);
     assert_int_equal(stage_link(&s)->tries, tries + 1);
     assert_true(stage_link(&s)->since > since);
-    until_ms(&s.w, 2 * NET_CONNECT_MS, trouble_has(&s, "does not answer"));
+    until_ms(&s.w, 2 * DIAL_CONNECT_MS, trouble_has(&s, "does not answer"));
     for (int i = 0; i < 8; i++) {
         assert_int_equal(close(fillers[i]), 0);
     }

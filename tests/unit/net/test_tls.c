@@ -225,7 +225,7 @@ static void other_certificates_replace_all_connections(void **state)
     certs_make("--ids 1,2");
     struct tls_context *fresh = certs_context(1);
     assert_false(tls_context_equals(same, fresh));
-    net_set_tls(w.members[0].net, fresh);
+    net_set_tls(w.members[0].net, fresh, false);
     assert_true(conn_is_outdated(dialled) && conn_is_outdated(accepted));
     assert_true(world_is_up(&w, 1, 2)); /* old connections are not closed at once */
     until(&w, w.members[0].downs[2] == 1 && w.members[1].downs[1] == 1);

@@ -168,12 +168,12 @@ static void dialled_connections_go_first(void **state)
     int listener = raw_listen(&port);
     world_target_port(&c.w, 1, 2, port);
     const struct link *l = link_find(c.net, 2);
-    while (l->state != LINK_CONNECTING || l->conn->state == CONN_CONNECTING) {
+    while (!dial_is_answered(&l->dial)) {
         assert_true(event_base_loop(c.w.base, EVLOOP_ONCE) >= 0);
     }
     assert_int_equal(c.net->conns.waiting_count, CROWD + 1);
     net_turn(c.net);
-    assert_false(l->conn->is_waiting);
+    assert_false(l->dial.addresses[0].conn->is_waiting);
     int fd = raw_accept(&c.w, listener);
     char hello[6];
     assert_true(recv(fd, hello, sizeof hello, 0) == sizeof hello && hello[0] == 22);

@@ -107,8 +107,8 @@ static struct report_status sample_leader(void)
                 .cert_left_s = 86400,
                 .ca_until_s = 1798588800,
                 .ca_left_s = -86400,
-                .cert_until = "2027-01-01T00:00:00Z",
-                .ca_until = "2026-12-30T00:00:00Z"},
+                .cert_until = {"2027-01-01T00:00:00Z"},
+                .ca_until = {"2026-12-30T00:00:00Z"}},
         .log_commit_p99_us = 410,
         .log_bytes = 4096,
         .state_bytes = 100,
@@ -163,14 +163,16 @@ static void test_status_of_a_leader(void **state)
         "\"store_id\":\"01010101010101010101010101010101\",\"match_index\":21,\"lag\":0,"
         "\"contact_ms\":0,\"connected\":true,\"trouble\":null,\"version\":\"0.1.0\","
         "\"protocol\":2,\"answers\":true,\"silent_ms\":0,\"disk\":\"ok\",\"ability\":\"sound\","
-        "\"cannot_reach\":[],\"drained\":null,\"exec\":null},"
+        "\"cannot_reach\":[],\"drained\":null,\"exec\":null,"
+        "\"tls\":null,\"tls_fault\":null,\"signed_by\":null,\"trusts\":[]},"
         "{\"id\":2,\"name\":null,\"address\":\"10.0.0.2:7400\",\"uri\":null,"
         "\"role\":\"learner\",\"auto_promote\":true,\"invited\":false,\"store_id\":null,\"match_"
         "index\":null,"
         "\"lag\":null,"
         "\"contact_ms\":null,\"connected\":false,\"trouble\":\"refused\",\"version\":null,"
         "\"protocol\":null,\"answers\":false,\"silent_ms\":1200,\"disk\":null,\"ability\":"
-        "\"silent\",\"cannot_reach\":[],\"drained\":null,\"exec\":null}],"
+        "\"silent\",\"cannot_reach\":[],\"drained\":null,\"exec\":null,"
+        "\"tls\":null,\"tls_fault\":null,\"signed_by\":null,\"trusts\":[]}],"
         "\"tls\":{\"cert_not_after\":\"2027-01-01T00:00:00Z\",\"cert_expires_in_s\":86400,"
         "\"ca_not_after\":\"2026-12-30T00:00:00Z\",\"ca_expires_in_s\":-86400,\"https\":false,"
         "\"api_https\":false,"

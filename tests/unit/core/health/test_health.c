@@ -221,6 +221,23 @@ static void a_node_that_is_in_no_cluster(void **state)
     }
 }
 
+static void a_member_that_could_not_return_is_named(void **state)
+{
+    struct situation s = well(3);
+
+    (void)state;
+    s.facts.unlinked = 1;
+    s.members[1].no_return = "it is late";
+    expect(&s, HEALTH_DEGRADED, 0,
+           "degraded: 3 voters, tolerates no failure; node 2 cannot make a new connection: it is "
+           "late");
+    s.members[0].no_return = s.members[2].no_return = "it is late";
+    s.facts.leader_known = false;
+    expect(&s, HEALTH_NO_LEADER, 0,
+           "NO LEADER: 3 of 3 voters reachable; no member can make a new connection: on each, it "
+           "is late");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +247,7 @@ int main(void)
         cmocka_unit_test(all_members_report_a_disk_that_does_not_work),
         cmocka_unit_test(a_cluster_with_unknown_numbers_is_not_healthy),
         cmocka_unit_test(a_missing_link_is_named),
+        cmocka_unit_test(a_member_that_could_not_return_is_named),
         cmocka_unit_test(a_hand_over_is_no_fault),
         cmocka_unit_test(a_cluster_without_a_leader),
         cmocka_unit_test(a_node_that_is_in_no_cluster),

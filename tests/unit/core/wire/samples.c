@@ -105,6 +105,10 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->empty = prng_chance(p, 500000);
     h->disk_low = prng_chance(p, 500000);
     h->survivor = h->disk_low ? h->id : 0;
+    if (h->empty) {
+        h->trial = h->disk_low ? PEER_TRIAL_ASK : PEER_TRIAL_ANSWER;
+        h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY, 1, h->id, 3, {4, UINT64_MAX}};
+    }
     h->disk = (enum peer_disk)prng_range(p, 0, PEER_DISK_COUNT);
     h->election_timeout_ms = (uint32_t)prng_range(p, 0, (uint64_t)UINT32_MAX + 1);
     sample_text(p, h->name, sizeof h->name);
@@ -430,6 +434,8 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->disk_low, b->disk_low);
     assert_int_equal(a->membership_index, b->membership_index);
     assert_int_equal(a->survivor, b->survivor);
+    assert_int_equal(a->trial, b->trial);
+    assert_memory_equal(&a->tls, &b->tls, sizeof a->tls);
     assert_int_equal(a->disk, b->disk);
     assert_string_equal(a->name, b->name);
     assert_string_equal(a->uri, b->uri);

@@ -111,6 +111,9 @@ static void largest_hello(struct peer_hello *h)
     fill_text(h->name, sizeof h->name);
     fill_text(h->uri, sizeof h->uri);
     fill_text(h->api_url, sizeof h->api_url);
+    h->trial = PEER_TRIAL_ANSWER;
+    h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY,    1ULL << 41, 1ULL << 41,
+                               1,           {1, 2, 3, 4, 5, 6}};
     fill_text(h->address, sizeof h->address);
     fill_text(h->version, sizeof h->version);
     fill_text(h->cluster_name, sizeof h->cluster_name);

@@ -69,7 +69,7 @@ static void expect_sample(const void *text, size_t size)
     struct invitation in;
 
     assert_int_equal(invitation_decode(text, size, &in, &error), 0);
-    assert_false(in.is_renewal || invitation_is_partial(text, size));
+    assert_false(in.kind != INVITATION_NEW_HOST || invitation_is_partial(text, size));
     assert_string_equal(in.cluster, sample.cluster);
     assert_int_equal(in.id, sample.id);
     assert_string_equal(in.name, sample.name);

@@ -1,0 +1,207 @@
+/* What a context says about its files: their times, their authorities, and what is doubtful. */
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <time.h>
+
+#include "base/check.h"
+#include "base/crc.h"
+#include "net/tls_internal.h"
+
+/* ---- Authorities ---- */
+
+uint64_t tls_authority_id(const X509 *authority)
+{
+    const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(authority);
+
+    return hash64(0, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key)) | 1;
+}
+
+X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known)
+{
+    X509 *found = NULL;
+
+    /* Two authorities may have one name, so the signature decides. */
+    for (int i = 0; !found && i < sk_X509_num(known); i++) {
+        X509 *ca = sk_X509_value(known, i);
+
+        if (X509_check_issued(ca, cert) == X509_V_OK &&
+            X509_verify(cert, X509_get0_pubkey(ca)) == 1) {
+            found = ca;
+        }
+    }
+    ERR_clear_error();
+    return found;
+}
+
+static X509_STORE *store_of(const struct tls_context *x, enum tls_file file)
+{
+    return SSL_CTX_get_cert_store(file == TLS_CLIENT_CA ? x->web : x->ctx);
+}
+
+/* Free the result by free_all(). */
+static STACK_OF(X509) * authorities_in(const struct tls_context *x, enum tls_file file)
+{
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(store_of(x, file));
+
+    rd_assert(all);
+    return all;
+}
+
+static void free_all(STACK_OF(X509) * all)
+{
+    sk_X509_pop_free(all, X509_free);
+}
+
+/* ---- Times ---- */
+
+static int64_t seconds_of(const ASN1_TIME *time)
+{
+    struct tm tm;
+
+    return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+static void note_cert_times(struct tls_times *t, const X509 *cert)
+{
+    int64_t from = seconds_of(X509_get0_notBefore(cert));
+    int64_t until = seconds_of(X509_get0_notAfter(cert));
+
+    t->cert_from = from > t->cert_from ? from : t->cert_from;
+    t->cert_until = until < t->cert_until ? until : t->cert_until;
+}
+
+static void note_authorities(struct tls_context *x, const STACK_OF(X509) * trusted)
+{
+    for (int i = 0; i < sk_X509_num(trusted); i++) {
+        const X509 *ca = sk_X509_value(trusted, i);
+        const int64_t until = seconds_of(X509_get0_notAfter(ca));
+
+        x->times.ca_until = until < x->times.ca_until ? until : x->times.ca_until;
+        if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
+            x->told.trusts[i] = tls_authority_id(ca);
+        }
+    }
+}
+
+void tls_facts_note(struct tls_context *x)
+{
+    STACK_OF(X509) *trusted = authorities_in(x, TLS_CA), *chain = NULL;
+    X509 *cert = SSL_CTX_get0_certificate(x->ctx);
+
+    x->times = (struct tls_times){.cert_until = INT64_MAX, .ca_until = INT64_MAX};
+    note_cert_times(&x->times, cert);
+    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        note_cert_times(&x->times, sk_X509_value(chain, i));
+    }
+    note_authorities(x, trusted);
+    const X509 *signer = tls_issuer_of(cert, chain);
+    signer = signer ? signer : tls_issuer_of(cert, trusted);
+    x->told.signer = signer ? tls_authority_id(signer) : 0;
+    x->told.valid_from = (uint64_t)x->times.cert_from;
+    x->told.valid_until = x->times.cert_until > 0 ? (uint64_t)x->times.cert_until : 0;
+    free_all(trusted);
+}
+
+struct tls_times tls_context_times(const struct tls_context *x)
+{
+    return x->times;
+}
+
+/* An authority that has expired may be one that signs nothing any more. */
+struct peer_tls tls_context_told(const struct tls_context *x, int64_t now)
+{
+    struct peer_tls told = x->told;
+
+    if (now < x->times.cert_from) {
+        told.fault = PEER_TLS_EARLY;
+    } else if (now >= x->times.ca_until &&
+               (x->times.cert_until == x->times.ca_until ||
+                (now < x->times.cert_until && tls_context_refused_now(x)))) {
+        told.fault = PEER_TLS_AUTHORITY_EXPIRED;
+    } else if (now >= x->times.cert_until) {
+        told.fault = PEER_TLS_EXPIRED;
+    }
+    return told;
+}
+
+/* ---- Doubts ---- */
+
+/* Which keys can sign depends on the version of OpenSSL and on its configuration. So a server
+ * answers a client in memory. */
+static bool can_sign(const struct tls_context *x)
+{
+    SSL *client = SSL_new(x->ctx), *server = SSL_new(x->ctx);
+    BIO *near = NULL, *far = NULL;
+
+    rd_assert(client && server && BIO_new_bio_pair(&near, 0, &far, 0) == 1);
+    SSL_set_bio(client, near, near);
+    SSL_set_bio(server, far, far);
+    (void)SSL_connect(client);
+    ERR_clear_error();
+    const bool can = SSL_get_error(server, SSL_accept(server)) != SSL_ERROR_SSL;
+    SSL_free(client);
+    SSL_free(server);
+    ERR_clear_error();
+    return can;
+}
+
+bool tls_context_has_useless_key(const struct tls_context *x, struct buf *why)
+{
+    const EVP_PKEY *key = SSL_CTX_get0_privatekey(x->ctx);
+    char curve[64];
+
+    if (can_sign(x)) {
+        return false;
+    }
+    const bool has_curve = EVP_PKEY_get_group_name(key, curve, sizeof curve, NULL) == 1;
+    ERR_clear_error();
+    buf_printf(why,
+               "TLS 1.3 cannot use a key of the kind %s, so no connection will work. Use P-256, "
+               "P-384, Ed25519 or RSA",
+               has_curve ? curve : EVP_PKEY_get0_type_name(key));
+    return true;
+}
+
+bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file file,
+                                     struct buf *why)
+{
+    STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store_of(x, file));
+
+    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+        if (X509_OBJECT_get_type(sk_X509_OBJECT_value(all, i)) == X509_LU_CRL) {
+            buf_put_str(why, "raftd ignores the revocation list in this file, and admits the "
+                             "certificates on it. To shut them out, change to a new authority");
+            return true;
+        }
+    }
+    return false;
+}
+
+static void put_subject(const char *before, const X509 *cert, struct buf *out)
+{
+    char name[128];
+
+    buf_printf(out, "%s%s", before,
+               X509_NAME_oneline(X509_get_subject_name(cert), name, sizeof name));
+}
+
+bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file file, struct buf *why)
+{
+    STACK_OF(X509) *all = authorities_in(x, file);
+    const X509 *root = NULL;
+
+    for (int i = 0; !root && i < sk_X509_num(all); i++) {
+        X509 *ca = sk_X509_value(all, i);
+
+        root = X509_self_signed(ca, 0) == 1 ? NULL : tls_issuer_of(ca, all);
+        if (root) {
+            put_subject("the file has ", ca, why);
+            put_subject(" and the authority above it, ", root, why);
+            buf_put_str(why, ", so raftd also admits what other authorities below that one sign. "
+                             "If that is not intended, delete the upper one from the file");
+        }
+    }
+    free_all(all);
+    return root != NULL;
+}

@@ -1,0 +1,204 @@
+/* `new-authority`: the first step of a change of the authority, and of a change to TLS. */
+#include "raftctl/setup/commands.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/jw.h"
+#include "base/mem.h"
+#include "client/node_config.h"
+#include "client/output.h"
+#include "raftctl/setup/authority.h"
+#include "raftctl/setup/pem.h"
+#include "raftctl/setup/renewal.h"
+#include "raftctl/setup/roster.h"
+#include "raftctl/setup/secret.h"
+#include "raftctl/setup/site.h"
+
+struct change {
+    struct ctl *ctl;
+    const struct invocation *inv;
+    struct config config;
+    struct roster roster;
+    char key_path[PATH_MAX];
+    bool is_under_way; /* an earlier command has made the authority */
+    struct buf key;
+    struct invitation in; /* for this host */
+};
+
+typedef int step_fn(struct change *c, struct ctl_error *e);
+
+static bool has_tls(const struct change *c)
+{
+    return c->config.tls_cert[0];
+}
+
+static int find_member(struct change *c, struct ctl_error *e)
+{
+    if (node_config_load(c->inv, &c->config, e)) {
+        return e->code;
+    }
+    node_config_use_socket(c->ctl, c->inv, &c->config);
+    node_config_ca_key(c->inv, c->key_path);
+    if (roster_ask(c->ctl, &c->roster, e)) {
+        return e->code;
+    }
+    const struct roster_member *self = roster_by_id(&c->roster, c->config.node_id);
+    if (!self || c->roster.self != self->id) {
+        return ctl_fail(e, -RD_EUNCONFIGURED,
+                        "raftd at %s is not a member with the configuration %s. Run this command "
+                        "on a member. For a new cluster, use raftctl init",
+                        c->ctl->socket, node_config_path(c->inv));
+    }
+    roster_address(self, &c->in);
+    return 0;
+}
+
+static int choose_name(struct change *c, struct ctl_error *e)
+{
+    const char *own = c->config.cluster_name;
+    const char *name = c->inv->set[OPT_NAME] ? c->inv->text[OPT_NAME] : own;
+
+    if (!name[0]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "the cluster has no name, and certificates need one. Choose it with "
+                        "--name, as in --name prod");
+    }
+    if (own[0] && strcmp(own, name) != 0) {
+        return ctl_fail(e, -RD_EUSAGE, "--name: the cluster has the name '%s'; leave --name out",
+                        own);
+    }
+    if (invitation_check_cluster(name, e)) {
+        return e->code;
+    }
+    memcpy(c->in.cluster, name, strlen(name) + 1);
+    return 0;
+}
+
+static int check_no_other_has_tls(const struct change *c, struct ctl_error *e)
+{
+    for (uint32_t i = 0; i < c->roster.count; i++) {
+        if (c->roster.members[i].signer) {
+            return ctl_fail(e, -RD_EALREADY_MEMBER,
+                            "%s has TLS already, and would refuse a second authority. Give raftctl "
+                            "join here the output of: raftctl invite %" PRIu32 " --renew",
+                            roster_label(&c->roster.members[i]).text, c->in.id);
+        }
+    }
+    return 0;
+}
+
+/* This command adds its authority at the end of `ca`, and the last step leaves only that one. */
+static int look_for_change(struct change *c, struct ctl_error *e)
+{
+    struct buf ca = BUF_INIT, key = BUF_INIT;
+
+    if (!has_tls(c)) {
+        return check_no_other_has_tls(c, e);
+    }
+    const int code = site_read(c->config.tls_ca, &ca, NULL, e);
+    const int before = secret_read_file(c->key_path, &key) ? -1 : authority_position(&ca, &key);
+    c->is_under_way = before > 0 || (before == 0 && c->config.tls_optional);
+    secret_done(&ca);
+    secret_done(&key);
+    return code;
+}
+
+static int make(struct change *c, struct ctl_error *e)
+{
+    struct invitation *in = &c->in;
+    const struct authority_request request = {.cluster = in->cluster,
+                                              .id = in->id,
+                                              .name = in->name,
+                                              .address = in->address,
+                                              .hosts = c->inv->text[OPT_HOST],
+                                              .is_by_hand = true};
+    struct authority *authority = NULL;
+    int code = place_check(c->key_path, e);
+
+    in->kind = has_tls(c) ? INVITATION_TRUST : INVITATION_RENEWAL;
+    authority_warn_of_clock("new-authority");
+    code = code ? code : authority_make(in->cluster, &in->ca, &c->key, e);
+    code = code ? code : authority_from(&in->ca, "ca", &c->key, c->key_path, &authority, e);
+    code = code ? code : authority_issue(authority, &request, &in->cert, &in->key, e);
+    authority_free(authority);
+    return code;
+}
+
+/* After an interruption, a repetition makes another authority, and no member needs this one. */
+static int store(struct change *c, struct ctl_error *e)
+{
+    const struct place_content key = {
+        .bytes = &c->key, .rights = {geteuid(), getegid(), 0600}, .is_new = true};
+    const bool had_key = access(c->key_path, F_OK) == 0;
+    int code = has_tls(c) ? renewal_apply(c->ctl, c->inv, &c->in, e) : 0;
+
+    code = code || !had_key ? code : place_set_aside(c->key_path, ".old", e);
+    if (code == 0 && had_key) {
+        ctl_note(c->ctl, "the former key is kept as %s.old*", c->key_path);
+    }
+    code = code ? code : place_write(c->key_path, &key, e);
+    return code || has_tls(c) ? code : renewal_apply(c->ctl, c->inv, &c->in, e);
+}
+
+static void put_round(const struct change *c, const char *option, struct buf *out)
+{
+    buf_put_str(out, "\n  for h in");
+    for (uint32_t i = 0; i < c->roster.count; i++) {
+        if (!c->roster.members[i].is_invited) {
+            buf_printf(out, " %s", roster_word(&c->roster.members[i]).text);
+        }
+    }
+    buf_printf(out, "; do raftctl invite $h %s%s%s | ssh $h raftctl join; done", option,
+               c->inv->set[OPT_CA_KEY] ? " --ca-key " : "",
+               c->inv->set[OPT_CA_KEY] ? c->key_path : "");
+}
+
+static int print(const struct change *c, struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+
+    if (c->ctl->json) {
+        struct jw j = jw_open(&out);
+
+        jw_bool(&j, "changed", !c->is_under_way);
+        jw_str(&j, "cluster", c->in.cluster);
+        jw_str(&j, "ca_key", c->key_path);
+        jw_object_end(&j);
+        return ctl_print_line(&out, e);
+    }
+    buf_printf(&out,
+               c->is_under_way ? "The change to the authority of %s is not finished, so no other "
+                                 "one was made.\n"
+                               : "The key of the new authority is %s. Keep a copy outside the "
+                                 "cluster.\n",
+               c->key_path);
+    buf_put_str(&out, "Run these lines on this host, one after the other:");
+    if (has_tls(c) && !c->config.tls_optional) {
+        put_round(c, "--trust", &out);
+    }
+    put_round(c, "--renew", &out);
+    put_round(c, "--trust-only", &out);
+    return ctl_print_line(&out, e);
+}
+
+int new_authority_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    static step_fn *const steps[] = {find_member, choose_name, look_for_change, make, store, NULL};
+    struct change *c = mem_zalloc(sizeof *c);
+    const char *socket = ctl->socket;
+    int code = pem_check_library(e);
+
+    c->ctl = ctl;
+    c->inv = inv;
+    for (step_fn *const *step = steps; *step && code == 0 && !c->is_under_way; step++) {
+        code = (*step)(c, e);
+    }
+    code = code ? code : print(c, e);
+    ctl->socket = socket; /* it may point into the configuration */
+    invitation_done(&c->in);
+    secret_done(&c->key);
+    mem_free(c);
+    return code;
+}

@@ -1,0 +1,81 @@
+#include "raftctl/setup/trust.h"
+
+#include "client/wait.h"
+
+enum { NEWS_MS = 1500, LOOK_MS = 20 }; /* the last step of a member may still be on its way here */
+
+typedef bool is_behind_fn(const struct roster_member *m, const struct issuers *issuers);
+
+/* A member that has not reported its authorities, or is down, may get them by other means. */
+static bool lacks_trust(const struct roster_member *m, const struct issuers *issuers)
+{
+    for (uint32_t i = 0; i < issuers->count * m->trusts_count; i++) {
+        if (issuers->ids[i % issuers->count] == m->trusts[i / issuers->count]) {
+            return false;
+        }
+    }
+    return m->trusts_count && !m->is_silent;
+}
+
+static bool lacks_certificate(const struct roster_member *m, const struct issuers *issuers)
+{
+    return m->signer != issuers->ids[0];
+}
+
+/* Leaves NULL in `out` if no other member is behind. */
+static int find_behind(struct ctl *ctl, is_behind_fn *is_behind, const struct issuers *issuers,
+                       struct roster *r, const struct roster_member **out, struct ctl_error *e)
+{
+    const mono_ms deadline = mono_now_ms() + NEWS_MS;
+
+    do {
+        if (roster_ask(ctl, r, e)) {
+            return e->code;
+        }
+        *out = NULL;
+        for (const struct roster_member *m = r->members; !*out && m < r->members + r->count; m++) {
+            *out = m->id != r->self && !m->is_invited && is_behind(m, issuers) ? m : NULL;
+        }
+    } while (*out && wait_again(deadline, LOOK_MS));
+    return 0;
+}
+
+int trust_check_trusted(struct ctl *ctl, const struct issuers *issuers, struct ctl_error *e)
+{
+    const struct roster_member *m = NULL;
+    struct roster r;
+    const int code = find_behind(ctl, lacks_trust, issuers, &r, &m, e);
+
+    if (code || !m) {
+        return code;
+    }
+    return ctl_fail(e, -RD_ENOT_READY,
+                    "%s does not trust the authority of the new certificate yet, and would refuse "
+                    "this node. Nothing was changed. First give raftctl join there the output of: "
+                    "raftctl invite %s --trust",
+                    roster_label(m).text, roster_word(m).text);
+}
+
+int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct ctl_error *e)
+{
+    const struct roster_member *m = NULL;
+    struct roster r;
+    const int code = find_behind(ctl, lacks_certificate, issuers, &r, &m, e);
+
+    if (code || !m) {
+        return code;
+    }
+    if (m->is_silent || !m->tells_tls) {
+        return ctl_fail(e, -RD_ENOT_READY,
+                        "%s %s, so it may have no certificate of this authority, and this node "
+                        "would refuse it. Nothing was changed. %s, or add --force to join",
+                        roster_label(m).text,
+                        m->is_silent ? "does not answer" : "has not reported its certificate",
+                        m->is_silent ? "Start it and renew it" : "Upgrade its raftd to 0.6.0");
+    }
+    return ctl_fail(e, -RD_ENOT_READY,
+                    "%s has no certificate of this authority yet, and this node would refuse it. "
+                    "Nothing was changed. First give raftctl join there the output of: raftctl "
+                    "invite %s --renew",
+                    roster_label(m).text, roster_word(m).text);
+}
