@@ -230,6 +230,8 @@ static const struct {
     {"join", OPT_FORCE,
      "go on if this host lacks the invited address, if no member answers, if a renewed "
      "certificate has fewer names, or if another member lacks the step before"},
+    {"new-authority", OPT_FORCE,
+     "also if a change is not finished, or a member is older than 0.6.0"},
     {"new-authority", OPT_NAME, "the name of the cluster, if it has none yet"},
     {"maintain", OPT_CHECK,
      "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},

@@ -371,20 +371,19 @@ bool listener_would_be_local(const struct host_port *address)
     return is_local;
 }
 
-/* A name is not looked up, because that would block the loop. */
-bool listener_has_host(const struct host_port *address)
+int listener_try(const struct host_port *address, int type)
 {
-    const struct evutil_addrinfo hints = {.ai_socktype = SOCK_DGRAM,
-                                          .ai_flags = EVUTIL_AI_NUMERICHOST};
+    const struct evutil_addrinfo hints = {.ai_socktype = type, .ai_flags = EVUTIL_AI_NUMERICHOST};
     struct evutil_addrinfo *list = NULL;
 
     if (evutil_getaddrinfo(address->host, NULL, &hints, &list)) {
-        return true;
+        return 0;
     }
-    const int fd = listener_socket(list, SOCK_DGRAM, 0);
+    set_port(list->ai_addr, address->port);
+    const int fd = listener_socket(list, type, 0);
     evutil_freeaddrinfo(list);
     fd_close(fd);
-    return fd != -EADDRNOTAVAIL;
+    return fd < 0 ? fd : 0;
 }
 
 bool listener_is_local(const struct listener *l)

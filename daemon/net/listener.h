@@ -80,6 +80,8 @@ void listener_address(const struct listener *l, char *text, size_t size);
 bool listener_is_local(const struct listener *l);
 /* The same for an address that is not bound. Blocks while it resolves the host; false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
-bool listener_has_host(const struct host_port *address); /* false: it is surely not this machine */
+/* Binds a socket of this type, and closes it. 0, or -errno. A name is not tried, because its
+ * look-up would block the loop. */
+int listener_try(const struct host_port *address, int type);
 
 #endif

@@ -211,7 +211,7 @@ const struct command command_table[] = {
      .examples = join_examples,
      .run = join_run},
     {.name = "new-authority",
-     .options = {OPT_NAME, OPT_HOST, OPT_CA_KEY, OPT_CONFIG},
+     .options = {OPT_NAME, OPT_HOST, OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
      .needs = NEEDS_OPERATOR,
      .help = "begin to switch TLS on, or to change the authority",
      .details = new_authority_details,
@@ -333,15 +333,7 @@ const struct command command_table[] = {
      .unanswered = REPEAT_IT,
      .progress = true,
      .help = "remove a member",
-     .details =
-         "If the member is the leader, it hands over first. The last voter cannot be removed. "
-         "The exit status is 6 if too few of the remaining voters would answer, or if a holder "
-         "there cannot stop. A member in maintenance counts as down. A removed node "
-         "cannot return with its old data: stop it.\n\n"
-         "First the member is drained, so its locks move. If a lock cannot move or loses its last "
-         "standby, the command warns and goes on. It waits up to 2m for holders to stop, and up to "
-         "10s for jobs and next holders. --timeout replaces both times, and then applies again to "
-         "the removal.",
+     .details = removal_details,
      .examples = "  raftctl remove-server web4\n",
      .fill = fill_member,
      .call = removal_remove,

@@ -55,7 +55,7 @@ static enum tls_file put_fault(const struct tls_context *x, struct buf *why)
         const bool is_early = now < times.cert_from;
 
         buf_printf(why, "it %s %s, and the clock of this host shows %s",
-                   is_early ? "is not valid yet. It begins on" : "has expired on",
+                   is_early ? "is not valid yet. It begins on" : "has expired. It ended on",
                    show_date(is_early ? times.cert_from : times.cert_until).text,
                    show_date(now).text);
         return TLS_CERT;

@@ -2,6 +2,8 @@
  * `raftd --check-config`, and for the request of that name. */
 #include <errno.h>
 #include <grp.h>
+#include <libgen.h>
+#include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
@@ -43,6 +45,15 @@ void raftd_locks_advise(const struct config *config, const char *path, struct bu
                          "the metrics of each lock are off. Write \"show_locks = yes\" in [http] "
                          "to keep them, or \"no\" to end this warning\n");
     }
+}
+
+/* 0, or -errno. */
+static int log_access(const struct config *config)
+{
+    char path[sizeof config->data_dir + sizeof "/log"];
+
+    (void)snprintf(path, sizeof path, "%s/log", config->data_dir);
+    return eaccess(path, W_OK) ? -errno : 0;
 }
 
 /* ---- The rights of the service, for a check by root ---- */
@@ -88,13 +99,22 @@ static bool find_owner(const struct config *config, const char *path, struct rig
     return getgrouplist(entry.pw_name, entry.pw_gid, out->groups, &out->count) >= 0;
 }
 
-/* Another file may be a draft, as a tool checks it before it installs it. */
-static int check_own_file(const char *path, struct buf *errors)
+/* Another file than the usual one may be a draft, as a tool checks it before it installs it. */
+static int check_own_files(const struct config *config, const char *path, struct buf *errors)
 {
-    if (strcmp(path, CONFIG_DEFAULT_PATH) != 0 || eaccess(path, R_OK) == 0 || errno == ENOENT) {
-        return 0;
+    if (eaccess(path, R_OK) && errno == EACCES) {
+        if (strcmp(path, CONFIG_DEFAULT_PATH) == 0) {
+            return buf_fail(errors, -RD_ECONFIG, "%s:0: cannot be read: %s\n", path,
+                            err_text(-EACCES));
+        }
+        buf_printf(errors, "%s: warning: the user of raftd cannot read this file\n", path);
     }
-    return buf_fail(errors, -RD_ECONFIG, "%s:0: cannot be read: %s\n", path, err_text(-errno));
+    if (log_access(config) == -EACCES) {
+        config_put_place(config, path, "node", "data_dir", errors);
+        return buf_fail(errors, -RD_ECONFIG, "%s/log cannot be written: %s\n", config->data_dir,
+                        err_text(-EACCES));
+    }
+    return 0;
 }
 
 int raftd_files_check_as_service(const struct config *config, const char *path, struct buf *errors)
@@ -105,40 +125,114 @@ int raftd_files_check_as_service(const struct config *config, const char *path, 
         setgroups((size_t)r.count, r.groups) || setegid(r.of.gid) || seteuid(r.of.uid)) {
         return 0;
     }
-    const bool may = !check_own_file(path, errors) && !raftd_files_check(config, path, errors);
+    const bool may =
+        !check_own_files(config, path, errors) && !raftd_files_check(config, path, errors);
     rd_assert(seteuid(0) == 0);
     if (may) {
         return 0;
     }
-    return buf_fail(errors, -RD_ECONFIG,
-                    "root can read that file, but raftd runs as the user %u. Let the group %u read "
-                    "the file, and enter the directories above it\n",
-                    (unsigned)r.of.uid, (unsigned)r.of.gid);
+    return buf_fail(
+        errors, -RD_ECONFIG,
+        "root may use that file, but raftd runs as the user %u and the group %u. Give them "
+        "that right, also for the directories above the file\n",
+        (unsigned)r.of.uid, (unsigned)r.of.gid);
 }
 
 /* ---- The request. raftd reads the files itself, because it has other rights and variables than
  * its client ---- */
 
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
 static int check_identity(const struct server *s, const struct config *fresh, struct buf *errors)
 {
-    struct buf log = BUF_INIT;
+    const struct config *old = s->config;
 
-    buf_printf(&log, "%s/log", fresh->data_dir);
-    const bool has_data = access(buf_str(&log), W_OK) == 0;
-    buf_done(&log);
-    if (fresh->node_id != s->config->node_id) {
+    if (fresh->node_id != old->node_id) {
         config_put_place(fresh, s->source->path, "node", "id", errors);
-        return buf_fail(errors, -RD_ECONFIG, "the data is that of node %u", s->config->node_id);
+        return buf_fail(errors, -RD_ECONFIG, "the data is that of node %u", old->node_id);
     }
-    if (!has_data) {
+    if (!is_same_file(fresh->data_dir, old->data_dir) || log_access(fresh)) {
         config_put_place(fresh, s->source->path, "node", "data_dir", errors);
-        return buf_fail(errors, -RD_ECONFIG, "%s has no data that raftd can write",
+        return buf_fail(errors, -RD_ECONFIG, "%s is not the directory with this member's data",
                         fresh->data_dir);
     }
-    if (!listener_has_host(&fresh->listen)) {
+    if (fresh->listen.port != old->listen.port && strcmp(fresh->advertise, old->advertise) == 0) {
         config_put_place(fresh, s->source->path, "node", "listen", errors);
-        return buf_fail(errors, -RD_ECONFIG, "%s is not an address of this host",
-                        fresh->listen.host);
+        return buf_fail(errors, -RD_ECONFIG, "the port is new, and the other members dial %s",
+                        node_address(s->node));
+    }
+    return 0;
+}
+
+static bool has_port(const struct config_list *list, uint16_t port)
+{
+    struct host_port address;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (units_parse_host_port(list->items[i], &address) == 0 && address.port == port) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A port that this process has is in use, or came from systemd. */
+static int try_address(const struct config *old, const struct host_port *address, int type)
+{
+    const int code = listener_try(address, type);
+    const bool is_own =
+        address->port == old->listen.port || has_port(&old->http_listen, address->port) ||
+        has_port(&old->api_listen, address->port) || has_port(&old->dns_listen, address->port);
+
+    return is_own && code != -EADDRNOTAVAIL ? 0 : code;
+}
+
+static int try_directory_of(const char *socket)
+{
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%s", socket);
+    return access(socket, F_OK) == 0 || access(dirname(path), W_OK) == 0 ? 0 : -errno;
+}
+
+static int try_list(const struct config *old, const struct config_list *list, int type)
+{
+    int code = 0;
+
+    for (uint32_t i = 0; code == 0 && i < list->count; i++) {
+        struct host_port address;
+
+        if (strncmp(list->items[i], "unix:", strlen("unix:")) == 0) {
+            code = try_directory_of(list->items[i] + strlen("unix:"));
+        } else if (units_parse_host_port(list->items[i], &address) == 0) {
+            code = try_address(old, &address, type);
+        }
+    }
+    return code;
+}
+
+static int check_sockets(const struct server *s, const struct config *fresh, struct buf *errors)
+{
+    const struct {
+        const char *section, *key;
+        int code;
+    } tried[] = {{"node", "listen", try_address(s->config, &fresh->listen, SOCK_STREAM)},
+                 {"http", "listen", try_list(s->config, &fresh->http_listen, SOCK_STREAM)},
+                 {"api", "listen", try_list(s->config, &fresh->api_listen, SOCK_STREAM)},
+                 {"dns", "listen", try_list(s->config, &fresh->dns_listen, SOCK_DGRAM)},
+                 {"admin", "socket", try_directory_of(fresh->admin_socket)}};
+
+    for (size_t i = 0; i < sizeof tried / sizeof tried[0]; i++) {
+        if (tried[i].code) {
+            config_put_place(fresh, s->source->path, tried[i].section, tried[i].key, errors);
+            return buf_fail(errors, -RD_ECONFIG, "cannot listen there: %s",
+                            err_text(tried[i].code));
+        }
     }
     return 0;
 }
@@ -209,7 +303,8 @@ void raftd_check_run(void *server, struct admin_call *call, struct admin_request
 
     (void)r;
     if (config_source_load(s->source, fresh, &errors, &warnings) ||
-        raftd_files_check(fresh, s->source->path, &errors) || check_identity(s, fresh, &errors)) {
+        raftd_files_check(fresh, s->source->path, &errors) || check_identity(s, fresh, &errors) ||
+        check_sockets(s, fresh, &errors)) {
         const char *first = buf_str(&errors);
 
         jw_strn(&json, "mistake", first, strcspn(first, "\n"));

@@ -453,6 +453,21 @@ static void put_unreported_links(const json_t *members, struct buf *out)
     buf_put_str(out, out->size > begin ? " (before 0.5.0): run raftctl health on each host\n" : "");
 }
 
+/* It shows a change of the authority that is not finished. */
+static void put_several_authorities(const json_t *members, struct buf *out)
+{
+    const size_t begin = out->size;
+
+    ANSWER_FOREACH (m, members) {
+        if (json_array_size(json_object_get(m, "trusts")) > 1) {
+            buf_printf(out, "%snode %" PRIu64,
+                       out->size > begin ? ", " : "          several authorities are trusted by ",
+                       answer_number(m, "id", 0));
+        }
+    }
+    buf_put_str(out, out->size > begin ? "\n" : "");
+}
+
 void render_status(const struct result *r, struct buf *out)
 {
     bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
@@ -469,6 +484,7 @@ void render_status(const struct result *r, struct buf *out)
                       out);
     put_log(r->answer, out);
     put_tls(r->answer, out);
+    put_several_authorities(members, out);
     put_ports(r->answer, out);
     put_groups(r->answer, out);
     if (json_is_true(json_object_get(json_object_get(r->answer, "membership"), "pending"))) {

@@ -80,8 +80,8 @@ static void warn_of_columns(const struct lines *l)
     if (l->wide == 1) {
         ctl_warn("import", "line %" PRIu64 " has" WIDE, l->first_wide);
     } else if (l->wide) {
-        ctl_warn("import", "line %" PRIu64 " and %" PRIu64 " more have" WIDE, l->first_wide,
-                 l->wide - 1);
+        ctl_warn("import", "%" PRIu64 " lines, from line %" PRIu64 " on, have" WIDE, l->wide,
+                 l->first_wide);
     }
 }
 

@@ -10,6 +10,7 @@ int judge_drain(const json_t *answer, struct ctl_error *e);
 render_fn render_drain, render_undrain;
 
 call_fn removal_remove, removal_replace, removal_demote; /* removal.c */
+extern const char removal_details[];
 
 run_fn maintain_run; /* maintain.c */
 run_fn preview_run;  /* preview.c: --dry-run of all these */

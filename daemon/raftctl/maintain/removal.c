@@ -20,6 +20,17 @@
 #include "raftctl/cluster/quorum.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/commands.h"
+#include "raftctl/setup/authority.h"
+
+const char removal_details[] =
+    "If the member is the leader, it hands over first. The last voter cannot be removed. "
+    "The exit status is 6 if too few of the remaining voters would answer, or if a holder "
+    "there cannot stop. A member in maintenance counts as down. A removed node "
+    "cannot return with its old data: stop it.\n\n"
+    "First the member is drained, so its locks move. If a lock cannot move or loses its last "
+    "standby, the command warns and goes on. It waits up to 2m for holders to stop, and up to "
+    "10s for jobs and next holders. --timeout replaces both times, and then applies again to "
+    "the removal.";
 
 enum { STOP_MS = 120000 }; /* without --timeout. systemd gives a unit 90 s to stop */
 
@@ -224,7 +235,8 @@ static void warn_of_authority(struct removal *r)
     node_config_ca_key(inv, key);
     if (access(key, F_OK) == 0 &&
         config_load(node_config_path(inv), NULL, 0, config, &ignored, NULL) == 0 &&
-        config->node_id == r->drain->member && config->node_id == r->cluster->self) {
+        config->node_id == r->drain->member && config->node_id == r->cluster->self &&
+        authority_has_key(config->tls_ca, config->tls_cert, key)) {
         warn(r, json_sprintf("this host has the authority's key, which invite needs. Copy %s to "
                              "another member, and then delete it here",
                              key));

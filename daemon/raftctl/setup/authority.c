@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/mono.h"
 #include "base/units.h"
 #include "client/output.h"
 #include "raftctl/setup/pem.h"
@@ -28,6 +29,11 @@ struct authority {
     uint32_t chain_count;
     struct buf trusted;
 };
+
+static time_t now_s(void)
+{
+    return (time_t)(mono_wall_ms() / 1000);
+}
 
 static int fail_in_openssl(const char *what, struct ctl_error *e)
 {
@@ -73,7 +79,7 @@ static bool add_to_subject(X509 *cert, int nid, const char *text)
  * from a time that can be the present, so they are not over when a wrong clock is set. */
 static bool begin(X509 *cert, EVP_PKEY *key, uint32_t days)
 {
-    time_t now = time(NULL) > earliest_now ? time(NULL) : earliest_now;
+    time_t now = now_s() > earliest_now ? now_s() : earliest_now;
     BIGNUM *serial = BN_new();
     bool is_done = serial && BN_rand(serial, 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                    BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert));
@@ -117,13 +123,12 @@ static bool name_authority(X509 *cert, const char *cluster)
 /* A clock that is ahead must not give an authority that is not valid yet. */
 static bool backdate(X509 *cert)
 {
-    return time(NULL) < earliest_now + DAY_S ||
-           ASN1_TIME_set(X509_getm_notBefore(cert), earliest_now);
+    return now_s() < earliest_now + DAY_S || ASN1_TIME_set(X509_getm_notBefore(cert), earliest_now);
 }
 
 void authority_warn_of_clock(const char *command)
 {
-    if (time(NULL) < earliest_now) {
+    if (now_s() < earliest_now) {
         ctl_warn(command,
                  "the clock of this host shows %s, which cannot be right. Set it, because it "
                  "decides which certificates this host accepts",
@@ -291,18 +296,29 @@ int authority_open(const struct authority_files *files, struct authority **out, 
     return code;
 }
 
-int authority_position(const struct buf *ca, const struct buf *key)
+bool authority_has_key(const char *ca, const char *cert, const char *key)
+{
+    struct authority *a = NULL;
+    struct ctl_error ignored;
+    const bool has = pem_check_library(&ignored) == 0 &&
+                     authority_open(&(struct authority_files){ca, key, cert}, &a, &ignored) == 0;
+
+    authority_free(a);
+    return has;
+}
+
+uint64_t authority_added_last(const struct buf *ca, const struct buf *key)
 {
     STACK_OF(X509) *all = pem_certificates(ca);
     EVP_PKEY *pair = pem_key(key, NULL);
-    const int last = sk_X509_num(all) - 1;
-    const bool fits =
-        pair && last >= 0 && X509_check_private_key(sk_X509_value(all, last), pair) == 1;
+    X509 *last = sk_X509_value(all, sk_X509_num(all) - 1);
+    const bool fits = pair && last && is_root(last) && X509_check_private_key(last, pair) == 1;
+    const uint64_t id = fits ? tls_authority_id(last) : 0;
 
     EVP_PKEY_free(pair);
     pem_free_certificates(all);
     ERR_clear_error();
-    return fits ? last : -1;
+    return id;
 }
 
 void authority_free(struct authority *a)

@@ -21,8 +21,10 @@ int authority_make(const char *cluster, struct buf *cert, struct buf *key, struc
 /* Warns if the clock of this host cannot be right. */
 void authority_warn_of_clock(const char *command);
 
-/* If the last certificate in `ca` is that of this key: the number of those before it. Else -1. */
-int authority_position(const struct buf *ca, const struct buf *key);
+/* If the last certificate in `ca` is a root with this key: its tls_authority_id(). Else 0. */
+uint64_t authority_added_last(const struct buf *ca, const struct buf *key);
+/* Could `invite` sign with these files? */
+bool authority_has_key(const char *ca, const char *cert, const char *key);
 
 struct authority_files {
     const char *ca;

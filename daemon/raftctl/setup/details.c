@@ -70,8 +70,8 @@ const char join_examples[] = "  raftctl join && systemctl start raftd\n"
 const char new_authority_details[] =
     "Run this on one member. It makes an authority, lets this member trust it, and prints the "
     "commands that bring it to all members. No step needs a restart. The key of the former "
-    "authority is not needed; if it is in the way, it is kept as ca.key.old. If an earlier change "
-    "is not finished, the command only prints the commands again.\n\n"
+    "authority is not needed; it is kept as ca.key.old1, or with a higher number. If the change to "
+    "the key on this host is not finished, the command only prints the commands again.\n\n"
     "In a cluster without TLS, this member gets its certificate at once. It talks without TLS to "
     "the members that have none, until the last step.";
 

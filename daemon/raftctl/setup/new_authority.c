@@ -89,7 +89,20 @@ static int check_no_other_has_tls(const struct change *c, struct ctl_error *e)
     return 0;
 }
 
-/* This command adds its authority at the end of `ca`, and the last step leaves only that one. */
+/* Has a member not taken the last step to this authority? */
+static bool is_unfinished(const struct change *c, uint64_t authority)
+{
+    for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
+         m++) {
+        if (m->tells_tls && !m->is_silent &&
+            (m->signer != authority || m->trusts_count > 1 || m->is_optional)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* This command adds its authority at the end of `ca`. */
 static int look_for_change(struct change *c, struct ctl_error *e)
 {
     struct buf ca = BUF_INIT, key = BUF_INIT;
@@ -98,11 +111,39 @@ static int look_for_change(struct change *c, struct ctl_error *e)
         return check_no_other_has_tls(c, e);
     }
     const int code = site_read(c->config.tls_ca, &ca, NULL, e);
-    const int before = secret_read_file(c->key_path, &key) ? -1 : authority_position(&ca, &key);
-    c->is_under_way = before > 0 || (before == 0 && c->config.tls_optional);
+    const uint64_t last = secret_read_file(c->key_path, &key) ? 0 : authority_added_last(&ca, &key);
+    c->is_under_way = last && !c->inv->set[OPT_FORCE] && is_unfinished(c, last);
     secret_done(&ca);
     secret_done(&key);
     return code;
+}
+
+static int check_members(struct change *c, struct ctl_error *e)
+{
+    for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
+         m++) {
+        if (m->is_invited) {
+            ctl_warn(
+                "new-authority",
+                "the invitation of %s will not work after the change. Repeat raftctl invite then",
+                roster_label(m).text);
+        } else if (!m->tells_tls && !m->is_silent && !c->inv->set[OPT_FORCE]) {
+            return ctl_fail(e, -RD_ENOT_READY,
+                            "%s has not reported its certificates, so it cannot take the next "
+                            "steps. Upgrade its raftd to 0.6.0 first",
+                            roster_label(m).text);
+        }
+    }
+    return 0;
+}
+
+static int check_key_file(struct change *c, struct ctl_error *e)
+{
+    if (c->inv->set[OPT_CA_KEY] && access(c->key_path, F_OK) == 0) {
+        return ctl_fail(e, -RD_ENOT_EMPTY, "--ca-key: %s exists. Name a new file for the new key",
+                        c->key_path);
+    }
+    return place_check(c->key_path, e);
 }
 
 static int make(struct change *c, struct ctl_error *e)
@@ -115,11 +156,10 @@ static int make(struct change *c, struct ctl_error *e)
                                               .hosts = c->inv->text[OPT_HOST],
                                               .is_by_hand = true};
     struct authority *authority = NULL;
-    int code = place_check(c->key_path, e);
 
     in->kind = has_tls(c) ? INVITATION_TRUST : INVITATION_RENEWAL;
     authority_warn_of_clock("new-authority");
-    code = code ? code : authority_make(in->cluster, &in->ca, &c->key, e);
+    int code = authority_make(in->cluster, &in->ca, &c->key, e);
     code = code ? code : authority_from(&in->ca, "ca", &c->key, c->key_path, &authority, e);
     code = code ? code : authority_issue(authority, &request, &in->cert, &in->key, e);
     authority_free(authority);
@@ -136,7 +176,7 @@ static int store(struct change *c, struct ctl_error *e)
 
     code = code || !had_key ? code : place_set_aside(c->key_path, ".old", e);
     if (code == 0 && had_key) {
-        ctl_note(c->ctl, "the former key is kept as %s.old*", c->key_path);
+        ctl_note(c->ctl, "the former key is kept as %s.old with a number", c->key_path);
     }
     code = code ? code : place_write(c->key_path, &key, e);
     return code || has_tls(c) ? code : renewal_apply(c->ctl, c->inv, &c->in, e);
@@ -170,7 +210,7 @@ static int print(const struct change *c, struct ctl_error *e)
     }
     buf_printf(&out,
                c->is_under_way ? "The change to the authority of %s is not finished, so no other "
-                                 "one was made.\n"
+                                 "one was made. To begin again with another one, add --force.\n"
                                : "The key of the new authority is %s. Keep a copy outside the "
                                  "cluster.\n",
                c->key_path);
@@ -185,7 +225,8 @@ static int print(const struct change *c, struct ctl_error *e)
 
 int new_authority_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    static step_fn *const steps[] = {find_member, choose_name, look_for_change, make, store, NULL};
+    static step_fn *const steps[] = {find_member,    choose_name, look_for_change, check_members,
+                                     check_key_file, make,        store,           NULL};
     struct change *c = mem_zalloc(sizeof *c);
     const char *socket = ctl->socket;
     int code = pem_check_library(e);

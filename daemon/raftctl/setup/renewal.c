@@ -171,8 +171,12 @@ static int write_files(const struct renewal *r, struct ctl_error *e)
 
 /* ---- The steps ---- */
 
-static bool may_be_early(const struct renewal *r)
+static bool checks_others(const struct renewal *r)
 {
+    if (!r->data.is_running && !r->force) {
+        ctl_warn("join", "raftd does not run here, so it is unknown whether the other members are "
+                         "ready for this step. Give it to them, too, before you start raftd");
+    }
     return r->data.is_running && !r->force;
 }
 
@@ -183,7 +187,7 @@ static int switch_on(const struct renewal *r, struct ctl_error *e)
     int code = check_address(r, e);
 
     code = code ? code : certificate_check_time(&r->in->cert, e);
-    code = code || !may_be_early(r) ? code : trust_check_trusted(r->ctl, &r->issuers, e);
+    code = code || !checks_others(r) ? code : trust_check_trusted(r->ctl, &r->issuers, e);
     if (code) {
         return code;
     }
@@ -200,7 +204,7 @@ static int renew(const struct renewal *r, struct ctl_error *e)
         certificate_issuers(&r->cert, &r->ca, NULL).ids[0] == r->issuers.ids[0];
     int code = check_certificate(r, e);
 
-    if (code == 0 && !keeps_signer && may_be_early(r)) {
+    if (code == 0 && !keeps_signer && checks_others(r)) {
         code = trust_check_trusted(r->ctl, &r->issuers, e);
     }
     return code ? code : write_files(r, e);
@@ -260,7 +264,7 @@ static int trust_only(const struct renewal *r, struct ctl_error *e)
     if (!certificate_is_signed_by(&r->cert, &r->signer)) {
         return refuse_without_certificate(r, e);
     }
-    int code = may_be_early(r) ? trust_check_renewed(r->ctl, &r->issuers, e) : 0;
+    int code = checks_others(r) ? trust_check_renewed(r->ctl, &r->issuers, e) : 0;
     code = code ? code : write_authorities(r, NULL, e);
     return code || !r->config.tls_optional ? code : require_tls(r, e);
 }
@@ -315,7 +319,7 @@ static void put_result(const struct renewal *r, struct buf *out)
         certificate_describe(&r->in->cert, out);
     } else {
         buf_printf(out, "%s trusts %s", r->who,
-                   r->in->kind == INVITATION_TRUST ? "the new authority, too"
+                   r->in->kind == INVITATION_TRUST ? "this authority, too"
                                                    : "only this authority, and requires TLS");
     }
     buf_put_str(out, r->is_reloaded       ? ".\nraftd uses it now."

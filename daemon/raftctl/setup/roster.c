@@ -38,6 +38,7 @@ static void take_member(const json_t *json, struct roster_member *m)
     m->is_earlier = answer_is(json, "version", "0.1.0");
     m->is_silent = json_is_false(json_object_get(json, "answers"));
     m->tells_tls = answer_text(json, "tls") != NULL;
+    m->is_optional = answer_is(json, "tls", "optional");
     m->signer = authority_of(json_object_get(json, "signed_by"));
     ANSWER_FOREACH (id, json_object_get(json, "trusts")) {
         if (m->trusts_count < PEER_TRUSTS_MAX) {

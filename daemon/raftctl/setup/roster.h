@@ -14,10 +14,11 @@ struct roster_member {
     char name[INVITATION_NAME_SIZE]; /* "": not known */
     char address[UNITS_ADDRESS_SIZE];
     bool is_voter, is_invited, is_silent;
-    bool is_earlier; /* its raftd knows no invitations */
-    bool is_to_vote; /* a learner that becomes a voter when it has caught up */
-    bool tells_tls;  /* it has reported the next three */
-    uint64_t signer; /* as tls_authority_id(); 0: none */
+    bool is_earlier;  /* its raftd knows no invitations */
+    bool is_to_vote;  /* a learner that becomes a voter when it has caught up */
+    bool tells_tls;   /* it has reported the next four */
+    bool is_optional; /* it also talks without TLS */
+    uint64_t signer;  /* as tls_authority_id(); 0: none */
     uint64_t trusts[PEER_TRUSTS_MAX];
     uint32_t trusts_count;
 };

@@ -6,7 +6,7 @@ enum { NEWS_MS = 1500, LOOK_MS = 20 }; /* the last step of a member may still be
 
 typedef bool is_behind_fn(const struct roster_member *m, const struct issuers *issuers);
 
-/* A member that has not reported its authorities, or is down, may get them by other means. */
+/* A member that has never reported its authorities may have got them by hand. */
 static bool lacks_trust(const struct roster_member *m, const struct issuers *issuers)
 {
     for (uint32_t i = 0; i < issuers->count * m->trusts_count; i++) {
@@ -14,7 +14,7 @@ static bool lacks_trust(const struct roster_member *m, const struct issuers *iss
             return false;
         }
     }
-    return m->trusts_count && !m->is_silent;
+    return m->trusts_count > 0;
 }
 
 static bool lacks_certificate(const struct roster_member *m, const struct issuers *issuers)
@@ -48,6 +48,13 @@ int trust_check_trusted(struct ctl *ctl, const struct issuers *issuers, struct c
 
     if (code || !m) {
         return code;
+    }
+    if (m->is_silent) {
+        return ctl_fail(e, -RD_ENOT_READY,
+                        "%s does not answer, and did not trust the authority of the new "
+                        "certificate when it last did. Nothing was changed. Start it, and give it "
+                        "the step --trust. If it is dead or has had that step, add --force to join",
+                        roster_label(m).text);
     }
     return ctl_fail(e, -RD_ENOT_READY,
                     "%s does not trust the authority of the new certificate yet, and would refuse "

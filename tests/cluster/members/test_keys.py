@@ -52,7 +52,7 @@ def test_import_of_a_text_edited_by_hand(single):
 def test_import_warns_of_a_spreadsheet(single):
     done = single[1].run("import", stdin=b"Key\tValue\tNote\r\na\t1\t\r\nb\t2\tsince May\r\n", text=True)
     assert done.returncode == 0 and "line 1 looks like a row of titles" in done.stderr
-    assert "line 1 and 1 more have a third column" in done.stderr
+    assert "2 lines, from line 1 on, have a third column" in done.stderr
     assert single[1].run("import", stdin=b'a\t\t1\t\nkey\tvalue\nb\t"1\t2"\nc\t1\\t2\n').stderr == b""
 
 

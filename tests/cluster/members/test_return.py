@@ -49,7 +49,7 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
         set_clock(node, "+500d")
     assert health_says(one, "no member can make a new connection: on each, its certificate has expired") == 1
     assert {member["tls_fault"] for member in one.status()["members"]} == {"expired"}
-    stays(one, "it has expired on")
+    stays(one, "it has expired")
 
     certs.make("1,2,3", "--days", "900")
     one.ok("reload")
@@ -67,11 +67,14 @@ def test_files_with_which_a_member_would_not_return(make_cluster, tmp_path):
     Certs(tmp_path / "certs", ids="1,2,3").use(cluster)
     one = cluster.formed()[1]
     assert health_says(one, "healthy") == 0
-    usual = one.options
+    usual, port = one.options, one.address.split(":")[1]
     for change, words in ((Certs(tmp_path / "other", ids="1").options(1), "is not signed by an authority"),
                           (dict.fromkeys(usual, ""), "takes TLS only"),
-                          ({"node.data_dir": tmp_path}, "has no data"),
-                          ({"node.listen": "192.0.2.1:7400", "node.advertise": one.address}, "not an address")):
+                          ({"node.data_dir": cluster[2].data}, "is not the directory"),
+                          ({"http.listen": cluster[2].http}, "http.listen: cannot listen"),
+                          ({"admin.socket": tmp_path / "none/sock"}, "admin.socket: cannot listen"),
+                          ({"node.listen": f"{cluster.address}:1", "node.advertise": one.address}, "members dial"),
+                          ({"node.listen": f"192.0.2.1:{port}", "node.advertise": one.address}, "node.listen: cannot")):
         one.options = usual | change
         one.write_conf()
         stays(one, words)
@@ -113,6 +116,8 @@ def test_root_checks_with_the_rights_of_the_service(make_cluster, users):
     assert (done.returncode, done.stdout) == (EXIT_CONFIG, "") and "raftd runs as the user 65534" in done.stderr
     shutil.chown(node.options["api.users"], "nobody")
     assert check(node).returncode == 0
+    (node.data / "log").mkdir()
+    assert "log cannot be written" in check(node).stderr
 
 
 def test_users_hide_the_locks(make_cluster, users):

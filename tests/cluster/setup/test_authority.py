@@ -13,7 +13,9 @@ from gateway import FAILURES, Client, named
 from harness import CALM, RAFTCTL, RAFTD, ROOT, SLOWDOWN, wait_until
 from load import Load
 from lock_jobs import holding
+from maintenance import maintain
 from peer import REFUSAL, cluster_id, connect, hello, receive, store_of
+from releases import VERSIONS, make_old, with_each
 from timers import DAY, clock_at
 
 CA = "-addext basicConstraints=critical,CA:true -addext keyUsage=critical,keyCertSign,cRLSign"
@@ -149,14 +151,21 @@ def test_a_step_that_is_too_early_is_refused(make_cluster):
     assert "invite NAME --trust" in step(cluster, "--renew", 2, expect=1)
     step(cluster, "--trust", 2)
     cluster[3].kill()
-    step(cluster, "--renew", 1, 2)
+    wait_until(lambda: cluster[1].status()["members"][2]["answers"] is False, 30, "web3 is missed")
+    assert "web3 (node 3) does not answer" in step(cluster, "--renew", 1, expect=1)
+    step(cluster, "--renew", 1, 2, more="--force")
     assert "web3 (node 3) does not answer" in step(cluster, "--trust-only", 1, expect=1)
-    step(cluster, "--trust-only", 1, 2, more="--force")
+    step(cluster, "--trust-only", 1, more="--force")
+    assert "is not finished" in sh(cluster, "raftctl new-authority")
+    assert "several authorities are trusted by node 2" in cluster[1].run("status", text=True).stdout
+    step(cluster, "--trust-only", 2, more="--force")
     step(cluster, "--trust", 3)
-    step(cluster, "--renew", 3)
+    assert "raftd does not run here" in step(cluster, "--renew", 3)
     cluster[3].start().ok("put", "k", "v")
 
-    assert "has the authority's key" not in sh(cluster, "raftctl remove-server web2 --dry-run || true")
+    sh(cluster, "cp n1/tls/ca.key.old1 n2/tls/ca.key")
+    for host in ("", "ssh web2"):
+        assert "has the authority's key" not in sh(cluster, f"{host} raftctl remove-server web2 --dry-run || true")
     assert "this host has the authority's key" in sh(cluster, "raftctl remove-server web1")
 
 
@@ -180,7 +189,8 @@ def test_init_with_a_wrong_clock(make_cluster, clock):
 def _member(make_cluster):
     """A root has signed `ours` and `other`. Each of them has signed node 1."""
     node = make_cluster(1, api=True, options=CALM)[1]
-    sh(node.cluster, f"""new() {{ n=$1 curve=$2; shift 2; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:$curve \
+    sh(node.cluster, f"""
+        new() {{ n=$1 curve=$2; shift 2; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:$curve \
                          -nodes -keyout $n.key -out $n.crt -subj /CN=$n "$@"; }}
         leaf() {{ new $1 $2 -CA $3.crt -CAkey $3.key -addext basicConstraints=CA:false \
                   -addext subjectAltName=URI:raftd://test/1; cat $3.crt >>$1.crt; }}
@@ -222,6 +232,27 @@ def test_an_intermediate_admits_only_what_it_has_signed(member):
         attempt("ours")
         with pytest.raises(FAILURES):
             attempt("other")
+
+
+def test_an_intermediate_is_replaced(member):
+    """The file has the root and then the authority with the key, as after the first step of a change."""
+    sh(member.cluster, "mkdir n1/tls; cp ours.key n1/tls/ca.key; cat root.crt ours.crt >n1/tls/ca.crt")
+    member.options["tls.ca"] = member.dir / "tls/ca.crt"
+    assert "The key of the new authority is" in sh(member.cluster.formed(), "raftctl new-authority")
+
+
+@with_each(VERSIONS[-1:])
+def test_no_change_begins_beside_an_earlier_release(make_cluster, old):
+    cluster = make_cluster(3, options=CALM)
+    make_old([cluster[3]], old)
+    without_tls(cluster)
+    wait_until(lambda: cluster[1].run("health").returncode == 0, 30, "the cluster is healthy")
+    assert "Upgrade its raftd" in sh(cluster, "raftctl new-authority --name prod", 1)
+    sh(cluster, "raftctl new-authority --name prod --force")
+    step(cluster, "--renew", 2)
+    assert "has not reported its certificate" in step(cluster, "--trust-only", 1, expect=1)
+    cluster[3].ok("put", "k", "v")
+    maintain(cluster[1], "--", "true").ends()
 
 
 def test_doubtful_files_get_a_warning(member):

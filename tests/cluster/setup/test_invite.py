@@ -2,13 +2,12 @@
 import concurrent.futures
 import json
 import os
-import re
 import ssl
 import subprocess
 
 import pytest
 from admin_socket import AdminSocket
-from harness import RAFTCTL, SLOWDOWN, wait_until
+from harness import SLOWDOWN, wait_until
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
 EC = "ec -pkeyopt ec_paramgen_curve:P-256"
