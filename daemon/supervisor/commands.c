@@ -200,7 +200,8 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
     return route_check_options(inv, e);
 }
 
-/* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. */
+/* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. The parts
+ * keep the order. */
 static void describe_setup(struct holding *h, struct contestant_facts *out)
 {
     out->setup = 0;
@@ -247,7 +248,7 @@ static int open_resources(struct holding *h, struct ctl_error *e)
     int code = open_checks(h, e);
     code = code ? code : addresses_open(&h->addresses, inv, plan->settings.ttl_ms, e);
     if (code == 0 && inv->units.count) {
-        code = units_open(&h->units, inv, h->service.dir, plan->settings.grace_ms, e);
+        code = units_open(&h->units, &h->inv, h->service.dir, plan->settings.grace_ms, e);
     }
     if (code == 0 && inv->set[OPT_ATTACH]) {
         route_open(&h->route, inv);

@@ -43,9 +43,10 @@ static int look(struct ctl *ctl, const struct invocation *inv, struct survey *s,
 
 /* ---- The units that the lock still has ---- */
 
+/* After `pause --stop`, the hosts that still run raftctl lock are not listed. */
 static bool is_wanted(const struct listed_lock *lock)
 {
-    return lock->fence || lock->waiting_count || lock->unready_count;
+    return lock->fence || lock->waiting_count || lock->unready_count || lock->is_paused;
 }
 
 /* Do all hosts have the units of the holder? */
@@ -57,7 +58,7 @@ static bool is_agreed(const struct survey *s)
         is_any_outside |= s->lock->unready[i].fault >= LISTED_OUT;
     }
     return s->lock->fence && s->cluster.compares_hosts && !s->lock->has_differing &&
-           !is_any_outside;
+           !is_any_outside && !s->lock->is_paused;
 }
 
 static bool lists(const json_t *names, const char *unit)
@@ -118,12 +119,19 @@ static int refuse(const struct survey *s, struct ctl_error *e)
 {
     struct buf hosts = BUF_INIT;
 
+    if (s->lock->is_paused) {
+        return ctl_fail(e, -RD_ECONFLICT,
+                        "the lock is paused, and its units may start again when it is resumed, so "
+                        "their gates stay. First run raftctl resume %s",
+                        s->name);
+    }
     put_hosts(s, &hosts);
-    (void)ctl_fail(e, -RD_ECONFLICT,
-                   "%s may still run these units under the lock, so their gates stay. First "
-                   "disable raftd-lock@%s on each host, or take the unit out of each host's file "
-                   "and restart the lock there. See raftctl locks",
-                   hosts.size ? buf_str(&hosts) : "another client", s->name);
+    (void)ctl_fail(
+        e, -RD_ECONFLICT,
+        "%s may still run the remaining units under the lock, so their gates stay. First "
+        "disable raftd-lock@%s on each host, or take the unit out of each host's file "
+        "and restart the lock there. See raftctl locks",
+        hosts.size ? buf_str(&hosts) : "another client", s->name);
     buf_done(&hosts);
     return e->code;
 }

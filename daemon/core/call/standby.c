@@ -81,7 +81,7 @@ static bool differs(const struct state *state, const struct state_kv *contestant
     }
     const struct note of_holder =
         notes_find(state, name, state_line(state, name.data, name.left).first.lease);
-    return of_holder.flags && own.setup != of_holder.setup;
+    return of_holder.flags && !notes_are_alike(&own, &of_holder);
 }
 
 /* Has the check passed on a contestant of this queue while that one waited? */

@@ -209,7 +209,9 @@ void lock_put_difference(struct jw *j, const char *key, const struct note *own,
 
     put_surplus(own, of_holder, &has);
     put_surplus(of_holder, own, &lacks);
-    if (has.size && lacks.size) {
+    if (own->setup == of_holder->setup) {
+        buf_put_str(&text, "it has the holder's units in another order");
+    } else if (has.size && lacks.size) {
         buf_printf(&text, "it has %s, and the holder has %s", buf_str(&has), buf_str(&lacks));
     } else if (has.size) {
         buf_printf(&text, "it has %s, which the holder lacks", buf_str(&has));

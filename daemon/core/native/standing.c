@@ -161,9 +161,16 @@ static uint64_t failures_here(const struct call *call)
     return failures;
 }
 
+static bool is_alike(const struct call *call, const struct note *other)
+{
+    const struct admin_request *r = native_request(call);
+
+    return notes_are_alike(&(struct note){.setup = r->setup, .parts = parts_of(r)}, other);
+}
+
 static bool differs_from(const struct call *call, const struct note *of_holder)
 {
-    return of_holder->flags && of_holder->setup != native_request(call)->setup;
+    return of_holder->flags && !is_alike(call, of_holder);
 }
 
 /* Do more contestants have the addresses and units of this one than those of the holder? */
@@ -177,7 +184,7 @@ static bool outnumbers(const struct call *call, struct state_kv at, const struct
         const struct note n = notes_find(state, native_lock_name(call), at.lease);
 
         if (n.flags) {
-            lead += (n.setup == native_request(call)->setup) - (n.setup == of_holder->setup);
+            lead += is_alike(call, &n) - notes_are_alike(&n, of_holder);
         }
     }
     return lead > 0;

@@ -5,6 +5,8 @@
 
 #include <inttypes.h>
 
+#include <string.h>
+
 #include "base/crc.h"
 #include "core/state/internal.h"
 #include "core/state/own.h"
@@ -115,4 +117,27 @@ void notes_put(const struct state *s, const struct note *n, struct buf *memory,
         memcmp(kv_value(old), put.value, put.value_size) != 0) {
         txn->ops[txn->ops_count++] = put;
     }
+}
+
+/* ---- Comparing ---- */
+
+/* The addresses come first, and in any order. */
+static struct cursor units_among(struct cursor parts)
+{
+    static const char unit[] = "unit=";
+
+    while (parts.left &&
+           (parts.left < sizeof unit || memcmp(parts.data, unit, sizeof unit - 1) != 0)) {
+        (void)cursor_u8(&parts);
+    }
+    return parts;
+}
+
+/* The hash leaves the order out, as that of 0.5.0 does. The parts may be cut, or missing. */
+bool notes_are_alike(const struct note *a, const struct note *b)
+{
+    const struct cursor x = units_among(a->parts), y = units_among(b->parts);
+    const size_t size = x.left < y.left ? x.left : y.left;
+
+    return a->setup == b->setup && (size == 0 || memcmp(x.data, y.data, size) == 0);
 }

@@ -43,6 +43,9 @@ struct note {
 
 struct note notes_find(const struct state *s, struct cursor name, uint64_t lease);
 
+/* Do they have the same addresses and units, and the units in the same order? */
+bool notes_are_alike(const struct note *a, const struct note *b);
+
 /* The key of that note, for a watch. It borrows from `memory`, which is empty. */
 struct span notes_span(struct cursor name, uint64_t lease, struct buf *memory);
 

@@ -378,10 +378,14 @@ static void on_ails(const struct step *x)
 /* It stays in PHASE_STOPPING, and so the lock stays here (S3, S4). */
 static void on_stuck(const struct step *x)
 {
+    const struct deadline *d = &x->t->deadline;
+
     STEP_PRINT(x->t->stuck, "%s", x->in->trouble.text);
     STEP_WARN(x, "stuck: %s. %s", x->t->stuck,
-              x->t->deadline.lost ? "The lock is lost, so another host may run beside it"
-                                  : "The lock stays here until that ends, or until raftctl evict");
+              d->lost || x->now >= d->ends_at
+                  ? "The lock is lost, so another host may run beside it"
+                  : "The lock stays here until that ends, until raftctl evict, or until this host "
+                    "loses the cluster");
     deadline_wake(&x->t->deadline);
     deadline_wake(&x->t->alarm);
 }

@@ -245,7 +245,11 @@ static void report(struct unit_manager *s, enum chore_type chore)
 static void warn(struct unit_manager *s, enum chore_type chore)
 {
     (void)chore;
-    ctl_warn("lock", "%s", s->chores.warning);
+    if (s->task.warn) {
+        s->task.warn(s->task.arg, s->chores.warning);
+    } else {
+        ctl_warn("lock", "%s", s->chores.warning);
+    }
 }
 
 static void (*const doers[CHORE_TYPES])(struct unit_manager *,

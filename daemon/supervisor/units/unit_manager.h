@@ -27,6 +27,8 @@ struct unit_manager_task { /* all borrowed. The texts are not in the command lin
     struct reset reset;
     struct agenda_settings settings;
     struct unit_manager_order last;
+    void (*warn)(void *arg, const char *text); /* NULL: warnings go to stderr */
+    void *arg;
 };
 
 struct unit_manager_units { /* the guarded ones, with blanks between them */

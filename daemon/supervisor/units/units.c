@@ -303,10 +303,18 @@ static void reload(struct resource *r, struct resource_context *c)
     send_order(u);
 }
 
-static int ask_systemd(struct units *u, const struct invocation *inv, struct ctl_error *e)
+static void count_warning(void *inv, const char *text)
+{
+    lock_file_warn(inv, OPT_UNIT, 0, text);
+}
+
+static int ask_systemd(struct units *u, struct invocation *inv, struct ctl_error *e)
 {
     struct unit_manager_report report;
     const mono_ms until = ctl_deadline(options_number(inv, OPT_TIMEOUT, CTL_TIMEOUT_DEFAULT_MS));
+
+    u->task.warn = count_warning;
+    u->task.arg = inv;
     const uint32_t refused = unit_manager_try(&u->task, until, &report);
     const struct fitness fitness = agenda_fitness(&report.agenda, mono_now_ms());
 
@@ -377,7 +385,7 @@ static int open_reset(struct units *u, const struct invocation *inv, struct ctl_
     return 0;
 }
 
-int units_open(struct units *u, const struct invocation *inv, const char *dir, uint64_t grace_ms,
+int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_t grace_ms,
                struct ctl_error *e)
 {
     static const struct resource_kind kind = {.judge = judge,

@@ -24,7 +24,7 @@ struct units {
 
 /* `dir`: the runtime directory (gate.h); NULL: there is none. With --dry-run, it only asks systemd
  * about the units, and sets `names`. 0, or the error. */
-int units_open(struct units *u, const struct invocation *inv, const char *dir, uint64_t grace_ms,
+int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_t grace_ms,
                struct ctl_error *e);
 
 #endif

@@ -53,8 +53,16 @@ def test_a_dry_run_shows_the_difference(hosts):
         return b.dry_run(f"socket = {a.node.sock}\n" + "".join(f"unit = {unit}\n" for unit in units))
 
     assert " is valid: " in dry_run(["data.mount", "db"]).stdout
+    assert "it has the holder's units in another order" in dry_run(["db", "data.mount"]).stderr
     done = dry_run(["db.service"])
     assert done.returncode == 0 and "it lacks unit=data.mount, which the holder has" in done.stderr
+
+
+def test_a_dry_run_counts_the_warnings_about_units(hosts):
+    host = hosts[0]
+    (host.dir / "properties").write_text("What=/dev/sdb\n")
+    done = host.dry_run("unit = data.mount\n")
+    assert "mounts a block device" in done.stderr and "(1 warning)" in done.stdout, done
 
 
 def test_it_is_the_last_resort_unless_a_transfer_names_it(members):
