@@ -33,9 +33,12 @@ def test_metrics_pass_the_check(make_cluster, state):
 
 @pytest.mark.parametrize("form", [str, lambda bound: str(float(bound))], ids=["as_served", "as_in_prometheus_3"])
 def test_the_queries_for_choosing_a_ttl(single, tmp_path, form):
-    """Each query of docs/locks.md counts the renewals that are later than its comment says."""
+    """With each bound that docs/locks.md offers, its query counts the renewals that are later than that bound."""
     name, page = "raftd_lock_renewal_delay_seconds", (ROOT / "docs/locks.md").read_text()
-    queries = re.search(r"<!-- example: delays -->\n```promql\n(.*?)```", page, re.S)[1].split("\n\n")
+    shown = re.search(r"<!-- example: delays -->\n```promql\n(.*?)```", page, re.S)[1]
+    queries = [shown] + [shown.replace('le="1.2"', label).replace("1.2 s", f"{bound} s")
+                         for label, bound in re.findall(r'`(le=~?"([\d.]+)[^`]*)`', page)]
+    assert len(set(queries)) == 5
     bounds = re.findall(name + r'_bucket{le="([\d.]+)"}', single[1].get("/metrics").text)
 
     # After an hour, each bucket gets one renewal, and one more is later than all bounds.
