@@ -1,5 +1,8 @@
 """The recipes of docs/recipes.md. companions.postgresql and reboots.reboot_timer run two more of them, and
-tests/apps/test_recipes.py runs the one for a cloud."""
+tests/apps/test_recipes.py runs the one for a cloud.
+
+The hosts are containers with systemd, and Debian's nginx and PostgreSQL. The timer of the job does not wait for the
+night, the test itself overwrites the index that is repaired, and the two services that are kept apart only sleep."""
 import re
 from collections.abc import Callable
 
