@@ -156,7 +156,7 @@ const struct command command_table[] = {
          "until undrain, also if this command is interrupted or the host reboots. Without --force, "
          "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
          "The command waits until the next holders run and running jobs have ended. It cannot move "
-         "the locks of other clients, or waiting contestants of 0.3.0. The exit status is 1 if it "
+         "the locks of other clients. The exit status is 1 if it "
          "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.\n\n"
          "It warns if the quorum needs this member, or if another one is in maintenance. That does "
          "not change the exit status. So use maintain before you stop a voter.",

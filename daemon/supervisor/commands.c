@@ -194,7 +194,7 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
         !inv->set[OPT_ATTACH]) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s has nothing to hold. Add a line such as address = 10.0.0.100/24 or "
-                        "unit = nginx.service",
+                        "unit = billing.service",
                         inv->text[OPT_LOCK_FILE]);
     }
     return route_check_options(inv, e);

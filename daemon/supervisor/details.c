@@ -81,8 +81,9 @@ const char lock_details[] =
     "before the lease ends. A TTL of 1s or 2s is renewed more often, and outlasts 0.7 of it. 1s "
     "needs an election_timeout of 200ms, and with --address both need CAP_BPF.\n\n"
     "The next holder starts as soon as no process of CMD is left, also if raftctl or its whole "
-    "control group was killed. With --address, the kill of the whole group costs about 3s. It "
-    "waits for the TTL if raftctl is frozen or cut off, or if the host fails.\n\n"
+    "control group was killed. With --address, the kill of the whole group costs about 3s, "
+    "except under raftd-lock@.service. The next holder waits for the TTL if raftctl is frozen or "
+    "cut off, or if the host fails.\n\n"
     "After step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after the whole "
     "--grace, even if that is longer than the TTL. Then raftctl releases the lock and exits with "
     "75. Start it again to return to the queue.\n\n" ABOUT_CHECKS "\n\n"
@@ -96,7 +97,7 @@ const char lock_details[] =
     "In a cloud, --attach names a script that asks the provider where the address is, and moves "
     "it. The holder repeats that until the address has arrived. A host whose script gets no "
     "answer waits outside the queue, unless it has the address.\n\n"
-    "For systemd's units, write the options into a file, as in `unit = nginx.service`, and "
+    "For systemd's units, write the options into a file, as in `unit = billing.service`, and "
     "enable raftd-lock@NAME.service. With --config and no CMD, raftctl returns to the queue "
     "instead of exiting with 75. `systemctl reload` applies a changed file.\n\n" ABOUT_SIGNALS
     "raftctl(1) has more, under RUNNING UNDER A LOCK and SERVICES UNDER A LOCK.\n\n" ABOUT_STATUSES;

@@ -269,7 +269,7 @@ const struct schema node_schemas[] = {
         FIELD("leader", INTEGER_OR_NULL, "The id of the leader from then on, or null if the node knew none.")
         FIELD("leader_name", STRING_OR_NULL, "The name of the member with that id, or null if there is none now.")
         FIELD("previous", INTEGER_OR_NULL, "The last leader that it knew before.")
-        FIELD("cause", F_STRING, "A stable word, such as `hand_over`. The file monitoring.md of raftd's documentation lists them.")
+        FIELD("cause", F_STRING, "A stable word, such as `hand_over`. raftd-http(7) lists them, under CAUSES.")
         REASON
         FIELD("gap_ms", INTEGER_OR_NULL, "How long the node had no leader before this one, or null after a start or a pause."))},
     {"LockHistory", "The changes of a lock's holder.", FIELDS(
@@ -285,7 +285,7 @@ const struct schema node_schemas[] = {
         FIELD("at_ms", F_INTEGER, "Its time on the leader's wall clock.")
         FIELD("held", F_BOOLEAN, "False if the lock had no holder from then on.")
         FIELD("member", INTEGER_OR_NULL, "The member of the holder from then on.")
-        FIELD("cause", F_STRING, "Why the previous holder left: a stable word, such as `expired`. The file monitoring.md of raftd's documentation lists them."))},
+        FIELD("cause", F_STRING, "Why the previous holder left: a stable word, such as `expired`. raftd-http(7) lists them, under CAUSES."))},
     {"LockChange", "A change of a lock's holder.", FIELDS(
         ALL_OF("BriefLockChange", 0)
         REASON
