@@ -245,13 +245,14 @@ static void inbound_pass_trial(struct inbound *in, const struct peer_hello *hell
 {
     struct net *n = in->net;
     struct conn *c = in->conn;
+    struct link *l = link_find(n, hello->id);
     const enum node_relation relation = n->ops.relation(n->ops.arg, hello);
 
     inbound_forget(in);
     (void)net_put_hello(n, c, relation);
     conn_drain(c);
-    if (relation == NODE_MEMBER) {
-        trial_heard(n, hello);
+    if (l && relation == NODE_MEMBER) {
+        link_hear_trial(l, hello->trial);
     }
 }
 

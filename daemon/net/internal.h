@@ -125,7 +125,11 @@ bool link_review(struct link *l);
 /* Replaces the connection of a link that is up. What is queued on the old one is still
  * delivered. */
 void link_renew(struct link *l);
-void link_close(struct link *l); /* net_turn() frees it */
+/* Replaces `asking` or `answering` of `l` by a new trial (trial.c). */
+void link_try(const struct link *l, struct link **trial, const struct errand *errand);
+void link_end_trial(struct link **trial);
+void link_hear_trial(struct link *l, enum peer_trial kind); /* the member has dialled for one */
+void link_close(struct link *l);                            /* net_turn() frees it */
 /* Has net_ops.link_down() called from the loop, at once. */
 void link_owe_down(struct link *l);
 void link_owe_gone(struct link *l); /* the same for net_ops.gone(), if the peer is gone then */
@@ -168,13 +172,6 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
 /* The link has just received a hello. If the inbound connection with the same id belongs to
  * another process, it is closed. May drop the link, to dial it again. */
 void duplicate_settle(struct link *l);
-
-/* ---- Trials (trial.c) ---- */
-
-void trial_put_hello(struct link *trial);
-/* A member has sent this hello, which is of a trial. */
-void trial_heard(struct net *n, const struct peer_hello *hello);
-void trials_close(struct link *l);
 
 /* ---- struct net (net.c) ---- */
 

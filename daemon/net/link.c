@@ -284,6 +284,17 @@ static void link_message(void *arg, struct peer_msg *msg)
     peer_msg_done(msg);
 }
 
+static void link_put_trial(const struct link *trial)
+{
+    const struct net *n = trial->net;
+    struct peer_hello hello;
+    const struct peer_msg msg = {.type = PEER_HELLO, .hello = &hello};
+
+    n->ops.greeting(n->ops.arg, &hello);
+    hello.trial = trial->errand.kind;
+    (void)queue_put(&trial->conn->out, &msg, n->config.queue_bytes_max);
+}
+
 static void link_connected(struct link *l)
 {
     const raft_id id = link_peer(l);
@@ -302,7 +313,7 @@ static void link_connected(struct link *l)
     l->said = (struct said){0};
     conn_set_deadline(l->conn, NET_HELLO_MS, "timed out");
     if (l->errand.kind) {
-        trial_put_hello(l);
+        link_put_trial(l);
     } else {
         net_greet(l->net);
         l->told = l->net->hellos[NODE_MEMBER].hash;
@@ -541,9 +552,8 @@ struct link *link_new(struct net *n, const struct node_target *target)
     return l;
 }
 
-void link_close(struct link *l)
+static void link_bury(struct link *l)
 {
-    trials_close(l);
     link_let_go(l);
     tls_context_unref(l->errand.tls);
     l->state = LINK_WAITING;
@@ -553,15 +563,59 @@ void link_close(struct link *l)
     SLIST_INSERT_HEAD(&l->net->dead_links, l, dead);
 }
 
-/* ---- Probes ---- */
+void link_end_trial(struct link **trial)
+{
+    if (*trial) {
+        link_bury(*trial);
+        *trial = NULL;
+    }
+}
 
-struct link *net_probe_open(struct net *n, const char *address)
+void link_close(struct link *l)
+{
+    link_end_trial(&l->asking);
+    link_end_trial(&l->answering);
+    link_bury(l);
+}
+
+/* ---- Probes and trials ---- */
+
+static struct link *link_beside(struct net *n, const char *address)
 {
     struct node_target target = {0};
 
     (void)snprintf(target.address, sizeof target.address, "%s", address);
     struct link *l = link_new(n, &target);
     l->opened = l->since;
+    return l;
+}
+
+void link_try(const struct link *l, struct link **trial, const struct errand *errand)
+{
+    link_end_trial(trial);
+    *trial = link_beside(l->net, l->address);
+    (*trial)->errand = *errand;
+    (*trial)->errand.tls = errand->tls ? tls_context_ref(errand->tls) : NULL;
+    (*trial)->dial.winner = l->dial.winner;
+    link_dial(*trial);
+}
+
+void link_hear_trial(struct link *l, enum peer_trial kind)
+{
+    const struct conn_env *env = &l->net->conns;
+
+    if (kind == PEER_TRIAL_ASK) {
+        link_try(l, &l->answering,
+                 &(struct errand){PEER_TRIAL_ANSWER, l->id, env->tls, env->plain_too});
+    } else if (l->asking) {
+        l->asking->is_answered = true;
+    }
+}
+
+struct link *net_probe_open(struct net *n, const char *address)
+{
+    struct link *l = link_beside(n, address);
+
     link_dial(l);
     return l;
 }

@@ -276,6 +276,23 @@ const char *tls_context_refused_now(const struct tls_context *x)
     return error == X509_V_OK ? NULL : X509_verify_cert_error_string(error);
 }
 
+/* An authority that has expired may be one that signs nothing any more. */
+struct peer_tls tls_context_told(const struct tls_context *x, int64_t now)
+{
+    struct peer_tls told = x->told;
+
+    if (now < x->times.cert_from) {
+        told.fault = PEER_TLS_EARLY;
+    } else if (now >= x->times.ca_until &&
+               (x->times.cert_until == x->times.ca_until ||
+                (now < x->times.cert_until && tls_context_refused_now(x)))) {
+        told.fault = PEER_TLS_AUTHORITY_EXPIRED;
+    } else if (now >= x->times.cert_until) {
+        told.fault = PEER_TLS_EXPIRED;
+    }
+    return told;
+}
+
 static int check_chain(const struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
     int error = verify(x, false);

@@ -108,23 +108,6 @@ struct tls_times tls_context_times(const struct tls_context *x)
     return x->times;
 }
 
-/* An authority that has expired may be one that signs nothing any more. */
-struct peer_tls tls_context_told(const struct tls_context *x, int64_t now)
-{
-    struct peer_tls told = x->told;
-
-    if (now < x->times.cert_from) {
-        told.fault = PEER_TLS_EARLY;
-    } else if (now >= x->times.ca_until &&
-               (x->times.cert_until == x->times.ca_until ||
-                (now < x->times.cert_until && tls_context_refused_now(x)))) {
-        told.fault = PEER_TLS_AUTHORITY_EXPIRED;
-    } else if (now >= x->times.cert_until) {
-        told.fault = PEER_TLS_EXPIRED;
-    }
-    return told;
-}
-
 /* ---- Doubts ---- */
 
 /* Which keys can sign depends on the version of OpenSSL and on its configuration. So a server
