@@ -2,7 +2,6 @@
  * `raftd --check-config`, and for the request of that name. */
 #include <errno.h>
 #include <grp.h>
-#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -194,10 +193,12 @@ static int try_address(const struct config *old, const struct host_port *address
 
 static int try_directory_of(const char *socket)
 {
-    char path[PATH_MAX];
+    const char *slash = strrchr(socket, '/');
+    char directory[PATH_MAX];
 
-    (void)snprintf(path, sizeof path, "%s", socket);
-    return access(socket, F_OK) == 0 || access(dirname(path), W_OK) == 0 ? 0 : -errno;
+    (void)snprintf(directory, sizeof directory, "%.*s.", slash ? (int)(slash - socket) + 1 : 0,
+                   socket);
+    return access(socket, F_OK) == 0 || access(directory, W_OK) == 0 ? 0 : -errno;
 }
 
 static int try_list(const struct config *old, const struct config_list *list, int type)
