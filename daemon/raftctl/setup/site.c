@@ -617,7 +617,9 @@ int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *
     const struct buf *const bytes[] = {
         [SITE_KEY] = &in->key, [SITE_CERT] = &in->cert, [SITE_CA] = &in->ca};
 
-    plan_offer(&s->plan, "cluster", "name", in->cluster);
+    if (!plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value[0]) {
+        plan_set(&s->plan, "cluster", "name", in->cluster);
+    }
     plan_tls(s);
     plan_set(&s->plan, "tls", "optional", "yes");
     int code = plan_check(&s->plan, e);

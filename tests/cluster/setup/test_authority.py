@@ -44,7 +44,7 @@ def steps(page, words):
 def without_tls(cluster):
     """The cluster has no name, and its files are left to raftctl."""
     for node in cluster:
-        node.options |= {"node.name": f"web{node.id}", "cluster.name": []}
+        node.options |= {"node.name": f"web{node.id}", "cluster.name": [] if node.id == 1 else ""}
         node.write_conf()
         node.write_conf = lambda: None
     return cluster.formed()
