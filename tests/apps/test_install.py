@@ -177,7 +177,7 @@ def test_service_promises(tmp_path):
     # A core dump would contain values and the key of [tls].
     assert service["LimitCORE"] == "0"
     # The directory may be mounted into the containers of sidecars.
-    assert service["RuntimeDirectoryPreserve"] == "restart"
+    assert service["RuntimeDirectoryPreserve"] == "yes"
 
 
 @pytest.mark.parametrize("program", [RAFTD, RAFTCTL], ids=lambda path: path.name)

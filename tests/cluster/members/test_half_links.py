@@ -23,6 +23,7 @@ def _placed(make_cluster, own_network):
         yield cluster
 
 
+@pytest.mark.smoke
 def test_the_switch_has_a_smaller_mtu_than_the_hosts(placed):
     """Without gso_max_segs, the kernel would pass a buffer of several packets through the switch as a whole."""
     for node in placed:

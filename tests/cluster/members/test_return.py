@@ -62,6 +62,7 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
     maintain(one, "--", "true").ends()
 
 
+@pytest.mark.smoke
 def test_files_with_which_a_member_would_not_return(make_cluster, tmp_path):
     cluster = make_cluster(3, options=CALM)
     Certs(tmp_path / "certs", ids="1,2,3").use(cluster)

@@ -213,6 +213,7 @@ def context_of(node, authority):
     return context
 
 
+@pytest.mark.smoke
 def test_an_intermediate_admits_only_what_it_has_signed(member):
     def put(authority):
         client = Client(member.api)
