@@ -81,14 +81,16 @@ static raft_id link_peer(const struct link *l)
     return l->errand.kind ? l->errand.id : l->id;
 }
 
-/* At most one line a minute for each peer and reason. */
+/* At most one line a minute for each peer and reason. A trial counts by its address, so that a line
+ * of the link does not hide it. */
 static void link_log(struct link *l, const char *message, int code)
 {
     const raft_id id = link_peer(l);
     uint32_t suppressed;
 
-    if (id && log_limit_allows(&l->net->log_limit, log_limit_key_why(id, "", code, l->why),
-                               mono_now_ms(), &suppressed)) {
+    if (id &&
+        log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, l->address, code, l->why),
+                         mono_now_ms(), &suppressed)) {
         log_notice("net", l->errand.kind ? "a link works, but could not be made again" : message,
                    LOG_U64("peer", id), LOG_STR("address", l->address), LOG_STR("why", l->why),
                    LOG_U64("suppressed", suppressed));
@@ -371,8 +373,8 @@ static void link_log_silent(struct link *l, const char *silent)
     uint32_t suppressed;
 
     if (l->id && silent[0] &&
-        log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, silent, -ETIMEDOUT, ""),
-                         mono_now_ms(), &suppressed)) {
+        log_limit_allows(&l->net->log_limit, log_limit_key(0, silent, -ETIMEDOUT), mono_now_ms(),
+                         &suppressed)) {
         log_warning("net", "an address of a member does not answer, so another one is used",
                     LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
                     LOG_STR("silent", silent), LOG_STR("used", l->conn->peer),

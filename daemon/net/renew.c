@@ -35,9 +35,11 @@ static bool waits(struct net *n)
     return false;
 }
 
-static bool would_return(const struct net *n, const struct peer_hello *hello)
+/* A connection without TLS has proved nothing, so its hello cannot keep it open. */
+static bool is_irreplaceable(const struct net *n, const struct conn *c,
+                             const struct peer_hello *hello)
 {
-    return !n->has_tls_fault && (!hello || hello->tls.fault == PEER_TLS_SOUND);
+    return c->tls && (n->has_tls_fault || (hello && hello->tls.fault != PEER_TLS_SOUND));
 }
 
 /* Replaces one link that is up. True: there are links with old certificates; a link that is not
@@ -52,7 +54,7 @@ static bool renew_link(struct net *n)
             continue;
         }
         found = true;
-        if (l->state == LINK_UP && would_return(n, l->hello)) {
+        if (l->state == LINK_UP && !is_irreplaceable(n, l->conn, l->hello)) {
             log_info("net", "link dialled again: certificates were reloaded",
                      LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer));
             link_renew(l);
@@ -69,7 +71,7 @@ static bool renew_inbound(struct inbound_list *list)
 
     TAILQ_FOREACH (in, list, entry) {
         found |= conn_is_outdated(in->conn);
-        if (conn_is_outdated(in->conn) && would_return(in->net, in->hello)) {
+        if (conn_is_outdated(in->conn) && !is_irreplaceable(in->net, in->conn, in->hello)) {
             log_info("net", "connection closed: certificates were reloaded",
                      LOG_U64("peer", in->id), LOG_STR("address", in->conn->peer));
             inbound_close(in);

@@ -13,8 +13,12 @@ AT_ONCE = ("--wait-timeout", "0")
 
 
 def health_says(node, words):
-    wait_until(lambda: words in node.run("health", text=True).stdout, 30, f"health says '{words}'")
-    return node.run("health", "--tolerates", "1").returncode
+    """The exit status that comes with these words."""
+    def look():
+        done = node.run("health", "--tolerates", "1", text=True)
+        return words in done.stdout and done
+
+    return wait_until(look, 30, f"health says '{words}'").returncode
 
 
 def stays(node, words):

@@ -11,7 +11,7 @@ from certs import Certs, without
 from far_behind import bench, write_until
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
-from peer import HELLO, RAFT, REFUSAL, cluster_id, connect, frame, hello, receive, store_of
+from peer import HELLO, PROTOCOL, RAFT, REFUSAL, cluster_id, connect, frame, hello, message, receive, store_of
 from views import SHORT
 
 
@@ -318,6 +318,35 @@ def test_switched_on_node_by_node(trio, certs):
     with connect(trio[1]) as s:
         s.sendall(hello(2, store_of(trio[2]), cluster_id(trio[1]), incarnation=1 << 40, empty=False))
         assert receive(s)[0] == REFUSAL, "a member without TLS is refused again"
+
+
+def test_a_reload_does_not_cut_off_members_without_tls(trio, certs):
+    def reload(optional):
+        node.options["tls.optional"] = optional
+        node.write_conf()
+        return node.ok("reload")["needs_restart"]
+
+    node = trio[1]
+    certs.use([node])
+    assert "tls.cert" in reload("no") and node.status()["tls"] is None
+    mark = node.log_mark()
+    assert reload("yes") == []
+    said(node, mark, "all connections use the certificates in force")
+    trio.linked(seconds=15)
+    assert reload("no") == ["tls.optional"] and node.status()["tls"]["optional"]
+    node.ok("put", "k", "v")
+
+
+def test_a_plain_connection_ends_although_it_reports_an_expired_certificate(make_cluster, certs):
+    node = make_cluster(1, options={**CALM, **certs.options(1), "tls.optional": "yes"}).formed()[1]
+    with connect(node) as s:
+        s.sendall(frame(HELLO, [(2, 4), (3, b"\x44" * 16), (4, 1), (5, 1), (6, PROTOCOL), (7, 1),
+                                (26, message([(1, 2), (2, 1)]))]))
+        assert receive(s)[0] == HELLO
+        node.options["tls.optional"] = "no"
+        node.write_conf()
+        node.ok("reload")
+        said(node, 0, "connection closed: certificates were reloaded peer=4")
 
 
 def test_adding_a_node_without_tls(secure):
