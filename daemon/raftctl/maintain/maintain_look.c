@@ -282,14 +282,13 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
 enum { CHECK_AGAIN_MS = 10 };
 
 /* raftd dials the other members and lets them dial back. A raftd before 0.6.0 does not know the
- * request. */
-static json_t *ask_for_check(struct look *l)
+ * request, and refuses it with -RD_EINVALID. */
+static json_t *ask_for_check(struct look *l, struct ctl_error *e)
 {
     mono_ms tell_at = mono_now_ms() + PROGRESS_UNHEARD_MS;
 
     for (;;) {
-        json_t *answer = drain_ask(&l->drain, (struct admin_request){.command = "check-config"},
-                                   &(struct ctl_error){0});
+        json_t *answer = drain_ask(&l->drain, (struct admin_request){.command = "check-config"}, e);
 
         if (!answer_says(answer, "pending") || !wait_again(UINT64_MAX, CHECK_AGAIN_MS)) {
             return answer;
@@ -304,7 +303,8 @@ static json_t *ask_for_check(struct look *l)
 
 static bool finds_no_return(struct look *l)
 {
-    json_t *answer = ask_for_check(l);
+    struct ctl_error e = {0};
+    json_t *answer = ask_for_check(l, &e);
     const char *mistake = answer_text(answer, "mistake"), *refusal = answer_text(answer, "refusal");
 
     l->no_return.size = 0;
@@ -312,6 +312,9 @@ static bool finds_no_return(struct look *l)
         terminal_printf(&l->no_return, "raftd would not start again: %s", mistake);
     } else if (refusal) {
         terminal_printf(&l->no_return, "this member could not return after a restart: %s", refusal);
+    } else if (!answer && e.code != -RD_EINVALID) {
+        terminal_printf(&l->no_return, "raftd has not said whether it would start again: %s",
+                        e.message);
     } else if (!answer && l->view.cluster.has_expired) {
         buf_put_str(&l->no_return,
                     "this member could not return after a restart: its certificate has expired");

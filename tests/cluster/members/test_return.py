@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from certs import Certs
 from harness import CALM, EXIT_CONFIG, RAFTD, wait_until
-from maintenance import is_untouched, maintain
+from maintenance import add_check, is_untouched, maintain
 from timers import clock_at
 
 AT_ONCE = ("--wait-timeout", "0")
@@ -130,3 +130,13 @@ def test_users_hide_the_locks(make_cluster, users):
     assert "api.users: warning: this hides the locks" in check(node).stderr
     node.options["http.show_locks"] = "no"
     assert check(node).stderr == ""
+
+
+def test_a_check_without_an_answer_has_not_passed(make_cluster):
+    """maintain asks logind just before the check of the return, and runs the standing checks just after it."""
+    one = make_cluster(3, options=CALM).formed()[1]
+    assert health_says(one, "healthy") == 0
+    add_check(one, f"kill -CONT {one.pid}")
+    (one.dir / "fakes/busctl").write_text(f"#!/bin/sh\nkill -STOP {one.pid}\n")
+    maintain(one, *AT_ONCE, "--timeout", "2s", "--reboot").ends(124, "has not said whether it would start again")
+    assert is_untouched(one)
