@@ -188,6 +188,10 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
     if (t->hands_over) {
         return true;
     }
+    if (handover_delays(n, c, t->asked_at + t->change.patience_ms / 2)) {
+        task_retry_soon(n, t);
+        return true;
+    }
     core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = c});
     if (n->fx.request_code == -RD_EHAND_OVER) {
         return hand_over_first(n, t);

@@ -57,6 +57,12 @@ int handover_begin(struct node *n, raft_id *target, mono_ms deadline, char why[P
     return 0;
 }
 
+bool handover_delays(const struct node *n, const struct raft_change *c, mono_ms at_most_until)
+{
+    return c->kind == RAFT_CHANGE_REMOVE && c->id == view_of(n).claims_from &&
+           n->now < at_most_until;
+}
+
 void handover_notice(struct node *n)
 {
     const struct raft_view view = view_of(n);

@@ -58,6 +58,9 @@ struct handover {
  * `target` is set. Else a negative code, with the reason in `why`. The wait for the claims leaves
  * time to finish before the deadline. */
 int handover_begin(struct node *n, raft_id *target, mono_ms deadline, char why[PEER_WHY_SIZE]);
+/* Should this change wait, because it removes a former leader that may still report the end of its
+ * claims? It could not without a link, and the application would wait until they have expired. */
+bool handover_delays(const struct node *n, const struct raft_change *c, mono_ms at_most_until);
 /* A request has named this node as the leader of that term. */
 void handover_note_named(struct node *n, raft_term term);
 /* call this when the core may have begun a hand-over itself */

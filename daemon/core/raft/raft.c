@@ -497,6 +497,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .transfer_holds = r->transfer.phase >= TRANSFER_HOLD,
         .transfer_sent = r->transfer.phase == TRANSFER_SENT,
         .claims_after = claims_after(r),
+        .claims_from = r->now < r->claims_received.until ? r->claims_received.peer : 0,
         .votes_are_slow = patience_is_tried(r),
         .save_ms = r->patience.save_ms,
         .reply_ms = r->patience.reply_ms,

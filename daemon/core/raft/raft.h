@@ -314,6 +314,7 @@ struct raft_view {
     bool transfer_sent;  /* TimeoutNow was sent: no lease, no claim, and it cannot be taken back */
     /* no claim before this time, because claims of earlier leaders may be valid; 0: none are */
     mono_ms claims_after;
+    raft_id claims_from;  /* the former leader that may still shorten this time; 0: none */
     bool votes_are_slow;  /* a vote takes longer than an election timeout, because of these two: */
     uint32_t save_ms;     /* time of a save here, lately */
     uint32_t reply_ms;    /* time of the answers to this node as a candidate, lately */

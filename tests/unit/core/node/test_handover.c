@@ -284,6 +284,34 @@ static void holders_that_stop_end_the_wait(void **state)
     rig_done(&g);
 }
 
+static void remove_leader_with_holder(struct rig *g, uint32_t timeout_ms)
+{
+    settle(g, 3, 3);
+    node_claim_held(g->nodes[1]);
+    rig_change(g, 3, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 1}, timeout_ms);
+    rig_run(g, 100);
+    assert_int_equal(rig_public(g, 2).state, NODE_LEADER);
+}
+
+/* A removed node has no link over which it could report that its holder has stopped. */
+static void a_removal_waits_for_the_holders_of_the_former_leader(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    remove_leader_with_holder(&g, 10000);
+    release(&g, 1);
+    rig_run(&g, 2);
+    assert_true(rig_public(&g, 2).is_leader);
+    rig_run(&g, 50);
+    assert_code(rig_answer(&g, 1), 0);
+    rig_done(&g);
+
+    remove_leader_with_holder(&g, 400); /* the wait must not make it fail */
+    assert_code(rig_wait(&g, 1), 0);
+    rig_done(&g);
+}
+
 static void other_claims_still_delay_the_successor(void **state)
 {
     (void)state;
@@ -736,6 +764,7 @@ int main(void)
         cmocka_unit_test(without_claims_of_clients_the_successor_claims_at_once),
         cmocka_unit_test(claims_of_stopped_holders_delay_nothing),
         cmocka_unit_test(holders_that_stop_end_the_wait),
+        cmocka_unit_test(a_removal_waits_for_the_holders_of_the_former_leader),
         cmocka_unit_test(other_claims_still_delay_the_successor),
         cmocka_unit_test(a_release_after_a_restart_ends_no_wait),
         cmocka_unit_test(claims_are_passed_on),
