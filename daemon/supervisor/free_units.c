@@ -27,6 +27,13 @@ static int look(struct ctl *ctl, const struct invocation *inv, struct survey *s,
     struct buf text = BUF_INIT, label = BUF_INIT;
 
     cluster_view_take(&s->cluster, command_query(ctl, "status", (struct admin_request){0}, e));
+    if (s->cluster.is_removed) {
+        return ctl_fail(e, -RD_EREMOVED,
+                        "this node was removed, so it cannot tell whether a member runs the units. "
+                        "If they may run here, too, delete their files zz-raftd-*@%s.conf, which "
+                        "systemctl cat shows, and run systemctl daemon-reload",
+                        s->name);
+    }
     int code = s->cluster.status ? locks_list(ctl, inv, &text, e) : e->code;
     if (code == 0 && !s->cluster.leader) {
         code = ctl_fail(e, -RD_ENO_LEADER,

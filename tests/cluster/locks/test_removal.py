@@ -208,3 +208,10 @@ def test_members_of_the_release_before(make_cluster, start, old):
     assert remove(a, d.id)[0] == {"m": "moved"} and lines(a) == {"m": [c.id, b.id]}
     done = c.run("remove-server", c.id, program=RAFTCTL, text=True)
     assert done.returncode == 0 and "m: cannot move: raftd is older than raftctl" in done.stderr
+
+
+def test_a_removed_node_keeps_its_gates_and_names_them(three):
+    remove(three[0], three[2].id)
+    wait_until(lambda: three[2].status()["state"] == "removed", 30, "it knows of its removal")
+    done = three[2].run("lock", "web", "--free-units", text=True)
+    assert done.returncode == 125 and "delete their files zz-raftd-*@web.conf" in done.stderr
