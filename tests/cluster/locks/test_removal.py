@@ -213,5 +213,6 @@ def test_members_of_the_release_before(make_cluster, start, old):
 def test_a_removed_node_keeps_its_gates_and_names_them(three):
     remove(three[0], three[2].id)
     wait_until(lambda: three[2].status()["state"] == "removed", 30, "it knows of its removal")
-    done = three[2].run("lock", "web", "--free-units", text=True)
+    command = three[2].command("lock", "web", "--free-units", as_json=False)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 125 and "delete their files zz-raftd-*@web.conf" in done.stderr
