@@ -357,7 +357,8 @@ void handover_links_turn(struct node *n)
 
 /* ---- A leader without an exec ---- */
 
-/* An exec that has lost its raftd or the leadership is usually back within 2 s. */
+/* An exec that has lost its raftd or the leadership is usually back within 2 s. The time counts from
+ * the first commit of the term, because the former leader has to see that its hand-over worked. */
 enum { EXEC_GRACE_MS = 5000 };
 
 /* No other rule may move the leadership away from that voter again. 0: there is none. */
@@ -403,13 +404,17 @@ static bool takes_a_voter_out(const struct node *n)
 void handover_exec_turn(struct node *n)
 {
     struct handover *h = &n->handover;
-    const raft_term term = view_of(n).term;
+    const struct raft_view view = view_of(n);
+    const raft_term term = view.term;
 
+    if (view.state != RAFT_LEADER || !view.leader_committed) {
+        h->grace_until = n->now + EXEC_GRACE_MS;
+    }
     if (term <= h->stays_in || h->retiring || h->current.phase != NODE_HANDOVER_NONE ||
         !leads_voters(n)) {
         return;
     }
-    if (!n->host.has_exec && (n->now < n->led_since + EXEC_GRACE_MS || takes_a_voter_out(n))) {
+    if (!n->host.has_exec && (n->now < h->grace_until || takes_a_voter_out(n))) {
         return;
     }
     const raft_id voter = n->host.has_exec ? 0 : find_voter_with_exec(n, false);

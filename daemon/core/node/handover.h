@@ -51,7 +51,8 @@ struct handover {
     char why[PEER_WHY_SIZE]; /* the reason as a sentence */
     mono_ms space_retry_at;  /* a hand-over for lack of disk space may begin at this time */
     struct handover_links links;
-    raft_term stays_in; /* up to this term, the lack of an exec causes no hand-over */
+    raft_term stays_in;  /* up to this term, the lack of an exec causes no hand-over */
+    mono_ms grace_until; /* nor does it before this time */
 };
 
 /* Begin a hand-over to `target` (0: the best successor), or join one that is under way. 0, and

@@ -186,6 +186,32 @@ static void a_leader_without_an_exec_hands_over_once(void **state)
     assert_stays(g, 3);
 }
 
+static bool is_append_of_2(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g;
+    (void)to;
+    return from == 2 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND;
+}
+
+/* On a slow disk, the former leader would get the leadership back before it has seen its hand-over
+ * succeed, and each step-down would fail. */
+static void the_grace_begins_with_the_first_commit(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 0);
+
+    set_hosts(g, "e--");
+    rig_change(g, 1, 1, &c, PATIENCE_MS);
+    g->drop = is_append_of_2;
+    rig_run(g, 300);
+    assert_int_equal(rig_view(g, 2).state, RAFT_LEADER);
+    g->drop = NULL;
+    rig_run(g, GRACE_MS - 100);
+    assert_int_equal(rig_leader(g), 2);
+    rig_run(g, 400);
+    assert_stays(g, 1);
+}
+
 static bool is_raft_for_3(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
     (void)g;
@@ -321,6 +347,7 @@ int main(void)
         cmocka_unit_test(the_successor_suits_the_application),
         rig_test(all_members_know_the_hosts),
         rig_test(a_leader_without_an_exec_hands_over_once),
+        rig_test(the_grace_begins_with_the_first_commit),
         rig_test(a_voter_that_is_being_removed_does_not_get_it),
         rig_test(a_drained_voter_gets_it_after_its_maintenance),
         rig_test(that_hand_over_is_not_repeated_if_it_fails),
