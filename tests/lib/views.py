@@ -23,9 +23,13 @@ def all_say(nodes, code, start, seconds=10):
     return [line for _, line in wait_until(same, seconds, f"all say {start!r}")]
 
 
+def all_agree(nodes, code, line):
+    """Waits for exactly this verdict. After slow commits, a disk counts as slow for 10 s."""
+    wait_until(lambda: {verdict(n) for n in nodes} == {(code, line)}, 30, f"all say {line!r}")
+
+
 def healthy(nodes):
-    wait_until(lambda: {verdict(n) for n in nodes} == {(0, "healthy: 3 voters, tolerates 1 failure")}, 10,
-               "all say the same")
+    all_agree(nodes, 0, "healthy: 3 voters, tolerates 1 failure")
 
 
 def metrics(node):

@@ -3,7 +3,7 @@ import re
 
 import pytest
 from harness import ELECTION_TIMEOUT_S, wait_until
-from views import all_say, healthy, verdict
+from views import all_agree, all_say, healthy, verdict
 
 T = ELECTION_TIMEOUT_S
 
@@ -81,8 +81,7 @@ def test_a_removed_leader_has_handed_over(brisk):
     assert not logged(leader, "the hand-over failed")
     metrics = leader.get("/metrics").text
     assert "\nraftd_handovers_total 1\n" in metrics and "\nraftd_handovers_failed_total 0\n" in metrics
-    others = brisk.others(leader)
-    wait_until(lambda: {verdict(n) for n in others} == {(1, "2 voters, tolerates no failure")}, 5, "two voters left")
+    all_agree(brisk.others(leader), 1, "2 voters, tolerates no failure")
     code, line = verdict(leader)
     assert code == 1 and line.startswith("removed from the cluster")
     assert not logged(leader, "quorum is lost")
@@ -90,7 +89,7 @@ def test_a_removed_leader_has_handed_over(brisk):
 
 def test_one_voter_is_reported_as_fragile(single):
     node = single[1]
-    assert verdict(node) == (1, "1 voter, tolerates no failure")
+    all_agree([node], 1, "1 voter, tolerates no failure")
     assert node.run("health", "--tolerates", 0).returncode == 0
     assert node.run("health", "--tolerates", 1).returncode == 1
     answer = node.ctl("health")
