@@ -42,3 +42,70 @@ tests:
               summary: "A member has been in maintenance for more than an hour"
               description: "Until that ends, no other member can begin a maintenance. raftctl status names the member. Repair that host and run raftctl undrain there. If it will not return soon, run raftctl maintain --release MEMBER."
       - {eval_time: 1h30m, alertname: RaftdMaintenanceUnfinished}
+
+  - name: a pause is forgotten
+    interval: 5m
+    input_series:
+      - series: 'raftd_lock_paused{job="raftd",instance="a",lock="db"}'
+        values: '1x50 0x10'
+      - series: 'raftd_lock_paused{job="raftd",instance="a",lock="web"}'
+        values: '1x20 0 1x39'
+      - series: 'raftd_lock_held{job="raftd",instance="a",lock="db"}'
+        values: '1x60'
+      - series: 'raftd_locks_paused{job="raftd",instance="a"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 3h55m
+        alertname: RaftdLockPaused
+        exp_alerts: []
+      - eval_time: 4h5m
+        alertname: RaftdLockPaused
+        exp_alerts:
+          - exp_labels: {severity: warning, lock: db}
+            exp_annotations:
+              summary: "The lock db has been paused for 4 hours"
+              description: "Its service may be down, and no other host takes over. raftctl locks shows where and since when. When the work is done, run raftctl resume NAME."
+      - eval_time: 4h30m
+        alertname: RaftdLockPaused
+        exp_alerts: []
+
+  - name: a paused service stays down
+    interval: 5m
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x20'
+      - series: 'raftd_lock_down{job="raftd",instance="a",lock="db"}'
+        values: '1x20'
+      - series: 'raftd_lock_down{job="raftd",instance="a",lock="web"}'
+        values: '1x6 0x13'
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: RaftdLockDown
+        exp_alerts: []
+      - eval_time: 1h5m
+        alertname: RaftdLockDown
+        exp_alerts:
+          - exp_labels: {severity: warning, lock: db}
+            exp_annotations:
+              summary: "The service of the paused lock db has been down for an hour"
+              description: "The lock has no holder, or a unit of its holder does not run. No host starts the service during the pause. raftctl locks shows the reason. When the work is done, run raftctl resume NAME."
+
+  - name: a pause is forgotten, and the locks are hidden
+    interval: 5m
+    input_series:
+      - series: 'raftd_locks_paused{job="raftd",instance="a"}'
+        values: '1x50 0x10'
+    alert_rule_test:
+      - eval_time: 3h55m
+        alertname: RaftdLockPaused
+        exp_alerts: []
+      - eval_time: 4h5m
+        alertname: RaftdLockPaused
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "A lock has been paused for 4 hours"
+              description: "Its service may be down, and no other host takes over. raftctl locks shows where and since when. When the work is done, run raftctl resume NAME."
+      - eval_time: 4h30m
+        alertname: RaftdLockPaused
+        exp_alerts: []
