@@ -20,6 +20,7 @@ import grpc
 from etcd3 import etcdrpc
 
 LEASES, TTL_S, WATCHES, TXN_KEYS = 300, 60, 2000, 100
+WRITES_AHEAD = 3 * WATCHES  # then the writer waits for the watches, as in go_client/streams.go
 SMALL_KEYS, PAGE_KEYS, LARGE_KEYS = 150_000, 5_000, 40
 WITH_KILLS = sys.argv[1] == "kills"
 
@@ -118,7 +119,7 @@ class Watches:
 
     def __init__(self) -> None:
         self.keys = [f"py/watched/{i:04}".encode() for i in range(WATCHES)]
-        self.first = 0
+        self.written = 0
         for _ in range(WATCHES // TXN_KEYS):
             self.write()
         quiet = etcd.put("py/quiet/key", "").header.revision
@@ -130,8 +131,11 @@ class Watches:
         repeat("2,000 watches", 0.2, self.catch_up)
 
     def write(self) -> None:
-        insist(lambda: etcd.transaction([], [txn.put(key, "v") for key in self.keys[self.first:][:TXN_KEYS]], []))
-        self.first = (self.first + TXN_KEYS) % WATCHES
+        keys = self.keys[self.written % WATCHES:][:TXN_KEYS]
+        insist(lambda: etcd.transaction([], [txn.put(key, "v") for key in keys], []))
+        self.written += TXN_KEYS
+        if self.written % WRITES_AHEAD == 0:
+            self.catch_up()
 
     def follow(self) -> NoReturn:
         requests = [etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(

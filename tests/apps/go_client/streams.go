@@ -12,6 +12,9 @@ const (
 	leases  = 300
 	ttl     = 10
 	watches = 2000
+	// The writer waits for the watches after this many writes. The client resumes one watch after the other, and for
+	// each the node examines all that was written meanwhile. So on a slow machine they would fall behind without end.
+	writesAhead = 3 * watches
 )
 
 // keepLeases renews all leases on one stream. Each must be renewed again after the last failure.
@@ -75,10 +78,12 @@ func watchMany(client *clientv3.Client) func() {
 			until(func() bool { return seen[i].Load() >= kv.Version })
 		}
 	}
-	first := 0
+	written := 0
 	repeat("writes to watched keys", 100*time.Millisecond, func() {
-		insist("txn", func() error { _, err := putMany(client, watchedKey, first); return err })
-		first = (first + txnKeys) % watches
+		insist("txn", func() error { _, err := putMany(client, watchedKey, written%watches); return err })
+		if written += txnKeys; written%writesAhead == 0 {
+			catchUp()
+		}
 	})
 	repeat("2,000 watches", 100*time.Millisecond, catchUp)
 	return catchUp
