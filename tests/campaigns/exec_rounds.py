@@ -231,9 +231,9 @@ class Rounds:
 
     def stop_raftctl(self, _, loop):
         job = loop.job
-        job.signal(signal.SIGSTOP)
+        job.process.send_signal(signal.SIGSTOP)  # on a busy machine it may have lost its claim, and ended
         time.sleep(self.random.uniform(1, 3))
-        job.signal(signal.SIGCONT)
+        job.process.send_signal(signal.SIGCONT)
 
     def kill_raftctl(self, _, loop):
         loop.expected.append(-signal.SIGKILL)
