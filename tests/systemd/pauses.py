@@ -17,8 +17,11 @@ def pause(holder: Host, standby: Host) -> None:
 
 
 def await_paused(holder: Host, after_fence: int = 0) -> None:
+    """While the holder is "still starting", its gates may be closed."""
+    pattern = rf"holding the lock with fence (\d+)(, but .*)?; the lock is paused on {holder}\."
+
     def holds() -> bool:
-        found = re.match(rf"holding the lock with fence (\d+)(, .*)?; the lock is paused on {holder}\.", status(holder))
+        found = re.match(pattern, status(holder))
         return found is not None and int(found[1]) > after_fence
     wait_until(holds, 70, f"{holder} holds the paused lock")
 
