@@ -1,7 +1,9 @@
 #include "fixture.h"
 
+#include <linux/sockios.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #define POLL "GET /v1/leader?after=000000000000abcd&wait=5s HTTP/1.1\r\n\r\n"
@@ -214,10 +216,20 @@ static void test_slow_reader(void **state)
     client_close(&quick);
 }
 
+/* TCP delays its acknowledgements, and each one makes space in the socket. */
+static bool awaits_acknowledgement(const struct http_conn *conn)
+{
+    int queued = 0, unsent = 0;
+
+    return ioctl(conn->fd, SIOCOUTQ, &queued) == 0 && ioctl(conn->fd, SIOCOUTQNSD, &unsent) == 0 &&
+           queued > unsent;
+}
+
 /* On a busy machine the kernel may take a while to see that there is space again. */
 static bool stays_unread(struct fixture *f, const struct http_conn *conn)
 {
     for (int i = 0; i < 30 && http_conn_unsent(conn) > 0; i++) {
+        i = awaits_acknowledgement(conn) ? 0 : i;
         (void)poll(NULL, 0, 1);
         fixture_settle(f);
     }
