@@ -1,9 +1,10 @@
 """scripts/tidy, scripts/rules and the linters that they run find mistakes in a small repository.
-scripts/fuzz checks its list of sources."""
+The sources that scripts/fuzz and scripts/test-systemd name have to exist."""
 import json
 import os
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -155,3 +156,12 @@ def test_fuzz_names_only_sources_that_exist(tmp_path):
     done = subprocess.run([tmp_path / "scripts/fuzz", "--help"], check=False, capture_output=True, text=True,
                           timeout=60)
     assert done.returncode == 1 and "daemon/core/call/heap.c does not exist" in done.stderr
+
+
+def test_the_rules_that_test_systemd_removes_are_in_the_sources():
+    code = "import json, removed_rules; print(json.dumps(removed_rules.CHANGES))"
+    changes = json.loads(subprocess.check_output([sys.executable, "-c", code], cwd=ROOT / "tests/systemd", timeout=60,
+                                                 env={**os.environ, "PYTHONPATH": str(ROOT / "tests/lib")}))
+    assert changes
+    for file, old, _ in changes.values():
+        assert (ROOT / "daemon" / file).read_text().count(old) == 1, f"{file} has {old!r} once"

@@ -3,10 +3,26 @@ import contextlib
 import pathlib
 import shutil
 from collections.abc import Callable, Iterator
+from typing import NamedTuple
 
 import units
 from harness import ROOT
 from hosts import Hosts, expect, sh
+
+
+class Change(NamedTuple):
+    file: str  # in daemon/
+    old: str
+    new: str
+
+
+CHANGES = {
+    "U1": Change("supervisor/units/drop_in.c", "gate_text_put(t, s, &text);",
+                 'gate_text_put(t, s, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'),
+    "U5": Change("supervisor/units/units.c", "return unit_manager_kill(&((const struct units *)units)->task);",
+                 "return !units;"),
+    "U7": Change("supervisor/rules/lock.c", " && !settings->resources[i].outlasts_group", " && settings"),
+}
 
 
 def build_raftctl(tree: pathlib.Path, file: str, old: str, new: str) -> pathlib.Path:
@@ -35,8 +51,8 @@ def end_contestants(hosts: Hosts) -> None:
 
 
 @contextlib.contextmanager
-def changed_raftctl(hosts: Hosts, file: str, old: str, new: str) -> Iterator[None]:
-    program = build_raftctl(hosts[0].root.parent / "sources", file, old, new)
+def changed_raftctl(hosts: Hosts, rule: str) -> Iterator[None]:
+    program = build_raftctl(hosts[0].root.parent / "sources", *CHANGES[rule])
     for host in hosts:
         (host.root / "usr/bin/raftctl").rename(host.root / "root/raftctl")
         shutil.copy(program, host.root / "usr/bin/raftctl")
@@ -59,22 +75,19 @@ def failure_of(test: Callable[[Hosts], str], hosts: Hosts, *reasons: str) -> str
 
 def without_gates(hosts: Hosts) -> str:
     """U1: the drop-in has no conditions. By U2, Redis may be killed before its first write."""
-    with changed_raftctl(hosts, "supervisor/units/drop_in.c", "put_gate(t, s, &text);",
-                         'put_gate(t, s, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'):
+    with changed_raftctl(hosts, "U1"):
         return failure_of(units.starts_on_a_standby, hosts, "two hosts accept writes", "has started Redis")
 
 
 def without_the_guardian(hosts: Hosts) -> str:
     """U5: the guardian kills nothing."""
-    with changed_raftctl(hosts, "supervisor/units/units.c",
-                         "return gate_kill(((const struct units *)units)->task.dir.text);", "return !units;"):
+    with changed_raftctl(hosts, "U5"):
         return failure_of(units.raftctl_frozen, hosts, "two hosts accept writes")
 
 
 def with_a_named_group(hosts: Hosts) -> str:
     """U7: raftctl names its control group to raftd."""
-    with changed_raftctl(hosts, "supervisor/rules/lock.c", " && !settings->resources[i].outlasts_group",
-                         " && settings"):
+    with changed_raftctl(hosts, "U7"):
         return failure_of(units.unit_killed_unnoticed, hosts, "two hosts accept writes")
 
 
