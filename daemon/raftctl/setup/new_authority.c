@@ -89,13 +89,13 @@ static int check_no_other_has_tls(const struct change *c, struct ctl_error *e)
     return 0;
 }
 
-/* Has a member not taken the last step to this authority? */
+/* Has a member not taken the last step to this authority? A silent one counts with its last
+ * report: each step dials the links again, so a member that runs is silent for a moment, too. */
 static bool is_unfinished(const struct change *c, uint64_t authority)
 {
     for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
          m++) {
-        if (m->tells_tls && !m->is_silent &&
-            (m->signer != authority || m->trusts_count > 1 || m->is_optional)) {
+        if (m->tells_tls && (m->signer != authority || m->trusts_count > 1 || m->is_optional)) {
             return true;
         }
     }

@@ -159,6 +159,8 @@ def test_a_step_that_is_too_early_is_refused(make_cluster):
     assert "is not finished" in sh(cluster, "raftctl new-authority")
     assert "several authorities are trusted by node 2" in cluster[1].run("status", text=True).stdout
     step(cluster, "--trust-only", 2, more="--force")
+    wait_until(lambda: len(cluster[1].status()["members"][1]["trusts"]) == 1, 30, "web2 has reported its last step")
+    assert "is not finished" in sh(cluster, "raftctl new-authority"), "web3 is silent, and still behind"
     step(cluster, "--trust", 3)
     assert "raftd does not run here" in step(cluster, "--renew", 3)
     cluster[3].start().ok("put", "k", "v")
