@@ -244,8 +244,8 @@ def test_an_intermediate_is_replaced(member):
     assert "The key of the new authority is" in sh(member.cluster.formed(), "raftctl new-authority")
 
 
-@with_each(VERSIONS[-1:])
-def test_no_change_begins_beside_an_earlier_release(make_cluster, old):
+@with_each(VERSIONS[4:5])
+def test_no_change_begins_beside_0_5_0(make_cluster, old):
     cluster = make_cluster(3, options=CALM)
     make_old([cluster[3]], old)
     without_tls(cluster)

@@ -203,7 +203,3 @@ def without_patroni(hosts: Hosts) -> list[Kind]:
 
 def all_kinds(hosts: Hosts) -> list[Kind]:
     return [*without_patroni(hosts), Patroni(hosts[:3])]
-
-
-def without_lavinmq(hosts: Hosts) -> list[Kind]:
-    return [kind for kind in all_kinds(hosts) if not isinstance(kind, Broker)]
