@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness import BUILD, CALM, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, new_network, wait_until
 from lan import ip
+from maintenance import SHORT_PROOF
 from needs import needs_cgroups, needs_namespaces
 from shaped import can_make_namespaces
 
@@ -61,7 +62,7 @@ def _shell(tmp_path):
 
     def start(node, commands, ports=None):
         env = {**os.environ, "PATH": f"{RAFTCTL.parent}:{tmp_path}:{os.environ['PATH']}", "RAFTCTL_SOCKET": node.sock,
-               "RAFTCTL_MAINTAIN_DIR": tmp_path / f"maintain-{node.id}",
+               "RAFTCTL_MAINTAIN_DIR": tmp_path / f"maintain-{node.id}", "RAFTCTL_MAINTAIN_PROOF": SHORT_PROOF,
                "RAFTD_API": node.api, "no_proxy": "*", "TMPDIR": tmp_path, "GOCACHE": BUILD / "go-cache"}
         for documented, here in {"127.0.0.1:2379": node.api, **(ports or {})}.items():
             commands = commands.replace(documented, here)

@@ -8,13 +8,15 @@ import subprocess
 from harness import RAFTCTL, SLOWDOWN, wait_until
 
 KEY = "raftd-maintenance"
+SHORT_PROOF = "200ms"  # for which a next copy has to last
+USUAL_PROOF = ""  # 5 s, for a test whose next copy fails or ends
 FAKES = {"systemctl": "case $* in is-system-running) cat {dir}/system;; *SoftReboots*) cat {dir}/soft-reboots;; "
                       'show*) cat {dir}/unit;; *) echo "$@" >>{dir}/calls;; esac',
          "busctl": "cat {dir}/logind",
          "lslocks": 'test -e {dir}/lock-frontend && /usr/bin/lslocks "$@" | grep -F {dir}'}
 
 
-def environment(node) -> dict[str, str]:
+def environment(node, proof: str = SHORT_PROOF) -> dict[str, str]:
     fakes = node.dir / "fakes"
     if not fakes.exists():
         fakes.mkdir()
@@ -22,7 +24,7 @@ def environment(node) -> dict[str, str]:
             (fakes / name).write_text(f"#!/bin/sh\n{text.format(dir=fakes)}\n")
             (fakes / name).chmod(0o755)
     return {**os.environ, "PATH": f"{fakes}:{os.environ['PATH']}", "RAFTCTL_MAINTAIN_DIR": str(record(node).parent),
-            "RAFTCTL_MAINTAIN_CHECKS": str(node.dir / "checks")}
+            "RAFTCTL_MAINTAIN_CHECKS": str(node.dir / "checks"), "RAFTCTL_MAINTAIN_PROOF": proof}
 
 
 def record(node) -> pathlib.Path:
@@ -60,13 +62,13 @@ class Command:
     """One raftctl on the host of a node."""
     count = 0
 
-    def __init__(self, node, *words):
+    def __init__(self, node, *words, proof: str = SHORT_PROOF):
         Command.count += 1
         self.path = node.dir / f"maintain{Command.count}.out"
         with self.path.open("w") as out:
             self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", RAFTCTL, "-s", node.sock, *map(str, words)], env=environment(node),
-                stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True)
+                ["setpriv", "--pdeathsig", "KILL", RAFTCTL, "-s", node.sock, *map(str, words)],
+                env=environment(node, proof), stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True)
 
     @property
     def text(self) -> str:
@@ -88,8 +90,8 @@ class Command:
             self.process.wait(10 * SLOWDOWN)
 
 
-def maintain(node, *words) -> Command:
-    return Command(node, "maintain", *words)
+def maintain(node, *words, proof: str = SHORT_PROOF) -> Command:
+    return Command(node, "maintain", *words, proof=proof)
 
 
 def boot(node) -> Command:

@@ -96,7 +96,7 @@ static enum departure_state of_successor(struct departure *d, const struct depar
     const bool runs = !f->is_starting && !(needs_proof(d, f) && f->is_stopping);
 
     d->runs_since = !runs ? 0 : d->runs_since ? d->runs_since : f->now;
-    if (runs && (!needs_proof(d, f) || f->now >= d->runs_since + DEPARTURE_PROOF_MS)) {
+    if (runs && (!needs_proof(d, f) || f->now >= d->runs_since + f->proof_ms)) {
         d->tried_count = 0;
         d->is_second_try = false;
         return DEPARTURE_MOVED;

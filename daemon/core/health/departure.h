@@ -9,7 +9,7 @@
 
 #include "core/health/obstacle.h"
 
-enum { DEPARTURE_PROOF_MS = 5000 }; /* for so long, the next copy has to run before a maintenance */
+enum { DEPARTURE_PROOF_MS = 5000 }; /* the usual `proof_ms` */
 enum { DEPARTURE_SUCCESSORS_MAX = 32 };
 
 enum departure_state {
@@ -50,16 +50,17 @@ enum departure_reply {
 struct departure_facts {
     enum planned_step step;
     bool force;
-    uint64_t now;     /* ms, never 0 */
-    bool is_drained;  /* the member */
-    bool has_noticed; /* its contestants have had the time to learn that */
-    bool can_ask;     /* its holders */
+    uint64_t now;      /* ms, never 0 */
+    uint64_t proof_ms; /* for so long, the next copy has to run before a maintenance */
+    bool is_drained;   /* the member */
+    bool has_noticed;  /* its contestants have had the time to learn that */
+    bool can_ask;      /* its holders */
 
     uint64_t fence;    /* 0: the lock is free */
     uint32_t holder;   /* its member; 0: not known */
     bool holds, waits; /* the member that goes */
     bool has_standby;  /* on another member */
-    bool is_young;     /* the holder has come within DEPARTURE_PROOF_MS */
+    bool is_young;     /* the holder has come within `proof_ms` */
     bool is_service, is_paused, is_stopping, is_starting, is_stuck;
 
     enum departure_reply reply, reply_to_force, ending; /* to ASK, INSIST and INQUIRE */

@@ -1,7 +1,6 @@
 #include "core/health/exec_proof.h"
 
 #include "base/minmax.h"
-#include "core/health/departure.h"
 
 enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
 {
@@ -16,7 +15,7 @@ enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
     if (!f.is_known) {
         return EXEC_UNKNOWN;
     }
-    if (f.runs && p->steady_ms >= DEPARTURE_PROOF_MS) {
+    if (f.runs && p->steady_ms >= f.proof_ms) {
         p->ends = 0;
         return EXEC_LASTS;
     }

@@ -23,8 +23,9 @@ enum exec_verdict {
     EXEC_RESTARTS, /* it has ended twice without lasting */
 };
 
-struct exec_facts { /* about the leader */
-    uint64_t now;   /* ms */
+struct exec_facts {    /* about the leader */
+    uint64_t now;      /* ms */
+    uint64_t proof_ms; /* for so long, its exec has to last. Less than EXEC_PROOF_GONE_MS */
     uint64_t term;
     bool is_known, runs;
 };

@@ -1,8 +1,10 @@
 #include "raftctl/maintain/drain.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/holder_text.h"
@@ -38,11 +40,30 @@ const struct drain_meaning drain_meanings[DEPARTURE_STATES] = {
          BLOCKED(OBSTACLE_LOCK)},
     [DEPARTURE_STOPPING] = {"stopping", "its holder is stopping", MOVING},
     [DEPARTURE_STARTING] = {"starting", "its next holder is starting on ", MOVING},
-    [DEPARTURE_PROVING] = {"starting", "its next holder has to last for 5s on ", MOVING},
-    [DEPARTURE_UNPROVEN] = {"starting", "its holder has not lasted for 5s yet on ",
-                            .obstacle = OBSTACLE_UNPROVEN},
+    [DEPARTURE_PROVING] = {"starting", "its next holder has to last for ", MOVING,
+                           .after_proof = " on "},
+    [DEPARTURE_UNPROVEN] = {"starting", "its holder has not lasted for ",
+                            .obstacle = OBSTACLE_UNPROVEN, .after_proof = " yet on "},
     [DEPARTURE_JOB] = {"job", "its job still runs, and ", MOVING, .obstacle = OBSTACLE_JOB},
 };
+
+/* ---- The proof ---- */
+
+uint64_t drain_proof_ms(void)
+{
+    const char *text = getenv(DRAIN_PROOF_VARIABLE); /* NOLINT(concurrency-mt-unsafe): one thread */
+    uint64_t ms = DEPARTURE_PROOF_MS;
+
+    return text && *text && (units_parse_duration(text, &ms) || ms > DEPARTURE_PROOF_MS) ? 0 : ms;
+}
+
+void drain_put_proof(struct buf *out, const char *after)
+{
+    char time[32];
+
+    units_duration_text(drain_proof_ms(), time, sizeof time);
+    buf_printf(out, "%s%s", time, after);
+}
 
 /* ---- Rows ---- */
 
@@ -223,6 +244,7 @@ static struct departure_facts facts_of(const struct drain *d, const struct liste
     return (struct departure_facts){.step = d->step,
                                     .force = d->inv->set[OPT_FORCE],
                                     .now = now,
+                                    .proof_ms = drain_proof_ms(),
                                     .is_drained = d->is_set,
                                     .has_noticed = now >= d->noticed_at,
                                     .can_ask = !d->why_unasked,
@@ -232,7 +254,7 @@ static struct departure_facts facts_of(const struct drain *d, const struct liste
                                     .waits = listed_waiting_on(lock, d->member),
                                     .has_standby =
                                         lock->standbys > listed_standbys_on(lock, d->member),
-                                    .is_young = lock->age_ms < DEPARTURE_PROOF_MS,
+                                    .is_young = lock->age_ms < drain_proof_ms(),
                                     .is_service = lock->is_service,
                                     .is_paused = lock->is_paused,
                                     .is_stopping = lock->is_stopping,
@@ -296,6 +318,9 @@ static void put_message(const struct drain *d, enum departure_state state,
                         const struct listed_lock *lock, const struct ctl_error *e, struct buf *out)
 {
     buf_put_str(out, drain_meanings[state].text);
+    if (drain_meanings[state].after_proof) {
+        drain_put_proof(out, drain_meanings[state].after_proof);
+    }
     if (state == DEPARTURE_HELD) {
         put_refusal(d, e->code || !d->why_unasked ? e->message : d->why_unasked, out);
     } else if (state == DEPARTURE_STUCK) {

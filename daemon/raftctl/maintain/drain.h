@@ -17,6 +17,7 @@ struct drain_meaning {
     int status;
     enum maintenance_locks outlook;
     enum obstacle obstacle;
+    const char *after_proof; /* if set, the time of the proof and this follow the text */
 };
 extern const struct drain_meaning drain_meanings[DEPARTURE_STATES];
 
@@ -58,6 +59,12 @@ struct drain { /* set the first three, and zero the others */
 #define DRAIN_FOREACH(row, d)                                                                      \
     for (struct drain_row *row = (d)->rows; row && row < (d)->rows + (d)->count; row++)
 /* NOLINTEND(bugprone-macro-parentheses) */
+
+#define DRAIN_PROOF_VARIABLE "RAFTCTL_MAINTAIN_PROOF"
+/* Returns how long the next copy has to last before a maintenance. Tests shorten that time by the
+ * variable. 0: its value is bad. */
+uint64_t drain_proof_ms(void);
+void drain_put_proof(struct buf *out, const char *after); /* "5s", and then `after` */
 
 void drain_forget(struct drain *d); /* all rows */
 void drain_done(struct drain *d);

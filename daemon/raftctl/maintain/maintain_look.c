@@ -162,6 +162,7 @@ static void look_at_execs(struct look *l, struct maintenance_facts *f)
     f->exec = !leader
                   ? EXEC_PROVING
                   : exec_proof_judge(&l->exec, (struct exec_facts){.now = mono_now_ms(),
+                                                                   .proof_ms = drain_proof_ms(),
                                                                    .term = v->term,
                                                                    .is_known = leader->reports_exec,
                                                                    .runs = leader->has_exec});
@@ -488,7 +489,8 @@ void look_put_lost(const struct look *l, struct buf *out)
 
 void look_put_exec(const struct look *l, struct buf *out)
 {
-    buf_put_str(out, "the program of raftctl exec has to last for 5s on ");
+    buf_put_str(out, "the program of raftctl exec has to last for ");
+    drain_put_proof(out, " on ");
     if (l->view.cluster.leader) {
         cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
     } else {

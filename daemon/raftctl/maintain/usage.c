@@ -1,8 +1,10 @@
 #include "raftctl/maintain/usage.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/utf8.h"
+#include "raftctl/maintain/drain.h"
 #include "supervisor/process/spawn.h"
 
 static int check_options(const struct invocation *inv, struct ctl_error *e)
@@ -32,6 +34,17 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
     return 0;
 }
 
+static int check_proof(struct ctl_error *e)
+{
+    const char *text = getenv(DRAIN_PROOF_VARIABLE); /* NOLINT(concurrency-mt-unsafe): one thread */
+
+    return drain_proof_ms() ? 0
+                            : ctl_fail(e, -RD_EUSAGE,
+                                       DRAIN_PROOF_VARIABLE
+                                       " is '%s': give a duration from 1ms to %ds, or unset it",
+                                       text, DEPARTURE_PROOF_MS / 1000);
+}
+
 /* `name` may be NULL. */
 static int check_program(const char *name, struct ctl_error *e)
 {
@@ -49,6 +62,7 @@ int usage_check(const struct invocation *inv, struct ctl_error *e)
 {
     int code = check_options(inv, e);
 
+    code = code ? code : check_proof(e);
     code = code ? code : check_program(inv->rest[0], e);
     return code ? code : check_program(inv->set[OPT_REBOOT] ? "systemctl" : NULL, e);
 }

@@ -1,4 +1,4 @@
-/* usage.h - checks the command line of `maintain`. Threads: one. */
+/* usage.h - checks the command line and the environment of `maintain`. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_USAGE_H
 #define RAFTD_RAFTCTL_MAINTAIN_USAGE_H
 

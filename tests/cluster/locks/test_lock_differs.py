@@ -92,7 +92,6 @@ def test_an_intended_change_host_by_host(members):
     assert members.owners() == ([1], None) and "differing" not in row(members.node)
 
 
-@pytest.mark.long
 def test_a_maintenance_does_not_wait_for_it(members):
     serve(members, 1)
     members.until_on(1)

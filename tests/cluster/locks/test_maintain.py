@@ -8,7 +8,7 @@ import pytest
 from exec_jobs import Scanner
 from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import until_file
-from maintenance import KEY, Command, boot, holder, is_drained, is_untouched, line, maintain, record
+from maintenance import KEY, USUAL_PROOF, Command, boot, holder, is_drained, is_untouched, line, maintain, record
 from offline import recover, restored
 from proxy import behind_proxies
 from releases import VERSIONS, change_to, make_old, third_version, with_each
@@ -95,6 +95,12 @@ def test_work_by_hand_is_shown_everywhere_until_undrain(trio):
     (["--release", "n9"], 125, "'n9' is no member"), (["--", "true"], 125, "fewer than three voters")])
 def test_bad_input_changes_nothing(node, words, status, said):
     maintain(node, *words).ends(status, said)
+    assert is_untouched(node)
+
+
+@pytest.mark.parametrize("proof", ["0", "5001ms", "soon"])
+def test_a_bad_time_for_the_proof_changes_nothing(node, proof):
+    maintain(node, "--force", proof=proof).ends(125, f"RAFTCTL_MAINTAIN_PROOF is '{proof}': give a duration from 1ms")
     assert is_untouched(node)
 
 
@@ -254,7 +260,7 @@ def test_broken_standbys_bring_the_lock_back(trio, serve, start):
     for node in trio.others(one):
         start(node, "--ttl", "1h", "--check", "true", "--check-start", "1h", name="db", command=("false",))
     wait_until(lambda: len(line(one)) == 3, 30, "all are in the line")
-    failed = maintain(one, "--reboot").ends(125, "no standby has kept db")
+    failed = maintain(one, "--reboot", proof=USUAL_PROOF).ends(125, "no standby has kept db")
     wait_until(lambda: line(one) == [1], 30, "the lock is back")
     boot(one).ends()
     assert holder(one) == 1 and "running" not in failed.text
@@ -269,7 +275,7 @@ def test_standbys_that_fail_slowly_and_in_turns_bring_the_lock_back(trio, serve,
               "--check-interval", "100ms", name="db", command=("sleep", "1d"),
               prefix=("sh", "-c", 'while :; do "$@"; done', "sh"))
     wait_until(lambda: len(line(one)) == 3, 30, "all are in the line")
-    failed = maintain(one, "--reboot", "--timeout", "1m").ends(125, "no standby has kept db")
+    failed = maintain(one, "--reboot", "--timeout", "1m", proof=USUAL_PROOF).ends(125, "no standby has kept db")
     assert not is_drained(one) and line(one)[0] == 1 and "may still be down" not in failed.text
 
 

@@ -13,8 +13,8 @@ from exec_jobs import Exec
 from gateway import Client, b64
 from harness import AFTER_WRITES, CALM, RAFTCTL, wait_until
 from lock_jobs import LONG, holding, until_file, waiting
-from maintenance import (KEY, Command, add_check, boot, environment, holder, is_drained, is_untouched, line, maintain,
-                         record)
+from maintenance import (KEY, USUAL_PROOF, Command, add_check, boot, environment, holder, is_drained, is_untouched,
+                         line, maintain, record)
 from releases import VERSIONS, make_old, with_each
 from viewing import SERVICE, STOPPING, STUCK, as_contestant, noted
 
@@ -39,30 +39,31 @@ def members(node):
 
 # ---- A bad upgrade ----
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_last_good_host_keeps_a_service_that_dies_after_its_start(trio, start, tmp_path):
     script = f"test -e {tmp_path}/broken-$0 || exec sleep 1d; sleep 1; exit 1"
     queue_up(trio, lambda node: start(node, command=("sh", "-c", script, str(node.id)), prefix=ALWAYS))
-    commands = {node.id: maintain(node, "--", "touch", tmp_path / f"broken-{node.id}") for node in trio}
+    commands = {node.id: maintain(node, "--", "touch", tmp_path / f"broken-{node.id}", proof=USUAL_PROOF)
+                for node in trio}
     wait_until(lambda: all(each.process.poll() is not None for each in commands.values()), 180, "all have ended")
     (good,) = (node for node in trio if not (tmp_path / f"broken-{node.id}").exists())
     commands[good.id].ends(125, "no standby has kept m")
     wait_until(lambda: line(good)[:1] == [good.id], 60, "the good host has the lock")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_second_attempt_does_not_trust_the_next_holder_either(trio, start):
     one = trio[1]
     queue_up(trio, lambda node: start(node, command=("sh", "-c", "exec sleep 1d" if node is one else "sleep 1; exit 1"),
                                       prefix=ALWAYS))
-    first = maintain(one, "--", "true").says("has to last")
+    first = maintain(one, "--", "true", proof=USUAL_PROOF).says("has to last for 5s on n")
     first.process.terminate()
     first.process.wait(60)
     wait_until(lambda: one.id in line(one), 30, "the good host is in the line again")
-    assert "running" not in maintain(one, "--", "true").ends(125, "no standby has kept m").text
+    assert "running" not in maintain(one, "--", "true", proof=USUAL_PROOF).ends(125, "no standby has kept m").text
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_last_good_host_keeps_the_leadership_for_its_exec(trio, tmp_path):
     good = trio.leader()
     script = f"test $RAFTD_NODE_ID = {good.id} && exec sleep 1d; sleep 0.5; exit 1"
@@ -71,7 +72,8 @@ def test_the_last_good_host_keeps_the_leadership_for_its_exec(trio, tmp_path):
         for node in trio:
             execs.enter_context(Exec(node, "sh", "-c", script, prefix=restarts))
         wait_until(lambda: all(member["exec"] for member in good.status()["members"]), 30, "each exec is there")
-        maintain(good, "--timeout", "1m", "--", "touch", tmp_path / "ran").ends(125, "so this member leads again")
+        command = maintain(good, "--timeout", "1m", "--", "touch", tmp_path / "ran", proof=USUAL_PROOF)
+        command.ends(125, "so this member leads again")
         assert trio.leader() is good and holder(good) == good.id and not is_drained(good)
         assert not (tmp_path / "ran").exists()
 
@@ -79,7 +81,7 @@ def test_the_last_good_host_keeps_the_leadership_for_its_exec(trio, tmp_path):
 def test_a_next_holder_that_finishes_its_work_is_no_failure(trio, start):
     holding(start(trio[1]))
     waiting(start(trio[2], command=("sleep", "1")))
-    maintain(trio[1], "--", "true").ends(0, "this member is back")
+    maintain(trio[1], "--", "true", proof=USUAL_PROOF).ends(0, "this member is back")
 
 
 @pytest.mark.parametrize("interval, first", [("1h", 2), ("100ms", 1)])
@@ -144,7 +146,7 @@ def test_a_client_that_cannot_be_asked_needs_a_contestant_elsewhere(api_trio, st
         maintain(node, "--force" if node is two else "-q", "--", "true").ends()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_key_with_a_lease_has_to_return_and_last(trio):
     def says_while_renewing(lease, words):
         wait_until(lambda: one.ok("renew-lease", lease) and words in command.text, 60, words, 0.5)

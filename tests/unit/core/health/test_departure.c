@@ -19,6 +19,7 @@ static struct world asked(enum planned_step step, enum departure_reply reply)
 {
     struct world w = {.f = {.step = step,
                             .now = 1,
+                            .proof_ms = DEPARTURE_PROOF_MS,
                             .is_drained = true,
                             .can_ask = true,
                             .fence = 1,

@@ -505,7 +505,8 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
 /* Looks twice a second for this long, and returns the last verdict. */
 static enum exec_verdict watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
 {
-    struct exec_facts f = {.now = p->last.now, .term = term, .is_known = true, .runs = runs};
+    struct exec_facts f = {
+        .now = p->last.now, .proof_ms = 5000, .term = term, .is_known = true, .runs = runs};
     enum exec_verdict verdict = exec_proof_judge(p, f);
 
     for (const uint64_t end = f.now + ms; f.now < end;) {
