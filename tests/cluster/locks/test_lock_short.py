@@ -1,10 +1,10 @@
 """A TTL below 3 s, and the filter that silences its addresses."""
 import contextlib
+import errno
 import os
 import signal
 import socket
 import subprocess
-import sys
 import time
 
 import pytest
@@ -13,6 +13,7 @@ from exec_jobs import FAILED, Exec
 from harness import CALM, wait_until
 from lan import ip
 from lock_jobs import holding, leases, waiting
+from needs import needs_program
 from views import metrics
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a BPF filter needs root")
@@ -21,15 +22,6 @@ SHORT = ("--ttl", "2s")
 BOTH = (*SHORT, "--address", V6)
 SILENCE_S = 2.04  # the filter begins a tenth of that TTL after the last put, whose linger time is 2.25 s
 DELAYS = "raftd_lock_renewal_delay_seconds"
-# It outlasts the holder, as sshd does.
-ECHO = """import socket, sys
-s = socket.socket(socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET, socket.SOCK_DGRAM)
-s.setsockopt(socket.SOL_IP, 15, 1)  # IP_FREEBIND
-s.bind((sys.argv[1], 7))
-print(flush=True)
-while True:
-    s.sendto(*s.recvfrom(9))
-"""
 
 
 @pytest.fixture(name="lan")
@@ -48,21 +40,11 @@ def filters(host, interface=None):
     return tc(host, f"filter show dev {interface or host.interface} egress").count("raftctl")
 
 
-def echo(lan, host, address):
-    server = lan.stack.enter_context(subprocess.Popen([*host.inside, sys.executable, "-S", "-c", ECHO, address],
-                                                      stdout=subprocess.PIPE))
-    lan.stack.callback(server.kill)
-    server.stdout.readline()
-
-
 def answers(address, patience):
-    with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as client:
+    """Does a host refuse a connection to a closed port? Its kernel answers, so a late process cannot look silent."""
+    with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as client:
         client.settimeout(patience)
-        client.sendto(b"?", (address, 7))
-        try:
-            return bool(client.recv(9))
-        except TimeoutError:
-            return False
+        return client.connect_ex((address, 7)) == errno.ECONNREFUSED
 
 
 def last_answer(node, address, since):
@@ -74,32 +56,45 @@ def last_answer(node, address, since):
         since = asked_at
 
 
+def signs_of_life(group, lan, address, fault):
+    """Ends a new holder, and returns what its host still answers after the end of the lease. Returns None if the test
+    was too late for that, because the host may answer again when the filter has ended.
+
+    The test keeps the address on the host, as a kernel does that is late."""
+    prefix = f"{address}/{24 if address == V4 else 64} dev eth1"
+    holding(lan.lock(lan.a, address, *SHORT, prefix=group.command()))
+    asked_at = time.monotonic()
+    wait_until(lambda: answers(address, 0.2), 30, "the holder answers")
+    group.kill() if fault == "kill" else group.freeze()
+    lan.a.ip(f"address replace {prefix} valid_lft 60 preferred_lft 0" + (" nodad" if address == V6 else ""))
+    silent_until = last_answer(lan.node, address, since=asked_at) + SILENCE_S
+    wait_until(lambda: not lan.node.ok("leases")["leases"], 30, "the lease has ended")
+    signs = ["a packet"] * answers(address, 0.1)
+    ip(f"neighbour flush to {address} dev lan")
+    signs += ["its MAC address"] * (answers(address, 0.1) or "lladdr" in ip(f"neighbour show {address}"))
+    is_late = time.monotonic() > silent_until
+    wait_until(lambda: answers(address, 0.2), 30, "the forgotten filter does nothing")
+    group.kill()
+    group.wait_for("populated 0")
+    group.freeze(False)
+    lan.a.ip(f"address del {prefix}")
+    return None if signs and is_late else signs
+
+
 @pytest.mark.no_sanitizer("with slower elections, the TTL is so long that the address ends before it")
 @pytest.mark.parametrize("lan", [{}], ids=["2s"], indirect=True)
 @pytest.mark.parametrize("address", [V4, V6])
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, lan, address, fault):
-    """The test keeps the address on the host, as a kernel does that is late. The host has a second interface."""
+    """The host has a second interface. Only silence passes: a trial that was too late proves nothing."""
     ip(f"link add port9 up master lan type veth peer name second netns {lan.a.holder.pid}")
     lan.a.ip("link set second up")
-    echo(lan, lan.a, address)
-    holding(lan.lock(lan.a, address, *SHORT, prefix=group.command()))
-    asked_at = time.monotonic()
-    wait_until(lambda: answers(address, 0.2), 30, "the holder answers")
-    group.kill() if fault == "kill" else group.freeze()
-    lan.a.ip(f"address replace {address}/{24 if address == V4 else 64} dev eth1 valid_lft 60 preferred_lft 0"
-             + (" nodad" if address == V6 else ""))
-    silent_until = last_answer(lan.node, address, since=asked_at) + SILENCE_S
-    wait_until(lambda: not lan.node.ok("leases")["leases"], 30, "the lease has ended")
-    assert not answers(address, 0.1) or time.monotonic() > silent_until
-    ip(f"neighbour del {address} dev lan")
-    is_silent = not answers(address, 0.1) and "lladdr" not in ip(f"neighbour show {address}")
-    assert is_silent or time.monotonic() > silent_until
-    wait_until(lambda: answers(address, 0.2), 30, "the forgotten filter does nothing")
-    group.freeze(False)
+    trials = (signs_of_life(group, lan, address, fault) for _ in range(5))
+    assert next((signs for signs in trials if signs is not None), "each trial was too late") == []
 
 
 @pytest.mark.smoke
+@needs_program("tc")
 def test_it_moves_and_leaves_no_filter(lan):
     first, second = lan.pair(V4, *BOTH)
     assert (filters(lan.a), filters(lan.b)) == (2, 0)
@@ -130,7 +125,6 @@ def test_the_next_holder_on_the_same_host_waits_for_the_kernel(group, lan):
     holding(lan.lock(lan.a, V4, *SHORT, prefix=group.command()))
     (lease,) = leases(lan.node)
     second = waiting(lan.lock(lan.a, V4, *SHORT))
-    echo(lan, lan.a, V4)
     group.freeze()
     lan.node.ok("remove-lease", lease)
     holding(second)
