@@ -13,7 +13,8 @@ from harness import SLOWDOWN, wait_until
 
 STUBBORN = ("sh", "-c", "trap '' TERM; sleep 1d & sleep 1d")
 MARK = "RAFTD_TEST_MARK"
-TORN_NAME = re.compile(rb"(?<![^\0])(RAFTD_\w+)\0")  # while bash imports a variable, a zero replaces its "="
+# Only these are parsed, because tests scan all processes again and again. While bash imports one, a zero replaces "=".
+VARIABLE = re.compile(rb"(RAFTD_(?:TEST_MARK|FENCE|NODE_ID))[=\0]([^\0]*)")
 LOOK_S = 0.03  # one scan takes less, unless the machine is busy
 
 LOST, WAITED, FAILED, NOT_RUNNABLE, NOT_FOUND = 75, 124, 125, 126, 127
@@ -44,14 +45,13 @@ class Scanner:
         self.strangers = set()
 
     @staticmethod
-    def environment(pid):
-        """{} if the process has ended or is a kernel thread."""
+    def environment(pid: int) -> bytes:
+        """Empty if the process has ended or is a kernel thread."""
         try:
-            with open(f"/proc/{pid}/environ", "rb") as file:
-                words = TORN_NAME.sub(rb"\1=", file.read()).split(b"\0")
+            with open(f"/proc/{pid}/environ", "rb", buffering=0) as file:
+                return file.read()
         except OSError:
-            return {}
-        return dict(word.decode(errors="replace").split("=", 1) for word in words if b"=" in word)
+            return b""
 
     def scan(self):
         """(commands, pids of raftctls and guardians)"""
@@ -59,9 +59,10 @@ class Scanner:
         self.strangers &= pids
         commands, others = [], []
         for pid in pids - self.strangers:
-            env = self.environment(pid)
+            text = self.environment(pid)
+            env = {name.decode(): value.decode(errors="replace") for name, value in VARIABLE.findall(text)}
             if env.get(MARK) not in self.marks:
-                if env:  # perhaps a raftctl before its execve(); its commands have the mark from their fork on
+                if text:  # perhaps a raftctl before its execve(); its commands have the mark from their fork on
                     self.strangers.add(pid)
             elif "RAFTD_FENCE" in env:
                 commands += self.command(pid, env)

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "../../../lib/scale.h"
+
 #define GET "GET /livez HTTP/1.1\r\n\r\n"
 
 static void expect_status(struct client *c, int status)
@@ -296,9 +298,10 @@ static void test_clients_that_leave_at_any_time(void **state)
         GET GET GET,
     };
     struct fixture *f = *state;
+    const size_t step = f->client_tls ? 33 / scaled(3) : 1; /* each client has a handshake */
 
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        for (size_t size = 0; size <= strlen(texts[i]); size += f->client_tls ? 11 : 1) {
+        for (size_t size = 0; size <= strlen(texts[i]); size += step) {
             for (uint32_t how = 0; how < 8; how++) {
                 struct client c = client_open(f);
                 client_write(&c, texts[i], size);
