@@ -14,6 +14,11 @@ class Version(NamedTuple):
     commit: str
     protocol: int
 
+    @property
+    def stored(self) -> pathlib.Path:
+        """The data that tests/upgrade/record has kept of it."""
+        return ROOT / f"tests/upgrade/stored/{self.name}.tar.xz"
+
 
 def versions():
     lines = (ROOT / "tests/upgrade/versions").read_text().splitlines()
@@ -38,8 +43,9 @@ def build_of(version):
 
 def with_each(chosen):
     """Runs a test once with each of these versions as `old`."""
-    return pytest.mark.parametrize("old", [pytest.param(v, id=v.name, marks=pytest.mark.upgrade) for v in chosen],
-                                   indirect=True)
+    cases = [pytest.param(v, id=v.name, marks=[pytest.mark.upgrade] + [pytest.mark.older] * (v != VERSIONS[-1]))
+             for v in chosen]
+    return pytest.mark.parametrize("old", cases, indirect=True)
 
 
 each_version = with_each(VERSIONS)
