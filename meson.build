@@ -67,7 +67,6 @@ summary({
   'configuration': etc / 'raftd.conf',
   'data': data_dir,
   'service': is_service ? 'yes' : 'no (--sysconfdir=/etc installs one)',
-  'tests': get_option('tests') ? 'yes' : 'no (-Dtests=true builds them)',
 })
 
 inc = include_directories('daemon')
@@ -119,7 +118,4 @@ foreach room : ['base', 'config',
   subdir('daemon' / room)
 endforeach
 subdir('conf')
-if get_option('tests')
-  cmocka = dependency('cmocka')
-  subdir('tests')
-endif
+subdir('tests')

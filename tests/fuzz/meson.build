@@ -37,9 +37,7 @@ fuzz_sources = {
 }
 fuzz_inc = [inc, include_directories('../lib')]
 foreach name, needs : fuzz_targets
-  exe = executable('fuzz_' + name, 'fuzz_' + name + '.c', fuzz_sources.get(name, []), fuzz_driver,
-    dependencies: needs, include_directories: fuzz_inc, c_args: warnings + fuzz_args,
-    link_args: fuzz_args)
-  test('fuzz/' + name, exe, args: ['-runs=0', meson.current_source_dir() / 'corpus' / name],
-    timeout: 60)
+  exe = executable('fuzz_' + name, 'fuzz_' + name + '.c', fuzz_sources.get(name, []), fuzz_driver, dependencies: needs,
+    include_directories: fuzz_inc, c_args: warnings + fuzz_args, link_args: fuzz_args, build_by_default: builds_tests)
+  tests += {'fuzz/' + name: {'program': exe, 'args': ['-runs=0', meson.current_source_dir() / 'corpus' / name]}}
 endforeach

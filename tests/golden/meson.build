@@ -1,8 +1,8 @@
 # One test per trace. `golden --accept FILE` writes the new trace into FILE: read it before you commit it.
 golden_sources = files('golden.c', 'main.c', 'script.c', 'states.c', '../lib/msgs.c', '../lib/vdisk.c')
 golden_inc = [inc, include_directories('../lib')]
-golden = executable('golden', golden_sources,
-  dependencies: [base, raft], include_directories: golden_inc, c_args: warnings)
+golden = executable('golden', golden_sources, dependencies: [base, raft], include_directories: golden_inc,
+  c_args: warnings, build_by_default: builds_tests)
 
 foreach script : [
   'rule-a-candidate-that-cannot-win',
@@ -194,5 +194,5 @@ foreach script : [
   'trap-53-lease-across-a-change',
   'trap-53-lease-after-a-pause',
 ]
-  test('golden/' + script, golden, args: files(script + '.txt'), timeout: 30)
+  tests += {'golden/' + script: {'program': golden, 'args': files(script + '.txt')}}
 endforeach

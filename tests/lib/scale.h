@@ -1,6 +1,6 @@
 /* scale.h - the size of property tests.
  *
- * RAFTD_TEST_PERCENT (1 to 100; unset: 100) says which share of its seeds or rounds a test runs. */
+ * RAFTD_TEST_PERCENT (1 to 100; unset: 10) says which share of its seeds or rounds a test runs. */
 #ifndef RAFTD_TESTS_LIB_SCALE_H
 #define RAFTD_TESTS_LIB_SCALE_H
 
@@ -13,7 +13,7 @@
 static inline uint32_t scaled(uint32_t full)
 {
     const char *text = getenv("RAFTD_TEST_PERCENT");
-    uint64_t percent = 100;
+    uint64_t percent = 10;
 
     if (text && units_parse_number(text, 1, 100, &percent)) {
         (void)fprintf(stderr, "RAFTD_TEST_PERCENT is '%s': give a number from 1 to 100\n", text);

@@ -38,7 +38,7 @@ TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
 KNOWN_SEEDS = {row["number"]: row["seed"] for row in mutants() if "seed" in row}
 # A mutant has to be found by the whole of a property test (tests/lib/scale.h).
-FULL_SIZE = {name: value for name, value in os.environ.items() if name != "RAFTD_TEST_PERCENT"}
+FULL_SIZE = {**os.environ, "RAFTD_TEST_PERCENT": "100"}
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
 

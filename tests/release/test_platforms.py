@@ -66,8 +66,8 @@ def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
     shutil.rmtree(directory, ignore_errors=True)
     subprocess.run(["meson", "setup", directory, ROOT, "--cross-file", work / "machine.ini", "--cross-file",
                     tmp_path / "shared.ini", "-Dtests=true", "-Dwerror=true", "-Ddebug=false"], check=True)
-    subprocess.run([*newer_qemu, "meson", "test", "-C", directory, "--no-suite=long", "--timeout-multiplier=20",
-                    "--print-errorlogs"], check=True)
+    subprocess.run([*newer_qemu, "meson", "test", "-C", directory, "--no-suite=cluster", "--timeout-multiplier=20",
+                    "--print-errorlogs"], check=True, env={**os.environ, "RAFTD_TEST_PERCENT": "100"})
 
 
 @pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba installs the compiler")

@@ -1,4 +1,4 @@
-# scripts/test runs more seeds.
+# scripts/test --all and scripts/soak run more seeds.
 sim_sources = files(
   'ability.c', 'check.c', 'claims.c', 'client.c', 'comeback.c', 'contestants.c', 'copies.c', 'copy_links.c',
   'copy_pauses.c',
@@ -15,20 +15,20 @@ sim_inc = [inc, include_directories('../lib')]
 quorum_source = files('../../daemon/raftctl/cluster/quorum.c')
 sim = executable('sim', sim_sources, quorum_source,
   dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, client],
-  include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
-test('sim', sim, args: ['--seeds', '1..2000'], suite: 'long', timeout: 600)
+  include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'], build_by_default: builds_tests)
+tests += {'sim': {'program': sim, 'args': ['--seeds', '1..200'], 'suite': 'sim', 'timeout': 300}}
 
 # Each of these seeds has found a mistake that the regular seeds do not show. With the clients that were
 # added later, they would run differently.
 foreach seed : ['10003660', '10053698', '10068025', '10077588', '10077719', '300000056', '400015499', '400030627',
     '400054845', '400129005', '500144593']
-  test('seed-' + seed, sim, args: ['--seed', seed, '--level-1'], suite: 'seeds', timeout: 60)
+  tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, '--level-1'], 'suite': 'sim'}}
 endforeach
 foreach seed : ['900003078', '900090239', '3396256270646']
-  test('seed-' + seed, sim, args: ['--seed', seed, '--no-contests'], suite: 'seeds', timeout: 60)
+  tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, '--no-contests'], 'suite': 'sim'}}
 endforeach
 foreach seed : ['1300014945', '2100012398', '2100039214', '2100068784', '2100167835',
     '2100193831', '2100215694', '2100225026', '2100253128', '2100278105', '2200004243', '2300027946',
     '2400057244', '2400086648', '2400089811', '2400177242']
-  test('seed-' + seed, sim, args: ['--seed', seed], suite: 'seeds', timeout: 60)
+  tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed], 'suite': 'sim'}}
 endforeach

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from harness import new_network, wait_until
+from needs import needs_program
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make namespaces")
 
@@ -120,7 +121,7 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the ser
 }
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CASES)
 def test_members_find_each_other(make_cluster, case):
     servers, of_glibc, settings = CASES[case]
@@ -131,6 +132,7 @@ def test_members_find_each_other(make_cluster, case):
 
 
 @pytest.mark.smoke
+@needs_program("ip")
 def test_a_changed_resolv_conf_is_read_while_queries_wait(make_cluster):
     with named(make_cluster, [SILENT]) as cluster, serving(Server(RIGHT), "127.0.53.9"):
         cluster.start()

@@ -8,6 +8,7 @@ import pytest
 from gateway import Client
 from harness import BUILD, CALM, RAFTCTL, Conversation, as_nobody, new_network, wait_until
 from lock_jobs import LONG, finish, holding, waiting
+from needs import needs_program
 from releases import change_to, first_version, make_old
 from views import metrics
 
@@ -96,6 +97,7 @@ def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
 
 
 @pytest.mark.smoke
+@needs_program("dig")
 def test_a_holder_that_stops_fails_the_check_and_one_that_starts_passes_it(make_cluster, start):
     node = with_dns(make_cluster(1, options=CALM))[1]
     runs, stops, passes = (node.dir / name for name in ("runs", "stops", "passes"))

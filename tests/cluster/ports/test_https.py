@@ -14,6 +14,7 @@ from cost import anonymous_bytes, descriptors
 from example_sidecars import Shell, load_sidecar
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
+from needs import needs_program
 from raw_sockets import reset
 from views import metrics
 
@@ -123,6 +124,7 @@ def watchers(node):
 # ---- The same as by HTTP ----
 
 @pytest.mark.smoke
+@needs_program("curl")
 def test_every_path_as_by_the_unix_socket(one):
     for path in PATHS:
         code, status, body = curl(one, path)
@@ -159,7 +161,7 @@ def test_other_clients_are_refused(one):
     assert curl(one, "/livez")[:2] == (0, 200)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_waiting_for_another_leader(secure):
     leader = secure.leader()
     stream = Stream(leader)
@@ -328,8 +330,7 @@ def stalled_reader(node):
     return s
 
 
-@pytest.mark.long
-@pytest.mark.measures
+@pytest.mark.slow
 def test_slow_clients_cost_little(secure):
     """300 clients send nothing after their handshake, 100 send nothing or half a hello, one reads
     nothing, and some send nonsense. One client writes and another one asks. The leader still leads,

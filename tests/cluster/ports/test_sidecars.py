@@ -8,6 +8,7 @@ import time
 import pytest
 from example_sidecars import Shell, load_sidecar
 from harness import CALM, wait_until
+from needs import needs_program
 
 
 class Watched:
@@ -114,6 +115,7 @@ def test_a_command_that_has_just_started_is_ended(make_cluster, tmp_path):
 
 
 @pytest.mark.smoke
+@needs_program("curl")
 def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
     """First no process listens, then another program, then raftd."""
     cluster = make_cluster(1, options=CALM)

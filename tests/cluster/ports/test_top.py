@@ -8,6 +8,7 @@ import signal
 import pytest
 from harness import RAFTCTL, as_nobody, wait_until
 from inject import has_ended
+from needs import needs_program
 from tmux import Terminal
 
 LIVE = (r"^health ", r"^q quit .*\n\Z")
@@ -131,6 +132,7 @@ def test_a_user_without_rights(make_cluster, terminal):
 # ---- The terminal ----
 
 @pytest.mark.smoke
+@needs_program("tmux")
 def test_keys_and_sizes(node, terminal):
     hold(node, {f"job{i}": f"host{41 - i}" for i in range(1, 41)})
     terminal.enter(f"LINES=10 COLUMNS=30 {top(node)}")

@@ -3,6 +3,7 @@ they suggest, and their checks."""
 import json
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -214,6 +215,59 @@ def test_dev_cluster_runs_without_apt_and_opens_the_api_ports(no_apt, make_clust
     finally:
         for directory in directories:
             no_apt.run("dev-cluster", "stop", "--dir", directory)
+
+
+@pytest.mark.slow
+def test_only_meson_test_compiles_the_tests(tmp_path):
+    def output(*words):
+        return subprocess.run(words, cwd=tmp_path, check=True, capture_output=True, text=True).stdout
+
+    def compiled(*targets):
+        return set(re.findall(r" -o (tests/\S+)\.p/", output("ninja", "-t", "commands", *targets)))
+
+    output("meson", "setup", tmp_path, ROOT)
+    tests = {test["name"]: test for test in json.loads(output("meson", "introspect", "--tests", tmp_path))}
+    files = {target["id"]: os.path.relpath(target["filename"][0], tmp_path)
+             for target in json.loads(output("meson", "introspect", "--targets", tmp_path))}
+    assert not compiled("all")
+    assert [tests[name]["suite"] for name in ("core/raft/log", "sim", "cluster")] == [
+        ["raftd:unit"], ["raftd:sim"], ["raftd:cluster"]]
+    assert compiled(*map(files.get, tests["core/raft/log"]["depends"])) == {"tests/unit/core/raft/test_raft_log"}
+    assert "tests/unit/raftctl/fake_raftd" in compiled(*map(files.get, tests["raftctl/commands"]["depends"]))
+
+
+# It keeps the settings and the sources that it gets, and runs its hook in the target.
+MMDEBSTRAP = """#!/bin/bash
+target=${*: -2:1} && mkdir "$target" && printf '%s\\n' "$@" >"$target/arguments"
+for word; do
+    case $word in
+    --aptopt=*) cp "${word#*=}" "$target/apt.conf" ;;
+    --setup-hook=*) sh -c "${word#*=}" sh "$target" ;;
+    esac
+done
+"""
+
+
+@pytest.mark.skipif(not shutil.which("apt-config"), reason="this system has no apt")
+def test_make_debian_downloads_as_the_apt_of_this_system_does(tmp_path):
+    here = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+    files = {"mmdebstrap": MMDEBSTRAP, "detect": "#!/bin/sh\necho http://127.0.0.1:3128\n", "ca.pem": "ours",
+             "apt-get": f"#!/bin/sh\necho https://localhost/debian/ {here} main Debian {tmp_path}/old.list:1\n",
+             "old.list": f"deb [check-valid-until=no] https://localhost/debian {here} main\n",
+             "apt.conf": f'Dir::Etc::Parts "{tmp_path}/none"; Acquire {{ Check-Date "false"; Retries "7"; https {{ '
+                         f'CaInfo "{tmp_path}/ca.pem"; Proxy-Auto-Detect "{tmp_path}/detect"; }}; }};\n'}
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "APT_CONFIG": str(tmp_path / "apt.conf")}
+    subprocess.run([ROOT / "scripts/make-debian", "13", tmp_path / "new", "curl"], env=env, check=True)
+    settings, arguments = ((tmp_path / "new" / name).read_text() for name in ("apt.conf", "arguments"))
+    assert {'Acquire::Check-Date "false";', 'Acquire::Retries "7";',
+            'Acquire::https::Proxy::localhost "http://127.0.0.1:3128";'} < set(settings.splitlines())
+    assert "Auto-Detect" not in settings and "IndexTargets" not in settings
+    assert arguments.endswith(" check-valid-until=no] https://localhost/debian/ trixie main\n")
+    assert "--include=curl,ca-certificates\n" in arguments
+    assert pathlib.Path(f"{tmp_path}/new{tmp_path}/ca.pem").read_text() == "ours"
 
 
 def test_soak_refuses_a_misspelt_part_before_it_runs_another():

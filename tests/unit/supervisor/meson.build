@@ -6,17 +6,16 @@ if get_option('b_sanitize') == 'none'
   supervisor_tests += {'process/pin': supervisor}
 endif
 foreach name, needs : supervisor_tests
-  test('supervisor' / name,
-    executable('test_supervisor_' + fs.name(name), name.replace('/', '/test_') + '.c',
-      dependencies: [needs, cmocka], c_args: unit_args),
-    timeout: name == 'process/guard' ? 300 : 60) # it starts 2,000 shells
+  exe = executable('test_supervisor_' + fs.name(name), name.replace('/', '/test_') + '.c',
+    dependencies: [needs, cmocka], kwargs: unit_build)
+  # The test of the guard starts 2,000 shells.
+  tests += {'supervisor' / name: {'program': exe, 'timeout': name == 'process/guard' ? 300 : 60}}
 endforeach
 
-test('supervisor/exec',
-  executable('test_supervisor_exec', 'test_exec.c', dependencies: raftctl_harness, c_args: unit_args),
-  kwargs: with_fake_raftd)
+exe = executable('test_supervisor_exec', 'test_exec.c', dependencies: raftctl_harness, kwargs: unit_build)
+tests += {'supervisor/exec': {'program': exe} + with_fake_raftd}
 
 # The test pauses the code after its look at the clock.
-test('supervisor/address/address',
-  executable('test_supervisor_address', 'address/test_address.c', dependencies: [supervisor, cmocka],
-    c_args: unit_args, link_args: '-Wl,--wrap=mono_now_ms'))
+exe = executable('test_supervisor_address', 'address/test_address.c', dependencies: [supervisor, cmocka],
+  kwargs: unit_build + {'link_args': '-Wl,--wrap=mono_now_ms'})
+tests += {'supervisor/address/address': {'program': exe}}

@@ -1,6 +1,4 @@
 foreach file : ['eviction', 'handlers', 'lock', 'lock_name', 'moves', 'notes', 'once', 'pauses', 'period', 'report', 'request']
-  test('core/native/' + file,
-    executable('test_native_' + file, 'test_' + file + '.c',
-      dependencies: desk, include_directories: inc, c_args: unit_args),
-    timeout: 60)
+  exe = executable('test_native_' + file, 'test_' + file + '.c', dependencies: desk, kwargs: unit_build)
+  tests += {'core/native/' + file: {'program': exe}}
 endforeach

@@ -1,6 +1,4 @@
 foreach file : ['dns', 'host']
-  test('ports/dns/' + file,
-    executable('test_dns_' + file, 'test_' + file + '.c',
-      dependencies: [dns, cmocka], include_directories: inc, c_args: unit_args),
-    timeout: 60)
+  exe = executable('test_dns_' + file, 'test_' + file + '.c', dependencies: [dns, cmocka], kwargs: unit_build)
+  tests += {'ports/dns/' + file: {'program': exe}}
 endforeach
