@@ -27,7 +27,7 @@ jobs:
         run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the upgrade tests build earlier releases
+          fetch-depth: 0 # the upgrade tests build the previous release
       - run: for part in ${{ matrix.parts }}; do set -- "$@" --only "$part"; done; .ci/run "$@"
       - uses: actions/upload-artifact@v6
         if: failure()

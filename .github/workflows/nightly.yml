@@ -11,7 +11,7 @@ permissions:
 jobs:
   soak:
     runs-on: ubuntu-latest
-    timeout-minutes: 240
+    timeout-minutes: 300
     container:
       image: debian:12
       options: --privileged --init # as in ci.yml

@@ -120,6 +120,12 @@ def test_a_syntax_error_is_named(repository):
     assert done.returncode == 1 and f"{LOCKS}:2: " in done.stderr
 
 
+def test_the_usual_tests_do_not_depend_on_the_change(repository):
+    repository.write("tests/lib/harness.py", "")
+    assert repository.select("--usual") == ["tests/cluster/members", *(
+        f"tests/cluster/{name}/test_{name}.py::test_main" for name in DIRECTORIES if name != "members")]
+
+
 def test_each_file_of_cluster_tests_can_be_selected():
     files = list((ROOT / "tests/cluster").rglob("test_*.py"))
     assert sorted({str(file.parent.relative_to(ROOT / "tests/cluster")) for file in files}) == DIRECTORIES

@@ -236,7 +236,6 @@ def test_the_command_can_stop_cleanly(trio):
         assert job.wait() == LOST and job.out == "ready\nbye\n"
 
 
-@pytest.mark.measures
 def test_the_grace_is_short_where_the_lease_allows_more(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "10s"}).formed()
     leader = cluster.leader()
@@ -247,7 +246,6 @@ def test_the_grace_is_short_where_the_lease_allows_more(make_cluster):
         assert job.wait() == LOST and "sh was killed within" in job.err
 
 
-@pytest.mark.measures
 @EACH
 def test_raftd_is_killed(trio, command, count):
     leader = trio.leader()
@@ -258,7 +256,6 @@ def test_raftd_is_killed(trio, command, count):
         assert job.wait() == LOST and "closed the connection" in job.err
 
 
-@pytest.mark.measures
 @EACH
 def test_raftd_is_silent(trio, command, count):
     leader = trio.leader()
@@ -277,7 +274,6 @@ def test_raftd_is_stopped(trio):
         assert job.wait() == LOST
 
 
-@pytest.mark.measures
 def test_the_others_are_silent(trio):
     leader = trio.leader()
     with Exec(leader, *STUBBORN) as job:
@@ -298,7 +294,6 @@ def test_raftctl_is_killed(lasting, command, count):
         job.gone()
 
 
-@pytest.mark.measures
 @EACH
 def test_raftctl_is_stopped(trio, command, count):
     with Exec(trio.leader(), *command) as job:
@@ -318,7 +313,6 @@ def test_the_guardian_is_killed(lasting, command, count):
         assert job.wait() == LOST and "guardian of sh was killed" in job.err
 
 
-@pytest.mark.measures
 @EACH
 def test_the_guardian_is_stopped(trio, command, count):
     """raftctl ends the command then."""

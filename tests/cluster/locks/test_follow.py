@@ -271,7 +271,6 @@ def test_signal_waits_for_the_hook(single, follow):
     assert one.said() == ""
 
 
-@pytest.mark.measures
 def test_second_signal_ends_the_hook(single, follow):
     one = follow(single[1])
     one.hook(before="echo $$ > pid; touch begun; exec sleep 60")

@@ -74,7 +74,6 @@ def test_raftd_waits_for_the_kernel_after_a_kill_of_all(group, lan):
     assert lan.stays(V4) == [lan.a, lan.b]
 
 
-@pytest.mark.measures
 def test_a_frozen_holder_loses_it_in_time_and_for_good(group, lan):
     """With a slowdown, raftd raises the TTL, and the address has more time to end."""
     first, second = lan.pair(V6, *SHORT, prefix=group.command())

@@ -245,7 +245,7 @@ def test_a_host_that_may_not_move_fails_after_the_timeout(cloud):
     wait_until(lambda: cloud.write() in (1, 3), 30, "another host gets the writes")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_provider_that_is_slower_than_the_timeout(cloud):
     provider = cloud.provider
     provider.slow.update((1, 2))

@@ -56,7 +56,6 @@ def stop(job):
     wait_until(lambda: process_state(job.pid) == "T", 10, "raftctl has stopped")
 
 
-@pytest.mark.measures
 @pytest.mark.parametrize("soft, hard, command", [
     pytest.param(8 * MB, 8 * MB, ESCAPING, id="8M", marks=TOO_LARGE),
     pytest.param(64 * KB, 8 * MB, ESCAPING, id="soft-64K", marks=TOO_LARGE),

@@ -119,7 +119,6 @@ def test_garbage_closes_that_connection_only(single, data):
         assert batch.ask("get k")["value"] == "v"
 
 
-@pytest.mark.measures
 def test_random_garbage(single):
     node = single[1]
     rss = node.status()["process"]["rss_bytes"]
@@ -209,7 +208,6 @@ def test_client_that_shuts_down_its_sending_side_is_answered(single):
     assert len(node.ok("list", "k")["kvs"]) == 8
 
 
-@pytest.mark.measures
 def test_slow_reader_does_not_grow_the_daemon(single):
     """A client sends requests without end and reads a little at a time."""
     node = single[1]

@@ -152,7 +152,7 @@ def test_seeds_repeat_and_reach_each_fault():
     assert {fault.name for plan in plans for fault in itertools.chain(*plan.rounds)} == set(FAULTS)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_one_short_run():
     if reason := why_unavailable():
         pytest.skip(reason)

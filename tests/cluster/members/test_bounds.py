@@ -152,8 +152,7 @@ def writers(nodes):
 BAD_LENGTHS = (0, 3, 1 << 31, (1 << 32) - 1)
 
 
-@pytest.mark.measures
-@pytest.mark.long
+@pytest.mark.slow
 def test_lengths_on_the_peer_port(impostor):
     leader = impostor.leader
     with Cost([leader]):
@@ -165,7 +164,6 @@ def test_lengths_on_the_peer_port(impostor):
 
 
 @pytest.mark.smoke
-@pytest.mark.measures
 def test_lengths_on_the_admin_socket(steady):
     node = steady[1]
     with Cost([node]):
@@ -181,7 +179,6 @@ def drip(s, pieces, pause, cost):
     cost.sample()
 
 
-@pytest.mark.measures
 def test_the_longest_frame_comes_slowly(impostor):
     """Memory grows only with the bytes that arrive. Links and writes of other members continue. The
     cost is at most one frame."""
@@ -201,7 +198,6 @@ def test_the_longest_frame_comes_slowly(impostor):
 
 # ---- Random and changed bytes ----
 
-@pytest.mark.measures
 def test_random_bytes(steady):
     seed = random.randrange(1 << 32)
     print(f"\nseed {seed}")
@@ -250,7 +246,7 @@ def test_a_changed_value_is_never_stored(stand):
 NOTICED_S = {"proxied-plain": 10, "proxied-tls": 15}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", NOTICED_S)
 def test_changed_bytes(stand, kind):
     cluster, proxies = stand(kind).cluster, stand(kind).proxies
@@ -272,8 +268,7 @@ def test_changed_bytes(stand, kind):
 
 # ---- Small messages with very many empty submessages ----
 
-@pytest.mark.measures
-@pytest.mark.long
+@pytest.mark.slow
 def test_submessage_bombs(impostor):
     leader = impostor.leader
     rows = b"\x08\x01" + b"\x22\x00" * 32600  # field of a Progress
@@ -329,7 +324,6 @@ class Crowd(threading.Thread):
         self.join(10 * SLOWDOWN)
 
 
-@pytest.mark.measures
 def test_a_thousand_idle_connections(steady):
     """The 65th connection closes the oldest one. They take places from each other, not from
     members."""
@@ -351,7 +345,6 @@ def test_a_thousand_idle_connections(steady):
         s.close()
 
 
-@pytest.mark.measures
 def test_a_member_gets_in_through_a_crowd(steady):
     leader = steady.leader()
     follower = steady.others(leader)[0]
@@ -364,7 +357,6 @@ def test_a_member_gets_in_through_a_crowd(steady):
         print(f"\nlinked after {time.monotonic() - began:.1f} s, through {crowd.count} strangers", end="")
 
 
-@pytest.mark.measures
 def test_slow_hellos(steady):
     """Slow connections take nearly all places. Each is closed after 3 s, whether it sends nothing,
     stops after a few bytes, or sends a byte each 100 ms."""
@@ -390,7 +382,6 @@ def test_slow_hellos(steady):
     load.check([leader])
 
 
-@pytest.mark.measures
 def test_slow_frames_of_a_member(impostor):
     """A member may send slowly, because it takes only its own place. The connection is closed when
     the real member comes back."""
@@ -404,7 +395,6 @@ def test_slow_frames_of_a_member(impostor):
         impostor.gone.stop()
 
 
-@pytest.mark.measures
 def test_slow_requests_on_the_admin_socket(steady):
     leader = steady.leader()
     with Cost([leader]), writers([leader]) as load:
@@ -432,7 +422,6 @@ PORTS = {  # how to connect, the source of the log lines, a request that is answ
 }
 
 
-@pytest.mark.measures
 @pytest.mark.parametrize("port", PORTS)
 def test_descriptors_run_out(steady, port):
     """Connections to one port take all descriptors. Then they close and open in turn, so that
@@ -531,7 +520,6 @@ def refused_raft(impostor, to, term):
     yield frame(FORWARD, [(1, impostor.gone.id), (2, 1), (3, (1 << 63) - 1), (4, 1)], b"x")
 
 
-@pytest.mark.measures
 @pytest.mark.parametrize("impostor", ["plain"], indirect=True)
 def test_absurd_numbers(impostor):
     """The numbers have no effect: term and leader stay, and the real member can come back."""

@@ -102,7 +102,6 @@ def test_sigterm_ends_while_nothing_can_be_committed(trio):
         assert answer["error"]["code"] in ("unknown_outcome", "no_quorum", "no_leader"), answer
 
 
-@pytest.mark.measures
 def test_no_quorum_is_answered_by_the_deadline(brisk):
     leader = brisk.leader()
     for node in brisk.others(leader):

@@ -25,7 +25,7 @@ def test_member_lists_form_one_cluster(make_cluster):
         assert [m["store_id"] for m in state["members"]] == [s["node"]["store_id"] for s in states]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("victim", [1, 2, 3])
 @pytest.mark.parametrize("first", ["lock", "put --ttl", "watch-key"])
 def test_the_first_use_needs_only_a_majority(make_cluster, victim, first):

@@ -71,7 +71,6 @@ def test_a_step_down_passes_over_a_disk_that_has_just_hung(brisk):
     brisk.settled()
 
 
-@pytest.mark.measures
 def test_to_a_paused_target(brisk):
     leader = brisk.leader()
     target = brisk.others(leader)[0]
@@ -85,7 +84,7 @@ def test_to_a_paused_target(brisk):
     brisk.settled()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.no_sanitizer("writing 50,000 entries takes too long")
 def test_to_a_target_that_lags_by_50000_entries(make_cluster):
@@ -187,7 +186,7 @@ def test_two_are_never_entitled_at_once(brisk):
                 f"node {node} says yes with fence {fence} while node {other}'s {other_fence} holds"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_sigterm_hands_over(make_cluster):
     """The stop ends with the hand-over. It does not wait for shutdown_transfer_timeout."""
     cluster = make_cluster(3, options={**CALM, "raft.shutdown_transfer_timeout": "600s"}).formed()
@@ -202,7 +201,6 @@ def test_sigterm_hands_over(make_cluster):
     leader.start()
 
 
-@pytest.mark.measures
 def test_sigterm_without_a_reachable_successor(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "2s",
                                        "raft.shutdown_transfer_timeout": "1s"}).formed()

@@ -65,7 +65,7 @@ def answers(node):
 
 
 @pytest.mark.smoke
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_log_reader_that_stops(make_cluster, reader):
     trio = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()
     node = trio[1]

@@ -23,7 +23,6 @@ GARBAGE = {  # test_bounds.py has lengths and random bytes
 }
 
 
-@pytest.mark.measures
 @pytest.mark.parametrize("name", GARBAGE)
 def test_garbage_is_closed(steady, name):
     for node in steady:
@@ -141,7 +140,6 @@ def test_an_impostor_does_not_end_a_members_link(steady):
     assert "link down" not in leader.logged_since(mark)
 
 
-@pytest.mark.measures
 def test_a_flood_of_hellos_costs_nothing(steady):
     """The same hello again and again, or a different one each time. The connection is closed, and
     no memory is kept."""

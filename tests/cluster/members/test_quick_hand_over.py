@@ -55,8 +55,7 @@ class Execs:
 
 
 @pytest.mark.smoke
-@pytest.mark.measures
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["step-down", "stop"])
 def test_exec_hands_over_at_once(slow, how):
     with Execs(slow):

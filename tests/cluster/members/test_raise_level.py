@@ -48,6 +48,7 @@ def test_it_raises_the_level_once_and_changes_no_key(trio):
     assert leader.status()["last_index"] == last
 
 
+@pytest.mark.slow
 def test_it_names_the_members_that_are_down(make_cluster):
     cluster = make_cluster(3, options=CALM).formed()
     leader = cluster.leader()

@@ -31,6 +31,7 @@ def set_clock(node, offset):
     (node.dir / "draft").rename(node.dir / "clock")
 
 
+@pytest.mark.slow
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftd")
 def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
     cluster, certs = make_cluster(3, options=CALM), Certs(tmp_path / "certs", ids="1,2")

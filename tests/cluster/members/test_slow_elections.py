@@ -52,7 +52,6 @@ def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
 @pytest.mark.slow
 @needs_strace
 @needs_namespaces
-@pytest.mark.measures
 @pytest.mark.parametrize("size", [1, 1_000_000])
 def test_a_follower_with_a_hung_disk_does_not_keep_a_leader(make_cluster, size):
     """The leader reaches two of the other four, which makes a majority. One of these two cannot

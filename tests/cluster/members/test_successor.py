@@ -39,6 +39,7 @@ HAND_OVERS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["step-down", "stop"])
 def test_the_application_works_until_the_claims_end(make_cluster, run_exec, how):
     """The wait takes 12 s."""

@@ -127,7 +127,7 @@ DIALLERS = {
 }
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("name", DIALLERS)
 def test_a_dialler_is_refused(secure, certs, tmp_path, name):
     make, words = DIALLERS[name]
@@ -185,7 +185,6 @@ def test_a_certificate_is_valid_for_one_id(secure, certs):
         assert receive(s)[0] == HELLO
 
 
-@pytest.mark.measures
 def test_a_thousand_idle_handshakes(secure, certs):
     """A client that stops during its handshake costs little, and takes no member's place."""
     leader = secure.leader()
@@ -385,7 +384,7 @@ def broken(certs, what):
     return "tls.cert", "is not signed by an authority"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["no_file", "no_pem", "directory", "other_key", "readable", "other_name", "other_ca"])
 def test_invalid_files(make_cluster, certs, what):
     """raftd exits with 78 and names file and line. A reload keeps the old certificates."""

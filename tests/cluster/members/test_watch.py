@@ -54,7 +54,6 @@ def test_status_for_people(trio):
                node.run("status", text=True).stdout, 10, "degraded, with numbers")
 
 
-@pytest.mark.measures
 def test_wait_that_holds_already(trio):
     leader = trio.leader()
     for node in trio:
@@ -63,7 +62,6 @@ def test_wait_that_holds_already(trio):
     assert leader.ok("wait", "--for", "leader")["waited_ms"] < 1000 * SLOWDOWN
 
 
-@pytest.mark.measures
 def test_wait_times_out(trio):
     follower = trio.others(trio.leader())[0]
     start = time.monotonic()

@@ -155,7 +155,6 @@ def test_memory_for_bodies(api_node):
     client.ok("kv/txn", large)
 
 
-@pytest.mark.measures
 def test_memory_for_answers(api_node):
     client = Client(api_node.api)
     client.ok("kv/put", named("k", value=LARGEST))
@@ -170,7 +169,6 @@ def test_memory_for_answers(api_node):
 
 # ---- Clients that send nonsense, are slow, or are too many ----
 
-@pytest.mark.measures
 def test_absurd_lengths(api_node):
     lengths = (-1, 1 << 31, 1 << 32, (1 << 63) - 1, 1 << 64)
     heads = [b"Content-Length: %d\r\n\r\n" % n for n in lengths] + [b"X: " + b"x" * 9000, b"a:b\r\n" * 1000]
@@ -184,7 +182,6 @@ def test_absurd_lengths(api_node):
     assert not stored(Client(api_node.api), "k")
 
 
-@pytest.mark.measures
 def test_changed_bytes_and_clients_that_leave(api_node):
     seed = int(os.environ.get("RAFTD_TEST_SEED", random.randrange(1 << 32)))
     print(f"\nRAFTD_TEST_SEED={seed}")
@@ -205,7 +202,6 @@ def test_changed_bytes_and_clients_that_leave(api_node):
         until_metric(api_node, "streams", 0)
 
 
-@pytest.mark.measures
 def test_json_bombs(api_node):
     bombs = (b"[" * MIB, b'{"a":' * 30000, b'{"success":[' + b"{}," * 500000 + b"{}]}", nested(100))
     with Cost([api_node], memory=8 * MIB), Client(api_node.api) as client:
@@ -214,8 +210,7 @@ def test_json_bombs(api_node):
         assert client.call("watch", b"{}" * 1025).status == 400
 
 
-@pytest.mark.long
-@pytest.mark.measures
+@pytest.mark.slow
 def test_slow_clients_are_closed_and_idle_ones_stay(api_node):
     idle = Client(api_node.api)
     idle.ok("kv/put", named("k", value=LARGEST))
@@ -238,7 +233,6 @@ def test_slow_clients_are_closed_and_idle_ones_stay(api_node):
     assert stored(idle, "quiet") == quiet.next()["result"]["events"][0]["kv"]
 
 
-@pytest.mark.measures
 def test_connections_make_room_for_new_ones(make_cluster):
     node = make_cluster(1, api=True, options={**CALM, "api.max_streams": 1}).formed()[1]
     watch = watching(Client(node.api), "k")
@@ -261,7 +255,6 @@ def test_more_bytes_do_not_hide_that_a_client_has_left(api_node):
     assert not stored(client, "e/2")
 
 
-@pytest.mark.measures
 def test_descriptors_run_out(api_node):
     client = Client(api_node.api)
     grant(client, 1)

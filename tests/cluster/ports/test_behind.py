@@ -29,7 +29,7 @@ def has_said(raftctl, words):
 
 
 @pytest.mark.smoke
-@pytest.mark.long
+@pytest.mark.slow
 @needs_strace
 def test_a_follower_whose_disk_hangs(make_cluster):
     cluster = make_cluster(3, api=True, options={"raft.shutdown_transfer_timeout": "500ms"}).formed()

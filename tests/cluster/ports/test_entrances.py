@@ -185,7 +185,6 @@ def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
         assert re.search("1 of 3 voters reachable, 2 needed: .*recovery", port["error"]["message"])
 
 
-@pytest.mark.measures
 def test_a_removed_node_says_so_at_once(make_cluster):
     """With these options, a node without a leader would end its streams only after 50 s."""
     cluster = make_cluster(3, api=True, options=CALM).formed()

@@ -121,8 +121,7 @@ def flood(address, seconds):
         one.close()
 
 
-@pytest.mark.long
-@pytest.mark.measures
+@pytest.mark.slow
 def test_floods_cost_bounded_memory_and_no_election(api_brisk):
     leader = api_brisk.leader()
     term = leader.status()["term"]
@@ -142,7 +141,7 @@ def test_floods_cost_bounded_memory_and_no_election(api_brisk):
     wait_until(lambda: "\nraftd_api_streams 0\n" in leader.get("/metrics").text, 10, "all streams end")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.no_sanitizer("it measures memory, which a sanitizer keeps")
 def test_a_million_cancelled_watches_leave_nothing(api_node):
     create_and_cancel = prefixed(field(1, field(1, b"k") + field(7, 1))) + prefixed(field(2, field(1, 1)))

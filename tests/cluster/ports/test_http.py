@@ -187,7 +187,6 @@ def test_stream_of_lines(three):
         assert json.loads(stream.line()) == {"event": "hb"}
 
 
-@pytest.mark.measures
 def test_watchers_have_a_limit_and_free_their_places(make_cluster):
     cluster = make_cluster(1, options={"http.max_watchers": 2})
     node = cluster[1].start()

@@ -98,8 +98,7 @@ def refused(node, data):
 
 # ---- Attacks ----
 
-@pytest.mark.long
-@pytest.mark.measures
+@pytest.mark.slow
 def test_slow_loris(leader):
     crowd = [leader.connect_http() for _ in range(300)]
     began, open_ones = time.monotonic(), list(crowd)
@@ -122,7 +121,6 @@ def test_slow_loris(leader):
         s.close()
 
 
-@pytest.mark.measures
 def test_headers_that_are_too_large(leader):
     start = b"GET /livez HTTP/1.1\r\n"
     for data in (start + b"a: " + b"x" * 9000 + b"\r\n\r\n",
@@ -143,7 +141,6 @@ def test_headers_that_are_too_large(leader):
 
 
 @pytest.mark.smoke
-@pytest.mark.measures
 def test_bodies_and_methods(leader):
     post = b"POST /livez HTTP/1.1\r\nHost: x\r\n"
     for head, status in ((b"Content-Length: 4000000\r\n\r\n", 413),
@@ -163,7 +160,6 @@ def test_bodies_and_methods(leader):
         assert refused(leader, method + b" /livez HTTP/1.1\r\n\r\n") == 501, method[:10]
 
 
-@pytest.mark.measures
 def test_a_long_poll_that_is_reset_costs_nothing(leader):
     etag = leader.get("/v1/leader").obj["etag"]
     for _ in range(50):
@@ -174,7 +170,6 @@ def test_a_long_poll_that_is_reset_costs_nothing(leader):
         wait_until(lambda: metrics(leader)["raftd_http_watchers"] == 0, 5, "the client has left")
 
 
-@pytest.mark.measures
 def test_pipelined(leader):
     count = 10000
     with leader.connect_http() as s:
@@ -197,7 +192,6 @@ def test_pipelined(leader):
     print(f"\n{count} pipelined requests: {count / took:.0f}/s")
 
 
-@pytest.mark.measures
 def test_two_thousand_connections(leader):
     crowd = [leader.connect_http() for _ in range(2000)]
     wait_until(lambda: metrics(leader)["raftd_http_connections"] <= 1024 + SPARE, 5,
@@ -219,7 +213,6 @@ def not_reset(s):
         return False
 
 
-@pytest.mark.measures
 def test_five_hundred_that_ask_as_fast_as_they_can(leader):
     """Each client sends its next request when it has an answer."""
     selector, answers = selectors.DefaultSelector(), 0
@@ -240,7 +233,6 @@ def test_five_hundred_that_ask_as_fast_as_they_can(leader):
         s.close()
 
 
-@pytest.mark.measures
 def test_random_bytes(leader):
     seed = random.randrange(1 << 32)
     print(f"\nseed {seed}")
@@ -258,7 +250,6 @@ def test_random_bytes(leader):
                 reset(s)
 
 
-@pytest.mark.measures
 def test_thousands_of_connections_one_after_the_other(leader):
     began = time.monotonic()
     for i in range(6000):
@@ -311,8 +302,7 @@ def slow_reader(node):
     return s
 
 
-@pytest.mark.long
-@pytest.mark.measures
+@pytest.mark.slow
 def test_a_thousand_streams(make_cluster):
     cluster = make_cluster(3, options={"http.max_watchers": WATCHERS, "raft.election_timeout": "3s",
                                        "raft.heartbeat_interval": "500ms"}).formed()
@@ -345,7 +335,7 @@ def test_a_thousand_streams(make_cluster):
     assert most < WATCHERS * 32 * 1024 + KEPT_BY_SANITIZER
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_slow_reader_is_disconnected(make_cluster):
     cluster = make_cluster(1, options={"http.max_watchers": 20, "raft.heartbeat_interval": "20ms",
                                        "raft.election_timeout": "60ms"}).formed()

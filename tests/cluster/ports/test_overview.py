@@ -93,7 +93,6 @@ def test_failures(make_cluster):
     records(second.start(), reason="this node started; no stop was recorded")
 
 
-@pytest.mark.measures
 def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
     cluster = make_cluster(1, founding=False, options={"raft.election_timeout": "20s"})
     first = cluster.bootstrapped()

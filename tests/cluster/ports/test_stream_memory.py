@@ -60,7 +60,6 @@ def until_some_are_closed(node, cost):
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
-@pytest.mark.measures
 def test_400_clients_that_do_not_read(node, kind):
     with bounded(node) as cost, contextlib.ExitStack() as stack:
         sockets = [stack.enter_context(connect(node)) for _ in range(400)]
@@ -116,7 +115,6 @@ def test_a_large_message_is_one_chunk(node):
         assert [r["events"][0]["kv"]["value"] for r in results[1:]] == list(map(b64, VALUES))
 
 
-@pytest.mark.measures
 def test_200_clients_of_the_socket_that_do_not_read(node):
     with bounded(node) as cost, contextlib.ExitStack() as stack:
         ends, clients = select.poll(), []

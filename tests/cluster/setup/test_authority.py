@@ -91,7 +91,7 @@ class Asking:
         wait_until(lambda: self.rounds >= goal or self.result.done(), 30, "the application goes on")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_first_year_by_the_manual(make_cluster, start):
     cluster = make_cluster(3, api=True, options=CALM)
     for node in cluster:

@@ -65,7 +65,7 @@ def test_ports_are_only_on_loopback():
     assert all(port.startswith("127.0.0.1:") for service in SERVICES.values() for port in service["ports"])
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.no_sanitizer("raftd gets no options for the sanitizers, and has no /proc of its own")
 @needs_namespaces
 def test_three_nodes_form_a_cluster_and_come_back_with_other_addresses(tmp_path):

@@ -85,7 +85,6 @@ def _first(make_cluster):
     return node
 
 
-@pytest.mark.smoke
 def test_the_certificate_suits_strict_clients(first):
     node = host(first.cluster, http="https = yes")
     done = works(first, "invite", node.name, node.address, "--host", "a.example,fd00::2", "--days", "30", "--json")
@@ -193,7 +192,7 @@ def test_nothing_is_removed_if_the_new_voter_would_be_the_tenth(first):
     works(first, "invite", "new", node.address, "--replace", node.name, "--learner")
 
 
-@pytest.mark.long
+@pytest.mark.smoke
 def test_a_dead_member_is_replaced(first):
     second, third = grow(first), grow(first)
     key = ("--ca-key", first.tls / "ca.key")

@@ -376,7 +376,7 @@ def is_complete(node, *more):
     assert {p.name for p in node.dir.iterdir()} <= {"raftd.conf", "tls", "data", "raftd.log", "raftd.sock"}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.no_sanitizer("runs under strace")
 def test_init_is_completed_after_a_kill_at_each_step(make_cluster):
     node = host(make_cluster(0))
@@ -415,7 +415,7 @@ def test_init_does_not_complete_a_join(first):
     works(node, "join", line=line)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.no_sanitizer("runs under strace")
 def test_join_and_a_renewal_are_completed_after_a_kill_at_each_step(first):
     node = host(first.cluster)

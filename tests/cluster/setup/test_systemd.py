@@ -60,7 +60,6 @@ def test_no_ready_when_it_cannot_start(make_cluster, manager):
     assert status in (78, 81) and "READY=1" not in manager.lines()
 
 
-@pytest.mark.measures
 def test_watchdog_stops_when_the_loop_hangs(make_cluster, manager):
     cluster = make_cluster(1)
     node = cluster[1]
@@ -119,7 +118,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
 """
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_long_log_asks_for_more_time(single, manager, tmp_path):
     """Each reading moves the clock of the process by 20 ms, so 2,000 entries take 40 s on any machine."""
     (tmp_path / "fast.c").write_text(FAST_CLOCK)

@@ -87,7 +87,7 @@ def test_all_disks_full(small_disks, make_cluster):
 
 
 @needs_strace
-@pytest.mark.long
+@pytest.mark.slow
 def test_deletes_still_work_if_the_leader_has_the_slowest_of_the_full_disks(small_disks, make_cluster):
     """The followers commit puts long before the leader's disk finds out that it is low."""
     disks = small_disks(3)
@@ -116,7 +116,7 @@ def test_the_log_says_what_status_says_before_a_write_needs_the_space(small_disk
     assert "the disk has space again" in node.log_text() and "puts are refused" not in node.log_text()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_one_disk_full(small_disks, make_cluster):
     """A leader without space hands over. Afterwards its full disk does not affect the others."""
     disk = small_disks(1)[0]
@@ -154,7 +154,7 @@ def test_one_disk_full(small_disks, make_cluster):
 
 
 @pytest.mark.smoke
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_leader_stays_if_all_disks_are_low(small_disks, make_cluster):
     """No other voter has more space, so a hand-over would not help."""
     disks = small_disks(3)

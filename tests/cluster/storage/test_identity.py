@@ -251,7 +251,7 @@ def test_corrupt_member_stops_and_the_others_continue(trio):
     trio.leader(among=trio.others(victim)).ok("put", "k", "v")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [*range(12), 104, 146, 160, 182, 190])
 @pytest.mark.no_sanitizer("LMDB trusts its pages, and reads beyond a corrupt one")
 def test_random_damage_never_ends_in_a_crash(single, seed):

@@ -220,7 +220,7 @@ def test_a_hung_journal_acknowledges_nothing(single):
     assert data_of(node.start()) == {**done, "k": "v"}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_if_only_lmdb_hangs_the_journal_fills_and_the_leader_hands_over(trio):
     node = trio.leader()
     other = trio.others(node)[0]

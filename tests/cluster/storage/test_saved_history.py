@@ -112,7 +112,7 @@ def test_watches_outlast_a_snapshot(make_cluster, history):
     assert resumes(node, "lost/", start, "lost0") == (missed if history == "8M" else None)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.no_sanitizer("it measures memory, which a sanitizer keeps")
 def test_the_sender_of_a_snapshot_returns_the_memory_of_the_history(make_cluster):
     """It makes two copies of 14 MiB. By default, glibc keeps such blocks once it has freed one."""

@@ -128,7 +128,7 @@ def test_paused_while_it_receives(make_cluster):
     assert installed(victim) in (1, 2)  # the first one may have been complete
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_large_rows_over_a_slow_link(make_cluster):
     """Each row takes half a second, and the leader's other messages wait behind it."""
     cluster = make_cluster(3, options=SHORT)
