@@ -254,7 +254,8 @@ def test_make_debian_downloads_as_the_apt_of_this_system_does(tmp_path):
     files = {"mmdebstrap": MMDEBSTRAP, "detect": "#!/bin/sh\necho http://127.0.0.1:3128\n", "ca.pem": "ours",
              "apt-get": f"#!/bin/sh\necho https://localhost/debian/ {here} main Debian {tmp_path}/old.list:1\n",
              "old.list": f"deb [check-valid-until=no] https://localhost/debian {here} main\n",
-             "apt.conf": f'Dir::Etc::Parts "{tmp_path}/none"; Acquire {{ Check-Date "false"; Retries "7"; https {{ '
+             "apt.conf": f'Dir::Etc::Parts "/dev/null"; APT::Sandbox::User "root"; '
+                         f'Acquire {{ Check-Date "false"; Retries "7"; https {{ '
                          f'CaInfo "{tmp_path}/ca.pem"; Proxy-Auto-Detect "{tmp_path}/detect"; }}; }};\n'}
     for name, text in files.items():
         (tmp_path / name).write_text(text)
