@@ -5,8 +5,7 @@ cmocka = dependency('cmocka', required: builds_tests)
 # By name: the `program` of each test in C, and those arguments of test() that it needs.
 tests = {}
 if cmocka.found()
-  subdir('unit')
-  foreach dir : ['golden', 'sim', 'fuzz'] + (builds_tests ? ['mutants', 'perf'] : [])
+  foreach dir : ['unit', 'golden', 'sim', 'fuzz'] + (builds_tests ? ['mutants', 'perf'] : [])
     subdir(dir)
   endforeach
 endif
@@ -51,7 +50,8 @@ endif
 # A test that is skipped names each missing library.
 missing += cmocka.found() ? [] : ['libcmocka-dev']
 foreach package : missing
-  test('install ' + package + ', and run meson setup --reconfigure', env, args: ['sh', '-c', 'exit 77'])
+  test('install ' + package + ', and run meson setup --reconfigure', env, args: ['sh', '-c', 'exit 77'],
+    suite: package == 'libcmocka-dev' ? ['unit', 'sim'] : 'cluster')
 endforeach
 summary('tests', (builds_tests ? 'compiled by each build' : 'compiled by meson test') +
   (missing.length() > 0 ? '; some need ' + ', '.join(missing) : ''))

@@ -122,8 +122,9 @@ def test_a_syntax_error_is_named(repository):
 
 def test_the_usual_tests_do_not_depend_on_the_change(repository):
     repository.write("tests/lib/harness.py", "")
-    assert repository.select("--usual") == ["tests/cluster/members", *(
-        f"tests/cluster/{name}/test_{name}.py::test_main" for name in DIRECTORIES if name != "members")]
+    repository.write("tests/cluster/members/test_membership.py", FILE)
+    assert set(repository.select("--usual")) == {"tests/cluster/members/test_membership.py", *(
+        f"tests/cluster/{name}/test_{name}.py::test_main" for name in DIRECTORIES)}
 
 
 def test_each_file_of_cluster_tests_can_be_selected():
