@@ -1,5 +1,6 @@
 """scripts/select-tests in a small repository, and the rules for tests/cluster on which it depends."""
 import re
+import runpy
 import shutil
 import subprocess
 
@@ -134,6 +135,12 @@ def test_each_file_of_cluster_tests_can_be_selected():
         text = file.read_text()
         assert text.count("\n@pytest.mark.smoke\n") == 1, f"{file} needs one test with the marker smoke"
         assert not re.search(r"^\s*(from|import) test_", text, re.M), f"{file} imports tests: move that to tests/lib"
+
+
+def test_the_usual_files_exist():
+    """A file with a new name would leave a plain scripts/test in silence."""
+    assert not [name for name in runpy.run_path(str(ROOT / "scripts/select-tests"))["USUAL"]
+                if not (ROOT / name).exists()]
 
 
 def test_the_table_names_paths_that_exist():
