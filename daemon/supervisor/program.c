@@ -127,15 +127,17 @@ static int judge(const struct job *j, const char *name, struct ctl_error *e)
     return j->not_run ? not_run(name, j->not_run, e) : 0;
 }
 
-/* A signal that raftctl has got, too, was meant to end the program. */
+/* A signal that raftctl has got, too, was meant to end the program. That releases a lock. For the
+ * leadership it is a stop, because only a finished program keeps it from moving. */
 static enum ending ending_of(const struct resource_context *c)
 {
     const struct job *j = &c->job;
+    const bool was_meant = relay_has_got(&c->relay, j->signal ? j->signal : SIGINT);
 
-    if (relay_has_got(&c->relay, SIGTERM)) {
+    if (relay_has_got(&c->relay, SIGTERM) ||
+        (was_meant && c->supervisor->settings.kind == &claim_of_leadership)) {
         return ENDING_STOPPED;
     }
-    bool was_meant = relay_has_got(&c->relay, j->signal ? j->signal : SIGINT);
     bool has_failed = j->forsaken || j->not_run || (j->status != 0 && !was_meant);
     return has_failed ? ENDING_DIED : ENDING_RELEASED;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
@@ -64,6 +65,16 @@ static void read_claim(struct uplink *l, const json_t *json, struct answer *a)
     a->remaining_ms = answer_number(json, "lease_remaining_ms", 0);
     a->term = answer_number(json, "term", 0);
     a->node = (uint32_t)answer_number(json, "node", 0);
+    a->is_asked = answer_says(json, "stopping");
+}
+
+static void read_hold(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *limit = answer_text(json, "stop_limit");
+
+    read_claim(l, json, a);
+    (void)snprintf(l->stop_limit, sizeof l->stop_limit, "%s", limit ? limit : "");
+    a->stop_limit = limit ? l->stop_limit : NULL;
 }
 
 static void refuse_own_holder(struct uplink *l, const struct answer *a)
@@ -143,7 +154,6 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
     buf_done(&holder);
     a->where = l->where;
     a->holds = answer_says(json, "holds");
-    a->is_asked = answer_says(json, "stopping");
     a->is_awaited = answer_says(json, "starting");
     a->is_served_elsewhere = member && member != a->node && !a->is_awaited;
     a->is_outdone = answer_says(json, "outdone");
@@ -263,7 +273,16 @@ static void fill_renewal(struct uplink *l, const struct query *q, struct admin_r
     }
 }
 
-static void fill_removal(struct uplink *l, const struct query *q, struct admin_request *r)
+static void fill_hold(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    const struct supervisor_settings *settings = &l->context->supervisor->settings;
+
+    (void)q;
+    r->grace_ms = (uint32_t)min_u64(settings->grace_ms, UINT32_MAX);
+    r->timed = settings->wait_ms != UINT64_MAX;
+}
+
+static void fill_reason(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     static const enum lock_end reasons[] = {[ENDING_RELEASED] = LOCK_END_RELEASED,
                                             [ENDING_DIED] = LOCK_END_DIED,
@@ -272,8 +291,14 @@ static void fill_removal(struct uplink *l, const struct query *q, struct admin_r
                                             [ENDING_ATTACH_TIMEOUT] = LOCK_END_ATTACH_TIMEOUT,
                                             [ENDING_STOPPED] = LOCK_END_STOPPED};
 
-    r->yields = true;
+    (void)l;
     r->reason = reasons[q->ending];
+}
+
+static void fill_removal(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    fill_reason(l, q, r);
+    r->yields = true;
     if (q->only_entry) {
         r->key = l->lock.name;
         r->fence_set = true;
@@ -293,9 +318,9 @@ static const struct {
     [QUERY_HOLD_LOCK] = {"hold-lock", fill_renewal, read_holder},
     [QUERY_WATCH_HOLDER] = {"watch-holder", name_lock, NULL},
     [QUERY_REMOVE_LEASE] = {"remove-lease", fill_removal, NULL},
-    [QUERY_HOLD] = {"hold", NULL, read_claim},
+    [QUERY_HOLD] = {"hold", fill_hold, read_hold},
     [QUERY_WATCH] = {"watch", NULL, read_change},
-    [QUERY_RELEASE] = {"release", NULL, NULL},
+    [QUERY_RELEASE] = {"release", fill_reason, NULL},
     [QUERY_NOTE_LOCK] = {"note-lock", fill_renewal, NULL},
     [QUERY_MOVE_LOCK] = {"move-lock", fill_move, NULL},
     [QUERY_SET_VALUE] = {"enter-lock", fill_renewal, read_entry},

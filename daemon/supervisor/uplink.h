@@ -18,8 +18,8 @@ struct uplink { /* the caller sets the first two fields, and the rest to zeros *
     uint64_t ids[QUERY_TYPES]; /* of the last request of each type on this connection */
     bool is_new, is_broken;    /* this has not been reported yet */
     bool told_differs, told_preferred;
-    struct ctl_error error; /* these four have the texts of the last event */
-    char cluster_id[64], where[1024], pause[640];
+    struct ctl_error error; /* these five have the texts of the last event */
+    char cluster_id[64], where[1024], pause[640], stop_limit[64];
 };
 
 /* Errors that may be gone at the next attempt. */

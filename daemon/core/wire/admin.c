@@ -162,6 +162,8 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.units = blob_view(r->units);
     m.parts = blob_view(r->parts);
     m.reason = r->reason;
+    m.grace_ms = r->grace_ms;
+    m.timed = r->timed;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
         m.after = r->after;
@@ -220,6 +222,8 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .units = field_copy_blob(m->units.data, m->units.len),
         .parts = field_copy_blob(m->parts.data, m->parts.len),
         .reason = m->reason,
+        .grace_ms = m->grace_ms,
+        .timed = m->timed != 0,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,
         .if_revision_set =

@@ -80,7 +80,9 @@ struct admin_request {
     uint64_t setup, confirms;
     struct blob *units; /* names with blanks between; NULL: none */
     struct blob *parts; /* of `setup`, in the same form */
-    uint32_t reason;    /* remove-lease: enum lock_end */
+    uint32_t reason;    /* remove-lease, release: enum lock_end */
+    uint32_t grace_ms;  /* hold: it stops within this time. A change: it allows for such a stop */
+    bool timed;         /* hold: its wait has a limit */
     uint64_t after;     /* watch-key: a revision. leases: an id */
     struct admin_run run;
 };

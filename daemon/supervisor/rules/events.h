@@ -10,7 +10,7 @@ enum {
     SUPERVISOR_EFFECTS_MAX = 12,
 };
 
-enum ending {                  /* the reason for a release, which is only for people */
+enum ending {                  /* the reason for a release. No safety rests on it */
               ENDING_RELEASED, /* the work is done, so raftd misses no holder */
               ENDING_DIED,
               ENDING_CHECK_FAILED,
@@ -62,8 +62,9 @@ struct answer { /* also a message of a stream */
     const char *where; /* names the holder or the leader, or gives the reason for a no; or NULL */
     bool is_taken;     /* another node leads */
     bool is_asked;     /* to step down */
-    bool is_awaited;   /* a step-down waits until the resources are ready */
-    bool is_evicted;   /* the lease still has the time of its last renewal */
+    const char *stop_limit; /* the setting that leaves less than the grace for that; NULL: none */
+    bool is_awaited;        /* a step-down waits until the resources are ready */
+    bool is_evicted;        /* the lease still has the time of its last renewal */
     bool is_drained, is_outdone, is_preferred; /* "Notes" in proto/PROTOCOL.md */
     uint64_t failures;
     uint64_t attach_timeouts; /* that have ended the holders before this one, in a row */

@@ -37,6 +37,10 @@ static enum deadline_verdict take_claim(const struct step *x)
     const struct answer *a = &x->in->answer;
     const enum deadline_verdict verdict = step_take_claim(x);
 
+    x->t->is_asked |= a->is_asked;
+    if (a->stop_limit) {
+        STEP_PRINT(x->t->stop_limit, "%s", a->stop_limit);
+    }
     if (verdict == DEADLINE_LOST && a->holds) {
         STEP_PRINT(x->s->where, "this node leads with fence %" PRIu64 " now", a->fence);
     } else if (verdict == DEADLINE_LOST && a->where) {
@@ -70,6 +74,18 @@ static bool take(const struct step *x, enum deadline_verdict *out)
     return !is_refused;
 }
 
+/* Why the program has ended. Only one that has run has finished its work. A claim that expires
+ * counts as a failure, which raftd ignores if the leadership has ended. */
+static enum ending ending_of(const struct step *x)
+{
+    const struct tenure *t = x->t;
+
+    if (t->deadline.lost && !t->is_asked && (t->stopped_at || !supervisor_has_program(x->s))) {
+        return ENDING_DIED;
+    }
+    return t->ending || supervisor_has_program(x->s) ? t->ending : ENDING_STOPPED;
+}
+
 /* First waits for an answer that is still open, at most until the claim expires: after that raftd
  * does not wait for this client either. */
 static bool release(const struct step *x)
@@ -88,7 +104,7 @@ static bool release(const struct step *x)
         deadline_skip_answer(&t->deadline);
     }
     if (!t->deadline.open && !t->has_sent_release) {
-        step_send(x, (struct query){.type = QUERY_RELEASE});
+        step_send(x, (struct query){.type = QUERY_RELEASE, .ending = ending_of(x)});
         t->release_by = x->now + RELEASE_MS;
     }
     return x->in->type == EVENT_TIMER && x->now >= t->release_by;
@@ -99,10 +115,12 @@ const struct claim_kind claim_of_leadership = {
     .take = take,
     .release = release,
     .lost_code = -RD_ENOT_LEADER,
+    .moved_code = -RD_ENOT_LEADER,
     .retry_ms_max = 1000,
     .what = "leadership",
     .holds = "this node leads",
     .lacks = "this node does not lead",
+    .asked = "this node hands over",
     .silence = "raftd has not answered",
     .diagnosis = "",
 };

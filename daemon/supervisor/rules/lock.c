@@ -341,10 +341,12 @@ const struct claim_kind claim_of_lock = {
     .release = release,
     .outlasts_link = true,
     .lost_code = -RD_ENO_LEASE,
+    .moved_code = -RD_ETRANSFER,
     .retry_ms_max = RETRY_MS,
     .what = "the lock",
     .holds = "the lock is acquired",
     .lacks = "the lock is not acquired",
+    .asked = "its holder was asked to step down",
     .silence = "no answer has come; raftctl status shows whether there is a leader",
     .diagnosis = ", so it has no quorum or hangs",
 };

@@ -23,9 +23,9 @@ struct claim_kind {
     /* After each event in PHASE_RELEASING, and when that begins. True: it is over. */
     bool (*release)(const struct step *x);
     bool outlasts_link;
-    int lost_code;
-    uint64_t retry_ms_max;                                  /* between two attempts to connect */
-    const char *what, *holds, *lacks, *silence, *diagnosis; /* parts of sentences */
+    int lost_code, moved_code;
+    uint64_t retry_ms_max; /* between two attempts to connect */
+    const char *what, *holds, *lacks, *asked, *silence, *diagnosis; /* parts of sentences */
 };
 
 bool step_is_all_ready(const struct tenure *t);

@@ -237,7 +237,7 @@ static void take_verdict(const struct step *x, enum deadline_verdict verdict, bo
         lose(x, x->s->where);
     }
     if (x->t->deadline.fence && x->t->is_asked && stop(x)) {
-        words_end_claim(x, FATE_MOVED, "its holder was asked to step down");
+        words_end_claim(x, FATE_MOVED, x->s->settings.kind->asked);
     }
 }
 

@@ -71,6 +71,7 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     uint32_t node;
     char cluster_id[64];
     bool is_asked, is_awaited; /* as in struct answer */
+    char stop_limit[64];       /* the same; "": none */
     bool is_served_elsewhere;  /* the same */
     uint64_t attach_timeouts;  /* the same, but it does not shrink */
     bool is_paused;     /* the lock is tied to this member, and the operator runs the service */

@@ -178,12 +178,26 @@ void words_end_claim(const struct step *x, enum fate fate, const char *why)
         explain_silence(x, silence, sizeof silence);
     }
     s->outcome.is_routine = fate == FATE_MOVED || fate == FATE_PAUSED;
-    s->outcome.code = s->outcome.is_routine ? -RD_ETRANSFER : s->settings.kind->lost_code;
+    s->outcome.code =
+        s->outcome.is_routine ? s->settings.kind->moved_code : s->settings.kind->lost_code;
     s->outcome.status = SUPERVISOR_LOST;
     STEP_PRINT(s->outcome.message, "%s with fence %" PRIu64 " %s: %s", s->settings.kind->what,
                x->t->deadline.fence, fates[fate], why ? why : silence);
     if (!supervisor_has_program(s)) {
         append_program(s, "not started", "");
+    }
+}
+
+/* Names the setting that has kept the program from using its grace. */
+static void append_limit(const struct step *x)
+{
+    char *message = x->s->outcome.message;
+    const size_t size = strlen(message);
+
+    if (x->in->was_killed && x->t->stop_limit[0] && x->t->deadline.lost) {
+        step_print(message + size, sizeof x->s->outcome.message - size,
+                   ", before the end of its --grace of %s. Raise %s",
+                   human_duration_text(x->s->settings.grace_ms).text, x->t->stop_limit);
     }
 }
 
@@ -200,4 +214,5 @@ void words_program_is_down(const struct step *x)
     }
     append_program(x->s, x->in->was_killed ? "killed within " : "stopped within ",
                    human_duration_text(x->now - x->t->stopped_at).text);
+    append_limit(x);
 }

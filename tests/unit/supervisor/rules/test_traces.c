@@ -126,6 +126,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
                    .cluster_id = has(line, "other-cluster") ? "b" : "a",
                    .where = text ? text : "a host has it",
                    .is_asked = has(line, "asked"),
+                   .stop_limit = has(line, "limited") ? "the timeout" : NULL,
                    .is_awaited = has(line, "awaited"),
                    .is_drained = has(line, "drained"),
                    .pause = has(line, "paused-here") ? "it is paused here"
@@ -163,7 +164,7 @@ static void put_query(const struct query *q, struct buf *out)
     if (q->linger_ms) {
         buf_printf(out, " linger=%" PRIu32, q->linger_ms);
     }
-    if (q->type == QUERY_REMOVE_LEASE) {
+    if (q->type == QUERY_REMOVE_LEASE || q->type == QUERY_RELEASE) {
         buf_printf(out, " %s", endings[q->ending]);
     }
     if (q->only_entry) {
