@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/crc.h"
 #include "base/mem.h"
 #include "base/mono.h"
 #include "client/answer.h"
@@ -78,12 +79,23 @@ int command_reply(struct ctl *ctl, const struct command *command, const struct a
     return 0;
 }
 
+void command_warn(struct ctl *ctl, const struct command *command, const char *warning)
+{
+    const uint64_t hash = hash64(0, warning, strlen(warning));
+
+    if (hash != ctl->warned) {
+        ctl_warn(command->name, "%s", warning);
+    }
+    ctl->warned = hash;
+}
+
 /* ---- Waiting ---- */
 
 struct waiting {
     struct ctl *ctl;
     const struct command *command;
     uint64_t id, deadline;
+    uint32_t grace_ms; /* of the request, until it is added to the deadline */
     struct progress progress;
     struct buf words; /* progress to print on stderr */
 };
@@ -114,6 +126,26 @@ static int receive(struct waiting *w, struct admin_reply *out, struct ctl_error 
     }
 }
 
+/* Acts on a reply that tells the progress of a change. */
+static void take_progress(struct waiting *w, const struct admin_reply *reply)
+{
+    json_t *answer = client_json(reply);
+    const json_t *progress = json_object_get(answer, "progress");
+    const char *warning = answer_text(progress, "warning");
+
+    if (answer_says(progress, "stopping")) {
+        w->deadline += w->grace_ms;
+        w->grace_ms = 0;
+    }
+    if (warning && !w->ctl->quiet) {
+        command_warn(w->ctl, w->command, warning);
+    }
+    json_decref(answer);
+    progress_take(&w->progress, reply->json ? reply->json->data : NULL,
+                  reply->json ? reply->json->size : 0, mono_now_ms(), &w->words);
+    ctl_say(&w->words);
+}
+
 /* Wait for the last reply to one request. */
 static int await_reply(struct waiting *w, struct buf *out, struct ctl_error *e)
 {
@@ -128,10 +160,7 @@ static int await_reply(struct waiting *w, struct buf *out, struct ctl_error *e)
         if (last) {
             code = command_reply(w->ctl, w->command, &reply, out, e);
         } else if (ours) {
-            const struct blob *json = reply.json;
-            progress_take(&w->progress, json ? json->data : NULL, json ? json->size : 0,
-                          mono_now_ms(), &w->words);
-            ctl_say(&w->words);
+            take_progress(w, &reply);
         } /* else a late answer to an earlier request */
         admin_reply_done(&reply);
         if (last) {
@@ -163,10 +192,14 @@ static void mind_interrupts(bool mind)
     }
 }
 
-static int await(struct ctl *ctl, const struct command *command, uint64_t id, uint64_t deadline,
-                 struct buf *out, struct ctl_error *e)
+static int await(struct ctl *ctl, const struct command *command, const struct admin_request *req,
+                 uint64_t deadline, struct buf *out, struct ctl_error *e)
 {
-    struct waiting w = {.ctl = ctl, .command = command, .id = id, .deadline = deadline};
+    struct waiting w = {.ctl = ctl,
+                        .command = command,
+                        .id = req->id,
+                        .deadline = deadline,
+                        .grace_ms = req->grace_ms};
     enum progress_style style = command_style(ctl, command);
 
     mind_interrupts(command->progress && style != PROGRESS_SILENT);
@@ -182,6 +215,11 @@ static int await(struct ctl *ctl, const struct command *command, uint64_t id, ui
 uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv)
 {
     return (uint32_t)options_number(inv, OPT_TIMEOUT, ctl->timeout_ms);
+}
+
+uint32_t command_grace(const struct invocation *inv)
+{
+    return inv->set[OPT_TIMEOUT] ? 0 : ADMIN_GRACE_DEFAULT_MS;
 }
 
 void command_name_request(const struct command *command, struct admin_request *req)
@@ -209,7 +247,7 @@ int command_ask(struct ctl *ctl, const struct command *command, struct admin_req
         client_close(&ctl->client);
         return code;
     }
-    return await(ctl, command, req->id, deadline, out, e);
+    return await(ctl, command, req, deadline, out, e);
 }
 
 json_t *command_ask_json(struct ctl *ctl, const struct command *command, struct admin_request *req,

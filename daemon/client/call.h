@@ -30,6 +30,10 @@ json_t *command_query(struct ctl *ctl, const char *name, struct admin_request re
 /* ---- For commands that send and receive by themselves ---- */
 
 /* A line of a batch may have a timeout of its own. */
+/* Prints a warning of raftd, unless it was the last one, too. */
+void command_warn(struct ctl *ctl, const struct command *command, const char *warning);
+/* The time beyond its timeout that a change gives the programs of the leader to stop. */
+uint32_t command_grace(const struct invocation *inv);
 uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv);
 /* Give the request the name of the command, unless it has a name. */
 void command_name_request(const struct command *command, struct admin_request *req);

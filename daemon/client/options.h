@@ -43,6 +43,8 @@ enum option_id {
     OPT_DATA_DIR,
     OPT_LEARNER,
     OPT_NO_WAIT,
+    OPT_IF_LEADER,
+    OPT_UNLESS_EXEC,
     OPT_FORCE,
     OPT_MEMBERS,
     OPT_REVISION,

@@ -46,6 +46,8 @@ static void put_step(const char *step, const json_t *progress, struct buf *out)
         buf_put_str(out, "waiting for a majority to store the change");
     } else if (strcmp(step, "catching_up") == 0) {
         put_catching_up(progress, out);
+    } else if (answer_says(progress, "stopping")) {
+        buf_put_str(out, "waiting until the program of raftctl exec has stopped");
     } else { /* also handing_over: if the leader is removed, `id` is not the receiver */
         put_name(step, out);
     }

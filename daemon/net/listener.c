@@ -351,9 +351,21 @@ void listener_address(const struct listener *l, char *text, size_t size)
 
 static bool is_loopback(const union listener_place *place)
 {
+    const struct in6_addr *in6 = &place->in6.sin6_addr;
+
     return place->any.sa_family == AF_INET6
-               ? IN6_IS_ADDR_LOOPBACK(&place->in6.sin6_addr)
+               ? IN6_IS_ADDR_LOOPBACK(in6) ||
+                     (IN6_IS_ADDR_V4MAPPED(in6) && in6->s6_addr[12] == IN_LOOPBACKNET)
                : ntohl(place->in.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+bool listener_client_is_local(int fd)
+{
+    union listener_place place = {.in6 = {0}};
+    socklen_t size = sizeof place;
+
+    return getpeername(fd, &place.any, &size) == 0 &&
+           (place.any.sa_family == AF_UNIX || is_loopback(&place));
 }
 
 bool listener_would_be_local(const struct host_port *address)

@@ -78,7 +78,9 @@ void listener_free(struct listener *l);                     /* NULL is allowed *
 void listener_address(const struct listener *l, char *text, size_t size);
 /* Is it reachable from this host only? */
 bool listener_is_local(const struct listener *l);
-/* The same for an address that is not bound. Blocks while it resolves the host; false if that fails. */
+/* Does this accepted connection come from loopback, or through a Unix socket? */
+bool listener_client_is_local(int fd);
+/* As listener_is_local(), for an address that is not bound. Blocks while it resolves the host; false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
 /* Binds a socket of this type, and closes it. 0, or -errno. A name is not tried, because its
  * look-up would block the loop. */

@@ -278,17 +278,15 @@ const struct command command_table[] = {
      .render = render_member,
      .advise = advise_of_warnings},
     {.name = "step-down",
-     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
+     .options = {OPT_IF_LEADER, OPT_UNLESS_EXEC, OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_LEADER,
      .progress = true,
      .help = "let the leader, or the holder of a lock, hand over",
      .details =
-         "The leader prefers a voter on which an exec waits, and which is not drained. Among "
-         "those, "
-         "it hands over to the one that can lead soonest. If a sidecar has a claim, the leader "
-         "first "
-         "lets that claim run out, for up to 0.8 election timeouts. "
+         "The leader prefers a voter that has the application, is not drained, and is not this "
+         "node. It first lets the claims of sidecars run out, for up to 0.8 election timeouts. "
+         "Then exec stops its program, with its --grace. Without --timeout, that may take 90s. "
          "The command waits until the new leader has committed an entry, and prints "
          "how long writes had to wait.\n\n"
          "With --lock, the holder stops its program with its --grace, releases the lock and exits "
@@ -300,6 +298,7 @@ const struct command command_table[] = {
          "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
          "--lock.",
      .examples = "  raftctl step-down\n"
+                 "  raftctl step-down --if-leader && systemctl restart raftd\n"
                  "  raftctl step-down --lock mail\n",
      .fill = fill_step_down,
      .call = hand_over_role,

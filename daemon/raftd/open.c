@@ -348,6 +348,7 @@ static int open_admin(struct server *s)
                                   .owners = s->owners,
                                   .tables = tables,
                                   .holds = commands_holds,
+                                  .gone = commands_client_gone,
                                   .cancel = commands_cancel};
 
     return admin_open(s->base, &config, &ops, &s->admin);

@@ -176,7 +176,8 @@ static int turn(struct server *s)
     dns_turn(s->dns);
     shared_read_ask(&s->shared_read);
     calls_ask(&s->calls);
-    node_set_host(s->node, s->calls.is_drained, admin_has_holders(s->admin));
+    node_set_drained(s->node, s->calls.is_drained);
+    node_set_grace(s->node, holders_grace(&s->holders, s->now));
     /* after raftd_commit_take(), because the commit may have ended just now */
     raftd_stall_turn(s);
     code = take_output(s, node_end(s->node)); /* 4 */

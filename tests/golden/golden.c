@@ -540,6 +540,7 @@ static void status_more(const struct golden *g, const struct raft_view *v, struc
         buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer,
                    v->transfer_sent    ? ",told"
                    : v->transfer_holds ? ",holding"
+                   : v->transfer_stops ? ",stopping"
                    : v->transfer_waits ? ",waiting"
                                        : "");
     }

@@ -26,7 +26,9 @@
  *   propose ID TEXT [PADDING]   read ID TOKEN
  *   change ID add|take-up|promote|demote|remove ID [auto] [invited] [force] [trial=INDEX]
  *   told ID PEER ok|low|stalled  what it knows of the disk of PEER
- *   transfer ID TARGET|best [patience=MS]     rank ID PEER N
+ *   transfer ID TARGET|best [among=ID] [asker=ID] [patience=MS] [grace=MS]
+ *   host ID PEER [applications=N] [drained=1] [failed=MS]   what it knows of the host of PEER
+ *   application ID [grace=MS]   it has had one; its holders need so long to stop, or have stopped
  *   removed ID     retire ID
  *   claimed ID MS               a client gets a claim that is valid for MS
  *   held ID MS     released ID  a registered holder gets one; all holders have stopped

@@ -343,15 +343,31 @@ static void run_transfer(struct golden *g, const struct words *w)
     bool best = strcmp(w->word[2], "best") == 0;
     struct raft_event e = {.type = RAFT_EV_TRANSFER,
                            .transfer = {.target = best ? 0 : core_id(g, w->word[2]),
-                                        .patience_ms = (uint32_t)number_of(w, "patience", 0)}};
+                                        .among = {(raft_id)number_of(w, "among", 0)},
+                                        .asker = (raft_id)number_of(w, "asker", 0),
+                                        .patience_ms = (uint32_t)number_of(w, "patience", 0),
+                                        .grace_ms = (uint32_t)number_of(w, "grace", 0)}};
 
     golden_step(g, running(g, w->word[1])->id, &e);
 }
 
-static void run_rank(struct golden *g, const struct words *w)
+static void run_host(struct golden *g, const struct words *w)
 {
-    raft_set_rank(running(g, w->word[1])->raft, core_id(g, w->word[2]),
-                  (uint8_t)number(w->word[3]));
+    const uint32_t failed_ms = (uint32_t)number_of(w, "failed", 0);
+
+    raft_set_host(running(g, w->word[1])->raft, core_id(g, w->word[2]),
+                  (struct successor_host){.applications = number_of(w, "applications", 0),
+                                          .is_drained = number_of(w, "drained", 0),
+                                          .has_failed = failed_ms > 0,
+                                          .failed_ms_ago = failed_ms});
+}
+
+static void run_application(struct golden *g, const struct words *w)
+{
+    struct golden_core *c = running(g, w->word[1]);
+
+    raft_set_application(c->raft, true, (uint32_t)number_of(w, "grace", 0));
+    golden_step(g, c->id, &(struct raft_event){.type = RAFT_EV_FLUSH});
 }
 
 static void run_removed(struct golden *g, const struct words *w)
@@ -586,31 +602,57 @@ static void run_queue(struct golden *g, const struct words *w)
 }
 
 static const struct command commands[] = {
-    {"cluster", 2, run_cluster},     {"past", 3, run_past},
-    {"start", 2, run_start},         {"crash", 2, run_crash},
-    {"restart", 2, run_restart},     {"form", 2, run_form},
-    {"autosave", 2, run_autosave},   {"persist", 2, run_persist},
-    {"save", 2, run_save},           {"saved", 2, run_saved},
-    {"wait", 2, run_wait},           {"advance", 2, run_advance},
-    {"campaign", 2, run_campaign},   {"tick", 2, run_tick},
-    {"paused", 2, run_paused},       {"disk", 3, run_disk},
-    {"linkdown", 3, run_linkdown},   {"propose", 3, run_propose},
-    {"read", 3, run_read},           {"deliver", 2, run_deliver},
-    {"duplicate", 2, run_duplicate}, {"drop", 2, run_drop},
-    {"settle", 1, run_settle},       {"inject", 3, run_inject},
-    {"status", 1, run_status},       {"log", 2, run_log},
-    {"queue", 1, run_queue},         {"timer", 2, run_timer},
-    {"beat", 4, run_beat},           {"wipe", 2, run_wipe},
-    {"adopt", 2, run_adopt},         {"change", 4, run_change},
-    {"transfer", 3, run_transfer},   {"removed", 2, run_removed},
-    {"retire", 2, run_retire},       {"claimed", 3, run_claimed},
-    {"members", 2, run_members},     {"checkpoint", 3, run_checkpoint},
-    {"trim", 3, run_trim},           {"piece", 4, run_piece},
-    {"taken", 3, run_taken},         {"install", 2, run_install},
-    {"needs", 2, run_needs},         {"held", 3, run_held},
-    {"released", 2, run_released},   {"shortest", 3, run_shortest},
-    {"stuck", 3, run_stuck},         {"gone", 3, run_gone},
-    {"told", 4, run_told},           {"rank", 4, run_rank},
+    {"cluster", 2, run_cluster},
+    {"past", 3, run_past},
+    {"start", 2, run_start},
+    {"crash", 2, run_crash},
+    {"restart", 2, run_restart},
+    {"form", 2, run_form},
+    {"autosave", 2, run_autosave},
+    {"persist", 2, run_persist},
+    {"save", 2, run_save},
+    {"saved", 2, run_saved},
+    {"wait", 2, run_wait},
+    {"advance", 2, run_advance},
+    {"campaign", 2, run_campaign},
+    {"tick", 2, run_tick},
+    {"paused", 2, run_paused},
+    {"disk", 3, run_disk},
+    {"linkdown", 3, run_linkdown},
+    {"propose", 3, run_propose},
+    {"read", 3, run_read},
+    {"deliver", 2, run_deliver},
+    {"duplicate", 2, run_duplicate},
+    {"drop", 2, run_drop},
+    {"settle", 1, run_settle},
+    {"inject", 3, run_inject},
+    {"status", 1, run_status},
+    {"log", 2, run_log},
+    {"queue", 1, run_queue},
+    {"timer", 2, run_timer},
+    {"beat", 4, run_beat},
+    {"wipe", 2, run_wipe},
+    {"adopt", 2, run_adopt},
+    {"change", 4, run_change},
+    {"transfer", 3, run_transfer},
+    {"removed", 2, run_removed},
+    {"retire", 2, run_retire},
+    {"claimed", 3, run_claimed},
+    {"members", 2, run_members},
+    {"checkpoint", 3, run_checkpoint},
+    {"trim", 3, run_trim},
+    {"piece", 4, run_piece},
+    {"taken", 3, run_taken},
+    {"install", 2, run_install},
+    {"needs", 2, run_needs},
+    {"held", 3, run_held},
+    {"released", 2, run_released},
+    {"shortest", 3, run_shortest},
+    {"stuck", 3, run_stuck},
+    {"gone", 3, run_gone},
+    {"told", 4, run_told},
+    {"host", 3, run_host},
+    {"application", 2, run_application},
 };
 
 static void run_words(struct golden *g, const struct words *w)

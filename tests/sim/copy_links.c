@@ -112,7 +112,7 @@ static void tell_claim(struct copy *c, enum query_type to)
     host_begin(c->sim, h);
     node_public_get(h->node, now, &p);
     if (p.is_leader) {
-        rd_assert(holders_hold(&h->holders, c->link, now, now + p.lease_remaining_ms));
+        rd_assert(holders_hold(&h->holders, c->link, now, now + p.lease_remaining_ms, 0));
         node_claim_held(h->node);
     }
     a->has_more = to == QUERY_WATCH;

@@ -17,7 +17,7 @@ static void connect_anew(struct sim_host *h, struct sim_exec *x)
 
 /* The connection is lost, so the end of the child is never reported: the claim counts until it
  * expires. */
-static void lose(struct sim_host *h, struct sim_exec *x)
+void exec_lose(struct sim_host *h, struct sim_exec *x)
 {
     h->claim_until = mono_later(x->until, h->claim_until);
     connect_anew(h, x);
@@ -26,13 +26,12 @@ static void lose(struct sim_host *h, struct sim_exec *x)
 void execs_host_down(struct sim_host *h)
 {
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
-        lose(h, &h->execs[i]);
+        exec_lose(h, &h->execs[i]);
     }
     holders_done(&h->holders);
 }
 
-/* Does what raftd's server does for a holder. true: the host claims to lead. */
-static bool hold(struct sim *s, struct sim_host *h, struct sim_exec *x)
+bool exec_hold(struct sim *s, struct sim_host *h, struct sim_exec *x, uint32_t grace_ms)
 {
     mono_ms now = host_clock(s, h);
     struct node_public p;
@@ -40,7 +39,7 @@ static bool hold(struct sim *s, struct sim_host *h, struct sim_exec *x)
     host_begin(s, h);
     node_public_for_holder(h->node, now, &p);
     if (p.is_leader) {
-        if (!holders_hold(&h->holders, x->client, now, now + p.lease_remaining_ms)) {
+        if (!holders_hold(&h->holders, x->client, now, now + p.lease_remaining_ms, grace_ms)) {
             sim_violation(s, h, "%u holders are too many", h->holders.count);
         }
         node_claim_held(h->node);
@@ -63,7 +62,7 @@ static bool somebody_acts(const struct sim *s, const struct sim_host *h)
     return false;
 }
 
-static void release(struct sim *s, struct sim_host *h, struct sim_exec *x)
+void exec_release(struct sim *s, struct sim_host *h, struct sim_exec *x)
 {
     s->stats.releases += x->until > s->now;
     sim_trace(s, h, "hears that holder %llu has stopped", (ull)x->client);
@@ -95,8 +94,8 @@ static sim_us asks(struct sim *s, struct sim_host *h, struct sim_exec *x)
         return sim_timeouts(s, 0.5);
     }
     if (sim_chance(s, 20000)) { /* it reports an end although it has no child */
-        release(s, h, x);
-    } else if (hold(s, h, x) && x->until > 0) { /* the host may have gone down since */
+        exec_release(s, h, x);
+    } else if (exec_hold(s, h, x, 0) && x->until > 0) { /* the host may have gone down since */
         x->phase = SIM_EXEC_RUNS;
     }
     return sim_range(s, 1000, sim_timeouts(s, 0.4));
@@ -108,11 +107,11 @@ static sim_us runs(struct sim *s, struct sim_host *h, struct sim_exec *x)
 
     if (dice < 2) {
         sim_trace(s, h, "loses holder %llu without a word", (ull)x->client);
-        lose(h, x);
+        exec_lose(h, x);
         return sim_range(s, 1000, sim_timeouts(s, 1));
     }
     bool ends = dice < 6; /* the child ends by itself */
-    if (!ends && answers(s, h) && hold(s, h, x)) {
+    if (!ends && answers(s, h) && exec_hold(s, h, x, 0)) {
         return sim_range(s, 1000, sim_timeouts(s, 0.2));
     }
     if (x->phase != SIM_EXEC_RUNS) { /* the host went down in that turn */
@@ -127,7 +126,7 @@ static sim_us stops(struct sim *s, struct sim_host *h, struct sim_exec *x)
     if (!answers(s, h)) {
         return h->paused_until - s->now + 1; /* the host reads the report after its pause */
     }
-    release(s, h, x);
+    exec_release(s, h, x);
     return sim_range(s, 1000, sim_timeouts(s, 1));
 }
 
@@ -143,7 +142,6 @@ void exec_act(struct sim *s, struct sim_host *h, uint64_t number)
 
 void execs_setup(struct sim *s)
 {
-    s->knobs.sidecars = sim_chance(s, 500000) ? 0 : (uint32_t)sim_range(s, 0, 1000000);
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         for (uint64_t k = 0; k < SIM_EXECS; k++) {
             connect_anew(&s->hosts[i], &s->hosts[i].execs[k]);

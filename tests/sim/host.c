@@ -230,6 +230,7 @@ void host_crash(struct sim *s, struct sim_host *h, const char *why)
     node_free(h->node);
     h->node = NULL;
     execs_host_down(h);
+    applications_host_down(h);
     watchers_host_down(s, h);
     h->crash = SIM_CRASH_NONE;
     network_host_down(s, h);
@@ -323,7 +324,10 @@ void host_begin(struct sim *s, struct sim_host *h)
     if (s->is_dense) { /* it changes with each start of the host */
         const uint64_t dice = hash64_mix(hash64_mix(s->seed, h->id), h->life);
 
-        node_set_host(h->node, dice % 4 == 0, dice >> 8 & 1);
+        h->is_drained = dice % 4 == 0;
+    }
+    if (s->is_dense || s->has_applications) { /* in the other seeds, it is as before 0.6.0 */
+        node_set_drained(h->node, h->is_drained);
     }
 }
 
@@ -381,6 +385,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
 
     engine_ask(s, h);
     ability_note(s, h, &unable);
+    node_set_grace(h->node, holders_grace(&h->holders, host_clock(s, h)));
     struct node_out *out = node_end(h->node);
 
     if (out->fatal == -RD_ECORRUPT && promises_are_broken(h)) {
@@ -392,6 +397,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
         sim_violation(s, h, "the node wants to stop: %s: %s", err_name(out->fatal), out->fatal_why);
     }
     check_turn(s, h);
+    applications_note_leader(s, &h->view);
     ability_check_turn(s, h, &unable);
     expiry_turn(s, h, out);
     watchers_turn(s, h);

@@ -91,4 +91,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [35] =
         "If the faults stand still, no sequence of planned steps without force loses the quorum. "
         "The cluster writes while the members that `raftctl maintain` has let go are down.",
+    [36] =
+        "If the faults stand still, the leadership comes to rest. The application then runs if "
+        "a voter could run it that is not drained, and to which the leader could hand over. Only "
+        "a named transfer or a finished job prevents that. The leader says whether it runs.",
 };

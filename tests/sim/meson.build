@@ -1,6 +1,6 @@
 # scripts/test --all and scripts/soak run more seeds.
 sim_sources = files(
-  'ability.c', 'check.c', 'claims.c', 'client.c', 'comeback.c', 'contestants.c', 'copies.c', 'copy_links.c',
+  'ability.c', 'applications.c', 'check.c', 'claims.c', 'client.c', 'comeback.c', 'contestants.c', 'copies.c', 'copy_links.c',
   'copy_pauses.c',
   'disks.c', 'engines.c', 'execs.c', 'expiry.c',
   'gate.c', 'grants.c', 'heap.c', 'hints.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'mesh.c', 'model.c',

@@ -21,7 +21,7 @@ void planned_setup(struct sim *s)
 
     hints_setup_calm(s, voters + 1 + (uint32_t)sim_dice(s, 2), sim_dice(s, 2) ? 500 : 1000);
     k->founders = (1U << voters) - 1;
-    k->churn = k->notice = true;
+    k->churn = k->notice = s->has_applications = true;
     k->batch_turns = sim_dice(s, 2);
     k->delay_max = 100 + sim_dice(s, sim_timeouts(s, 0.02));
     k->disk_max = 100 + sim_dice(s, sim_timeouts(s, 0.05));
@@ -101,7 +101,7 @@ static void reset(struct site *site)
 
     if (is_idle(site) && !is_member(site) && !site->is_faulty &&
         !vdisk_is_pristine(&h->store->disk) && disk_can_go(site->sim, h)) {
-        h->founder_listed = site->is_drained = false;
+        h->founder_listed = h->is_drained = false;
         disk_wipe(site->sim, h, false);
     }
 }
@@ -240,10 +240,14 @@ void planned_run(struct sim *s)
     struct site sites[SIM_HOSTS_USUAL] = {0};
 
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
-        sites[i] = (struct site){.sim = s, .host = &s->hosts[i], .has_exec = sim_dice(s, 4) == 0};
+        sites[i] = (struct site){.sim = s, .host = &s->hosts[i]};
     }
     if (!sim_run_until(s, sim_timeouts(s, 100), has_formed)) {
         sim_violation(s, NULL, "no recovery: the cluster does not form");
+    }
+    const bool has_none = sim_dice(s, 2);
+    if (!has_none) {
+        applications_setup(s);
     }
     if (!faults_choose(s, sites)) {
         return;
@@ -256,4 +260,7 @@ void planned_run(struct sim *s)
         run_until(s, sites, planned_soon(s, sim_dice(s, 3) ? pause : 0.05));
     }
     work_check_quorum(s);
+    if (!has_none) {
+        applications_check(s);
+    }
 }

@@ -33,7 +33,7 @@ struct site { /* what a host has beside its node */
     struct sim *sim;
     struct sim_host *host;
     uint64_t life; /* the last start of its node that was noticed */
-    bool is_faulty, is_drained, has_exec;
+    bool is_faulty;
     struct {
         enum work_phase phase;
         sim_us ends_at; /* the phase */

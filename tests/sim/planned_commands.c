@@ -61,7 +61,7 @@ static void take_status(struct site *site)
     request_view(site, &v);
     const struct member_view *self = cluster_view_find(&v, v.self);
     f->is_down = false;
-    f->is_drained = site->is_drained;
+    f->is_drained = site->host->is_drained;
     f->lacks_peers = v.is_voter && v.voters < 3;
     if (f->is_current) {
         f->can_write = !self || self->can_write;
@@ -354,7 +354,7 @@ static void clean_up(struct site *site)
     struct maintenance m = load(site);
 
     site->life = site->host->life;
-    request_drained(site, site->is_drained);
+    request_drained(site, site->host->is_drained);
     if (site->record.exists && !site->command.next &&
         maintenance_after_boot(&m, site->record.is_of_earlier_boot)) {
         begin(site, m, carry_out);

@@ -116,9 +116,8 @@ void request_delete_all(struct site *site)
 
 void request_drained(struct site *site, bool is_drained)
 {
-    site->is_drained = is_drained;
+    site->host->is_drained = is_drained;
     host_begin(site->sim, site->host);
-    node_set_host(site->host->node, is_drained, site->has_exec);
     host_end(site->sim, site->host);
 }
 

@@ -228,6 +228,11 @@ void setup_all(struct sim *s)
     if (s->knobs.churn) {
         sim_push(s, SIM_EV_OPERATOR, sim_timeouts(s, 3), 0);
         sim_push(s, SIM_EV_SIDECAR, sim_timeouts(s, 2), 0);
+        s->knobs.sidecars = sim_chance(s, 500000) ? 0 : (uint32_t)sim_range(s, 0, 1000000);
+    }
+    if (s->has_applications) {
+        applications_setup(s);
+    } else if (s->knobs.churn) {
         execs_setup(s);
     }
     s->upgrade_at = SIM_NEVER;

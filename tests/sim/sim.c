@@ -179,7 +179,7 @@ static void dispatch_churn(struct sim *s, struct sim_event *e)
     if (e->type == SIM_EV_SIDECAR) {
         sidecar(s);
     } else if (e->type == SIM_EV_EXEC) {
-        exec_act(s, &s->hosts[e->host], e->number);
+        (s->has_applications ? application_act : exec_act)(s, &s->hosts[e->host], e->number);
     } else if (s->recovering) {
         return;
     } else if (e->type == SIM_EV_AIM) {
@@ -524,6 +524,8 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
 
     s->level_1 = options->level_1;
     s->is_founded_earlier = options->level_1 || options->no_contests || seed % 4 < 2;
+    s->has_applications = (options->is_dense || !(options->level_1 || options->no_contests)) &&
+                          hash64_mix(seed, 36) % 3 == 0;
     setup_all(s);
     if (!s->level_1 && !options->no_contests) {
         contestants_setup(s);
@@ -559,6 +561,7 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
         }
         watchers_finish(s);
     }
+    applications_check(s);
     end(s, total);
 }
 

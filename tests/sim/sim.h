@@ -158,6 +158,14 @@ struct sim_exec {
     sim_us until;    /* when its child stops at the latest; true time; 0: there is none */
 };
 
+struct sim_application { /* applications.c. An exec also uses the sim_exec with its number */
+    bool is_installed;
+    enum { SIM_SOUND, SIM_OFF, SIM_BROKEN, SIM_CONDITIONS } condition;
+    struct application app;
+    sim_us stops_at; /* its program; 0: that was not told to stop */
+    bool has_finished;
+};
+
 struct sim_history { /* of one process */
     uint64_t bytes_max;
     uint64_t base;       /* its first revision at the start, or after its last snapshot */
@@ -233,6 +241,8 @@ struct sim_host {
     sim_us
         claim_until; /* end of the claims that cannot be released; true time; survives a restart */
     struct sim_exec execs[SIM_EXECS];
+    struct sim_application applications[SIM_EXECS];
+    bool is_drained;
     struct holders holders; /* as its process counts them */
     uint64_t clients;       /* number of connections so far */
     mono_ms loyal_until;    /* a lease may rest on what its last process acknowledged; its clock */
@@ -446,7 +456,7 @@ struct sim_options {
 struct sim {
     uint64_t seed;
     const char *mode; /* the option that a repeat needs, after a blank; "": none */
-    bool is_dense;
+    bool is_dense, has_applications;
     bool verbose, level_1;
     bool is_founded_earlier; /* by a raftd that begins at level 1 */
     struct prng prng;
@@ -496,6 +506,13 @@ struct sim {
     uint32_t final_steps; /* changes that are left to prove that the cluster works */
     bool final_open;      /* one of them is under way */
 
+    struct {
+        bool stand_still;
+        sim_us still_since;
+        raft_term term; /* the last one with a leader */
+        sim_us led_since;
+    } applications;
+
     /* level 2 */
     sim_us upgrade_at; /* from then on, processes of earlier versions are replaced */
     raft_index version_2_at[SIM_TERMS_MAX]; /* by term: the first such entry; 0: none */
@@ -539,7 +556,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 35 };
+enum { SIM_INVARIANTS = 36 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */
@@ -697,7 +714,19 @@ sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_public *
 
 void execs_setup(struct sim *s);
 void exec_act(struct sim *s, struct sim_host *h, uint64_t number);
+/* Does what raftd's server does for `hold`. True: the host claims to lead. */
+bool exec_hold(struct sim *s, struct sim_host *h, struct sim_exec *x, uint32_t grace_ms);
+void exec_release(struct sim *s, struct sim_host *h, struct sim_exec *x);
+void exec_lose(struct sim_host *h, struct sim_exec *x); /* its connection */
 void execs_host_down(struct sim_host *h); /* they can no longer report that they have stopped */
+
+/* ---- applications.c: they replace those programs in some seeds, and the leadership follows them ---- */
+
+void applications_setup(struct sim *s);
+void application_act(struct sim *s, struct sim_host *h, uint64_t number);
+void applications_host_down(struct sim_host *h);
+void applications_note_leader(struct sim *s, const struct raft_view *v); /* after each turn */
+void applications_check(struct sim *s); /* at the end, when the faults stand still */
 
 /* ---- client.c ---- */
 

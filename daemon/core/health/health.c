@@ -237,6 +237,9 @@ static struct health judge_led(const struct health_facts *f, struct buf *line)
     if (!f->moves) {
         put_reason(reason, &troubles);
     }
+    if (text_of(f->application)[0]) {
+        buf_printf(&troubles, "; the application %s", f->application);
+    }
     if (troubles.size || !is_counted(f) || f->reachable < f->voters) {
         h.status = HEALTH_DEGRADED;
     } else if (h.tolerates == 0) {

@@ -50,6 +50,7 @@ struct health_facts {           /* text may be NULL or "" */
     uint64_t unable;   /* reachable voters that cannot write */
     uint64_t low;      /* those that can, but only from the reserve of their disk */
     uint64_t unlinked; /* links that are missing or would not return lower the tolerance by this */
+    const char *application; /* what is wrong with that of the leader: "runs nowhere" */
     const char *disk;
     uint64_t free_bytes, reserve_bytes;
     const struct health_member *members;

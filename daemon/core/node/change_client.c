@@ -57,7 +57,7 @@ void node_change(struct node *n, uint64_t token, const struct peer_change *chang
     *s = (struct node_change_slot){.token = token, .deadline = deadline, .change = *change};
     s->change.incarnation = asker(n);
     s->change.seq = ++n->changes.seq;
-    s->change.term = 0; /* the first leader that is asked fills it in for a hand-over */
+    s->ends = n->config.raft.id; /* if the change has a term. Else ask() fills in both */
     s->change.no_wait =
         (change->no_wait && change->replaces == 0) || change->kind == PEER_CHANGE_INVITE;
 }
@@ -98,6 +98,7 @@ static void begin_second_half(struct node *n, struct node_change_slot *s)
                                      .seq = ++n->changes.seq,
                                      .kind = PEER_CHANGE_REMOVE,
                                      .id = s->change.replaces,
+                                     .grace_ms = s->change.grace_ms,
                                      .force = s->change.force};
     s->begun = s->was_asked = s->asked_others = false;
     s->told = (struct peer_change_reply){0};
@@ -157,9 +158,13 @@ static void on_refused(struct node *n, struct node_change_slot *s,
 static void on_progress(struct node *n, struct node_change_slot *s,
                         const struct peer_change_reply *reply)
 {
-    bool same =
-        reply->step == s->told.step && reply->match == s->told.match && reply->last == s->told.last;
+    bool same = reply->step == s->told.step && reply->match == s->told.match &&
+                reply->last == s->told.last && reply->stopping == s->told.stopping;
 
+    if (reply->stopping) { /* only now, so that a cluster without a leader fails as soon as ever */
+        s->deadline += s->change.grace_ms;
+        s->change.grace_ms = 0;
+    }
     s->told = *reply;
     s->begun =
         s->begun || reply->step == PEER_CHANGE_COMMITTING || reply->step == PEER_CHANGE_CATCHING_UP;

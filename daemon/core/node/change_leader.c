@@ -150,12 +150,38 @@ static bool refused_by_core(struct node *n, struct node_task *t)
     return refuse(n, t, code, "%s", why);
 }
 
+/* Tells the asking node the successor, and when the leader waits for its programs. */
+static bool tell_handing_over(struct node *n, struct node_task *t)
+{
+    struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
+                                      .from = n->config.raft.id,
+                                      .to = n->handover.current.target,
+                                      .stopping = view_of(n).transfer_stops};
+
+    if (t->told.step != reply.step || (reply.stopping && !t->told.stopping)) {
+        t->told = reply;
+        tell(n, t, &reply);
+    }
+    return true;
+}
+
+static int begin_handover(struct node *n, const struct node_task *t, raft_id target,
+                          char why[PEER_WHY_SIZE])
+{
+    const struct raft_transfer request = {
+        .target = target,
+        .asker = t->origin,
+        .patience_ms = handover_time_until(n, t->asked_at + t->change.patience_ms),
+        .grace_ms = t->change.grace_ms};
+
+    return handover_begin(n, &request, why);
+}
+
 /* A leader does not remove itself. It hands over, and its successor removes it when it is asked. */
 static bool hand_over_first(struct node *n, struct node_task *t)
 {
     char why[PEER_WHY_SIZE];
-    raft_id target = 0;
-    int code = handover_begin(n, &target, t->asked_at + t->change.patience_ms, why);
+    int code = begin_handover(n, t, 0, why);
 
     if (may_be_early(n, t, code)) {
         task_retry_soon(n, t);
@@ -166,7 +192,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
                       why);
     }
     t->hands_over = true;
-    return progress(n, t, PEER_CHANGE_HANDING_OVER, 0, 0);
+    return tell_handing_over(n, t);
 }
 
 /* The entry renews no lease, so no release changes anything for it. */
@@ -529,12 +555,11 @@ static bool turn_address(struct node *n, struct node_task *t)
     return propose(n, t, &c);
 }
 
-/* The leadership that ends, and the successor, for all answers. */
-static struct peer_change_reply handed_to(const struct node *n, enum peer_change_step step,
-                                          raft_id to, raft_term term)
+/* The final answer: the leadership that ends, and the successor. */
+static struct peer_change_reply handed_to(const struct node *n, raft_id to, raft_term term)
 {
     return (struct peer_change_reply){
-        .step = step, .from = n->config.raft.id, .to = to, .term = term};
+        .step = PEER_CHANGE_DONE, .from = n->config.raft.id, .to = to, .term = term};
 }
 
 static bool turn_transfer(struct node *n, struct node_task *t)
@@ -547,16 +572,15 @@ static bool turn_transfer(struct node *n, struct node_task *t)
         return true; /* change_leader_handed_over() ends it */
     }
     if (t->change.id == n->config.raft.id && !view.transfer_waits) { /* it leads, and goes on */
-        handover_note_named(n, view.term);
-        reply = handed_to(n, PEER_CHANGE_DONE, n->config.raft.id, view.term);
+        applications_note_named(n, view.term);
+        reply = handed_to(n, n->config.raft.id, view.term);
         return finish(n, t, &reply);
     }
     if (t->change.term != view.term) { /* the question arrived late */
         return refuse(n, t, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads again, in term %" PRIu64,
                       n->config.raft.id, view.term);
     }
-    raft_id target = t->change.id;
-    int code = handover_begin(n, &target, t->asked_at + t->change.patience_ms, why);
+    int code = begin_handover(n, t, t->change.id, why);
     if (may_be_early(n, t, code)) {
         task_retry_soon(n, t);
         return true;
@@ -565,14 +589,8 @@ static bool turn_transfer(struct node *n, struct node_task *t)
         return refuse(n, t, code, "%s", why);
     }
     t->state = NODE_TASK_BEGUN;
-    reply =
-        handed_to(n, t->change.no_wait ? PEER_CHANGE_DONE : PEER_CHANGE_HANDING_OVER, target, 0);
-    if (t->change.no_wait) {
-        return finish(n, t, &reply);
-    }
-    t->told = reply;
-    tell(n, t, &reply);
-    return true;
+    reply = handed_to(n, n->handover.current.target, 0);
+    return t->change.no_wait ? finish(n, t, &reply) : tell_handing_over(n, t);
 }
 
 typedef bool task_turn(struct node *n, struct node_task *t); /* false: the task is over */
@@ -588,7 +606,7 @@ static task_turn *const task_table[] = {
 
 static bool transfer_is_over(struct node *n, struct node_task *t, const struct handover_end *end)
 {
-    struct peer_change_reply reply = handed_to(n, PEER_CHANGE_DONE, end->to, end->term);
+    struct peer_change_reply reply = handed_to(n, end->to, end->term);
 
     if (end->code) {
         return refuse(n, t, end->code, "%s", end->why);
@@ -686,6 +704,9 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     if (is_waiting_for_handover(t)) {
         /* the end of the hand-over ends it, even if no client waits any more */
         t->retry_at = UINT64_MAX;
+        if (view->transfer_stops) {
+            (void)tell_handing_over(n, t);
+        }
         return;
     }
     t->retry_at = t->alive_until;

@@ -26,12 +26,23 @@ void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZ
                    is_full ? "remove-server" : "demote", which);
 }
 
+/* Adds the motive of a hand-over to its messages, so that each voter learns why the leader changes. */
+static void add_motive(const struct node *n, struct raft_msg *m)
+{
+    if (m->type == RAFT_MSG_TIMEOUT_NOW) {
+        m->motive = n->handover.current.phase ? n->handover.current.motive : MOTIVE_NONE;
+    } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term == n->offer.term + 1) {
+        m->motive = n->offer.motive;
+    }
+}
+
 void core_step(struct node *n, const struct raft_event *event)
 {
     struct raft_effects *fx = &n->fx;
 
     rd_assert(raft_step(n->raft, n->now, event, fx) == 0);
     for (uint32_t i = 0; i < fx->msgs_count; i++) {
+        add_motive(n, &fx->msgs[i].msg);
         output_message(n, &fx->msgs[i]);
     }
     fx->msgs_count = 0; /* output_message() has taken them */

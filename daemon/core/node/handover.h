@@ -1,6 +1,5 @@
 /* handover.h - hand-overs of this leader: from the request until the successor has committed an
- * entry. A leader also hands over before the process stops, when its disk has no space, when
- * another voter reaches more members, and when only other voters have an exec. */
+ * entry. A leader also hands over before the process stops, and for its own motives (motives.h). */
 #ifndef RAFTD_CORE_NODE_HANDOVER_H
 #define RAFTD_CORE_NODE_HANDOVER_H
 
@@ -19,8 +18,9 @@ struct node_handover {
     enum node_handover_phase phase;
     raft_term term; /* the term of the leadership that ends */
     raft_id target;
-    bool had_exec;      /* this node, when the hand-over began */
-    mono_ms held_since; /* writes have waited since then; 0: they do not wait yet */
+    enum handover_motive motive;
+    struct peer_host host; /* of this node, when the hand-over began */
+    mono_ms held_since;    /* writes have waited since then; 0: they do not wait yet */
     mono_ms given_until;
 };
 
@@ -28,16 +28,10 @@ struct handover_end { /* the result, for the requests that wait for it */
     int code;         /* 0: `to` leads in `term` */
     raft_id to;
     raft_term term;
+    enum handover_motive motive;
     uint32_t gap_ms;  /* how long writes waited */
     bool leads_still; /* it failed before leadership was given up */
     char why[PEER_WHY_SIZE];
-};
-
-struct handover_links {
-    raft_id member; /* another voter reaches it, and this leader does not; 0: none */
-    mono_ms since;
-    mono_ms look_at, retry_at;
-    uint32_t doublings; /* of the pause before `retry_at` */
 };
 
 struct handover {
@@ -49,21 +43,22 @@ struct handover {
     mono_ms retry_at;
     int refused;             /* why the last attempt did not begin; 0: it did, or there was none */
     char why[PEER_WHY_SIZE]; /* the reason as a sentence */
-    mono_ms space_retry_at;  /* a hand-over for lack of disk space may begin at this time */
-    struct handover_links links;
-    raft_term stays_in;  /* up to this term, the lack of an exec causes no hand-over */
-    mono_ms grace_until; /* nor does it before this time */
+    mono_ms stop_by;         /* the programs may stop until then, */
+    uint32_t stop_ms;        /* which is this time in all */
 };
 
-/* Begin a hand-over to `target` (0: the best successor), or join one that is under way. 0, and
- * `target` is set. Else a negative code, with the reason in `why`. The wait for the claims leaves
- * time to finish before the deadline. */
-int handover_begin(struct node *n, raft_id *target, mono_ms deadline, char why[PEER_WHY_SIZE]);
+/* Begins a hand-over, or joins one that is under way. 0, and `current` has its target. Else a
+ * negative code, with the reason in `why`. */
+int handover_begin(struct node *n, const struct raft_transfer *request, char why[PEER_WHY_SIZE]);
+/* The same for a motive of this leader, so no client waits for a reason. */
+int handover_try(struct node *n, enum handover_motive motive, const struct raft_transfer *request);
+uint32_t handover_time_until(const struct node *n, mono_ms deadline); /* as its patience */
+bool handover_may_begin(const struct node *n); /* it leads other voters, and none is under way */
 /* Should this change wait, because it removes a former leader that may still report the end of its
  * claims? It could not without a link, and the application would wait until they have expired. */
 bool handover_delays(const struct node *n, const struct raft_change *c, mono_ms at_most_until);
-/* A request has named this node as the leader of that term. */
-void handover_note_named(struct node *n, raft_term term);
+/* The leader of that term hands over, too. 0: it is not known. */
+void handover_note_next(struct node *n, raft_id leader, raft_term term);
 /* call this when the core may have begun a hand-over itself */
 void handover_notice(struct node *n);
 /* the core reports the end: 0, or why it failed */
@@ -73,12 +68,7 @@ bool handover_take_end(struct node *n, struct handover_end *out);
 /* Is there nothing left to hand over? */
 bool handover_is_idle(const struct node *n);
 void handover_retire_turn(struct node *n); /* hands over before the process stops */
-void handover_space_turn(struct node *n);  /* hands over when the disk has no space */
-void handover_links_turn(struct node *n);  /* hands over to a voter that reaches more members */
-void handover_exec_turn(struct node *n);   /* hands over to a voter on which an exec waits */
-/* Will a voter with disk space lead soon? Then a write that needs space can wait. */
-bool handover_finds_space(const struct node *n);
-void handover_turn(struct node *n); /* looks for the successor's first commit */
+void handover_turn(struct node *n);        /* looks for the successor's first commit */
 mono_ms handover_deadline(const struct node *n);
 
 #endif

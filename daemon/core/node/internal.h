@@ -27,6 +27,7 @@
 #include "core/node/names.h"
 #include "core/node/slowness.h"
 #include "core/node/contact.h"
+#include "core/node/applications.h"
 #include "core/node/hosts.h"
 #include "core/node/self.h"
 #include "core/node/lag.h"
@@ -39,6 +40,7 @@
 #include "core/node/address.h"
 #include "core/node/formation.h"
 #include "core/node/handover.h"
+#include "core/node/motives.h"
 #include "core/node/disk_probe.h"
 #include "core/node/snapshot_send.h"
 #include "core/node/trim.h"
@@ -88,8 +90,7 @@ struct node {
     struct state *state;
     struct node_out out;
     struct disk_facts disk;
-    struct peer_host host; /* node_set_host() */
-    struct peer_tls tls;   /* node_set_tls() */
+    struct peer_tls tls; /* node_set_tls() */
     uint64_t tls_hash;
     struct saving saving;
     struct buf scratch;
@@ -110,7 +111,9 @@ struct node {
     struct formation formation;
     struct promises promises;
     struct addresses addresses;
+    struct applications applications;
     struct handover handover;
+    struct motives motives;
     struct change_leader tasks;
     struct change_client changes;
     struct level levels[STATE_LEVEL_MAX + 1];

@@ -48,7 +48,13 @@ const char *leader_history_word(const struct leader_history_change *change)
 
 void leader_history_put_reason(const struct leader_history_change *change, struct buf *out)
 {
+    static const char *const motives[MOTIVES] = {[MOTIVE_LINKS] = "; it lacked a link",
+                                                 [MOTIVE_ABSENT] = "; it had no application",
+                                                 [MOTIVE_STOPPED] = "; its application stopped",
+                                                 [MOTIVE_FAILED] = "; its application failed"};
+
     raft_reason_put(&(struct raft_reason){causes[change->cause].reason, {change->previous}}, out);
+    buf_put_str(out, motives[change->motive] ? motives[change->motive] : "");
 }
 
 /* ---- The ring ---- */
@@ -234,7 +240,7 @@ static enum leader_history_cause why_leads(const struct leader_history *c,
 
 static bool may_leave(const struct leader_history *c, mono_ms now)
 {
-    return newest(c)->cause == LEADER_HISTORY_HANDED &&
+    return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->motive &&
            now < c->changed_at + LEADER_HISTORY_LEAVE_MS;
 }
 
@@ -246,13 +252,16 @@ raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft
 static void note_leader(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (f->leader != newest(c)->leader || f->term != c->term) {
-        push(c, (struct leader_history_change){.at_ms = f->wall_ms,
-                                               .gap_ms = c->led_at ? f->now - c->led_at
-                                                                   : LEADER_HISTORY_NO_GAP,
-                                               .term = f->term,
-                                               .leader = f->leader,
-                                               .previous = c->leader,
-                                               .cause = why_leads(c, f)});
+        const enum leader_history_cause cause = why_leads(c, f);
+
+        push(c, (struct leader_history_change){
+                    .at_ms = f->wall_ms,
+                    .gap_ms = c->led_at ? f->now - c->led_at : LEADER_HISTORY_NO_GAP,
+                    .term = f->term,
+                    .leader = f->leader,
+                    .previous = c->leader,
+                    .cause = cause,
+                    .motive = cause == LEADER_HISTORY_HANDED ? f->offer.motive : MOTIVE_NONE});
         c->changed_at = f->now;
     } else if (may_leave(c, f->now) && !f->is_linked) {
         /* No message says that a leader stops. This is what the other members see of it. */
@@ -291,8 +300,8 @@ void leader_history_note(struct leader_history *c, const struct leader_history_f
     c->seen_at = f->now;
 }
 
-/* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster
- * ---- */
+/* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster.
+ * The motives follow with a sum of their own, where earlier releases ignore them ---- */
 
 static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
 {
@@ -316,6 +325,24 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
         buf_put_u8(out, (uint8_t)change->cause);
     }
     buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
+    for (uint32_t i = 0; i < c->count; i++) {
+        buf_put_u8(out, (uint8_t)leader_history_get(c, i)->motive);
+    }
+    buf_put_u32(out, (uint32_t)hash64(FORMAT, out->data + start, out->size - start));
+}
+
+/* Takes the motives at `rest`, if they belong to the changes at `data`. */
+static void decode_motives(struct leader_history *c, const uint8_t *data, struct cursor rest)
+{
+    const uint8_t *motives = cursor_bytes(&rest, c->count);
+    const uint32_t stored = cursor_u32(&rest);
+
+    if (rest.bad || stored != (uint32_t)hash64(FORMAT, data, (size_t)(motives - data) + c->count)) {
+        return;
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        c->ring[place(c, i)].motive = motives[i] < MOTIVES ? motives[i] : MOTIVE_NONE;
+    }
 }
 
 bool leader_history_decode(struct leader_history *c, const struct uuid *cluster, const void *data,
@@ -330,7 +357,7 @@ bool leader_history_decode(struct leader_history *c, const struct uuid *cluster,
         return false;
     }
     while (changes.left > 0) {
-        struct leader_history_change change;
+        struct leader_history_change change = {0};
 
         change.at_ms = cursor_u64(&changes);
         change.gap_ms = cursor_u64(&changes);
@@ -344,5 +371,6 @@ bool leader_history_decode(struct leader_history *c, const struct uuid *cluster,
         }
         push(c, change);
     }
+    decode_motives(c, data, all);
     return true;
 }

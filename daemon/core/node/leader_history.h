@@ -54,11 +54,13 @@ struct leader_history_change {
     raft_id leader;   /* from then on; 0: none is known */
     raft_id previous; /* the last leader that was known before; 0: none */
     enum leader_history_cause cause;
+    enum handover_motive motive; /* of a hand-over */
 };
 
 struct leader_history_offer { /* the leader of `term` has asked for the election of `to` */
     raft_term term;
     raft_id to;
+    enum handover_motive motive;
 };
 
 struct leader_history_facts { /* at the end of a turn */

@@ -81,6 +81,7 @@ void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask 
     p->seq = ask->seq;
     p->term = view.term;
     p->last = view.last;
+    p->application = node_application_state(n);
     for (uint32_t i = 0; i < m->members_count && view.state == RAFT_LEADER; i++) {
         fill_row(n, &view, m->members[i].id, p);
     }
@@ -196,7 +197,7 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
             .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now)),
-                             n->host}};
+                             applications_of_host(n)}};
     }
 }
 
@@ -204,6 +205,9 @@ void report_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
+    if (applications_take_news(n)) {
+        report_has_news(n);
+    }
     raft_id leader = leader_now(n, &view);
     if (leader == 0 || leader == n->config.raft.id) {
         answer_all(n, leader ? 0 : -RD_ENO_LEADER);
@@ -294,6 +298,16 @@ bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_vie
         }
     }
     return false;
+}
+
+enum application_state node_application_state(const struct node *n)
+{
+    const struct peer_progress *told = report_told(n, n->now);
+
+    if (self_known_leader(n, n->now) == n->config.raft.id) {
+        return hosts_application_state(n);
+    }
+    return told ? told->application : APPLICATION_UNKNOWN;
 }
 
 raft_index node_progress_last(const struct node *n)

@@ -1,11 +1,12 @@
 # From the bottom to the top: a file calls only files before it (scripts/check-circles).
 node_sources = files(
   # What a node knows of itself and of others, and how it steps the core
-  'types.c', 'known.c', 'names.c', 'slowness.c', 'contact.c', 'hosts.c', 'self.c', 'lag.c', 'output.c', 'refusals.c',
+  'types.c', 'known.c', 'names.c', 'slowness.c', 'contact.c', 'applications.c', 'hosts.c', 'self.c',
+  'lag.c', 'output.c', 'refusals.c',
   'core.c', 'disk_probe.c', 'promises.c',
   # Members: their state, their addresses, the first start, changes of the leader
   'link_reports.c', 'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c',
-  'snapshot_send.c', 'trim.c', 'trust.c',
+  'motives.c', 'snapshot_send.c', 'trim.c', 'trust.c',
   # Requests of clients
   'requests.c', 'change_leader.c', 'change_client.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
   'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',

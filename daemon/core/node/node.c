@@ -91,15 +91,21 @@ void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
 
 /* ---- Between the files ---- */
 
+/* Notes a hand-over that this message shows, before the core acts on it. */
 static void note_offer(struct node *n, const struct raft_msg *m)
 {
+    const enum handover_motive motive = m->motive < MOTIVES ? m->motive : MOTIVE_NONE;
+
     if (m->type == RAFT_MSG_TIMEOUT_NOW && m->term >= n->offer.term) {
-        n->offer = (struct leader_history_offer){.term = m->term, .to = n->config.raft.id};
-        if (!m->transfer) {
-            handover_note_named(n, m->term + 1);
-        }
+        n->offer = (struct leader_history_offer){m->term, n->config.raft.id, motive};
+        motives_note_offer(n, m);
+        handover_note_next(n, m->from, m->term);
     } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term > n->offer.term + 1) {
-        n->offer = (struct leader_history_offer){.term = m->term - 1, .to = m->from};
+        const struct raft_view view = view_of(n);
+
+        n->offer = (struct leader_history_offer){m->term - 1, m->from, motive};
+        handover_note_next(n, view.term == m->term - 1 && view.leader != m->from ? view.leader : 0,
+                           view.term);
     }
 }
 
@@ -200,6 +206,7 @@ static void hand_on(struct node *n)
     hand_on_effects(n);
     if (handover_take_end(n, &end)) {
         change_leader_handed_over(n, &end);
+        motives_handed_over(n, &end);
     }
     hand_on_own_messages(n);
 }
@@ -288,16 +295,6 @@ void node_set_disk(struct node *n, enum peer_disk disk)
     n->disk.state = disk;
 }
 
-void node_set_host(struct node *n, bool is_drained, bool has_exec)
-{
-    const struct peer_host host = {.is_told = true, .is_drained = is_drained, .has_exec = has_exec};
-
-    if (memcmp(&host, &n->host, sizeof host) != 0) {
-        n->host = host;
-        report_has_news(n);
-    }
-}
-
 void node_cancel(struct node *n, uint64_t token)
 {
     (void)(bootstrap_cancel(n, token) || writes_cancel(n, token) || reads_cancel(n, token) ||
@@ -348,7 +345,8 @@ static void note_own_offer(struct node *n)
     const struct raft_view view = view_of(n);
 
     if (view.transfer_sent) {
-        n->offer = (struct leader_history_offer){.term = view.term, .to = view.transfer};
+        n->offer =
+            (struct leader_history_offer){view.term, view.transfer, n->handover.current.motive};
     }
 }
 
@@ -404,7 +402,8 @@ typedef void turn_step(struct node *n);
 static turn_step *const steps[] = {
     known_update_lease_base, /* first: leases depend on it, and the membership may have changed */
     contact_tell_disks,
-    hosts_tell_ranks,
+    applications_turn,
+    hosts_tell_core,
     formation_turn,
     tick,               /* before requests are sent to a leader whose time is over */
     change_client_turn, /* sends changes to the leader, which may be this node */
@@ -412,9 +411,7 @@ static turn_step *const steps[] = {
     address_turn,       /* only while no change is under way */
     invitations_turn,
     handover_retire_turn,
-    handover_space_turn,
-    handover_links_turn,
-    handover_exec_turn,
+    motives_turn,
     keepalives_turn,       /* before leases expire: this node may be the leader */
     leases_turn,           /* revocations go before the writes that wait */
     writes_turn,           /* after hand-overs have begun, because these hold writes back */
@@ -483,6 +480,8 @@ mono_ms node_deadline(const struct node *n)
     deadline = mono_earlier(deadline, change_client_deadline(n));
     deadline = mono_earlier(deadline, change_leader_deadline(n));
     deadline = mono_earlier(deadline, handover_deadline(n));
+    deadline = mono_earlier(deadline, motives_deadline(n));
+    deadline = mono_earlier(deadline, applications_deadline(n));
     deadline = mono_earlier(deadline, snapshot_send_deadline(n));
     deadline = mono_earlier(deadline, bootstrap_deadline(n));
     deadline = mono_earlier(deadline, disk_probe_deadline(n));

@@ -27,6 +27,7 @@ enum {
     NODE_LOG_FULL_PERCENT = 90, /* of the log's limit: above it, writes are refused */
     /* of the reserve of a low disk: for terms, votes, no-ops and memberships */
     NODE_SPACE_KEPT_BYTES = 256 << 10,
+    NODE_GRACE_MS_MAX = 90000, /* for a program in a hand-over that has no other limit */
 };
 
 struct node_config {
@@ -118,13 +119,14 @@ struct node_out {
         int code;  /* 0: another node leads */
         raft_id to;
         raft_term term;
-        bool had_exec;           /* this node, when it began */
+        struct peer_host host;   /* of this node, when it began */
         char why[PEER_WHY_SIZE]; /* why the hand-over failed */
     } handover;
-    struct { /* a hand-over has begun, because only the successor reaches this member; 0: none */
-        raft_id member, successor;
-    } stranded;
-    raft_id exec_successor; /* the same, because an exec waits there and not here */
+    struct { /* this leader has begun a hand-over by itself, unless the motive is MOTIVE_NONE */
+        enum handover_motive motive;
+        raft_id to;
+        raft_id member; /* MOTIVE_LINKS: only the successor reaches it */
+    } began;
     struct {
         enum node_snapshot_end how; /* 0: none ended. If several ended in one turn: the last one */
         raft_id to;
@@ -321,7 +323,8 @@ void node_refuse(struct node *n, uint64_t token, bool is_write);
 /* Ask the leader for the progress of the members. Answer code 0: node_member_progress() is up to
  * date. -RD_ENO_LEADER: no leader is known; answered at once. -RD_ETIMEOUT: no answer came. */
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline);
-/* A change of the membership or of the leader. This function fills in incarnation, seq and term.
+/* A change of the membership or of the leader. This function fills in incarnation and seq. Only a
+ * hand-over may have a term: that of this node's own leadership, so that no other one ends.
  * The change is sent to the current leader until it is done, refused, or past its deadline. Its
  * answers have `change`. */
 void node_change(struct node *n, uint64_t token, const struct peer_change *change,
@@ -334,7 +337,14 @@ void node_cancel(struct node *n, uint64_t token);
 void node_set_uri(struct node *n, const char *uri);
 void node_set_api_url(struct node *n, const char *url);
 void node_set_tls(struct node *n, const struct peer_tls *tls);
-void node_set_host(struct node *n, bool is_drained, bool has_exec); /* see struct peer_host */
+void node_set_drained(struct node *n, bool is_drained);
+/* The longest time that a holder with a claim needs to stop its program; 0: no holder does so when
+ * it is asked. */
+void node_set_grace(struct node *n, uint32_t grace_ms);
+/* An application has connected, or has ended. The caller keeps `app`, and sets its first three fields.
+ * An end counts only once. Also between two turns. */
+void node_application_begin(struct node *n, struct application *app);
+void node_application_end(struct node *n, struct application *app, enum application_end how);
 /* A client received the claim that node_public_get() shows now, and may act on it until the
  * claim expires. A successor waits for that. Call this whenever is_leader or its lease leaves
  * the process. */
@@ -349,8 +359,15 @@ void node_claims_released(struct node *n);
  * deadline has passed. */
 void node_retire(struct node *n, mono_ms deadline);
 bool node_is_retired(const struct node *n);
-/* A hand-over waits for the end of the claims. Meanwhile this node serves everything. */
+/* This leader waits for the end of its claims, or for its programs. It still serves everything. */
 bool node_waits_to_hand_over(const struct node *n);
+
+struct node_stop {
+    bool is_asked;    /* holders should stop their programs, and no other one may start */
+    bool is_shutdown; /* node_retire() limits the time for that, and not a request */
+    uint32_t time_ms; /* that time in all */
+};
+struct node_stop node_stop_of_holders(const struct node *n);
 
 /* ---- View ---- */
 
@@ -381,6 +398,7 @@ const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
 const char *node_member_name(const struct node *n, raft_id id);      /* "": not known. Borrowed */
 struct peer_tls node_member_tls(const struct node *n, raft_id id);   /* as it has told last */
 struct peer_host node_member_host(const struct node *n, raft_id id); /* as it has told last */
+enum application_state node_application_state(const struct node *n); /* as the leader has told */
 /* The advertised address, or else the one in the membership; "": it has neither. Borrowed. */
 const char *node_address(const struct node *n);
 /* The member with this name; 0: there is none, or more than one. */

@@ -161,7 +161,6 @@ void node_out_clear(struct node *n)
     out->targets_changed = false;
     out->reason[0] = 0;
     out->handover.over = false;
-    out->exec_successor = 0;
-    out->stranded.member = 0;
+    out->began.motive = MOTIVE_NONE;
     out->snapshot.how = 0;
 }

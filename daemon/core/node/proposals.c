@@ -65,7 +65,7 @@ static int check_space(const struct node *n, const struct blob *txn)
         return -RD_ENO_SPACE;
     }
     if (disk_refuses(n, txn)) {
-        return handover_finds_space(n) ? -RD_ETRANSFER : -RD_ENO_SPACE;
+        return motives_find_space(n) ? -RD_ETRANSFER : -RD_ENO_SPACE;
     }
     return outruns_disk(n, txn) ? -RD_ENOT_READY : 0;
 }

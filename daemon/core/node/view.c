@@ -136,11 +136,11 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
                           char *text, size_t size)
 {
     if (view->transfer) {
-        (void)snprintf(text, size, "%shands over to node %" PRIu32,
+        (void)snprintf(text, size, "%shands over to node %" PRIu32 "%s",
                        view->disk_stalled  ? "disk: a log commit is overdue, "
                        : n->disk.space.low ? "disk: low on space, "
                                            : "",
-                       view->transfer);
+                       view->transfer, view->transfer_stops ? " when its program has stopped" : "");
     } else if (!view->leader_committed) {
         (void)snprintf(text, size,
                        "leader, not yet entitled to act: no entry of its term is committed");

@@ -75,21 +75,21 @@ struct progress {
     raft_index session;
     char address[RAFT_ADDRESS_SIZE];
     enum progress_state state;
-    enum raft_ability disk; /* raft_set_disk() */
-    uint8_t rank;           /* raft_set_rank() */
-    raft_index match;       /* the follower has stored the entries up to here */
-    raft_index next;        /* first entry to send */
-    raft_index probed;      /* PROBE: the entry before the first one sent */
-    uint64_t probed_seq;    /* refusals of earlier messages are ignored */
-    raft_index snapshot;    /* SNAPSHOT: index of the snapshot that is being sent; 0: none */
-    raft_index commit_sent; /* newest commit index sent to it */
-    bool commit_urgent;     /* it needs the commit index for a read */
-    raft_index awaited;     /* a client there waits until this entry is committed */
-    uint64_t ack_seq;       /* newest message that it answered */
-    mono_ms ack_stamp;      /* send time of that message; 0: none */
-    mono_ms answer_ms;      /* how long its answer took */
-    mono_ms contact;        /* time of its last answer; 0: none in this term */
-    uint32_t beats;         /* heartbeats sent since its last answer */
+    enum raft_ability disk;     /* raft_set_disk() */
+    struct successor_host host; /* raft_set_host() */
+    raft_index match;           /* the follower has stored the entries up to here */
+    raft_index next;            /* first entry to send */
+    raft_index probed;          /* PROBE: the entry before the first one sent */
+    uint64_t probed_seq;        /* refusals of earlier messages are ignored */
+    raft_index snapshot;        /* SNAPSHOT: index of the snapshot that is being sent; 0: none */
+    raft_index commit_sent;     /* newest commit index sent to it */
+    bool commit_urgent;         /* it needs the commit index for a read */
+    raft_index awaited;         /* a client there waits until this entry is committed */
+    uint64_t ack_seq;           /* newest message that it answered */
+    mono_ms ack_stamp;          /* send time of that message; 0: none */
+    mono_ms answer_ms;          /* how long its answer took */
+    mono_ms contact;            /* time of its last answer; 0: none in this term */
+    uint32_t beats;             /* heartbeats sent since its last answer */
     /* the link went down: answers to earlier messages do not show that it is reachable */
     uint64_t cut_seq;
     mono_ms moved;         /* when `match` or the window last changed */
@@ -164,11 +164,14 @@ struct transfer {
     raft_id target;
     mono_ms deadline; /* CATCH_UP and HOLD share one deadline; SENT has its own */
     uint64_t seq;     /* of the TimeoutNow to this target; 0: it has not been sent */
-    /* Until then, the leader stays in CATCH_UP and waits for the end of its claims. */
+    /* Until then, the leader stays in CATCH_UP and waits for the end of its claims, and then
+     * for its programs. */
     mono_ms waits_until;
     mono_ms claims_end; /* of all claims to clients that do not report back; 0: no such limit */
     bool is_named;      /* a request has named the target, so no other voter replaces it */
-    bool needs_space;   /* a voter with a low disk is no target */
+    mono_ms stop_began; /* the wait for the programs of holders; 0: it has not begun */
+    mono_ms stop_by;    /* the requests leave time for it until then */
+    raft_id among[RAFT_VOTERS_MAX], asker; /* as in struct raft_transfer */
     uint32_t tried_count;
     raft_id tried[RAFT_VOTERS_MAX]; /* the earlier targets of this hand-over */
 };
@@ -265,6 +268,8 @@ struct raft {
     struct progress *peers;
     uint32_t peers_count, peers_capacity;
     struct transfer transfer;
+    bool had_application;    /* raft_set_application() */
+    uint32_t grace_ms;       /* the same */
     raft_id transfer_failed; /* target that did not take over; 0: none */
     mono_ms transfer_failed_at;
     raft_index applied_before; /* the state was restored as of this entry; 0: it was empty */
@@ -480,7 +485,8 @@ bool transfer_give_way(struct raft *r, const char *reason, uint64_t number);
 /* Steps down without a successor, because nothing is committed. The others stand first. */
 void transfer_stand_back(struct raft *r, const char *reason);
 void transfer_advance(struct raft *r);
-bool transfer_waits(const struct raft *r); /* for the end of its claims */
+bool transfer_waits(const struct raft *r); /* for the end of its claims, or for its programs */
+bool transfer_stops(const struct raft *r); /* for its programs */
 void transfer_tick(struct raft *r);
 void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m);
 void transfer_on_reply(struct raft *r, const struct raft_msg *m);

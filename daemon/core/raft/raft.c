@@ -494,6 +494,11 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .change_pending = raft_in_force(r)->index > r->commit,
         .transfer = r->transfer.phase ? r->transfer.target : 0,
         .transfer_waits = transfer_waits(r),
+        .transfer_stops = transfer_stops(r),
+        .transfer_stop_ms =
+            transfer_stops(r)
+                ? (uint32_t)min_u64(r->transfer.stop_by - r->transfer.stop_began, UINT32_MAX)
+                : 0,
         .transfer_holds = r->transfer.phase >= TRANSFER_HOLD,
         .transfer_sent = r->transfer.phase == TRANSFER_SENT,
         .claims_after = claims_after(r),

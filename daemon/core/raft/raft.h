@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "core/raft/mesh.h"
+#include "core/raft/successor.h"
 #include "core/raft/types.h"
 
 struct raft;
@@ -105,11 +106,13 @@ struct raft_piece { /* a piece of a snapshot */
 };
 
 struct raft_transfer {
-    raft_id target;   /* 0: the core chooses the voter */
-    bool needs_space; /* it chooses no voter with a low disk */
+    raft_id target;                 /* 0: the core chooses the voter, */
+    raft_id among[RAFT_VOTERS_MAX]; /* from these. 0 ends the list; if it is empty, from all */
+    raft_id asker;                  /* the member on which the command was given; 0: none */
     /* The time that the hand-over may take. The leader uses a part of it to wait for the end of its
-     * claims. 0: it does not wait. */
+     * claims, and for its programs to stop. 0: it does not wait. */
     uint32_t patience_ms;
+    uint32_t grace_ms; /* further time, only for those programs */
 };
 
 struct raft_event {
@@ -310,8 +313,10 @@ struct raft_view {
     bool change_pending; /* the membership in force is not committed yet */
     raft_id transfer;    /* leader: the target of a hand-over; 0: there is none */
     bool transfer_waits; /* for the end of its claims. The leader still serves everything */
-    bool transfer_holds; /* proposals get -RD_ETRANSFER until the hand-over has ended */
-    bool transfer_sent;  /* TimeoutNow was sent: no lease, no claim, and it cannot be taken back */
+    bool transfer_stops; /* the target is ready, and the wait is for the programs of holders */
+    uint32_t transfer_stop_ms; /* which have this time in all */
+    bool transfer_holds;       /* proposals get -RD_ETRANSFER until the hand-over has ended */
+    bool transfer_sent; /* TimeoutNow was sent: no lease, no claim, and it cannot be taken back */
     /* no claim before this time, because claims of earlier leaders may be valid; 0: none are */
     mono_ms claims_after;
     raft_id claims_from;  /* the former leader that may still shorten this time; 0: none */
@@ -373,8 +378,11 @@ bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out
 /* What a member has said of its disk, this node included: RAFT_SOUND, RAFT_LOW or RAFT_STALLED.
  * Only a leader keeps that of others, for its term. */
 void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk);
-/* For a leader: a hand-over prefers the voters with the lowest rank. It is 0 in a new term. */
-void raft_set_rank(struct raft *r, raft_id id, uint8_t rank);
+/* For a leader: what a voter offers to the applications. It is nothing in a new term. */
+void raft_set_host(struct raft *r, raft_id id, struct successor_host host);
+/* For a leader: has it had an application? `grace_ms` is the longest time that a holder with a claim
+ * needs to stop; 0: there is no holder that stops when it is asked. */
+void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms);
 /* For a leader: the member in maintenance. It counts as down for a change of the voters. 0: none. */
 void raft_set_absent(struct raft *r, raft_id id);
 /* For a leader: the links that its followers lack. */

@@ -5,7 +5,10 @@
  * the leader tries the other voters. All targets stand for one term, so at most one wins.
  *
  * The successor makes no claim while one of ours is valid. So a planned hand-over first waits until
- * ours are about to end, while their clients still act. Safety does not rest on that wait. */
+ * ours are about to end, while their clients still act. When the target is ready, the leader then waits
+ * for its holders to stop their programs. Safety rests on neither wait. */
+
+#include <string.h>
 
 #include "base/err.h"
 #include "base/minmax.h"
@@ -148,47 +151,36 @@ static uint64_t slowness(const struct raft *r, const struct progress *p)
     return (time_to_store(r, p) + time_for_rest(r, p)) / (r->config.election_timeout_ms / 4 + 1);
 }
 
-void raft_set_rank(struct raft *r, raft_id id, uint8_t rank)
+void raft_set_host(struct raft *r, raft_id id, struct successor_host host)
 {
     struct progress *p = peers_find(r, id);
 
     if (p) {
-        p->rank = rank;
+        p->host = host;
     }
 }
 
-/* A rank is of no use to a voter that would get no majority. */
-static unsigned rank_of(const struct raft *r, const struct progress *p)
+void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms)
+{
+    r->had_application = had_one;
+    r->grace_ms = grace_ms;
+}
+
+static struct successor facts_of(const struct raft *r, const struct transfer *t,
+                                 const struct progress *p)
 {
     struct raft_reason why;
 
-    return reach_check_successor(r, p->id, &why) ? UINT8_MAX + 1U : p->rank;
-}
-
-/* Prefers the voter with the lowest rank, then the one with the most links, then the one that can
- * lead soonest, then the one with more entries. */
-static bool is_better(const struct raft *r, const struct progress *p, const struct progress *than)
-{
-    if (!than) {
-        return true;
-    }
-    if (rank_of(r, p) != rank_of(r, than)) {
-        return rank_of(r, p) < rank_of(r, than);
-    }
-    if (reach_of(r, p->id) != reach_of(r, than->id)) {
-        return reach_of(r, p->id) > reach_of(r, than->id);
-    }
-    if (has_failed(r, p->id) != has_failed(r, than->id)) {
-        return has_failed(r, than->id);
-    }
-    if (reach_strands(r, p->id) != reach_strands(r, than->id)) {
-        return reach_strands(r, p->id) < reach_strands(r, than->id);
-    }
-    if (p->disk != than->disk) { /* a leader with a low disk would hand over again */
-        return p->disk < than->disk;
-    }
-    uint64_t ours = slowness(r, p), theirs = slowness(r, than);
-    return ours != theirs ? ours < theirs : p->match > than->match;
+    return (struct successor){.id = p->id,
+                              .can_be_elected = reach_check_successor(r, p->id, &why) == 0,
+                              .has_space = p->disk != RAFT_LOW,
+                              .host = p->host,
+                              .reach = reach_of(r, p->id),
+                              .has_declined = has_failed(r, p->id),
+                              .strands = reach_strands(r, p->id),
+                              .has_asked = p->id == t->asker,
+                              .slowness = slowness(r, p),
+                              .match = p->match};
 }
 
 /* The target has to store a term, and the others a vote, perhaps after another commit. If the
@@ -201,23 +193,29 @@ static mono_ms takeover_time(const struct raft *r, const struct progress *p)
     return max_u64(known, own);
 }
 
+static bool is_listed(const raft_id ids[RAFT_VOTERS_MAX], raft_id id)
+{
+    for (uint32_t i = 0; i < RAFT_VOTERS_MAX && ids[i]; i++) {
+        if (ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* May `t` go to this voter next? */
 static bool is_left(const struct transfer *t, const struct progress *p)
 {
-    for (uint32_t i = 0; i < t->tried_count; i++) {
-        if (t->tried[i] == p->id) {
-            return false;
-        }
-    }
-    return p->id != t->target && !(t->needs_space && p->disk == RAFT_LOW);
+    return p->id != t->target && !is_listed(t->tried, p->id) &&
+           (!t->among[0] || is_listed(t->among, p->id));
 }
 
 static int choose_target(const struct raft *r, const struct transfer *t, raft_id *out,
                          struct raft_reason *why)
 {
     const struct raft_membership *m = raft_in_force(r);
-    const struct progress *best = NULL;
-    uint32_t others = membership_voters(m) - 1;
+    struct successor voters[RAFT_VOTERS_MAX];
+    uint32_t others = membership_voters(m) - 1, count = 0;
     bool soon = is_young(r) && others > 0;
     struct raft_reason silent, unable = {0};
 
@@ -228,10 +226,11 @@ static int choose_target(const struct raft *r, const struct transfer *t, raft_id
         }
         int silence = check_silence(r, p, &silent);
         soon = soon || silence == -RD_ENOT_READY;
-        if (silence == 0 && check_ability(r, p, &unable) == 0 && is_better(r, p, best)) {
-            best = p;
+        if (silence == 0 && check_ability(r, p, &unable) == 0) {
+            voters[count++] = facts_of(r, t, p);
         }
     }
+    const struct successor *best = successor_choose(voters, count, r->had_application);
     if (!best && !soon && unable.text) {
         *why = unable;
         return -RD_ENOT_CAUGHT_UP;
@@ -250,11 +249,16 @@ static int choose_target(const struct raft *r, const struct transfer *t, raft_id
     return 0;
 }
 
-/* ---- The wait for the claims ---- */
+/* ---- The wait for the claims, and for the programs ---- */
 
 bool transfer_waits(const struct raft *r)
 {
     return r->transfer.phase == TRANSFER_CATCH_UP && r->now < r->transfer.waits_until;
+}
+
+bool transfer_stops(const struct raft *r)
+{
+    return transfer_waits(r) && r->transfer.stop_began;
 }
 
 /* The hand-over itself keeps half of the patience, and at least the time of an election. */
@@ -264,6 +268,15 @@ static mono_ms latest_start(const struct raft *r, uint32_t patience_ms)
         max_u64(patience_ms / 2, takeover_time(r, peers_find(r, r->transfer.target)));
 
     return r->now + patience_ms - min_u64(kept, patience_ms);
+}
+
+/* After the programs, the hand-over keeps the time of two elections, or half of the patience. */
+static mono_ms latest_stop(const struct raft *r, const struct raft_transfer *request)
+{
+    const mono_ms kept = 2 * takeover_time(r, peers_find(r, r->transfer.target));
+
+    return r->now + request->grace_ms + request->patience_ms -
+           min_u64(kept, request->patience_ms / 2);
 }
 
 /* The target's time counts from the end of the wait. */
@@ -283,16 +296,48 @@ static void begin_wait(struct raft *r, uint32_t patience_ms)
     wait_until(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
 }
 
+/* Cuts the waits to the time that this request has. */
+static void limit_waits(struct raft *r, const struct raft_transfer *request)
+{
+    struct transfer *t = &r->transfer;
+
+    t->stop_by = mono_earlier(t->stop_by, latest_stop(r, request));
+    if (transfer_waits(r)) {
+        const mono_ms latest = t->stop_began ? t->stop_by : latest_start(r, request->patience_ms);
+
+        wait_until(r, mono_earlier(t->waits_until, latest));
+    }
+}
+
+/* Begins the wait for the programs, if there are any. A holder learns of it with its next renewal,
+ * and needs a moment for its release. Other clients get no more claims, for which the successor
+ * would have to wait. */
+static bool begin_stop(struct raft *r)
+{
+    struct transfer *t = &r->transfer;
+
+    if (t->stop_began || !r->grace_ms || r->now >= t->stop_by) {
+        return false;
+    }
+    t->stop_began = r->now;
+    t->claims_end = t->claims_end ? t->claims_end : r->now;
+    wait_until(r, mono_earlier(t->stop_by, r->now + r->grace_ms + r->config.election_timeout_ms));
+    return true;
+}
+
 /* ---- Beginning ---- */
 
 void transfer_request(struct raft *r, const struct raft_transfer *request)
 {
     raft_id target = request->target;
-    struct transfer t = {
-        .phase = TRANSFER_CATCH_UP, .is_named = target != 0, .needs_space = request->needs_space};
+    struct transfer t = {.phase = TRANSFER_CATCH_UP,
+                         .is_named = target != 0,
+                         .stop_by = UINT64_MAX,
+                         .asker = request->asker};
     struct raft_reason why = {0};
     bool joins = r->transfer.phase && (target == 0 || target == r->transfer.target);
 
+    memcpy(t.among, request->among, sizeof t.among);
     int code = joins ? 0 : change_gate(r, &why);
     if (code == 0 && !joins) {
         code = target ? check_target(r, target, &why) : choose_target(r, &t, &target, &why);
@@ -304,8 +349,8 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
         r->transfer = t;
         begin_wait(r, request->patience_ms);
     }
-    if (code == 0 && transfer_waits(r)) {
-        wait_until(r, mono_earlier(r->transfer.waits_until, latest_start(r, request->patience_ms)));
+    if (code == 0) {
+        limit_waits(r, request);
     }
     if (joins && t.is_named) {
         r->transfer.is_named = true;
@@ -385,11 +430,14 @@ void transfer_advance(struct raft *r)
 {
     const struct progress *p = r->transfer.phase ? peers_find(r, r->transfer.target) : NULL;
 
+    if (transfer_stops(r) && !r->grace_ms) {
+        wait_until(r, r->now);
+    }
     if (!p || transfer_waits(r)) {
         return;
     }
     if (r->transfer.phase == TRANSFER_CATCH_UP && p->state == PROGRESS_REPLICATE &&
-        (p->next > r->log.last || keeps_up(r, p))) {
+        (p->next > r->log.last || keeps_up(r, p)) && !begin_stop(r)) {
         r->transfer.phase = TRANSFER_HOLD; /* about one round trip is left */
     }
     if (r->transfer.phase >= TRANSFER_HOLD && is_ready(r, p)) {
@@ -434,7 +482,11 @@ static void leave_slow_target(struct raft *r, const struct progress *p)
 {
     const struct progress *next = p->match < r->log.last ? next_target(r) : NULL;
 
-    if (next && slowness(r, next) < slowness(r, p) && is_better(r, next, p)) {
+    if (!next || slowness(r, next) >= slowness(r, p)) {
+        return;
+    }
+    const struct successor both[] = {facts_of(r, &r->transfer, p), facts_of(r, &r->transfer, next)};
+    if (successor_choose(both, 2, r->had_application)->id == next->id) {
         turn_to(r, next);
     }
 }

@@ -17,10 +17,11 @@
 #include "core/wire/frame.h"
 
 enum {
-    ADMIN_MESSAGE_MAX = 4096, /* bytes of an error's sentence */
-    ADMIN_CGROUP_MAX = 4095,  /* bytes of a control group's path */
-    ADMIN_UNITS_MAX = 32768,  /* bytes of the names of a lock's units; a note keeps fewer */
-    ADMIN_PARTS_MAX = 1000,   /* bytes of the words for its addresses and units */
+    ADMIN_MESSAGE_MAX = 4096,       /* bytes of an error's sentence */
+    ADMIN_CGROUP_MAX = 4095,        /* bytes of a control group's path */
+    ADMIN_UNITS_MAX = 32768,        /* bytes of the names of a lock's units; a note keeps fewer */
+    ADMIN_PARTS_MAX = 1000,         /* bytes of the words for its addresses and units */
+    ADMIN_GRACE_DEFAULT_MS = 90000, /* as systemd gives a unit to stop */
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
 };
 

@@ -191,20 +191,47 @@ static uint32_t host_encode(struct peer_host host)
            (host.has_exec ? HOST_EXEC : 0U);
 }
 
-static struct peer_host host_decode(uint32_t bits)
+/* NULL: they are not counted. */
+static Raftd__Peer__Applications *applications_encode(struct peer_host host,
+                                                      Raftd__Peer__Applications *m)
 {
-    return (struct peer_host){bits & HOST_TOLD, bits & HOST_DRAINED, bits & HOST_EXEC};
+    raftd__peer__applications__init(m);
+    m->trusted = host.applications[APPLICATION_TRUSTED];
+    m->other = host.applications[APPLICATION_OTHER];
+    m->timed = host.applications[APPLICATION_TIMED];
+    m->failures = host.failures;
+    m->failed_ms_ago = host.failed_ms_ago;
+    return host.is_counted ? m : NULL;
+}
+
+static struct peer_host host_decode(uint32_t bits, const Raftd__Peer__Applications *m)
+{
+    struct peer_host host = {.is_told = bits & HOST_TOLD,
+                             .is_drained = bits & HOST_DRAINED,
+                             .has_exec = bits & HOST_EXEC,
+                             .is_counted = m != NULL};
+
+    host.applications[APPLICATION_OTHER] = m ? m->other : host.has_exec;
+    if (m) {
+        host.applications[APPLICATION_TRUSTED] = m->trusted;
+        host.applications[APPLICATION_TIMED] = m->timed;
+        host.failures = m->failures;
+        host.failed_ms_ago = m->failed_ms_ago;
+    }
+    return host;
 }
 
 static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *out)
 {
     Raftd__Peer__ProgressAsk m = RAFTD__PEER__PROGRESS_ASK__INIT;
     struct links_memory links;
+    Raftd__Peer__Applications applications;
 
     rd_assert(a->seq > 0 && field_is_number(a->seq));
     m.seq = a->seq;
     m.links = links_encode(&a->links, &links);
     m.host = host_encode(a->host);
+    m.applications = applications_encode(a->host, &applications);
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK, &m.base, 0, out));
 }
 
@@ -215,9 +242,9 @@ static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct f
         !links_are_valid(m->links)) {
         return -RD_EPROTOCOL;
     }
-    *out =
-        (struct peer_msg){.type = PEER_PROGRESS_ASK,
-                          .progress_ask = {m->seq, links_decode(m->links), host_decode(m->host)}};
+    *out = (struct peer_msg){
+        .type = PEER_PROGRESS_ASK,
+        .progress_ask = {m->seq, links_decode(m->links), host_decode(m->host, m->applications)}};
     return 0;
 }
 
@@ -258,6 +285,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
     Raftd__Peer__MemberProgress members[RAFT_MEMBERS_MAX];
     Raftd__Peer__MemberProgress *pointers[RAFT_MEMBERS_MAX];
     struct links_memory links[RAFT_MEMBERS_MAX];
+    Raftd__Peer__Applications applications[RAFT_MEMBERS_MAX];
 
     rd_assert(p->members_count <= RAFT_MEMBERS_MAX);
     for (uint32_t i = 0; i < p->members_count; i++) {
@@ -271,11 +299,13 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].ability = (Raftd__Peer__Ability)p->members[i].ability;
         members[i].links = links_encode(&p->members[i].links, &links[i]);
         members[i].host = host_encode(p->members[i].host);
+        members[i].applications = applications_encode(p->members[i].host, &applications[i]);
         pointers[i] = &members[i];
     }
     m.seq = p->seq;
     m.term = p->term;
     m.last = p->last;
+    m.application = p->application;
     m.n_members = p->members_count;
     m.members = pointers;
     rd_assert(progress_is_valid(&m));
@@ -292,6 +322,7 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
     p->seq = m->seq;
     p->term = m->term;
     p->last = m->last;
+    p->application = m->application < APPLICATION_STATES ? m->application : APPLICATION_UNKNOWN;
     p->members_count = (uint32_t)m->n_members;
     for (uint32_t i = 0; i < p->members_count; i++) {
         p->members[i].id = m->members[i]->id;
@@ -300,7 +331,7 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
         p->members[i].silent_ms = m->members[i]->silent_ms;
         p->members[i].disk = peer_disk_unpack(m->members[i]->disk);
         p->members[i].links = links_decode(m->members[i]->links);
-        p->members[i].host = host_decode(m->members[i]->host);
+        p->members[i].host = host_decode(m->members[i]->host, m->members[i]->applications);
         uint32_t ability = (uint32_t)m->members[i]->ability;
         p->members[i].ability = ability < RAFT_SILENT ? (enum raft_ability)ability : RAFT_BEHIND;
     }

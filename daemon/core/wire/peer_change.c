@@ -25,7 +25,8 @@ SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
 /* ---- The change ---- */
 
 #define CHANGE_FIELDS(X)                                                                           \
-    X(incarnation) X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(patience_ms)
+    X(incarnation)                                                                                 \
+    X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(patience_ms) X(grace_ms)
 
 static bool change_is_valid(const Raftd__Peer__Change *m)
 {
@@ -70,7 +71,7 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
 /* ---- The reply ---- */
 
 #define REPLY_FIELDS(X)                                                                            \
-    X(incarnation) X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms)
+    X(incarnation) X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms) X(stopping)
 
 static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
 {

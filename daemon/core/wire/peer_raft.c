@@ -34,7 +34,8 @@ SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
 /* clang-format off */
 #define RAFT_FIELDS(X) \
     X(from) X(to) X(term) X(seq) X(stamp) X(session) X(index) X(log_term) X(chain) \
-    X(commit) X(hint) X(reject) X(transfer) X(early) X(hold_ms) X(offset) X(done)
+    X(commit) X(hint) X(reject) X(transfer) X(early) X(hold_ms) X(offset) X(done) \
+    X(motive)
 /* clang-format on */
 
 static bool head_is_valid(const Raftd__Peer__Raft *m)

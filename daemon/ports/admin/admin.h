@@ -72,6 +72,8 @@ struct admin_ops {
     const struct admin_command *const *tables; /* NULL after the last */
     /* Does this client (admin_call_client()) have a claim that it has not released yet? */
     bool (*holds)(void *server, uint64_t client);
+    /* The connection of a client with an application has ended. */
+    void (*gone)(void *server, uint64_t client, struct application *app);
     /* The client is gone. The call is freed and must not be answered. Only admin_reap() calls
      * this. */
     void (*cancel)(void *server, struct admin_call *call);
@@ -130,10 +132,8 @@ uint64_t admin_call_client(const struct admin_call *call);
 
 bool admin_call_may(const struct admin_call *call, enum admin_permission permission);
 
-/* From now on this client reports when it stops acting on a claim. */
-void admin_call_hold(struct admin_call *call);
-bool admin_call_is_holders(const struct admin_call *call); /* was that called for it? */
-bool admin_has_holders(const struct admin *a);             /* or for any open connection? */
+/* The application that the client is, for the server to fill in. All zeros at first. */
+struct application *admin_call_application(struct admin_call *call);
 
 /* The server's own number for a call, to find it again in cancel(). */
 void admin_call_set(struct admin_call *call, uint64_t token);

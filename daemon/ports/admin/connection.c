@@ -150,6 +150,9 @@ static void conn_free(struct admin_conn *c)
         }
         admin_call_close(call);
     }
+    if (c->application.is_present) {
+        a->ops.gone(a->ops.server, c->number, &c->application);
+    }
     if (c->dirty) {
         TAILQ_REMOVE(&a->dirty, c, dirty_link);
     }
@@ -163,7 +166,6 @@ static void conn_free(struct admin_conn *c)
     places_leave(c);
     LIST_REMOVE(c, link);
     a->conns_count--;
-    a->holders_count -= c->holds;
     event_free(c->read_event);
     event_free(c->write_event);
     (void)close(c->fd);
@@ -183,11 +185,6 @@ void admin_reap(struct admin *a)
 uint32_t admin_connections(const struct admin *a)
 {
     return a->conns_count;
-}
-
-bool admin_has_holders(const struct admin *a)
-{
-    return a->holders_count > 0;
 }
 
 /* ---- The socket ---- */

@@ -57,12 +57,12 @@ struct admin_conn {
     struct origin origin;
     bool may_change;
     bool is_guest;
-    bool has_spoken;  /* raftd has read from it */
-    bool dirty;       /* has output for admin_flush() */
-    bool blocked;     /* the socket is full; write_event is set */
-    bool queued;      /* `in` may have whole frames for admin_take() */
-    bool paused;      /* not read, because of a limit */
-    bool holds;       /* has sent `hold` */
+    bool has_spoken; /* raftd has read from it */
+    bool dirty;      /* has output for admin_flush() */
+    bool blocked;    /* the socket is full; write_event is set */
+    bool queued;     /* `in` may have whole frames for admin_take() */
+    bool paused;     /* not read, because of a limit */
+    struct application application;
     bool spared;      /* not closed by admin_drain(): its `release` is still expected */
     bool input_ended; /* the client closed its sending side, and still reads */
     bool ending;      /* broke the protocol: closed after the last reply, or at ends_at */
@@ -116,7 +116,7 @@ struct admin {
     TAILQ_HEAD(, admin_conn) queue; /* requests are taken from these next, in this order */
     struct mem_cache blocks;        /* of calls */
     uint64_t conns_ever;
-    uint32_t conns_count, holders_count;
+    uint32_t conns_count;
     uint32_t conns_queued;
     uint32_t calls_open;
     size_t stream_bytes; /* for ADMIN_STREAM_BYTES_MAX */

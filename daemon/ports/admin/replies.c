@@ -46,20 +46,14 @@ uint64_t admin_call_client(const struct admin_call *call)
     return call->conn->number;
 }
 
-void admin_call_hold(struct admin_call *call)
+struct application *admin_call_application(struct admin_call *call)
 {
-    call->conn->admin->holders_count += !call->conn->holds;
-    call->conn->holds = true;
+    return &call->conn->application;
 }
 
 bool admin_call_may(const struct admin_call *call, enum admin_permission permission)
 {
     return credentials_allow(&call->conn->who, &call->conn->admin->policy, permission);
-}
-
-bool admin_call_is_holders(const struct admin_call *call)
-{
-    return call->conn->holds;
 }
 
 void admin_call_set(struct admin_call *call, uint64_t token)

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "net/listener.h"
 #include "ports/http/internal.h"
 
 enum { KEPT_MAX = 4 << 10 }; /* bytes in the buffers of a spare request */
@@ -79,6 +80,11 @@ bool http_is_gone(const struct http_request *r)
 bool http_has_ended(const struct http_request *r)
 {
     return !r->conn || r->conn->has_ended;
+}
+
+bool http_is_local(const struct http_request *r)
+{
+    return r->conn && listener_client_is_local(r->conn->fd);
 }
 
 enum http_method http_method(const struct http_request *r)

@@ -138,6 +138,7 @@ struct http_field {
 
 bool http_is_gone(const struct http_request *r);
 bool http_has_ended(const struct http_request *r); /* its client is gone, or sends no more */
+bool http_is_local(const struct http_request *r);  /* it comes from loopback or a Unix socket */
 extern const char *const http_verbs[];             /* by their enum http_method */
 enum http_method http_method(const struct http_request *r);
 bool http_wants_body(const struct http_request *r); /* false for HEAD and OPTIONS */

@@ -12,13 +12,14 @@ struct monitor_call {
     TAILQ_ENTRY(monitor_call) link; /* one of the lists of struct monitor */
     struct monitor *monitor;
     struct http_request *request;
-    struct blob *lock; /* the name in a check of a lock; otherwise NULL */
-    bool is_watcher;   /* waits or streams, and counts for max_watchers */
-    bool is_viewer;    /* streams the overview */
-    bool is_gone;      /* a watcher or viewer that the next turn frees */
-    bool is_ndjson;    /* a stream: lines instead of events */
-    uint64_t etag;     /* waiting: the client has this state; streams: the last one sent */
-    mono_ms until;     /* when waiting ends */
+    struct blob *lock;              /* the name in a check of a lock; otherwise NULL */
+    bool is_watcher;                /* waits or streams, and counts for max_watchers */
+    struct application application; /* is present while the stream of a sidecar is open */
+    bool is_viewer;                 /* streams the overview */
+    bool is_gone;                   /* a watcher or viewer that the next turn frees */
+    bool is_ndjson;                 /* a stream: lines instead of events */
+    uint64_t etag; /* waiting: the client has this state; streams: the last one sent */
+    mono_ms until; /* when waiting ends */
 };
 TAILQ_HEAD(monitor_calls, monitor_call);
 
@@ -69,7 +70,7 @@ void monitor_call_gone(struct monitor_call *call);
 
 /* watchers.c: requests that wait for a change, and streams. These functions take over the call. */
 void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_t wait_ms);
-void monitor_watchers_stream(struct monitor *m, struct monitor_call *call);
+void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool is_application);
 void monitor_watchers_view(struct monitor *m, struct monitor_call *call);
 void monitor_watchers_reap(
     struct monitor *m); /* frees the calls of clients that are gone or too slow */

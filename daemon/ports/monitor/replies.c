@@ -9,6 +9,11 @@
 
 static void call_free(struct monitor_call *call)
 {
+    const struct monitor_ops *ops = &call->monitor->ops;
+
+    if (call->application.is_present) {
+        ops->note_sidecar(ops->server, &call->application, false);
+    }
     call->monitor->watchers -= call->is_watcher;
     call->monitor->viewers.count -= call->is_viewer;
     call->monitor->checks -= call->lock != NULL;

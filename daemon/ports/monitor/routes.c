@@ -220,11 +220,17 @@ static void run_leader(struct monitor *m, struct monitor_call *call)
 
 static void run_watch(struct monitor *m, struct monitor_call *call)
 {
+    const bool is_application = has_flag(call, "application");
+
     call->is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
     if (has_flag(call, "overview")) {
         monitor_watchers_view(m, call);
+    } else if (is_application && !http_is_local(call->request)) {
+        monitor_reply_error(call, 403, "permission",
+                            "only a sidecar on this host can announce an application: connect "
+                            "through loopback or a Unix socket, or leave out ?application");
     } else {
-        monitor_watchers_stream(m, call);
+        monitor_watchers_stream(m, call, is_application);
     }
 }
 
@@ -353,9 +359,13 @@ static const struct monitor_route routes[] = {
      "The state of /v1/leader now and at each change, with a heartbeat three times per lease. It has "
      "Server-Sent Events, or lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers.",
      OUTCOMES({200, "", "The stream has begun.", "Leadership Overview Beat"},
+              {403, "Refusal", .help = "`permission`: `application` from another host."},
               {503, "Refusal", .help = "`too_large`: max_watchers clients wait or stream."}),
      PARAMETERS({"overview", HTTP_FLAG,
-                 .help = "The stream has /v1/overview instead, at least once a second."})},
+                 .help = "The stream has /v1/overview instead, at least once a second."},
+                {"application", HTTP_FLAG,
+                 .help = "The client is the application on this host, for as long as the stream is "
+                         "open. The leadership follows it. Only from loopback or a Unix socket."})},
     {"/v1/status", run_status, "getStatus",
      "What `raftctl status --json` shows.", OUTCOMES(SUCCESS("Status")), NULL},
     {"/v1/members", run_members, "getMembers",

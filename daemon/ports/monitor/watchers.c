@@ -109,13 +109,16 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
     return true;
 }
 
-void monitor_watchers_stream(struct monitor *m, struct monitor_call *call)
+void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool is_application)
 {
     if (!stream_begin(call, admit)) {
         return;
     }
     call->etag = m->state.etag;
     join(call, &m->streams);
+    if (is_application) {
+        m->ops.note_sidecar(m->ops.server, &call->application, true);
+    }
     put_state(m, call->is_ndjson);
     stream_put(call, &m->body);
     if (m->beat_at == UINT64_MAX) {

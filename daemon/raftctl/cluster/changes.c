@@ -46,6 +46,7 @@ static void fill_options(const struct invocation *inv, struct admin_request *req
     req->learner = inv->set[OPT_LEARNER];
     req->no_wait = inv->set[OPT_NO_WAIT];
     req->force = inv->set[OPT_FORCE];
+    req->grace_ms = command_grace(inv);
 }
 
 /* An id without its address, or an IPv6 address with the usual port and without brackets. */
@@ -149,6 +150,7 @@ int fill_replace_server(const struct invocation *inv, struct admin_request *req,
 {
     int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
 
+    req->grace_ms = command_grace(inv);
     code = code ? code : fill_newcomer(inv, 1, "NEW", req, e);
     if (code == 0 && req->member_id && req->replaces == req->member_id) {
         code = ctl_fail(e, -RD_EUSAGE,
@@ -237,6 +239,10 @@ void render_hand_over(const struct result *r, struct buf *out)
     uint64_t gap_ms = answer_number(r->answer, "gap_ms", NONE);
     bool begun = term == NONE; /* the answer came before the hand-over was done */
 
+    if (answer_text(r->answer, "reason")) {
+        terminal_printf(out, "nothing has moved: %s\n", answer_text(r->answer, "reason"));
+        return;
+    }
     put_node(r->answer, "from", "from_name", out);
     if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
         buf_put_str(out, " leads already\n");
@@ -258,10 +264,9 @@ void render_hand_over(const struct result *r, struct buf *out)
 
 void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
-    (void)ctl;
     ANSWER_FOREACH (warning, json_object_get(answer, "warnings")) {
         if (json_is_string(warning)) {
-            ctl_warn(inv->command->name, "%s", json_string_value(warning));
+            command_warn(ctl, inv->command, json_string_value(warning));
         }
     }
 }

@@ -108,6 +108,10 @@ void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
                    human_duration_text(answer_number(status, "leader_contact_ms", 0)).text);
     }
     buf_put_u8(out, '\n');
+    const char *application = answer_text(json_object_get(status, "application"), "summary");
+    if (application) {
+        terminal_printf(out, "app       %s\n", application);
+    }
 }
 
 static void put_latency(const json_t *disk, const char *key, const char *before, struct buf *out)
@@ -413,29 +417,6 @@ static void put_lock_troubles(const json_t *status, struct buf *out)
     buf_put_str(out, out->size > begin ? ": see raftctl locks\n" : "");
 }
 
-/* As with the locks, the verdict on the cluster does not include it. */
-static void put_missing_exec(const json_t *status, struct buf *out)
-{
-    const uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
-    struct buf waiting = BUF_INIT;
-    const char *lacking = NULL;
-
-    ANSWER_FOREACH (m, json_object_get(status, "members")) {
-        if (answer_number(m, "id", 0) == leader) {
-            lacking = json_is_false(json_object_get(m, "exec")) ? answer_or_dash(m, "name") : NULL;
-        } else if (answer_says(m, "exec") && answer_says(m, "answers")) {
-            buf_printf(&waiting, "%s%s", waiting.size ? ", " : "", answer_or_dash(m, "name"));
-        }
-    }
-    if (lacking && waiting.size) {
-        terminal_printf(out,
-                        "exec      runs nowhere: it waits on %s, but %s leads. Start it on the "
-                        "leader, or move the leadership with raftctl transfer\n",
-                        buf_str(&waiting), lacking);
-    }
-    buf_done(&waiting);
-}
-
 /* With two members, each link is one of the leader. */
 static void put_unreported_links(const json_t *members, struct buf *out)
 {
@@ -478,7 +459,6 @@ void render_status(const struct result *r, struct buf *out)
     put_health(r->answer, out);
     put_unreported_links(members, out);
     put_lock_troubles(r->answer, out);
-    put_missing_exec(r->answer, out);
     status_put_node(r->answer, out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);

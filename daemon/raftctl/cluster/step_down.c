@@ -264,19 +264,64 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
     return code;
 }
 
+/* Why the conditions of the command keep the leadership where it is; NULL: they do not. */
+static const char *reason_to_stay(const struct invocation *inv, const json_t *status)
+{
+    const uint64_t self = answer_number(json_object_get(status, "node"), "id", 0);
+
+    if (inv->set[OPT_IF_LEADER] && !answer_is(status, "state", "leader") &&
+        !answer_is(status, "state", "handing_over")) {
+        return "this node does not lead";
+    }
+    ANSWER_FOREACH (m, json_object_get(status, "members")) {
+        if (inv->set[OPT_UNLESS_EXEC] && answer_number(m, "id", 0) == self &&
+            answer_says(m, "exec")) {
+            return "a raftctl exec is connected to this node";
+        }
+    }
+    return NULL;
+}
+
+static int move_leadership(struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
+                           struct buf *answer, struct ctl_error *e)
+{
+    if (inv->set[OPT_IF_LEADER] || inv->set[OPT_UNLESS_EXEC]) {
+        json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
+        const char *reason = reason_to_stay(inv, status);
+
+        if (!status) {
+            return e->code;
+        }
+        req->fence_set = inv->set[OPT_IF_LEADER]; /* so no later leader steps down */
+        req->fence = answer_number(status, "term", 0);
+        json_decref(status);
+        if (reason) {
+            ctl_put_new_json(json_pack("{s:n,s:n,s:n,s:n,s:s}", "from", "to", "term", "gap_ms",
+                                       "reason", reason),
+                             answer);
+            return 0;
+        }
+    }
+    warn_if_stranding(ctl, inv, req);
+    return command_ask(ctl, inv->command, req, answer, e);
+}
+
 int hand_over_role(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                    struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);
 
-    if (code == 0 && inv->set[OPT_LOCK]) {
+    if (code == 0 && inv->set[OPT_LOCK] && (inv->set[OPT_IF_LEADER] || inv->set[OPT_UNLESS_EXEC])) {
+        code = ctl_fail(e, -RD_EUSAGE,
+                        "--if-leader and --unless-exec are about the leadership, so they cannot be "
+                        "used with --lock");
+    } else if (code == 0 && inv->set[OPT_LOCK]) {
         code = move_lock(ctl, inv, &req, answer, e);
     } else if (code == 0 && inv->set[OPT_FENCE]) {
         code = ctl_fail(e, -RD_EUSAGE, "--fence names the holder of a lock, so it needs --lock");
     } else if (code == 0) {
-        warn_if_stranding(ctl, inv, &req);
-        code = command_ask(ctl, inv->command, &req, answer, e);
+        code = move_leadership(ctl, inv, &req, answer, e);
     }
     admin_request_done(&req);
     return code;

@@ -9,6 +9,7 @@
 #include "base/fd.h"
 #include "base/minmax.h"
 #include "client/answer.h"
+#include "client/call.h"
 #include "client/client.h"
 #include "client/interruption.h"
 #include "client/output.h"
@@ -200,7 +201,7 @@ static bool reclaim(struct run *r)
 /* If it fails, raftd tries again when it stops. */
 static bool hand_over(struct run *r)
 {
-    const struct admin_request req = {.command = "step-down"};
+    const struct admin_request req = {.command = "step-down", .grace_ms = command_grace(r->inv)};
     json_t *answer = drain_ask(&r->look.drain, req, &(struct ctl_error){0});
     const bool is_done = answer != NULL;
 
@@ -215,7 +216,9 @@ static bool hand_over(struct run *r)
 /* The next look shows whether it has worked. */
 static bool take_lead(struct run *r)
 {
-    const struct admin_request req = {.command = "transfer", .member_id = r->look.drain.member};
+    const struct admin_request req = {.command = "transfer",
+                                      .member_id = r->look.drain.member,
+                                      .grace_ms = command_grace(r->inv)};
     struct ctl_error e;
 
     r->look.failed_leader = r->look.view.cluster.leader;

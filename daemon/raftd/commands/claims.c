@@ -3,18 +3,20 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "core/node/locks/lock_end.h"
 #include "raftd/commands/commands.h"
 
 /* This client gets the claim. */
-static void tell_claim(struct server *s, const struct admin_call *call, const struct node_public *p)
+static void tell_claim(struct server *s, struct admin_call *call, const struct node_public *p)
 {
     mono_ms until = s->now + p->lease_remaining_ms;
 
     if (!p->is_leader) {
         return;
     }
-    if (admin_call_is_holders(call) &&
-        holders_hold(&s->holders, admin_call_client(call), s->now, until)) {
+    if (admin_call_application(call)->is_exec &&
+        holders_hold(&s->holders, admin_call_client(call), s->now, until,
+                     admin_call_application(call)->grace_ms)) {
         node_claim_held(s->node);
     } else {
         show_told(s, p);
@@ -53,37 +55,89 @@ static void answer_is_leader(struct server *s, struct slot *slot)
 
 /* ---- Holders ---- */
 
+static void withhold_claim(struct node_public *p, const char *why)
+{
+    p->is_leader = false;
+    p->lease_remaining_ms = 0;
+    (void)snprintf(p->reason, sizeof p->reason, "%s", why);
+}
+
+static const char *stop_limit(struct node_stop stop, const struct application *app)
+{
+    if (stop.time_ms >= app->grace_ms) {
+        return NULL;
+    }
+    return stop.is_shutdown ? "shutdown_transfer_timeout in raftd.conf"
+                            : "the --timeout of the command that hands over";
+}
+
+/* A new claim would have to be released before the leader can hand over or stop. */
 static void answer_hold(struct server *s, struct slot *slot)
 {
+    const struct node_stop stop = node_stop_of_holders(s->node);
+    struct report_hold hold = {.self = s->config->node_id, .cluster = calls_cluster(&s->calls)};
     struct node_public now;
-    const struct uuid cluster = calls_cluster(&s->calls);
 
     node_public_for_holder(s->node, s->now, &now);
-    if (s->draining) { /* a new claim would have to be released before the process can stop */
-        now.is_leader = false;
-        now.lease_remaining_ms = 0;
-        (void)snprintf(now.reason, sizeof now.reason, "this raftd is stopping");
+    if (s->draining) {
+        withhold_claim(&now, "this raftd is stopping");
+    } else if (stop.is_asked && now.is_leader &&
+               !commands_holds(s, admin_call_client(slot->call))) {
+        withhold_claim(&now, "its leadership is about to end");
+    } else if (stop.is_asked && now.is_leader) {
+        hold.is_stopping = true;
+        hold.stop_limit = stop_limit(stop, admin_call_application(slot->call));
     }
     tell_claim(s, slot->call, &now);
-    report_hold(&s->json, &now, s->config->node_id, &cluster);
+    report_hold(&s->json, &now, &hold);
     commands_reply(s, slot, &s->json);
 }
 
 static void run_hold(void *server, struct admin_call *call, struct admin_request *r)
 {
-    admin_call_hold(call);
+    struct server *s = server;
+    struct application *app = admin_call_application(call);
+
+    if (!app->is_present) {
+        *app =
+            (struct application){.is_exec = true,
+                                 .rank = r->timed                             ? APPLICATION_TIMED
+                                         : admin_call_may(call, ADMIN_CHANGE) ? APPLICATION_TRUSTED
+                                                                              : APPLICATION_OTHER,
+                                 .grace_ms = r->grace_ms};
+        node_application_begin(s->node, app);
+    }
     commands_query(server, call, r);
+}
+
+/* An earlier raftctl gives no reason, so its program counts as finished, and moves nothing. */
+static enum application_end end_of(uint32_t reason)
+{
+    const enum lock_end end = lock_end_given(reason);
+
+    return end == LOCK_END_RELEASED  ? APPLICATION_FINISHED
+           : end == LOCK_END_STOPPED ? APPLICATION_STOPPED
+                                     : APPLICATION_FAILED;
 }
 
 static void run_release(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
 
-    (void)r;
+    node_application_end(s->node, admin_call_application(call), end_of(r->reason));
     if (holders_release(&s->holders, admin_call_client(call), s->now)) {
         node_claims_released(s->node);
     }
     admin_answer(call, 0, 0, NULL, "{}", 2);
+}
+
+/* A holder that leaves without a release was killed. */
+void commands_client_gone(void *server, uint64_t client, struct application *app)
+{
+    struct server *s = server;
+
+    node_application_end(s->node, app,
+                         commands_holds(s, client) ? APPLICATION_FAILED : APPLICATION_STOPPED);
 }
 
 bool commands_holds(void *server, uint64_t client)

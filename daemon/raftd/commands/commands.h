@@ -28,7 +28,7 @@ struct slot_change { /* of the membership or the leader, with what was known whe
     struct report_asked asked;
     char leaving[PEER_NAME_SIZE]; /* the name of the member that it removes */
     raft_id leader;
-    bool had_exec; /* that leader */
+    struct peer_host host; /* show_application_host() */
 };
 
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
@@ -88,6 +88,7 @@ void commands_free(struct server *s);
  * answers new watchers. */
 void commands_watchers_run(struct server *s);
 bool commands_holds(void *server, uint64_t client); /* as in struct admin_ops */
+void commands_client_gone(void *server, uint64_t client, struct application *app); /* the same */
 
 /* lock_state.c: asks for a read if a request needs one. After shared_read_answer(). */
 void commands_lock_states_turn(struct server *s);

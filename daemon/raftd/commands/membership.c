@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "core/raft/membership.h"
 #include "raftd/commands/commands.h"
 #include "raftd/commands/requests.h"
 
@@ -61,7 +62,7 @@ static void put_result(struct server *s, const struct slot_change *c,
     } else if (c->asked.kind == PEER_CHANGE_REMOVE) {
         words.name = c->leaving;
     }
-    show_warn_of_successor(s, successor_of(s, c, done), c->had_exec, &warning);
+    show_warn_of_successor(s, successor_of(s, c, done), c->host, &warning);
     words.warning = buf_str(&warning);
     report_change(&s->json, &c->asked, done, &words);
     buf_done(&warning);
@@ -72,12 +73,31 @@ static void answer_change(struct server *s, struct slot *slot)
     const struct node_answer *answer = slot->node_answer;
 
     if (answer->more) {
-        report_progress(&s->json, &slot->change.asked, answer->change);
+        report_progress(&s->json, &slot->change.asked, answer->change, "");
         (void)admin_answer_more(slot->call, s->json.data, s->json.size);
         return;
     }
     put_result(s, &slot->change, answer->change);
     commands_reply(s, slot, &s->json);
+}
+
+/* Warns of the target of a transfer before the leader is asked. */
+static void warn_of_target(struct server *s, struct admin_call *call, const struct slot_change *c)
+{
+    struct buf warning = BUF_INIT;
+
+    if (c->asked.id != c->leader &&
+        membership_is_voter(raft_membership(node_raft(s->node)), c->asked.id)) {
+        show_warn_of_successor(s, c->asked.id, c->host, &warning);
+    }
+    if (warning.size) {
+        commands_text_reset(&s->json);
+        report_progress(&s->json, &c->asked,
+                        &(struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER},
+                        buf_str(&warning));
+        (void)admin_answer_more(call, s->json.data, s->json.size);
+    }
+    buf_done(&warning);
 }
 
 static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
@@ -89,10 +109,13 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
     *c = (struct slot_change){
         .asked = {.kind = change->kind, .id = change->id, .replaces = change->replaces},
         .leader = s->known_leader,
-        .had_exec = node_member_host(s->node, s->known_leader).has_exec};
+        .host = show_application_host(s)};
     memcpy(c->asked.address, change->address, sizeof c->asked.address);
     (void)snprintf(c->leaving, sizeof c->leaving, "%s",
                    node_member_name(s->node, change->replaces ? change->replaces : change->id));
+    if (change->kind == PEER_CHANGE_TRANSFER) {
+        warn_of_target(s, call, c);
+    }
     node_change(s->node, token, change, s->now + r->timeout_ms);
 }
 
@@ -157,7 +180,7 @@ const struct admin_command commands_membership_table[] = {
            REQUEST_MEMBER | REQUEST_REPLACES | REQUEST_ADDRESS),
     CHANGE("set-address", request_check_moved, PEER_CHANGE_ADDRESS,
            REQUEST_MEMBER | REQUEST_ADDRESS),
-    CHANGE("step-down", NULL, PEER_CHANGE_TRANSFER, REQUEST_NO_WAIT),
+    CHANGE("step-down", NULL, PEER_CHANGE_TRANSFER, REQUEST_NO_WAIT | REQUEST_TERM),
     CHANGE("transfer", request_check_member, PEER_CHANGE_TRANSFER,
            REQUEST_MEMBER | REQUEST_NO_WAIT),
     {0},

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/units.h"
 
 /* ---- Checks ---- */
@@ -82,6 +83,8 @@ void request_change(const struct admin_request *r, enum peer_change_kind kind, u
         .kind = kind,
         .id = uses & REQUEST_MEMBER ? r->member_id : 0,
         .replaces = uses & REQUEST_REPLACES ? r->replaces : 0,
+        .term = uses & REQUEST_TERM && r->fence_set ? min_u64(r->fence, INT64_MAX) : 0,
+        .grace_ms = r->grace_ms,
         .learner = uses & REQUEST_LEARNER && r->learner,
         .no_wait = uses & REQUEST_NO_WAIT && r->no_wait,
         .force = uses & REQUEST_FORCE && r->force,

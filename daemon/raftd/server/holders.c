@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 
 /* Include the last millisecond, because a holder's clock may be more precise. */
 static bool is_alive(const struct holder *row, mono_ms now)
@@ -35,7 +36,7 @@ static struct holder *find(const struct holders *h, uint64_t client)
     return h->count ? bsearch(&client, h->rows, h->count, sizeof *h->rows, compare) : NULL;
 }
 
-bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until)
+bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until, uint32_t grace_ms)
 {
     struct holder *row = find(h, client);
 
@@ -51,6 +52,7 @@ bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until
         *row = (struct holder){.client = client};
     }
     row->until = mono_later(until, row->until);
+    row->grace_ms = max_u32(grace_ms, row->grace_ms);
     return true;
 }
 
@@ -81,6 +83,16 @@ uint32_t holders_alive(const struct holders *h, mono_ms now)
         alive += is_alive(&h->rows[i], now);
     }
     return alive;
+}
+
+uint32_t holders_grace(const struct holders *h, mono_ms now)
+{
+    uint32_t grace_ms = 0;
+
+    for (uint32_t i = 0; i < h->count; i++) {
+        grace_ms = max_u32(grace_ms, is_alive(&h->rows[i], now) ? h->rows[i].grace_ms : 0);
+    }
+    return grace_ms;
 }
 
 mono_ms holders_due(const struct holders *h, mono_ms now)

@@ -19,13 +19,15 @@ struct holders {
     struct holder {
         uint64_t client; /* admin_call_client(): the number of its connection */
         mono_ms until;
-    } *rows; /* sorted by client */
+        uint32_t grace_ms; /* 0: it does not stop when it is asked */
+    } *rows;               /* sorted by client */
     uint32_t count, capacity;
 };
 
 /* This client got a claim that is valid until `until`. False: there are too many holders, so
  * this claim cannot be released early. */
-bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until);
+bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until,
+                  uint32_t grace_ms);
 
 /* The client has stopped. True: no other holder has a valid claim. */
 bool holders_release(struct holders *h, uint64_t client, mono_ms now);
@@ -34,6 +36,8 @@ bool holders_release(struct holders *h, uint64_t client, mono_ms now);
 bool holders_is_holding(const struct holders *h, uint64_t client, mono_ms now);
 /* The number of holders with a valid claim. */
 uint32_t holders_alive(const struct holders *h, mono_ms now);
+/* The longest grace of a holder with a valid claim. */
+uint32_t holders_grace(const struct holders *h, mono_ms now);
 /* When the next claim expires; UINT64_MAX: there is none. */
 mono_ms holders_due(const struct holders *h, mono_ms now);
 

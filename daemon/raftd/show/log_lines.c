@@ -67,7 +67,7 @@ static void log_successor(const struct server *s, const struct node_out *out)
 
     log_notice("raft", "handed over", LOG_U64("to", out->handover.to),
                LOG_U64("term", out->handover.term));
-    show_warn_of_successor(s, out->handover.to, out->handover.had_exec, &warning);
+    show_warn_of_successor(s, out->handover.to, out->handover.host, &warning);
     if (warning.size) {
         log_warning("raft", "the new leader does not suit the application",
                     LOG_STR("why", buf_str(&warning)));
@@ -88,6 +88,22 @@ static void log_handover(struct server *s, const struct node_out *out)
         } else { /* the successor is not known */
             log_notice("raft", "handed over, and removed", LOG_U64("term", out->handover.term));
         }
+    }
+}
+
+/* A low disk has a line of its own. */
+static void log_motive(const struct node_out *out)
+{
+    static const char *const texts[MOTIVES] = {
+        [MOTIVE_ABSENT] = "this leader has no application: handing over to a voter that has one",
+        [MOTIVE_STOPPED] = "the application was stopped here: handing over to a voter that has it",
+        [MOTIVE_FAILED] = "the application has failed here: handing over to a voter that has it"};
+
+    if (out->began.motive == MOTIVE_LINKS) {
+        log_warning("raft", "no link to a member: handing over to a voter that reaches it",
+                    LOG_U64("member", out->began.member), LOG_U64("to", out->began.to));
+    } else if (texts[out->began.motive]) {
+        log_notice("raft", texts[out->began.motive], LOG_U64("to", out->began.to));
     }
 }
 
@@ -156,15 +172,7 @@ void show_log_lines_turn(struct server *s, const struct node_out *out)
 {
     remember(s);
     log_membership(s);
-    if (out->stranded.member) {
-        log_warning("raft", "no link to a member: handing over to a voter that reaches it",
-                    LOG_U64("member", out->stranded.member),
-                    LOG_U64("to", out->stranded.successor));
-    }
-    if (out->exec_successor) {
-        log_notice("raft", "no exec waits on this leader: handing over to a voter that has one",
-                   LOG_U64("to", out->exec_successor));
-    }
+    log_motive(out);
     if (out->handover.over) {
         log_handover(s, out);
     }

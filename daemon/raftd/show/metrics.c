@@ -305,6 +305,8 @@ static const struct metric metrics[] = {
     {"raftd_locks_leftover", GAUGE, "Locks with a unit that is left on a host without the lock (status: leftover_locks), also if [http] show_locks is no.", NUMBER(status.leftover_locks)},
     {"raftd_locks_paused", GAUGE, "Paused locks (status: paused_locks), also if [http] show_locks is no.", NUMBER(status.paused_locks)},
     {"raftd_locks_flapping", GAUGE, "Locks with 5 failed holders or 60 new ones within 10 minutes (status: flapping_locks), also if [http] show_locks is no.", NUMBER(status.flapping_locks)},
+    {"raftd_applications", GAUGE, "The raftctl exec and the announced sidecars on this member.", NUMBER(status.application.count)},
+    {"raftd_application_down", GAUGE, "1 while the application of the leader runs nowhere, or keeps failing (status: application.state). Absent while that is not known.", NUMBER(status.application.is_down)},
     {"raftd_drained", GAUGE, "1 from raftctl drain until raftctl undrain: this member takes no locks and runs no jobs.", NUMBER(status.drained)},
     {"raftd_maintenance_seconds", GAUGE, "For how long a member of the cluster has had the permit of raftctl maintain. 0 if none has it.", SECONDS(status.maintenance.age_ms, MS)},
     {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},

@@ -114,8 +114,13 @@ static uint64_t locks_mark(struct server *s)
 uint64_t show_overview_mark(void *server)
 {
     struct server *s = server;
-    const uint64_t own[] = {s->leaders.edits,  s->seen.state,      s->seen.leader,
-                            s->seen.is_leader, s->seen_membership, locks_mark(s)};
+    const uint64_t own[] = {s->leaders.edits,
+                            s->seen.state,
+                            s->seen.leader,
+                            s->seen.is_leader,
+                            s->seen_membership,
+                            locks_mark(s),
+                            node_application_state(s->node)};
     struct node_health health;
     struct node_links links;
 

@@ -74,6 +74,8 @@ static void put_host(struct jw *j, struct peer_host host)
         jw_null(j, "drained");
         jw_null(j, "exec");
     }
+    jw_u64_or_null(j, "applications", host.is_told, peer_host_count(host, APPLICATION_RANKS));
+    jw_u64_or_null(j, "application_failed_ms", host.failures > 0, host.failed_ms_ago);
 }
 
 static void put_authority(struct jw *j, const char *key, uint64_t id)
@@ -227,6 +229,14 @@ static void put_health(struct jw *j, const struct report_health *h)
     jw_object_end(j);
 }
 
+static void put_application(struct jw *j, const struct report_application *a)
+{
+    jw_object(j, "application");
+    jw_str(j, "state", application_state_text(a->state));
+    jw_str_or_null(j, "summary", a->line);
+    jw_object_end(j);
+}
+
 static void put_maintenance(struct jw *j, const struct report_maintenance *m)
 {
     if (!m->member) {
@@ -337,6 +347,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_identity(&j, s);
     put_public(&j, s);
     put_health(&j, &s->health);
+    put_application(&j, &s->application);
     put_progress(&j, s);
     put_data(&j, s);
     put_member_list(&j, &s->members);
@@ -447,8 +458,7 @@ void report_is_leader(struct buf *out, const struct node_public *p)
     jw_object_end(&j);
 }
 
-void report_hold(struct buf *out, const struct node_public *p, raft_id self,
-                 const struct uuid *cluster)
+void report_hold(struct buf *out, const struct node_public *p, const struct report_hold *h)
 {
     struct jw j = jw_open(out);
 
@@ -457,8 +467,12 @@ void report_hold(struct buf *out, const struct node_public *p, raft_id self,
     put_nonzero(&j, "fence", p->fence);
     jw_u64(&j, "lease_remaining_ms", p->lease_remaining_ms);
     jw_str_or_null(&j, "reason", p->reason);
-    jw_u64(&j, "node", self);
-    put_uuid(&j, "cluster_id", cluster);
+    jw_u64(&j, "node", h->self);
+    put_uuid(&j, "cluster_id", &h->cluster);
+    jw_flag(&j, "stopping", h->is_stopping);
+    if (h->stop_limit) {
+        jw_str(&j, "stop_limit", h->stop_limit);
+    }
     jw_object_end(&j);
 }
 
@@ -565,7 +579,7 @@ void report_change(struct buf *out, const struct report_asked *asked,
 }
 
 void report_progress(struct buf *out, const struct report_asked *asked,
-                     const struct peer_change_reply *reply)
+                     const struct peer_change_reply *reply, const char *warning)
 {
     static const char *const steps[] = {[PEER_CHANGE_DIALLING] = "dialling",
                                         [PEER_CHANGE_COMMITTING] = "committing",
@@ -580,6 +594,10 @@ void report_progress(struct buf *out, const struct report_asked *asked,
         jw_u64(&j, "match_index", reply->match);
         jw_u64(&j, "last_index", reply->last);
         jw_u64(&j, "percent", reply->last ? reply->match * 100 / reply->last : 0);
+    }
+    jw_flag(&j, "stopping", reply->stopping);
+    if (warning[0]) {
+        jw_str(&j, "warning", warning);
     }
     jw_object_end(&j);
     jw_object_end(&j);

@@ -78,6 +78,13 @@ struct report_health {
     uint64_t age_ms;   /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
+struct report_application {
+    enum application_state state;
+    uint64_t is_down;                /* 0, 1 or REPORT_UNKNOWN */
+    uint64_t count;                  /* on this host */
+    char line[REPORT_LINE_SIZE / 2]; /* "": there is none */
+};
+
 enum { REPORT_LIMITS_MAX = 4 };
 
 struct report_group { /* of [api] lease_cgroup */
@@ -128,6 +135,7 @@ struct report_status {
     uint32_t voters, need;
     struct raft_tally tally;
     struct report_health health;
+    struct report_application application;
     /* as committed; the numbers above are of the membership in force */
     struct report_members members;
     const char *disk_state; /* peer_disk_text() */
@@ -159,8 +167,13 @@ void report_status(struct buf *out, const struct report_status *s);
 void report_members(struct buf *out, const struct report_members *m);
 void report_leader(struct buf *out, const struct node_public *p, const struct report_leader *l);
 void report_is_leader(struct buf *out, const struct node_public *p);
-void report_hold(struct buf *out, const struct node_public *p, raft_id self,
-                 const struct uuid *cluster);
+struct report_hold { /* what the answer to `hold` has besides */
+    raft_id self;
+    struct uuid cluster;
+    bool is_stopping;
+    const char *stop_limit; /* NULL: the holder has its whole grace */
+};
+void report_hold(struct buf *out, const struct node_public *p, const struct report_hold *h);
 void report_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
 
 enum { REPORT_RECENT_CHANGES = 20 }; /* of leadership, in the overview */
@@ -190,8 +203,8 @@ void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t 
 void report_bootstrap(struct buf *out, const struct uuid *cluster);
 void report_change(struct buf *out, const struct report_asked *asked,
                    const struct peer_change_reply *done, const struct report_words *words);
-/* The progress of a change that is not done yet. */
+/* The progress of a change that is not done yet. `warning` may be "". */
 void report_progress(struct buf *out, const struct report_asked *asked,
-                     const struct peer_change_reply *reply);
+                     const struct peer_change_reply *reply, const char *warning);
 
 #endif

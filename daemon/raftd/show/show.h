@@ -6,6 +6,14 @@
 #include "raftd/server/server.h"
 #include "raftd/show/report.h"
 
+/* application.c. Appends where the application runs and waits; nothing if there is none. */
+void show_application(const struct report_status *s, struct buf *out);
+/* The leader's host, or another one if only that has an application. */
+struct peer_host show_application_host(const struct server *s);
+/* Appends a sentence if the application of `before` cannot or should not run on this next leader. */
+void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host before,
+                            struct buf *out);
+
 /* view.c: plain data for report.h. Strings are borrowed until the node's next turn. */
 struct report_leader show_leader(const struct server *s, const struct node_public *p);
 void show_members(const struct server *s, struct report_members *out);
@@ -15,9 +23,6 @@ void show_members(const struct server *s, struct report_members *out);
 void show_steady(struct node_public *p);
 /* Call this with every state that leaves the process: a claim in it counts as told. */
 void show_told(struct server *s, const struct node_public *p);
-/* Appends a sentence if the application cannot or should not run on this next leader. `had_exec`:
- * the previous leader had one. */
-void show_warn_of_successor(const struct server *s, raft_id id, bool had_exec, struct buf *out);
 void show_status(struct server *s, struct report_status *out);
 struct report_date show_date(int64_t seconds); /* since 1970 */
 void show_certs(const struct server *s, struct report_tls *out);

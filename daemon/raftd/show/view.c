@@ -40,21 +40,6 @@ struct report_leader show_leader(const struct server *s, const struct node_publi
                                   .name = node_member_name(s->node, p->leader)};
 }
 
-void show_warn_of_successor(const struct server *s, raft_id id, bool had_exec, struct buf *out)
-{
-    const struct peer_host host = node_member_host(s->node, id);
-
-    if (had_exec && host.is_told && !host.has_exec) {
-        buf_put_str(out, "no raftctl exec waits on ");
-        human_node(out, id, node_member_name(s->node, id));
-        buf_put_str(out, ", so its program runs nowhere while that node leads. Start it there");
-    } else if (host.is_drained) {
-        human_node(out, id, node_member_name(s->node, id));
-        buf_put_str(out, " is drained, but the applications of the leader run there now. Hand over "
-                         "again before you work on that host");
-    }
-}
-
 /* ---- Members ---- */
 
 static void view_progress(const struct server *s, struct report_member *out)
@@ -332,6 +317,19 @@ static void view_maintenance(const struct server *s, struct report_status *out)
     }
 }
 
+static void view_application(const struct server *s, struct report_status *out)
+{
+    struct report_application *a = &out->application;
+    struct buf line = BUF_INIT;
+
+    a->state = node_application_state(s->node);
+    a->is_down = a->state ? application_is_down(a->state) : REPORT_UNKNOWN;
+    a->count = peer_host_count(node_member_host(s->node, out->id), APPLICATION_RANKS);
+    show_application(out, &line);
+    (void)snprintf(a->line, sizeof a->line, "%s", buf_str(&line));
+    buf_done(&line);
+}
+
 /* ---- The verdict ---- */
 
 /* Does this node hand over, or wait for claims of the previous leader? Then `reason` says so. */
@@ -392,24 +390,26 @@ static void judge(const struct server *s, const struct node_health *now,
     struct buf line = BUF_INIT;
     /* the leader's report is missing, so this node does not know its view */
     bool untold = p->leader && now->by == 0;
-    struct health_facts facts = {.self = out->id,
-                                 .state = node_state_text(p->state),
-                                 .reason = p->reason,
-                                 .leader_known = p->leader != 0,
-                                 .is_behind = p->is_behind,
-                                 .is_cut_off = p->is_cut_off,
-                                 .moves = leadership_moves(s, p),
-                                 .voters = now->voters,
-                                 .need = now->need,
-                                 .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,
-                                 .unable = now->tally.reachable - now->tally.able,
-                                 .low = now->tally.able - now->tally.sound,
-                                 .unlinked = out->health.unlinked,
-                                 .disk = out->disk_state,
-                                 .free_bytes = out->free_bytes,
-                                 .reserve_bytes = out->reserve_bytes,
-                                 .members = members,
-                                 .members_count = untold ? 0 : now->count};
+    struct health_facts facts = {
+        .self = out->id,
+        .state = node_state_text(p->state),
+        .reason = p->reason,
+        .leader_known = p->leader != 0,
+        .is_behind = p->is_behind,
+        .is_cut_off = p->is_cut_off,
+        .moves = leadership_moves(s, p),
+        .voters = now->voters,
+        .need = now->need,
+        .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,
+        .unable = now->tally.reachable - now->tally.able,
+        .low = now->tally.able - now->tally.sound,
+        .unlinked = out->health.unlinked,
+        .application = application_is_down(out->application.state) ? out->application.line : NULL,
+        .disk = out->disk_state,
+        .free_bytes = out->free_bytes,
+        .reserve_bytes = out->reserve_bytes,
+        .members = members,
+        .members_count = untold ? 0 : now->count};
 
     for (uint32_t i = 0; i < facts.members_count; i++) {
         members[i] =
@@ -523,5 +523,6 @@ void show_status(struct server *s, struct report_status *out)
     view_maintenance(s, out);
     view_groups(s, out);
     show_certs(s, &out->tls);
+    view_application(s, out);
     view_verdict(s, out);
 }

@@ -220,10 +220,24 @@ static void put_metrics(void *server, struct buf *out)
     metrics_put(out, &view);
 }
 
+/* HTTP does not tell the user, so a sidecar has no rights. */
+static void note_sidecar(void *server, struct application *app, bool is_present)
+{
+    struct server *s = server;
+
+    if (is_present) {
+        *app = (struct application){.rank = APPLICATION_OTHER};
+        node_application_begin(s->node, app);
+    } else {
+        node_application_end(s->node, app, APPLICATION_STOPPED);
+    }
+}
+
 struct monitor_ops show_web_ops(struct server *s)
 {
     return (struct monitor_ops){.server = s,
                                 .state = state,
+                                .note_sidecar = note_sidecar,
                                 .put_leader = put_leader,
                                 .put_ready = put_ready,
                                 .put_health = put_health,

@@ -383,11 +383,11 @@ static void test_progress(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_progress(&out, &four, &r);
+    report_progress(&out, &four, &r, "");
     expect(&out, "{\"progress\":{\"step\":\"catching_up\",\"id\":4,\"match_index\":430,"
                  "\"last_index\":1000,\"percent\":43}}");
     r = (struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER};
-    report_progress(&out, &best, &r);
+    report_progress(&out, &best, &r, "");
     expect(&out, "{\"progress\":{\"step\":\"handing_over\",\"id\":null}}");
 }
 

@@ -173,13 +173,15 @@ function drawHead({status}) {
   drawTab(...tone !== "bad" && troubles ? [troubles, $("troubles").className] : [verdict, tone]);
 }
 
-function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
+function drawLeader({status: {leader, term, quorum, leader_contact_ms, application}, lease_ms}) {
   const began = changes.find(change => change.leader && change.term === term);
   const since = leader && began && began.cause !== "leader_found" && began.cause !== "same_leader";
   put($("leader"), leader ? label(leader.id) : "None", leader ? "figure" : "figure bad");
   put($("term"), `Term ${term}` + (since ? `, since ${clock(began.at_ms, false)}` : ""));
   put($("lease"), lease_ms ? `Lease: ${duration(lease_ms)} left`
                            : leader ? `Heard ${duration(leader_contact_ms)} ago` : "");
+  put($("application"), application.summary ? `The application ${application.summary}` : "",
+      ["failing", "nowhere"].includes(application.state) ? "note bad" : "note");
   put($("quorum"), `${quorum.reachable} of ${quorum.voters}`, quorum.able < quorum.need ? "figure bad" : "figure");
   put($("need"), quorum.voters ? `A majority is ${quorum.need}` : "");
 }

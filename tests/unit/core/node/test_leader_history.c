@@ -210,6 +210,7 @@ static void test_wrong_bytes_are_refused(void **state)
     (void)state;
     begin(1);
     leader_history_encode(&c, &cluster, &bytes);
+    bytes.size -= c.count + sizeof(uint32_t); /* the motives, which are optional */
     c.ring[1].cause = LEADER_HISTORY_CAUSES;
     leader_history_encode(&c, &cluster, &later);
     c = (struct leader_history){0};
@@ -224,6 +225,28 @@ static void test_wrong_bytes_are_refused(void **state)
     assert_int_equal(c.count, 0);
     buf_done(&bytes);
     buf_done(&later);
+}
+
+static void test_the_changes_outlast_wrong_motives(void **state)
+{
+    struct buf bytes = BUF_INIT;
+
+    (void)state;
+    begin(1);
+    c.ring[1].motive = MOTIVE_FAILED;
+    leader_history_encode(&c, &cluster, &bytes);
+    const uint32_t count = c.count;
+    for (size_t i = bytes.size - count - sizeof(uint32_t); i < bytes.size; i++) {
+        for (int is_cut = 0; is_cut < 2; is_cut++) {
+            c = (struct leader_history){0};
+            bytes.data[i] ^= 1;
+            assert_true(leader_history_decode(&c, &cluster, bytes.data, is_cut ? i : bytes.size));
+            bytes.data[i] ^= 1;
+            assert_int_equal(c.count, count);
+            assert_int_equal(c.ring[1].motive, MOTIVE_NONE);
+        }
+    }
+    buf_done(&bytes);
 }
 
 static void test_each_cause_has_words(void **state)
@@ -252,6 +275,7 @@ int main(void)
         cmocka_unit_test(test_restarts),
         cmocka_unit_test(test_the_newest_changes_are_kept),
         cmocka_unit_test(test_wrong_bytes_are_refused),
+        cmocka_unit_test(test_the_changes_outlast_wrong_motives),
         cmocka_unit_test(test_each_cause_has_words),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -374,6 +374,13 @@ static void a_leader_stays_if_a_member_tells_no_links(void **state)
     }
 }
 
+static void start_exec(struct rig *g, raft_id id)
+{
+    node_set_drained(g->nodes[id], false);
+    node_application_begin(g->nodes[id], &(struct application){.is_exec = true});
+    g->woken[id] = true;
+}
+
 static void an_exec_is_no_reason_for_a_leader_without_a_majority(void **state)
 {
     struct rig *g = meshed(state, 5, 5);
@@ -382,21 +389,38 @@ static void an_exec_is_no_reason_for_a_leader_without_a_majority(void **state)
     for (raft_id id = 3; id <= 5; id++) {
         block(g, 2, id);
     }
-    node_set_host(g->nodes[2], false, true);
+    rig_run(g, 200);
+    start_exec(g, 2);
     rig_run(g, 200);
     assert_code(rig_do(g, 1, &step_down), 0);
     assert_int_not_equal(rig_view(g, 3).leader, 2);
 }
 
-static void a_leader_without_an_exec_strands_no_member(void **state)
+static void the_application_counts_before_a_stranded_member(void **state)
 {
     struct rig *g = meshed(state, 3, 3);
     const raft_term term = rig_view(g, 1).term;
 
     block(g, 2, 3);
-    node_set_host(g->nodes[2], false, true);
-    rig_run(g, 8000);
+    start_exec(g, 2);
+    rig_run(g, 20000);
+    assert_int_equal(rig_view(g, 2).state, RAFT_LEADER);
+    assert_int_equal(rig_view(g, 2).term, term + 1);
+}
+
+static void a_missing_link_takes_no_leadership_from_the_application(void **state)
+{
+    struct rig *g = meshed(state, 3, 3);
+    const raft_term term = rig_view(g, 1).term;
+
+    start_exec(g, 1);
+    start_exec(g, 2);
+    block(g, 1, 2);
+    rig_run(g, 12000);
     assert_int_equal(rig_view(g, 1).term, term);
+    start_exec(g, 3);
+    rig_run(g, 4000);
+    assert_int_equal(rig_view(g, 3).state, RAFT_LEADER);
 }
 
 int main(void)
@@ -423,7 +447,8 @@ int main(void)
         rig_test(a_leader_does_not_give_way_to_a_low_disk),
         rig_test(a_leader_stays_if_a_member_tells_no_links),
         rig_test(an_exec_is_no_reason_for_a_leader_without_a_majority),
-        rig_test(a_leader_without_an_exec_strands_no_member),
+        rig_test(the_application_counts_before_a_stranded_member),
+        rig_test(a_missing_link_takes_no_leadership_from_the_application),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

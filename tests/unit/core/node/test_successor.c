@@ -1,29 +1,6 @@
-/* A hand-over as the application sees it: when it begins, and on which host it ends. */
+/* A hand-over as the application sees it: when it begins, and how long its programs may take. */
 #include "asking.h"
 #include "leasing.h"
-
-enum { GRACE_MS = 5000 };
-
-/* A letter for each node: e has an exec, d is drained, b is both, - is neither, and ? does not tell. */
-static void set_hosts(struct rig *g, const char *letters)
-{
-    for (raft_id id = 1; *letters; id++, letters++) {
-        if (*letters != '?') {
-            node_set_host(g->nodes[id], strchr("db", *letters), strchr("eb", *letters));
-            g->woken[id] = true;
-        }
-    }
-    rig_run(g, 5);
-}
-
-static raft_id transfer(struct rig *g, raft_id to)
-{
-    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, to);
-    const struct node_answer *a = rig_do(g, 3, &c);
-
-    assert_code(a, 0);
-    return a->change->to;
-}
 
 /* ---- When ---- */
 
@@ -126,176 +103,145 @@ static void a_hasty_stop_ends_the_wait(void **state)
     assert_code(rig_answer(g, 900), 0);
 }
 
-/* ---- Where ---- */
+/* ---- The programs of holders ---- */
 
-static void the_successor_suits_the_application(void **state)
-{
-    static const char *const cases[] = {"e-e", "ebe", "e-b", "ed-", "-d-",
-                                        "--e", "-b-", "e?e", "e-?", "eb?"};
-    static struct rig g;
-
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        rig_grow(&g, 3, 3);
-        rig_run(&g, 300);
-        set_hosts(&g, cases[i]);
-        assert_string_equal(transfer(&g, 0) == 3 ? cases[i] : "node 2 leads", cases[i]);
-        rig_done(&g);
-    }
-}
-
-static void all_members_know_the_hosts(void **state)
+/* Node 3 asks for a step-down, while a holder on node 1 needs 20 s to stop. */
+static struct rig *begin_to_stop(void **state, mono_ms timeout, uint32_t grace_ms)
 {
     struct rig *g = cluster(state, 3, 3);
+    const struct peer_change c = {.kind = PEER_CHANGE_TRANSFER, .grace_ms = grace_ms};
 
-    set_hosts(g, "ed-");
-    rig_run(g, 600);
-    assert_true(node_member_host(g->nodes[3], 1).has_exec);
-    assert_true(node_member_host(g->nodes[3], 2).is_drained);
-    rig_restart(g, 2); /* as an earlier release */
-    rig_run(g, 600);
-    assert_false(node_member_host(g->nodes[1], 2).is_told);
-}
-
-/* Node 2 has just begun to lead, and no request has named it. */
-static struct rig *elected(void **state, const char *hosts)
-{
-    struct rig *g = cluster(state, 3, 3);
-
-    assert_int_equal(transfer(g, 0), 2);
-    set_hosts(g, hosts);
+    node_set_grace(g->nodes[1], 20000);
+    rig_change(g, 3, 900, &c, timeout);
+    rig_run(g, 10);
+    assert_true(node_stop_of_holders(g->nodes[1]).is_asked);
     return g;
 }
 
-static void assert_stays(struct rig *g, raft_id leader)
+static void the_command_waits_beyond_its_timeout_for_a_program(void **state)
 {
-    const raft_term term = rig_view(g, leader).term;
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+    struct node_public holder;
 
-    rig_run(g, (mono_ms)3 * GRACE_MS);
-    assert_int_equal(rig_leader(g), leader);
-    assert_int_equal(rig_view(g, leader).term, term);
+    rig_run(g, 15000);
+    node_public_for_holder(g->nodes[1], g->now, &holder);
+    assert_true(holder.is_leader);
+    assert_false(rig_public(g, 1).is_leader);
+    rig_write(g, 2, 901, "k", "v", 100);
+    assert_code(rig_wait(g, 901), 0);
+    node_set_grace(g->nodes[1], 0);
+    g->woken[1] = true;
+    rig_run(g, 20);
+    assert_code(rig_answer(g, 900), 0);
 }
 
-static void a_leader_without_an_exec_hands_over_once(void **state)
+static void a_timeout_cuts_the_grace_short(void **state)
 {
-    struct rig *g = elected(state, "b-e");
+    struct rig *g = begin_to_stop(state, 4000, 0);
 
-    rig_run(g, GRACE_MS - 200);
-    assert_int_equal(rig_leader(g), 2);
-    rig_run(g, 400);
-    assert_stays(g, 3);
+    assert_in_range(node_stop_of_holders(g->nodes[1]).time_ms, 2900, 3000);
+    assert_code(rig_wait(g, 900), 0);
 }
 
-static bool is_append_of_2(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+static void a_stop_of_raftd_cuts_it_short(void **state)
 {
-    (void)g;
-    (void)to;
-    return from == 2 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND;
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+
+    rig_retire(g, 1, 5000);
+    rig_run(g, 3900);
+    assert_true(node_waits_to_hand_over(g->nodes[1]));
+    assert_true(node_stop_of_holders(g->nodes[1]).is_shutdown);
+    rig_run(g, 200);
+    assert_code(rig_answer(g, 900), 0);
 }
 
-/* On a slow disk, the former leader would get the leadership back before it has seen its hand-over
- * succeed, and each step-down would fail. */
-static void the_grace_begins_with_the_first_commit(void **state)
+static void a_low_disk_does_not_wait_for_a_program(void **state)
+{
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+
+    node_set_space(g->nodes[1], &(struct node_space){.low = true, .path = "/"});
+    rig_run(g, 200);
+    assert_code(rig_answer(g, 900), 0);
+}
+
+static void a_refused_hand_over_stops_nothing(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
-    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 0);
+    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 2);
 
-    set_hosts(g, "e--");
-    rig_change(g, 1, 1, &c, PATIENCE_MS);
-    g->drop = is_append_of_2;
-    rig_run(g, 300);
-    assert_int_equal(rig_view(g, 2).state, RAFT_LEADER);
-    g->drop = NULL;
-    rig_run(g, GRACE_MS - 100);
-    assert_int_equal(rig_leader(g), 2);
-    rig_run(g, 400);
-    assert_stays(g, 1);
+    node_set_grace(g->nodes[1], 20000);
+    rig_kill(g, 2);
+    rig_change(g, 1, 900, &c, 10000);
+    while (!rig_answer(g, 900)) {
+        rig_run(g, 1);
+        assert_false(node_stop_of_holders(g->nodes[1]).is_asked);
+    }
+    assert_code(rig_answer(g, 900), -RD_EUNREACHABLE);
 }
 
-static bool is_raft_for_3(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+static void a_stop_without_a_successor_waits_for_the_program(void **state)
 {
-    (void)g;
-    (void)from;
-    return to == 3 && msg->type == PEER_RAFT;
+    struct rig *g = cluster(state, 1, 1);
+
+    node_set_grace(g->nodes[1], 20000);
+    rig_retire(g, 1, 5000);
+    rig_run(g, 4400);
+    assert_true(node_stop_of_holders(g->nodes[1]).is_asked);
+    assert_true(node_waits_to_hand_over(g->nodes[1]));
+    rig_run(g, 200);
+    assert_false(node_waits_to_hand_over(g->nodes[1]));
 }
 
-static void a_voter_that_is_being_removed_does_not_get_it(void **state)
-{
-    struct rig *g = elected(state, "e--");
-    const struct peer_change removal = change_of(PEER_CHANGE_REMOVE, 1);
-    const raft_term term = rig_view(g, 2).term;
+/* ---- Two requests ---- */
 
-    rig_run(g, GRACE_MS - 100);
-    g->drop = is_raft_for_3; /* so the trial of the removal takes long */
-    rig_change(g, 2, 1, &removal, PATIENCE_MS);
-    rig_run(g, 250);
-    g->drop = NULL;
-    assert_code(rig_wait(g, 1), 0);
-    assert_int_equal(rig_view(g, 2).term, term);
+static bool is_commit_for_1(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    return from == 2 && to == 1 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND &&
+           msg->raft.commit == rig_view(g, 2).last;
 }
 
-static void a_drained_voter_gets_it_after_its_maintenance(void **state)
+static void a_second_hand_over_does_not_fail_the_first(void **state)
 {
-    struct rig *g = elected(state, "--b");
+    for (raft_id next = 1; next <= 3; next += 2) {
+        static struct rig rig;
+        struct rig *g = &rig;
+        const struct peer_change first = change_of(PEER_CHANGE_TRANSFER, 2),
+                                 second = change_of(PEER_CHANGE_TRANSFER, next);
 
-    assert_stays(g, 2);
-    set_hosts(g, "--e");
-    rig_run(g, 400);
-    assert_stays(g, 3);
+        (void)state;
+        rig_grow(g, 3, 3);
+        g->drop = is_commit_for_1;
+        rig_change(g, 1, 900, &first, 10000);
+        rig_run(g, 20);
+        assert_null(rig_answer(g, 900));
+        assert_code(rig_do(g, 2, &second), 0);
+        assert_code(rig_wait(g, 900), 0);
+        assert_int_equal(rig_answer(g, 900)->change->to, 2);
+        rig_done(g);
+    }
 }
 
-static bool drop_timeout_now(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+static void a_step_down_for_one_term_ends_no_other(void **state)
 {
-    (void)g, (void)from, (void)to;
-    return msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW;
-}
+    struct rig *g = cluster(state, 3, 3);
+    const struct peer_change own = {.kind = PEER_CHANGE_TRANSFER, .term = rig_view(g, 1).term};
 
-static void that_hand_over_is_not_repeated_if_it_fails(void **state)
-{
-    struct rig *g = elected(state, "--e");
-
-    g->drop = drop_timeout_now;
-    rig_run(g, GRACE_MS + 1500);
-    assert_int_equal(g->dropped, 1);
-    assert_stays(g, 2);
-}
-
-static void an_exec_that_has_ended_moves_nothing(void **state)
-{
-    struct rig *g = elected(state, "eee");
-
-    set_hosts(g, "e-e");
-    assert_stays(g, 2);
-}
-
-static void an_exec_long_after_the_election_moves_nothing(void **state)
-{
-    struct rig *g = elected(state, "---");
-
-    rig_run(g, GRACE_MS + 200);
-    set_hosts(g, "--e");
-    assert_stays(g, 2);
-}
-
-static void a_named_leader_stays(void **state)
-{
-    struct rig *g = elected(state, "e--");
-
-    assert_int_equal(transfer(g, 2), 2);
-    assert_stays(g, 2);
-    assert_int_equal(transfer(g, 3), 3);
-    assert_stays(g, 3);
+    assert_code(rig_do(g, 1, &own), 0);
+    assert_code(rig_do(g, 1, &own), 0);
+    assert_int_equal(rig_view(g, 1).term, own.term + 1);
 }
 
 /* ---- The voters that remain ---- */
 
 static void the_member_in_maintenance_counts_as_down(void **state)
 {
-    struct rig *g = elected(state, "---");
+    struct rig *g = cluster(state, 3, 3);
+    const struct peer_change move = change_of(PEER_CHANGE_TRANSFER, 2);
     struct peer_change demote = change_of(PEER_CHANGE_DEMOTE, 3);
     const struct peer_change remove = change_of(PEER_CHANGE_REMOVE, 3),
                              own = change_of(PEER_CHANGE_REMOVE, 2);
 
+    assert_code(rig_do(g, 1, &move), 0);
     give_permit(g, 2, 3);
     assert_int_equal(node_in_maintenance(g->nodes[1], &(struct permit){0}), 0);
     give_permit(g, 2, 2);
@@ -341,19 +287,17 @@ int main(void)
         rig_test(sidecars_notice_no_planned_hand_over),
         rig_test(a_holder_gets_whole_claims_meanwhile),
         rig_test(a_change_of_the_members_outlasts_the_wait),
+        rig_test(the_leader_does_not_promise_to_stay_meanwhile),
         rig_test(a_short_timeout_on_a_follower_ends_the_wait),
         rig_test(a_hasty_stop_ends_the_wait),
-        rig_test(the_leader_does_not_promise_to_stay_meanwhile),
-        cmocka_unit_test(the_successor_suits_the_application),
-        rig_test(all_members_know_the_hosts),
-        rig_test(a_leader_without_an_exec_hands_over_once),
-        rig_test(the_grace_begins_with_the_first_commit),
-        rig_test(a_voter_that_is_being_removed_does_not_get_it),
-        rig_test(a_drained_voter_gets_it_after_its_maintenance),
-        rig_test(that_hand_over_is_not_repeated_if_it_fails),
-        rig_test(an_exec_that_has_ended_moves_nothing),
-        rig_test(an_exec_long_after_the_election_moves_nothing),
-        rig_test(a_named_leader_stays),
+        rig_test(the_command_waits_beyond_its_timeout_for_a_program),
+        rig_test(a_timeout_cuts_the_grace_short),
+        rig_test(a_stop_of_raftd_cuts_it_short),
+        rig_test(a_low_disk_does_not_wait_for_a_program),
+        rig_test(a_refused_hand_over_stops_nothing),
+        rig_test(a_stop_without_a_successor_waits_for_the_program),
+        cmocka_unit_test(a_second_hand_over_does_not_fail_the_first),
+        rig_test(a_step_down_for_one_term_ends_no_other),
         rig_test(the_member_in_maintenance_counts_as_down),
         rig_test(a_learner_in_maintenance_becomes_no_voter_that_writes_need),
         rig_test(a_cluster_that_needs_the_member_in_maintenance_can_grow),

@@ -186,6 +186,7 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
     if (type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT ||
         type == RAFT_MSG_VOTE_REPLY) {
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
+        out->motive = (uint32_t)sample_number(p);
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
         out->offset = sample_number(p);
@@ -278,6 +279,7 @@ static void sample_change(struct prng *p, struct peer_change *out)
         .no_wait = prng_chance(p, 500000),
         .force = prng_chance(p, 500000),
         .patience_ms = (uint32_t)sample_number(p),
+        .grace_ms = (uint32_t)sample_number(p),
     };
     if (out->kind == PEER_CHANGE_TRANSFER && prng_chance(p, 500000)) {
         out->id = 0;
@@ -301,6 +303,7 @@ static void sample_change_reply(struct prng *p, struct peer_change_reply *out)
         .to = prng_chance(p, 500000) ? sample_id(p) : 0,
         .term = sample_number(p),
         .gap_ms = (uint32_t)prng_next(p),
+        .stopping = prng_chance(p, 500000),
     };
     while (out->step == PEER_CHANGE_REFUSED && out->code == 0) {
         out->code = sample_code(p);
@@ -329,6 +332,15 @@ static struct peer_host sample_host(struct prng *p)
 
     host.is_drained = host.is_told && prng_chance(p, 500000);
     host.has_exec = host.is_told && prng_chance(p, 500000);
+    host.is_counted = host.is_told && prng_chance(p, 500000);
+    host.applications[APPLICATION_OTHER] = host.has_exec;
+    if (host.is_counted) {
+        for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
+            host.applications[rank] = (uint32_t)sample_number(p);
+        }
+        host.failures = (uint32_t)sample_number(p);
+        host.failed_ms_ago = (uint32_t)sample_number(p);
+    }
     return host;
 }
 
@@ -338,6 +350,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         .seq = number_from(p, 1),
         .term = sample_number(p),
         .last = sample_number(p),
+        .application = prng_range(p, 0, APPLICATION_STATES),
         .members_count = (uint32_t)prng_range(p, 0, RAFT_MEMBERS_MAX + 1),
     };
     for (uint32_t i = 0; i < out->members_count; i++) {
@@ -482,6 +495,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->reject, b->reject);
     assert_int_equal(a->transfer, b->transfer);
     assert_int_equal(a->hold_ms, b->hold_ms);
+    assert_int_equal(a->motive, b->motive);
     assert_int_equal(a->early, b->early);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
@@ -515,6 +529,7 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
     assert_int_equal(a->term, b->term);
     assert_int_equal(a->last, b->last);
     assert_int_equal(a->members_count, b->members_count);
+    assert_int_equal(a->application, b->application);
     for (uint32_t i = 0; i < a->members_count; i++) {
         assert_int_equal(a->members[i].id, b->members[i].id);
         assert_int_equal(a->members[i].match, b->members[i].match);
@@ -538,6 +553,7 @@ static void assert_change_equal(const struct peer_change *a, const struct peer_c
     assert_int_equal(a->no_wait, b->no_wait);
     assert_int_equal(a->force, b->force);
     assert_int_equal(a->patience_ms, b->patience_ms);
+    assert_int_equal(a->grace_ms, b->grace_ms);
     assert_string_equal(a->address, b->address);
 }
 
@@ -556,6 +572,7 @@ static void assert_change_reply_equal(const struct peer_change_reply *a,
     assert_int_equal(a->to, b->to);
     assert_int_equal(a->term, b->term);
     assert_int_equal(a->gap_ms, b->gap_ms);
+    assert_int_equal(a->stopping, b->stopping);
     assert_string_equal(a->why, b->why);
 }
 

@@ -38,13 +38,6 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
     }
 }
 
-static void run_hold(void *server, struct admin_call *call, struct admin_request *r)
-{
-    admin_call_hold(call);
-    assert_true(admin_call_is_holders(call));
-    run(server, call, r);
-}
-
 static const char *check_put(const struct admin_request *r)
 {
     return r->value ? NULL : "put needs a value";
@@ -53,7 +46,7 @@ static const char *check_put(const struct admin_request *r)
 static const struct admin_command asks[] = {
     {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run, NULL},
     {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run, NULL},
-    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, NULL},
+    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run, NULL},
     {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run, NULL},
     {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, run, NULL},
     {0},

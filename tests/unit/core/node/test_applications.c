@@ -1,0 +1,494 @@
+/* The leadership follows the application: when a leader hands over by itself, and to which voter. */
+#include "asking.h"
+#include "leasing.h"
+
+enum { SPARED_MS = 5000, AT_ONCE_MS = 20 };
+
+static struct application apps[RIG_NODES_MAX + 1][3];
+
+static void come_as(struct rig *g, raft_id id, uint32_t number, struct application kind)
+{
+    apps[id][number] = kind;
+    node_set_drained(g->nodes[id], node_member_host(g->nodes[id], id).is_drained);
+    node_application_begin(g->nodes[id], &apps[id][number]);
+    g->woken[id] = true;
+}
+
+static void come(struct rig *g, raft_id id)
+{
+    come_as(g, id, 0, (struct application){.is_exec = true, .rank = APPLICATION_OTHER});
+    rig_run(g, AT_ONCE_MS);
+}
+
+static void go(struct rig *g, raft_id id, uint32_t number, enum application_end how)
+{
+    node_application_end(g->nodes[id], &apps[id][number], how);
+    g->woken[id] = true;
+    rig_run(g, AT_ONCE_MS);
+}
+
+/* A letter for each node. e: an exec, d: drained, b: both, r: root's exec, t: a timed exec, s: a
+ * sidecar, 2: two execs, -: nothing, ?: it does not tell. */
+static void set_hosts(struct rig *g, const char *letters)
+{
+    for (raft_id id = 1; *letters; id++, letters++) {
+        const struct application kind = {.is_exec = *letters != 's',
+                                         .rank = *letters == 'r'   ? APPLICATION_TRUSTED
+                                                 : *letters == 't' ? APPLICATION_TIMED
+                                                                   : APPLICATION_OTHER};
+        if (*letters != '?') {
+            node_set_drained(g->nodes[id], strchr("db", *letters));
+            g->woken[id] = true;
+        }
+        for (uint32_t i = 0; i < (*letters == '2' ? 2U : !strchr("d-?", *letters)); i++) {
+            come_as(g, id, i, kind);
+        }
+    }
+    rig_run(g, AT_ONCE_MS);
+}
+
+/* Node 1 leads, and no request has named it. */
+static struct rig *with(void **state, const char *letters)
+{
+    struct rig *g = cluster(state, (uint32_t)strlen(letters), (uint32_t)strlen(letters));
+
+    memset(apps, 0, sizeof apps);
+    rig_run(g, 300);
+    set_hosts(g, letters);
+    return g;
+}
+
+static raft_id transfer(struct rig *g, raft_id via, raft_id to)
+{
+    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, to);
+    const struct node_answer *a = rig_do(g, via, &c);
+
+    assert_code(a, 0);
+    return a->change->to;
+}
+
+static void assert_leads(const struct rig *g, raft_id id)
+{
+    assert_true(rig_public(g, id).is_leader);
+}
+
+static void assert_stays(struct rig *g, raft_id leader)
+{
+    const raft_term term = rig_view(g, leader).term;
+
+    rig_run(g, (mono_ms)3 * SPARED_MS);
+    assert_leads(g, leader);
+    assert_int_equal(rig_view(g, leader).term, term);
+}
+
+static void assert_all_say(struct rig *g, const char *state)
+{
+    rig_run(g, 600);
+    for (raft_id id = 1; id <= g->count; id++) {
+        assert_string_equal(application_state_text(node_application_state(g->nodes[id])), state);
+    }
+}
+
+/* ---- The order ---- */
+
+static void the_successor_suits_the_application(void **state)
+{
+    static const char *const cases[] = {"e-e", "ebe", "e-b", "ed-", "-d-", "-b-", "e?e",
+                                        "e-?", "e?b", "s-s", "ee2", "e2r", "t-t", "ete"};
+    static struct rig g;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        rig_grow(&g, 3, 3);
+        rig_run(&g, 300);
+        set_hosts(&g, cases[i]);
+        assert_string_equal(transfer(&g, 1, 0) == 3 ? cases[i] : "node 2 leads", cases[i]);
+        rig_done(&g);
+    }
+}
+
+static void the_member_that_asks_is_the_last_of_equal_ones(void **state)
+{
+    struct rig *g = with(state, "ee-");
+
+    assert_int_equal(transfer(g, 2, 0), 2);
+    come(g, 3);
+    assert_int_equal(transfer(g, 1, 0), 3);
+}
+
+static void all_members_know_the_hosts(void **state)
+{
+    struct rig *g = with(state, "ed-");
+
+    rig_run(g, 600);
+    assert_true(node_member_host(g->nodes[3], 1).has_exec);
+    assert_true(node_member_host(g->nodes[3], 2).is_drained);
+    rig_restart(g, 2); /* as an earlier release */
+    rig_run(g, 600);
+    assert_false(node_member_host(g->nodes[1], 2).is_told);
+}
+
+/* ---- It moves ---- */
+
+static void it_leaves_an_application_that_stops_or_fails(void **state)
+{
+    struct rig *g = with(state, "eee");
+
+    assert_all_say(g, "runs");
+    go(g, 1, 0, APPLICATION_FAILED);
+    assert_leads(g, 2);
+    come(g, 1);
+    go(g, 2, 0, APPLICATION_STOPPED);
+    assert_stays(g, 3); /* and not the host that has failed */
+    go(g, 3, 0, APPLICATION_STOPPED);
+    assert_leads(g, 1);
+}
+
+static void a_rolling_restart_of_the_application_needs_no_pause(void **state)
+{
+    struct rig *g = with(state, "ee-");
+
+    for (raft_id round = 0; round < 10; round++) {
+        go(g, 1 + round % 2, 0, APPLICATION_STOPPED);
+        assert_leads(g, 2 - round % 2);
+        come(g, 1 + round % 2);
+    }
+}
+
+static void an_application_that_comes_late_draws_it(void **state)
+{
+    struct rig *g = with(state, "---");
+
+    assert_all_say(g, "none");
+    assert_stays(g, 1);
+    come(g, 3);
+    assert_leads(g, 3);
+}
+
+static void one_of_two_applications_is_enough(void **state)
+{
+    struct rig *g = with(state, "2e2");
+
+    go(g, 1, 1, APPLICATION_FAILED);
+    assert_leads(g, 3);
+}
+
+static void a_drained_voter_gets_it_after_its_maintenance(void **state)
+{
+    struct rig *g = with(state, "--b");
+
+    assert_stays(g, 1);
+    assert_all_say(g, "nowhere");
+    set_hosts(g, "---");
+    assert_leads(g, 3);
+}
+
+static void a_voter_with_a_low_disk_gets_it_when_it_has_space(void **state)
+{
+    struct rig *g = with(state, "e--");
+
+    node_set_space(g->nodes[1], &(struct node_space){.low = true, .path = "/"});
+    rig_run(g, 200);
+    assert_stays(g, 2);
+    node_set_space(g->nodes[1], &(struct node_space){.path = "/"});
+    rig_run(g, 400);
+    assert_leads(g, 1);
+}
+
+static void all_voters_learn_why(void **state)
+{
+    static struct leader_history histories[4];
+    struct rig *g = with(state, "ee-");
+    struct buf text = BUF_INIT;
+
+    for (int ms = 0; ms < AT_ONCE_MS; ms++) {
+        for (raft_id id = 1; id <= 3; id++) {
+            node_witness(g->nodes[id], &histories[id]);
+        }
+        node_application_end(g->nodes[1], &apps[1][0], APPLICATION_FAILED);
+        g->woken[1] = true;
+        rig_run(g, 1);
+    }
+    for (raft_id id = 1; id <= 3; id++) {
+        static struct leader_history loaded;
+        const struct uuid cluster_id = rig_view(g, id).cluster;
+
+        loaded = (struct leader_history){0};
+        text.size = 0;
+        leader_history_encode(&histories[id], &cluster_id, &text);
+        assert_true(leader_history_decode(&loaded, &cluster_id, text.data, text.size));
+        text.size = 0;
+        leader_history_put_reason(leader_history_get(&loaded, loaded.count - 1), &text);
+        assert_string_equal(buf_str(&text), "node 1 handed over; its application failed");
+    }
+    buf_done(&text);
+}
+
+/* ---- It stays ---- */
+
+static void nothing_on_a_follower_moves_an_application_that_runs(void **state)
+{
+    struct rig *g = with(state, "e--");
+
+    go(g, 1, 0, APPLICATION_FAILED);
+    come(g, 1);
+    set_hosts(g, "-2r");
+    assert_stays(g, 1);
+}
+
+static void a_finished_job_does_not_run_again(void **state)
+{
+    struct rig *g = with(state, "eee");
+
+    go(g, 1, 0, APPLICATION_FINISHED);
+    assert_stays(g, 1);
+    assert_all_say(g, "finished");
+}
+
+static void a_finished_job_does_not_keep_a_failed_application_down(void **state)
+{
+    struct rig *g = with(state, "2e-");
+
+    go(g, 1, 1, APPLICATION_FINISHED);
+    go(g, 1, 0, APPLICATION_FAILED);
+    assert_leads(g, 2);
+}
+
+static void the_job_of_another_user_does_not_keep_root_waiting(void **state)
+{
+    struct rig *g = with(state, "ee-");
+
+    go(g, 1, 0, APPLICATION_FINISHED);
+    set_hosts(g, "--r");
+    assert_leads(g, 3);
+}
+
+static void a_timed_job_moves_nothing(void **state)
+{
+    struct rig *g = with(state, "-tt");
+
+    assert_stays(g, 1);
+    set_hosts(g, "t");
+    go(g, 1, 0, APPLICATION_FAILED);
+    assert_stays(g, 1);
+    assert_all_say(g, "none");
+}
+
+static void a_timed_job_runs_to_its_end_and_then_keeps_nothing(void **state)
+{
+    struct rig *g = with(state, "tte");
+
+    assert_stays(g, 1);
+    go(g, 1, 0, APPLICATION_FINISHED);
+    assert_leads(g, 3);
+}
+
+static bool tell_as_0_6_0(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    struct peer_msg earlier = *msg;
+
+    if (msg->type != PEER_PROGRESS_ASK) {
+        return false;
+    }
+    struct peer_host *host = &earlier.progress_ask.host;
+    *host = (struct peer_host){.is_told = true,
+                               .has_exec = host->has_exec,
+                               .applications[APPLICATION_OTHER] = host->has_exec};
+    (void)node_message(g->nodes[to], from, &earlier);
+    return true;
+}
+
+static void the_exec_of_an_earlier_release_may_be_a_timed_job(void **state)
+{
+    struct rig *g = with(state, "t--");
+
+    g->drop = tell_as_0_6_0;
+    set_hosts(g, "-tt");
+    go(g, 1, 0, APPLICATION_FINISHED);
+    assert_stays(g, 1);
+}
+
+static void a_named_leader_stays_until_an_application_has_come_and_gone(void **state)
+{
+    struct rig *g = with(state, "e--");
+
+    assert_int_equal(transfer(g, 1, 3), 3);
+    assert_stays(g, 3);
+    assert_all_say(g, "nowhere");
+    come(g, 3);
+    go(g, 3, 0, APPLICATION_STOPPED);
+    assert_leads(g, 1);
+}
+
+static void a_transfer_to_the_leader_names_it(void **state)
+{
+    struct rig *g = with(state, "---");
+
+    assert_int_equal(transfer(g, 2, 1), 1);
+    come(g, 2);
+    assert_stays(g, 1);
+}
+
+static bool is_append_of_2(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)to;
+    return from == 2 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND;
+}
+
+/* On a slow disk, the former leader would get the leadership back before it has seen its hand-over
+ * succeed, and each step-down would fail. */
+static void a_former_leader_is_spared_from_the_first_commit_on(void **state)
+{
+    struct rig *g = with(state, "e--");
+    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 0);
+
+    rig_change(g, 1, 1, &c, PATIENCE_MS);
+    g->drop = is_append_of_2;
+    rig_run(g, 300);
+    assert_int_equal(rig_view(g, 2).state, RAFT_LEADER);
+    g->drop = NULL;
+    rig_run(g, SPARED_MS - 100);
+    assert_leads(g, 2);
+    rig_run(g, 400);
+    assert_stays(g, 1);
+}
+
+static bool is_raft_for_3(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from;
+    return to == 3 && msg->type == PEER_RAFT;
+}
+
+static void a_voter_that_is_being_removed_does_not_get_it(void **state)
+{
+    struct rig *g = with(state, "e--");
+    const struct peer_change removal = change_of(PEER_CHANGE_REMOVE, 1);
+
+    assert_int_equal(transfer(g, 1, 0), 2);
+    const raft_term term = rig_view(g, 2).term;
+    rig_run(g, SPARED_MS - 100);
+    g->drop = is_raft_for_3; /* so the trial of the removal takes long */
+    rig_change(g, 2, 1, &removal, PATIENCE_MS);
+    rig_run(g, 250);
+    g->drop = NULL;
+    assert_code(rig_wait(g, 1), 0);
+    assert_int_equal(rig_view(g, 2).term, term);
+}
+
+/* ---- Pauses ---- */
+
+/* Runs for so long, and restarts each application a second after its end. Those in `broken` end
+ * as soon as they run. Returns the number of new terms. */
+static raft_term crash_for(struct rig *g, mono_ms duration, unsigned broken)
+{
+    const raft_term before = rig_view(g, 1).term;
+    mono_ms restart_at[RIG_NODES_MAX + 1] = {0};
+
+    for (const mono_ms end = g->now + duration; g->now < end; rig_run(g, 50)) {
+        for (raft_id id = 1; id <= g->count; id++) {
+            struct application *app = &apps[id][0];
+
+            if (app->since && !app->is_present && g->now >= restart_at[id]) {
+                come_as(g, id, 0, *app);
+            } else if (app->is_present && broken >> id & 1 &&
+                       (!app->is_exec || rig_public(g, id).is_leader)) {
+                restart_at[id] = g->now + 1000 + 100 * id;
+                go(g, id, 0, app->is_exec ? APPLICATION_FAILED : APPLICATION_STOPPED);
+            }
+        }
+    }
+    return rig_view(g, 1).term - before;
+}
+
+static void a_program_that_is_broken_everywhere_moves_once_a_minute(void **state)
+{
+    struct rig *g = with(state, "eee");
+
+    assert_in_range(crash_for(g, 130000, ~0U), 8, 10);
+    assert_in_range(crash_for(g, 180000, ~0U), 2, 3);
+    assert_all_say(g, "failing");
+    const raft_id repaired = 1 + rig_leader(g) % 3;
+    assert_in_range(crash_for(g, 130000, ~(1U << repaired)), 1, 2);
+    assert_stays(g, repaired);
+    assert_all_say(g, "runs");
+}
+
+static void sidecars_that_crash_everywhere_do_the_same(void **state)
+{
+    struct rig *g = with(state, "sss");
+
+    assert_in_range(crash_for(g, 130000, ~0U), 1, 10);
+}
+
+static void a_sound_standby_needs_no_pause(void **state)
+{
+    struct rig *g = with(state, "ee-");
+
+    (void)crash_for(g, 70000, ~0U);
+    set_hosts(g, "--e");
+    (void)crash_for(g, 1500, 1U << 1 | 1U << 2);
+    assert_leads(g, 3);
+}
+
+static void failures_are_forgotten(void **state)
+{
+    struct rig *g = with(state, "e--");
+
+    go(g, 1, 0, APPLICATION_FAILED);
+    assert_all_say(g, "nowhere");
+    rig_run(g, APPLICATION_MEMORY_MS);
+    assert_all_say(g, "none");
+}
+
+static bool drop_timeout_now(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from, (void)to;
+    return msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW;
+}
+
+static void a_hand_over_that_fails_is_repeated_after_a_pause(void **state)
+{
+    struct rig *g = with(state, "---");
+
+    g->drop = drop_timeout_now;
+    come(g, 3);
+    rig_run(g, 20000);
+    assert_int_equal(g->dropped, 4); /* after pauses of 2, 4 and 8 s */
+    g->drop = NULL;
+    rig_run(g, 16000);
+    assert_leads(g, 3);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_successor_suits_the_application),
+        rig_test(the_member_that_asks_is_the_last_of_equal_ones),
+        rig_test(all_members_know_the_hosts),
+        rig_test(it_leaves_an_application_that_stops_or_fails),
+        rig_test(a_rolling_restart_of_the_application_needs_no_pause),
+        rig_test(an_application_that_comes_late_draws_it),
+        rig_test(one_of_two_applications_is_enough),
+        rig_test(a_drained_voter_gets_it_after_its_maintenance),
+        rig_test(a_voter_with_a_low_disk_gets_it_when_it_has_space),
+        rig_test(all_voters_learn_why),
+        rig_test(nothing_on_a_follower_moves_an_application_that_runs),
+        rig_test(a_finished_job_does_not_run_again),
+        rig_test(a_finished_job_does_not_keep_a_failed_application_down),
+        rig_test(the_job_of_another_user_does_not_keep_root_waiting),
+        rig_test(a_timed_job_moves_nothing),
+        rig_test(a_timed_job_runs_to_its_end_and_then_keeps_nothing),
+        rig_test(the_exec_of_an_earlier_release_may_be_a_timed_job),
+        rig_test(a_named_leader_stays_until_an_application_has_come_and_gone),
+        rig_test(a_transfer_to_the_leader_names_it),
+        rig_test(a_former_leader_is_spared_from_the_first_commit_on),
+        rig_test(a_voter_that_is_being_removed_does_not_get_it),
+        rig_test(a_program_that_is_broken_everywhere_moves_once_a_minute),
+        rig_test(sidecars_that_crash_everywhere_do_the_same),
+        rig_test(a_sound_standby_needs_no_pause),
+        rig_test(failures_are_forgotten),
+        rig_test(a_hand_over_that_fails_is_repeated_after_a_pause),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
