@@ -15,20 +15,21 @@ static struct member_view member_of(const json_t *row)
 {
     const bool is_low = answer_is(row, "ability", "low");
 
-    return (struct member_view){.id = (uint32_t)answer_number(row, "id", 0),
-                                .name = answer_text(row, "name"),
-                                .store = answer_text(row, "store_id"),
-                                .address = answer_text(row, "address"),
-                                .is_voter = answer_is(row, "role", "voter"),
-                                .is_invited = answer_says(row, "invited"),
-                                .answers = answer_says(row, "answers"),
-                                .is_silent = json_is_false(json_object_get(row, "answers")),
-                                .can_write = !answer_text(row, "ability") ||
-                                             answer_is(row, "ability", "sound") || is_low,
-                                .has_low_disk = is_low,
-                                .has_exec = answer_says(row, "exec"),
-                                .reports_exec = json_is_boolean(json_object_get(row, "exec")),
-                                .match = answer_number(row, "match_index", 0)};
+    return (struct member_view){
+        .id = (uint32_t)answer_number(row, "id", 0),
+        .name = answer_text(row, "name"),
+        .store = answer_text(row, "store_id"),
+        .address = answer_text(row, "address"),
+        .is_voter = answer_is(row, "role", "voter"),
+        .is_invited = answer_says(row, "invited"),
+        .answers = answer_says(row, "answers"),
+        .is_silent = json_is_false(json_object_get(row, "answers")),
+        .can_write = !answer_text(row, "ability") || answer_is(row, "ability", "sound") || is_low,
+        .has_low_disk = is_low,
+        .has_exec = answer_says(row, "exec"),
+        .reports_exec = json_is_boolean(json_object_get(row, "exec")),
+        .failed_ms = answer_number(row, "application_failed_ms", UINT64_MAX),
+        .match = answer_number(row, "match_index", 0)};
 }
 
 static uint32_t lacks_of(const struct cluster_view *v, const json_t *row)

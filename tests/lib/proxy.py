@@ -82,10 +82,11 @@ class Proxy:
             except OSError:
                 outer.close()
                 continue
+            for end in (outer, inner):  # before cut() can close them
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             pair = Pair(outer, inner)
             self.pairs = [pair, *(p for p in self.pairs if not p.closed.is_set())]  # frees their descriptors
             for a, b in ((outer, inner), (inner, outer)):
-                a.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 threading.Thread(target=self.pump, args=(a, b, pair), daemon=True).start()
 
     def pass_on(self, data, pair, busy):

@@ -11,7 +11,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml'),
+        'planned.toml', 'successor.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -28,7 +28,7 @@ executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, m
 executable('golden-mutants', objects: golden.extract_all_objects(recursive: false), link_whole: mutated,
   dependencies: [base], build_by_default: false)
 unit_mutants = []
-foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
+foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
     'node/lag', 'node/leases', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',

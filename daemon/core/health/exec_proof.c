@@ -15,12 +15,15 @@ enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
     if (!f.is_known) {
         return EXEC_UNKNOWN;
     }
-    if (f.runs && p->steady_ms >= f.proof_ms) {
+    if (f.has_finished || f.keeps_failing) {
+        return f.has_finished ? EXEC_FINISHED : EXEC_RESTARTS;
+    }
+    if (f.runs && p->steady_ms >= f.proof_ms && !f.has_just_failed) {
         p->ends = 0;
         return EXEC_LASTS;
     }
     if (p->ends > 1) {
         return EXEC_RESTARTS;
     }
-    return p->steady_ms >= EXEC_PROOF_GONE_MS ? EXEC_GONE : EXEC_PROVING;
+    return !f.runs && p->steady_ms >= EXEC_PROOF_GONE_MS ? EXEC_GONE : EXEC_PROVING;
 }

@@ -1,7 +1,7 @@
 /* exec_proof.h - whether the `raftctl exec` of a leader lasts (M12 in docs/design/maintenance.md).
  *
- * raftd knows only whether an exec is connected. That exec ends with its program, so a program that
- * dies at each start shows as an exec that comes and goes.
+ * An exec ends with its program, so a program that dies at each start shows as an exec that comes
+ * and goes. Since 0.7.0, raftd also tells why it has ended.
  *
  * Pure: the time is a fact. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_CORE_HEALTH_EXEC_PROOF_H
@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 enum {
-    EXEC_PROOF_GONE_MS = 10000, /* raftd itself leaves a new leader without an exec after 5 s */
+    EXEC_PROOF_GONE_MS = 10000, /* raftd itself may leave a new leader without an exec after 5 s */
     EXEC_PROOF_GAP_MS = 1000,   /* no more of the time between two looks counts */
 };
 
@@ -19,6 +19,7 @@ enum exec_verdict {
     EXEC_UNKNOWN, /* the leader is of an earlier release */
     EXEC_PROVING,
     EXEC_LASTS,
+    EXEC_FINISHED, /* its program was a job */
     EXEC_GONE,     /* it has ended for good, or there was none */
     EXEC_RESTARTS, /* it has ended twice without lasting */
 };
@@ -28,6 +29,8 @@ struct exec_facts {    /* about the leader */
     uint64_t proof_ms; /* for so long, its exec has to last. Less than EXEC_PROOF_GONE_MS */
     uint64_t term;
     bool is_known, runs;
+    bool has_finished, keeps_failing; /* as raftd says */
+    bool has_just_failed;             /* within `proof_ms`, perhaps between two looks */
 };
 
 struct exec_proof { /* all zeros at first */

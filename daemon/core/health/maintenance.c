@@ -125,7 +125,8 @@ static enum maintenance_act begin_work(struct maintenance *m)
                                          : MAINTENANCE_LEAVE_OPEN;
 }
 
-/* raftd cannot tell a job that is done from a service that has died. But a job ends here, too. */
+/* A leader of 0.6.0 cannot tell a job that is done from a service that has died. But a job ends
+ * here, too. */
 static enum maintenance_act try_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
     if (!f->leads || f->exec == EXEC_LASTS) {

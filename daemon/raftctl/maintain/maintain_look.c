@@ -159,13 +159,20 @@ static void look_at_execs(struct look *l, struct maintenance_facts *f)
     for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
         f->other_has_exec |= m->id != v->self && m->is_voter && m->has_exec;
     }
-    f->exec = !leader
-                  ? EXEC_PROVING
-                  : exec_proof_judge(&l->exec, (struct exec_facts){.now = mono_now_ms(),
-                                                                   .proof_ms = drain_proof_ms(),
-                                                                   .term = v->term,
-                                                                   .is_known = leader->reports_exec,
-                                                                   .runs = leader->has_exec});
+    if (!leader) {
+        f->exec = EXEC_PROVING;
+        return;
+    }
+    const json_t *application = json_object_get(v->status, "application");
+    const struct exec_facts facts = {.now = mono_now_ms(),
+                                     .proof_ms = drain_proof_ms(),
+                                     .term = v->term,
+                                     .is_known = leader->reports_exec,
+                                     .runs = leader->has_exec,
+                                     .has_finished = answer_is(application, "state", "finished"),
+                                     .keeps_failing = answer_is(application, "state", "failing"),
+                                     .has_just_failed = leader->failed_ms < drain_proof_ms()};
+    f->exec = exec_proof_judge(&l->exec, facts);
 }
 
 /* ---- All facts ---- */

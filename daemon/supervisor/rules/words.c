@@ -208,7 +208,7 @@ void words_program_is_down(const struct step *x)
         words_fail(x, &x->in->trouble);
         return;
     }
-    x->s->outcome.leader = x->s->leader;
+    x->s->outcome.leader = x->s->leader == x->t->node ? 0 : x->s->leader;
     if (x->s->settings.stays) { /* units may still run */
         return;
     }

@@ -219,7 +219,7 @@ def test_a_hand_over(trio):
               f"start {1000 * (time.monotonic() - ended):.0f} ms")
         assert after[0].fence > before[0].fence
         assert jobs[leader.id].wait() == LOST
-        assert re.search(rf"raftctl: exec: not_leader: leadership with fence {before[0].fence} is lost: .*\. "
+        assert re.search(rf"raftctl: exec: leadership with fence {before[0].fence} is moved on request: .*\. "
                          rf"sh was stopped within \d+ ?ms( \(the leader is node {done['to']}\))?\n$",
                          jobs[leader.id].err)
     finally:

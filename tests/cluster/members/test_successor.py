@@ -97,16 +97,34 @@ def test_a_hand_over_warns_if_no_other_exec_waits(trio, run_exec, how):
     assert "no raftctl exec waits on node" in (answer["warnings"][0] if answer else leader.log_text())
 
 
-def test_status_says_that_the_program_runs_nowhere(trio, run_exec):
-    waiting = leader_of(trio)
-    named = trio.others(waiting)[0]
-    waiting.ok("transfer", named.id)
-    job = run_exec(waiting)
-    for node in trio:
-        assert f"runs nowhere: it waits on n{waiting.id}, but n{named.id} leads" in node.run("status", text=True).stdout
-    named.ok("step-down")
-    job.running(seconds=30)
-    assert "runs nowhere" not in waiting.run("status", text=True).stdout
+def test_a_transfer_warns_once_and_before_it_acts(trio, run_exec):
+    leader = leader_of(trio)
+    target, dead = trio.others(leader)
+    run_exec(leader).running(seconds=30)
+    dead.kill()
+    refused = leader.run("transfer", dead.id, text=True)
+    assert refused.returncode and refused.stderr.startswith("raftctl: transfer: no raftctl exec waits on node")
+    done = leader.run("transfer", target.id, text=True)
+    assert done.returncode == 0 and done.stderr.count("no raftctl exec waits on node") == 1
+
+
+def test_a_step_down_avoids_the_member_that_asks(trio):
+    for _ in range(4):
+        asker = trio.others(leader_of(trio))[0]
+        trio.settled()
+        assert asker.ok("step-down")["to"] != asker.id
+
+
+def test_if_leader_moves_only_the_own_leadership(trio, run_exec):
+    leader = leader_of(trio)
+    follower = trio.others(leader)[0]
+    job = run_exec(leader)
+    term = leader.ok("leader")["term"]
+    assert follower.run("step-down", "--if-leader", text=True).stdout == "nothing has moved: this node does not lead\n"
+    assert leader.ok("step-down", "--if-leader", "--unless-exec")["to"] is None
+    assert leader.ctl("step-down", "--if-leader", "--lock", "m").code == 2
+    assert leader.ok("leader")["term"] == term and job.running()
+    assert leader.ok("step-down", "--if-leader")["term"] == term + 1
 
 
 def test_a_leader_without_an_exec_hands_over(trio, run_exec):

@@ -534,6 +534,12 @@ static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
     assert_int_equal(exec_proof_judge(&p, later), EXEC_PROVING);
     assert_int_equal(watch(&p, 2, false, 0), EXEC_RESTARTS);
     assert_int_equal(exec_proof_judge(&p, (struct exec_facts){.term = 3}), EXEC_UNKNOWN);
+    struct exec_facts told = {.term = 4, .is_known = true, .runs = true, .has_just_failed = true};
+    assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
+    told.keeps_failing = true;
+    assert_int_equal(exec_proof_judge(&p, told), EXEC_RESTARTS);
+    told = (struct exec_facts){.term = 4, .is_known = true, .has_finished = true};
+    assert_int_equal(exec_proof_judge(&p, told), EXEC_FINISHED);
 }
 
 static void the_record_of_an_ended_maintenance_is_ignored(void **state)
