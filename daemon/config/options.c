@@ -56,7 +56,7 @@ const struct option option_table[OPTIONS] = {
      "Time between two heartbeats of the leader.",
      MS(5), MINUTES(1), FIELD(heartbeat_ms), OPTION_DURATION, 0},
     {"raft", "election_timeout", "500ms",
-     "T: a follower that gets no message from a leader for T to 2 T stands for election. At "
+     "T: a follower that gets no message from a leader for just over T stands for election. At "
      "least 3 x heartbeat_interval, and the same on all nodes. Leases last at most 0.8 T. If "
      "disks or links are slow, votes get more time, up to 30 s or T.",
      MS(20), MINUTES(10), FIELD(election_timeout_ms), OPTION_DURATION, 0},

@@ -54,7 +54,7 @@ static bool is_free_to_vote(const struct raft *r, const struct raft_msg *m)
 
 /* Two candidates that ask at the same time split the vote, more often the slower messages are.
  * So the one with the lower id goes first, but only in every other round, because it may be
- * unable to win. The rounds of an early election end after T anyway. */
+ * unable to win. While the voters take turns, it always goes first, because they end after T. */
 static bool goes_first(const struct raft *r, const struct raft_msg *m)
 {
     bool equal = m->log_term == rlog_last_term(&r->log) && m->index == r->log.last;

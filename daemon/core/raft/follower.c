@@ -86,7 +86,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
     r->vote_until = 0;
     r->pre_votes = 0;
     r->removed = false; /* a leader contacts it, so it takes part again (trap 9) */
-    role_timer_reset(r);
+    loyalty_await_turn(r);
     return true;
 }
 

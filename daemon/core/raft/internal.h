@@ -394,7 +394,8 @@ void loyalty_heard(struct raft *r, const struct raft_msg *m); /* `m` is a leader
 bool loyalty_refuses(const struct raft *r, const struct raft_msg *m);
 /* How long the winner of a vote that is given now has to delay its claims. */
 uint32_t loyalty_rest(const struct raft *r);
-bool loyalty_hurries(const struct raft *r); /* it may stand early, and T has not passed yet */
+bool loyalty_hurries(const struct raft *r); /* the voters take turns now, for at most T */
+void loyalty_await_turn(struct raft *r);    /* sets the timer, after loyalty_heard() */
 void loyalty_on_gone(struct raft *r, raft_id peer);
 void loyalty_on_refusal(struct raft *r); /* of this node's request for a pre-vote or vote */
 void loyalty_on_too_few_votes(struct raft *r);

@@ -1,7 +1,7 @@
 /* What a voter promises a leader that it hears. It votes for no other node for R, which protects
  * reads. For T it votes only for a node that delays its claims, which protects claims. It uses this
  * freedom only after a hint that the leader is gone, and nothing here assumes that the hint is
- * true. */
+ * true. When the promise ends, the voters stand in turns. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
@@ -59,23 +59,53 @@ uint32_t loyalty_rest(const struct raft *r)
     return rest ? (uint32_t)mono_after(0, rest) : 0;
 }
 
-/* ---- Standing early ---- */
+/* ---- Standing in turns ---- */
 
+/* The turns begin with the leader's last message if there is a hint, and T later if not. They end
+ * after T, so that slow disks or links cause no series of quick elections. */
 bool loyalty_hurries(const struct raft *r)
 {
-    return is_released(r) && r->now < r->heard.at + r->config.election_timeout_ms;
+    uint32_t timeout = r->config.election_timeout_ms;
+    mono_ms begin = r->heard.at + (is_released(r) ? 0 : timeout);
+
+    return r->heard.at && r->now >= begin && r->now < begin + timeout;
 }
 
-/* Without the leader that is gone. */
+/* Counts the voters up to this id, without the last leader. */
 static uint32_t voters_up_to(const struct raft *r, raft_id last)
 {
     const struct raft_membership *m = raft_in_force(r);
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < m->members_count && m->members[i].id <= last; i++) {
-        count += m->members[i].role == RAFT_VOTER && m->members[i].id != r->gone;
+        count += m->members[i].role == RAFT_VOTER && m->members[i].id != r->heard.leader;
     }
     return count;
+}
+
+/* How many voters have their turn before this node? */
+static uint32_t place(const struct raft *r)
+{
+    return voters_up_to(r, r->config.id - 1);
+}
+
+/* The time from one turn to the next after a silent leader. A request for votes should arrive
+ * within it. All turns together are shorter than T, because the first voters may be down. */
+static mono_ms turn_ms(const struct raft *r)
+{
+    uint32_t timeout = r->config.election_timeout_ms;
+    mono_ms longest = timeout / (voters_up_to(r, UINT32_MAX) + 1);
+
+    return min_u64(loyalty_short_ms(timeout) + patience_for_questions(r), longest);
+}
+
+/* Even the first voter waits R/4 longer than T, because the others may have heard the leader a
+ * moment later. */
+void loyalty_await_turn(struct raft *r)
+{
+    mono_ms first = long_end(r) + loyalty_short_ms(r->config.election_timeout_ms) / 4;
+
+    r->election_deadline = first + place(r) * turn_ms(r);
 }
 
 /* A node that refuses votes does not vote for itself either. */
@@ -96,14 +126,13 @@ void loyalty_on_gone(struct raft *r, raft_id peer)
     }
     r->gone = peer;
     if (r->term == r->heard.term) {
-        uint32_t before = voters_up_to(r, r->config.id - 1);
-
-        stand_after(r, before * loyalty_short_ms(r->config.election_timeout_ms) / 2);
+        stand_after(r, place(r) * loyalty_short_ms(r->config.election_timeout_ms) / 2);
     }
 }
 
-/* A voter that refuses a pre-vote may get its hint a moment later. One that refuses a vote may have
- * given it to a rival. Then the other votes get the time to arrive, and a winner to be heard. */
+/* A voter that refuses a pre-vote may get its hint, or reach the end of its T, a moment later. One
+ * that refuses a vote may have given it to a rival. Then the other votes get the time to arrive,
+ * and a winner to be heard. */
 void loyalty_on_refusal(struct raft *r)
 {
     mono_ms votes = r->state == RAFT_CANDIDATE ? patience_for_questions(r) : 0;

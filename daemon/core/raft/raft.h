@@ -26,7 +26,7 @@ struct raft_config {
     struct uuid store;            /* this node's store id */
     uint64_t seed;                /* all randomness of the core */
     uint32_t heartbeat_ms;        /* leader sends at least this often */
-    uint32_t election_timeout_ms; /* T: timeouts are drawn from [T, 2T), leases last 0.8 T */
+    uint32_t election_timeout_ms; /* T: timeouts lie in [T, 2T), leases last 0.8 T */
     uint32_t append_bytes_max;    /* payload of one AppendEntries (at least one entry goes) */
     uint32_t append_entries_max;  /* entries of one AppendEntries */
     uint32_t inflight_bytes_max;  /* unacknowledged bytes per follower */

@@ -1,6 +1,6 @@
 /* How long requests wait while the leader changes. Links, disks and processes are held up for a few
  * milliseconds at random, so events come in many orders. In none of them may a hand-over wait for a
- * heartbeat, or a fail-over for an election timeout. */
+ * heartbeat, or a fail-over for an election timeout. A silent leader costs little more than one. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -188,7 +188,7 @@ static void hand_over(struct trial *t, raft_id leader)
 }
 
 /* Messages of the leader that have not arrived are lost, so the logs differ. */
-static void kill_with_hints(struct trial *t, raft_id leader)
+static void kill_leader(struct trial *t, raft_id leader)
 {
     struct rig *g = &t->g;
     uint32_t kept = 0;
@@ -203,30 +203,66 @@ static void kill_with_hints(struct trial *t, raft_id leader)
         }
     }
     g->queue_count = kept;
-    for (raft_id id = 1; id <= g->count; id++) {
-        t->hint_at[id] = g->now + roll(t, roll(t, 2) ? 3 : 30);
-    }
 }
 
 /* In some rounds, further voters are down. */
-static void fail_over(struct trial *t, raft_id leader)
+static void kill_some_followers(struct trial *t, raft_id leader)
+{
+    for (uint32_t down = roll(t, 3) ? 0 : roll(t, t->g.count / 2); down > 0; down--) {
+        rig_kill(&t->g, any_but(t, leader));
+    }
+}
+
+static void restart_the_dead(struct trial *t)
 {
     struct rig *g = &t->g;
 
-    for (uint32_t down = roll(t, 3) ? 0 : roll(t, g->count / 2); down > 0; down--) {
-        rig_kill(g, any_but(t, leader));
-    }
-    load(t, roll(t, 2) * 30, leader);
-    kill_with_hints(t, leader);
-    ask(t, leader);
-    finish_requests(t);
-    memset(t->hint_at, 0, sizeof t->hint_at);
     for (raft_id id = 1; id <= g->count; id++) {
         if (g->dead[id]) {
             rig_restart(g, id);
         }
     }
     rig_run(g, REST_MS + roll(t, 100));
+}
+
+static void fail_over(struct trial *t, raft_id leader)
+{
+    kill_some_followers(t, leader);
+    load(t, roll(t, 2) * 30, leader);
+    kill_leader(t, leader);
+    for (raft_id id = 1; id <= t->g.count; id++) {
+        t->hint_at[id] = t->g.now + roll(t, roll(t, 2) ? 3 : 30);
+    }
+    ask(t, leader);
+    finish_requests(t);
+    memset(t->hint_at, 0, sizeof t->hint_at);
+    restart_the_dead(t);
+}
+
+static bool has_claim(const struct rig *g)
+{
+    for (raft_id id = 1; id <= g->count; id++) {
+        if (!g->dead[id] && rig_public(g, id).is_leader) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* No voter gets a hint. The round's wait is the time until the next claim. */
+static void fall_silent(struct trial *t, raft_id leader)
+{
+    kill_some_followers(t, leader);
+    load(t, 30, leader);
+    kill_leader(t, leader);
+    mono_ms since = t->g.now;
+    while (!has_claim(&t->g)) {
+        step(t);
+    }
+    mono_ms waited = t->g.now - since;
+    finish_requests(t);
+    t->longest = waited;
+    restart_the_dead(t);
 }
 
 typedef void round_cb(struct trial *t, raft_id leader);
@@ -238,8 +274,12 @@ static int by_time(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Prints the distribution of the rounds' longest waits, and returns the worst. */
-static mono_ms worst_wait(round_cb *round, uint32_t voters, uint32_t hold_ms, uint32_t seeds)
+struct waits {
+    mono_ms median, p90, worst;
+};
+
+/* Prints and returns the distribution of the rounds' longest waits. */
+static struct waits measure(round_cb *round, uint32_t voters, uint32_t hold_ms, uint32_t seeds)
 {
     struct trial *t = mem_alloc(sizeof *t);
     mono_ms waits[SEEDS_MAX * ROUNDS];
@@ -267,28 +307,41 @@ static mono_ms worst_wait(round_cb *round, uint32_t voters, uint32_t hold_ms, ui
                   " ms, p99 %" PRIu64 " ms, worst %" PRIu64 " ms\n",
                   voters, hold_ms, count, waits[count / 2], waits[count * 99 / 100],
                   waits[count - 1]);
-    return waits[count - 1];
+    return (struct waits){waits[count / 2], waits[count * 9 / 10], waits[count - 1]};
 }
 
 static void a_hand_over_waits_for_no_heartbeat(void **state)
 {
     (void)state;
-    assert_in_range(worst_wait(hand_over, 3, 2, 10), 1, HEARTBEAT_MS - 1);
-    assert_in_range(worst_wait(hand_over, 5, 2, 10), 1, HEARTBEAT_MS - 1);
+    assert_in_range(measure(hand_over, 3, 2, 10).worst, 1, HEARTBEAT_MS - 1);
+    assert_in_range(measure(hand_over, 5, 2, 10).worst, 1, HEARTBEAT_MS - 1);
 }
 
 static void an_early_election_waits_for_no_timeout(void **state)
 {
     (void)state;
-    assert_in_range(worst_wait(fail_over, 5, 6, SEEDS_MAX), 1, TIMEOUT_MS - 1);
-    assert_in_range(worst_wait(fail_over, 9, 6, SEEDS_MAX), 1, TIMEOUT_MS - 1);
+    assert_in_range(measure(fail_over, 5, 6, SEEDS_MAX).worst, 1, TIMEOUT_MS - 1);
+    assert_in_range(measure(fail_over, 9, 6, SEEDS_MAX).worst, 1, TIMEOUT_MS - 1);
 }
 
 static void a_fail_over_on_fast_hosts_waits_for_no_heartbeat(void **state)
 {
     (void)state;
-    assert_in_range(worst_wait(fail_over, 3, 2, SEEDS_MAX), 1, HEARTBEAT_MS - 1);
-    assert_in_range(worst_wait(fail_over, 5, 2, SEEDS_MAX), 1, HEARTBEAT_MS - 1);
+    assert_in_range(measure(fail_over, 3, 2, SEEDS_MAX).worst, 1, HEARTBEAT_MS - 1);
+    assert_in_range(measure(fail_over, 5, 2, SEEDS_MAX).worst, 1, HEARTBEAT_MS - 1);
+}
+
+static void a_silent_leader_is_replaced_soon_after_the_timeout(void **state)
+{
+    static const uint32_t voters[] = {3, 5, 9};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof voters / sizeof *voters; i++) {
+        struct waits waits = measure(fall_silent, voters[i], 2, SEEDS_MAX);
+
+        assert_in_range(waits.median, 1, TIMEOUT_MS * 110 / 100);
+        assert_in_range(waits.p90, 1, TIMEOUT_MS * 125 / 100);
+    }
 }
 
 int main(void)
@@ -297,6 +350,7 @@ int main(void)
         cmocka_unit_test(a_hand_over_waits_for_no_heartbeat),
         cmocka_unit_test(an_early_election_waits_for_no_timeout),
         cmocka_unit_test(a_fail_over_on_fast_hosts_waits_for_no_heartbeat),
+        cmocka_unit_test(a_silent_leader_is_replaced_soon_after_the_timeout),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
