@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """slow_elections.py - measure how long writes wait for a new leader if every disk or every link is slow.
 
-usage: slow_elections.py [--sync-ms N] [--delay-ms N] [--how step-down|term|kill]... [--rounds N] [--nodes N]
+usage: slow_elections.py [--sync-ms N] [--delay-ms N] [--how step-down|term|kill|freeze]... [--rounds N] [--nodes N]
 
 Each flush of each disk takes N ms longer (a commit needs one), and each message takes N ms one way. The
-leader steps down, or is stopped by SIGTERM or SIGKILL. Then a client writes through another member until a
-write succeeds. Reports the time from the step-down or signal to the success, which contains the commit of
-the write itself. Exit status: 0 if there was always a new leader, 1 if not.
+leader steps down, or gets SIGTERM, SIGKILL or SIGSTOP. Only --how freeze sends SIGSTOP.
+Then a client writes through another member until a write succeeds. Reports the time from the step-down
+or signal to the success, which contains the commit of the write itself.
+Exit status: 0 if there was always a new leader, 1 if not.
 The build under test is RAFTD_BUILD (default: build/).
 """
 import argparse
@@ -52,10 +53,13 @@ class Elections:
             return answer.code == 0 and answer.obj["term"] > after and answer.obj["term"]
         return wait_until(accepted, WAIT_S, f"a write through n{through.id} is accepted after term {after}")
 
-    def bring_back(self, node):
-        if node.process:
-            node.wait_exit(WAIT_S)
-        node.start(wait=False)
+    def bring_back(self, node, how):
+        if how == "freeze":
+            node.resume()
+        else:
+            if node.process:
+                node.wait_exit(WAIT_S)
+            node.start(wait=False)
         wait_until(lambda: node.ctl("leader").code == 0, WAIT_S, f"n{node.id} follows")
         time.sleep(self.rest_s)
 
@@ -69,13 +73,13 @@ class Elections:
         elif how == "kill":
             kill_traced(leader)
         else:
-            leader.signal(signal.SIGTERM)
+            leader.signal(signal.SIGSTOP if how == "freeze" else signal.SIGTERM)
         self.write(through, number, term)
         took = round(1000 * (time.monotonic() - began))
         self.took.setdefault(how, []).append(took)
         self.tell(f"{how} {number + 1}: n{leader.id}, a write after {took} ms")
         if how != "step-down":
-            self.bring_back(leader)
+            self.bring_back(leader, how)
 
     def run(self, rounds):
         for how in self.how:
@@ -102,7 +106,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--sync-ms", type=int, default=0)
     parser.add_argument("--delay-ms", type=int, default=0)
-    parser.add_argument("--how", choices=["step-down", "term", "kill"], action="append")
+    parser.add_argument("--how", choices=["step-down", "term", "kill", "freeze"], action="append")
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--nodes", type=int, default=3)
     options = parser.parse_args()

@@ -1,18 +1,23 @@
-"""The time without an active application during `step-down`, while /metrics is scraped."""
+"""The time without an active application during `step-down`, or after the leader's application has ended."""
 import contextlib
+import functools
+import math
+import os
 import pathlib
 import queue
 import random
+import signal
 import statistics
 import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable
+from typing import NamedTuple
 
 import harness
 from example_sidecars import EXAMPLES
-from failover import leader_of, raftd_cluster, start_all
+from failover import REST_S, leader_of, raftd_cluster, start_all
 
 sys.path.append(str(harness.ROOT / "tests/campaigns"))
 from haproxy_rounds import HAProxy, Service  # noqa: E402
@@ -20,17 +25,32 @@ from haproxy_rounds import HAProxy, Service  # noqa: E402
 SCRAPE_S = 0.1
 PROBE_S = 0.005
 PROGRAM = "trap 'echo lose; exit' TERM; echo gain; sleep 1d & wait"
+NEVER_S = 2       # an application that has not moved by then counts as one that never does
+NEVER_ROUNDS = 3  # a build gets no further rounds after so many without a move
+
+
+class Times(NamedTuple):
+    """Of one round, in ms. Only a step-down has the last two."""
+    gap: float
+    writes_wait: float = math.nan
+    command: float = math.nan
+
+
+Round = Callable[[], Times]
 
 
 class Application:
-    """One copy on each node. A copy prints `gain` and `lose`."""
+    """One copy on each node. A copy prints `gain` and `lose`. The leader's starts first, so that no other draws the
+    leadership to its node."""
 
     def __init__(self, stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
         self.stack, self.cluster = stack, cluster
         self.events: dict[str, queue.Queue[float]] = {"gain": queue.Queue(), "lose": queue.Queue()}
         self.active: set[int] = set()
-        self.copies = {node.id: self.start(node) for node in cluster}
+        leader = leader_of(cluster)[0]
+        self.copies = {leader.id: self.start(leader)}
         self.events["gain"].get(timeout=30)
+        self.copies |= {node.id: self.start(node) for node in cluster.others(leader)}
 
     def command(self, node: harness.Node) -> list[str]:
         return ["env", f"RAFTD_HTTP={node.http}", sys.executable, str(EXAMPLES / "sidecar.py")]
@@ -90,7 +110,33 @@ class BehindHAProxy(Application):
         return time.monotonic() - lost
 
 
-CASES = {"sidecar.py": (Application, "30"), "exec": (UnderExec, "15"), "HAProxy": (BehindHAProxy, "-")}
+class Stopped(UnderExec):
+    """The leader's `raftctl exec` gets SIGTERM."""
+
+    def command(self, node: harness.Node) -> list[str]:
+        program = 'echo $$ > "$0"; echo gain; exec sleep 1d'
+        return node.command("exec", "--", "sh", "-c", program, node.dir / "program.pid", as_json=False)
+
+    def victim(self, node: harness.Node) -> tuple[int, int]:
+        """The process and its signal."""
+        return self.copies[node.id].pid, signal.SIGTERM
+
+    def end_s(self, leader: harness.Node) -> float:
+        """Ends the leader's copy. Returns the time until another copy runs."""
+        pid, number = self.victim(leader)
+        began = time.monotonic()
+        os.kill(pid, number)
+        try:
+            return self.events["gain"].get(timeout=NEVER_S) - began
+        except queue.Empty:
+            return math.inf
+
+
+class Killed(Stopped):
+    """The program under the leader's `raftctl exec` gets SIGKILL."""
+
+    def victim(self, node: harness.Node) -> tuple[int, int]:
+        return int((node.dir / "program.pid").read_text()), signal.SIGKILL
 
 
 def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
@@ -104,34 +150,73 @@ def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
     stack.callback(stop.set)
 
 
-def prepare(stack: contextlib.ExitStack, build: pathlib.Path,
-            kind: type[Application]) -> Callable[[], tuple[float, float, float]]:
-    """Returns a round, which gives the gap, the pause of writes and the time of the command, in ms."""
-    def one_round() -> tuple[float, float, float]:
+def scraped_cluster(stack: contextlib.ExitStack, build: pathlib.Path) -> harness.Cluster:
+    cluster: harness.Cluster = stack.enter_context(raftd_cluster(build, 3))
+    start_all([cluster])
+    scrape(stack, cluster)
+    return cluster
+
+
+def step_downs(kind: type[Application], stack: contextlib.ExitStack, build: pathlib.Path) -> Round:
+    """Returns a round in which the leader steps down. All rounds use one cluster."""
+    def one_round() -> Times:
         leader, began = leader_of(cluster)[0], time.monotonic()
         pause_ms = leader.ok("step-down")["gap_ms"]
         took = time.monotonic() - began
-        return 1000 * application.gap_s(leader), pause_ms, 1000 * took
-    cluster = stack.enter_context(raftd_cluster(build, 3))
-    start_all([cluster])
-    scrape(stack, cluster)
+        return Times(1000 * application.gap_s(leader), pause_ms, 1000 * took)
+    cluster = scraped_cluster(stack, build)
     application = kind(stack, cluster)
     return one_round
 
 
-def report(builds: dict[str, pathlib.Path], rounds: int) -> None:
-    """The builds take turns. The random rest spreads the rounds over the intervals of heartbeats and checks."""
-    print(f"{'ms':12}{'build':14}{'gap':>8}{'worst':>8}{'goal':>6}{'writes wait':>13}{'command':>9}")
-    for case, (kind, goal) in CASES.items():
-        results: dict[str, list[tuple[float, float, float]]] = {name: [] for name in builds}
+def endings(kind: type[Stopped], _: contextlib.ExitStack, build: pathlib.Path) -> Round:
+    """Returns a round in which the leader's copy ends. Each has a new cluster, because earlier failures delay a
+    move."""
+    def one_round() -> Times:
         with contextlib.ExitStack() as stack:
-            plays = {name: prepare(stack, build, kind) for name, build in builds.items()}
-            for number in range(rounds):
-                if number % 10 == 0:
-                    print(f"{case}: round {number + 1} of {rounds}", file=sys.stderr, flush=True)
-                for name, play in plays.items():
+            application = kind(stack, scraped_cluster(stack, build))
+            time.sleep(random.uniform(*REST_S))
+            took = application.end_s(leader_of(application.cluster)[0])
+        return Times(1000 * took)
+    return one_round
+
+
+CASES: dict[str, tuple[Callable[[contextlib.ExitStack, pathlib.Path], Round], str]] = {
+    "sidecar.py": (functools.partial(step_downs, Application), "30"),
+    "exec": (functools.partial(step_downs, UnderExec), "15"),
+    "HAProxy": (functools.partial(step_downs, BehindHAProxy), "-"),
+    "stopped": (functools.partial(endings, Stopped), "50"),
+    "killed": (functools.partial(endings, Killed), "50"),
+}
+
+
+def never_moves(rows: list[Times]) -> bool:
+    return len(rows) >= NEVER_ROUNDS and min(rows).gap == math.inf
+
+
+def measure(case: str, builds: dict[str, pathlib.Path], rounds: int) -> dict[str, list[Times]]:
+    """The builds take turns. The random rest spreads the rounds over the intervals of heartbeats and checks."""
+    results: dict[str, list[Times]] = {name: [] for name in builds}
+    with contextlib.ExitStack() as stack:
+        plays = {name: CASES[case][0](stack, build) for name, build in builds.items()}
+        for number in range(rounds):
+            if number % 10 == 0:
+                print(f"{case}: round {number + 1} of {rounds}", file=sys.stderr, flush=True)
+            for name, play in plays.items():
+                if not never_moves(results[name]):
                     time.sleep(random.uniform(0, 0.25) + (0.5 if len(plays) == 1 else 0))
                     results[name].append(play())
-        for name, rows in results.items():
-            gap, pause, took = map(statistics.median, zip(*rows))
-            print(f"{case:12}{name:14.13}{gap:8.1f}{max(rows)[0]:8.0f}{goal:>6}{pause:13.0f}{took:9.0f}", flush=True)
+    return results
+
+
+def figure(ms: float, digits: int = 0) -> str:
+    return "never" if math.isinf(ms) else "-" if math.isnan(ms) else f"{ms:.{digits}f}"
+
+
+def report(builds: dict[str, pathlib.Path], cases: list[str], rounds: int) -> None:
+    print(f"{'ms':12}{'build':14}{'gap':>8}{'worst':>8}{'goal':>6}{'writes wait':>13}{'command':>9}")
+    for case in cases:
+        for name, rows in measure(case, builds, rounds).items():
+            gap, pause, took = (statistics.median(column) for column in zip(*rows))
+            print(f"{case:12}{name:14.13}{figure(gap, 1):>8}{figure(max(rows).gap):>8}{CASES[case][1]:>6}"
+                  f"{figure(pause):>13}{figure(took):>9}", flush=True)
