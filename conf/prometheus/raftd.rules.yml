@@ -95,6 +95,16 @@ groups:
           summary: "raftd changed its leader {{ $value | humanize }} times within 15 minutes"
           description: "raftctl history on any node shows the reason of each change."
 
+      # The average, because a program that fails at each start runs for a moment now and then.
+      - alert: RaftdApplicationDown
+        expr: avg(avg_over_time(raftd_application_down{job="raftd"}[1m])) >= 0.5
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The application of the raftd leader runs nowhere, or keeps failing"
+          description: "raftctl status shows where it has failed, where it waits, and why the leadership does not move there. Start or repair it on the leader, or use raftctl transfer."
+
       # raftd tells a service's lock from a job's: see monitoring.md. A node that was cut off or absent may know
       # less than the others, so half of those with a leader have to agree. If [http] show_locks is no, there are
       # no names, and the second part of each of these rules applies.

@@ -24,20 +24,19 @@ const char exec_details[] =
     "Waits until this node may act as leader, then runs CMD without a shell, as flock(1) does. "
     "Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and RAFTD_CLUSTER_ID. A service "
     "that CMD writes to should refuse a fence that is lower than the highest it has seen. Prefer "
-    "`raftctl lock`, whose command continues when the leader changes. A hand-over prefers a voter "
-    "on which an "
-    "exec waits. If a new leader has had no exec for its first 5s, it hands over to such a voter, "
-    "unless transfer has named it.\n\n"
-    "When this node no longer leads, CMD and all processes that it has started get SIGTERM, and "
+    "`raftctl lock`, whose command continues when the leader changes. If CMD fails or is stopped, "
+    "the leadership moves to a voter on which an exec waits. It stays if CMD exits with 0 by "
+    "itself, and an exec with --wait-timeout moves nothing.\n\n"
+    "Before a planned hand-over, CMD gets SIGTERM and has its whole --grace. When this node no "
+    "longer leads, CMD and all processes that it has started get SIGTERM, and "
     "SIGKILL after --grace, but never later than the end of the lease. The lease ends 0.8 of the "
     "election timeout (400ms by default) after raftd last confirmed it. Leadership also counts "
     "as lost if raftd does not answer, or if SIGSTOP keeps raftctl from asking. If CMD is "
     "missing at the start, raftctl prints a warning and looks for it again when this node "
-    "leads.\n\n" ABOUT_SIGNALS ABOUT_CHECKS
-    " This node still leads afterwards, so CMD does not move to another one.\n\n" ABOUT_STATUSES;
+    "leads.\n\n" ABOUT_SIGNALS ABOUT_CHECKS "\n\n" ABOUT_STATUSES;
 
 const struct term exec_statuses[] = {
-    {"75", "Leadership was lost, or --check failed. " HOST_TROUBLE},
+    {"75", "Leadership was moved or lost, or --check failed. " HOST_TROUBLE},
     {"124", "--wait-timeout passed while another node leads."},
     {"125", "--wait-timeout passed, and no node is known to lead. " OWN_FAILURE},
     {"126", "CMD cannot be run."},
