@@ -61,7 +61,8 @@ const struct option option_table[OPTIONS] = {
      "disks or links are slow, votes get more time, up to 30 s or T.",
      MS(20), MINUTES(10), FIELD(election_timeout_ms), OPTION_DURATION, 0},
     {"raft", "shutdown_transfer_timeout", "5s",
-     "How long a stopping node may take to hand over its leadership and to answer open requests.",
+     "How long a stopping node may take to hand over its leadership and to answer open requests. "
+     "That includes the stop of a program under raftctl exec.",
      MS(100), MINUTES(10), FIELD(shutdown_transfer_timeout_ms), OPTION_DURATION,
      OPTION_RELOADABLE},
 

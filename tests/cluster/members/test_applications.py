@@ -3,11 +3,13 @@ import contextlib
 import os
 import signal
 import socket
+import subprocess
 
 import pytest
 from exec_jobs import LOST, Exec, claims_expire
-from harness import CALM, wait_until
+from harness import CALM, new_network, wait_until
 from maintenance import Command
+from needs import needs_namespaces
 from proxy import behind_proxies
 from views import all_say, healthy, leader_of, metrics
 
@@ -123,6 +125,22 @@ def test_it_follows_a_sidecar(trio, stack):
     assert leader_of(trio) is leader
     own.close()
     wait_until(lambda: other.get("/v1/leader").obj["is_leader"], 20, "the other sidecar has a claim")
+
+
+@needs_namespaces
+@pytest.mark.parametrize("listen", ["0.0.0.0", "[::]"])
+def test_only_a_local_sidecar_announces_itself(make_cluster, listen):
+    def status_from(address):
+        with socket.create_connection((address, 7480), timeout=10, source_address=(address, 0)) as stream:
+            stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: here\r\n\r\n")
+            return int(stream.recv(12)[9:])
+
+    with new_network():
+        for address in ("192.0.2.1/32", "2001:db8::1/128"):
+            subprocess.run(["ip", "address", "add", address, "dev", "lo", *["nodad"] * (":" in address)], check=True)
+        make_cluster(1, options={"http.listen": f"{listen}:7480"}).formed()
+        local, other = ("::1", "2001:db8::1") if ":" in listen else ("127.0.0.1", "192.0.2.1")
+        assert (status_from(local), status_from(other)) == (200, 403)
 
 
 def test_a_step_down_avoids_a_new_voter_without_the_sidecar(trio, stack):
