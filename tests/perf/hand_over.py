@@ -150,10 +150,9 @@ def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
     stack.callback(stop.set)
 
 
-def scraped_cluster(stack: contextlib.ExitStack, build: pathlib.Path) -> harness.Cluster:
+def new_cluster(stack: contextlib.ExitStack, build: pathlib.Path) -> harness.Cluster:
     cluster: harness.Cluster = stack.enter_context(raftd_cluster(build, 3))
     start_all([cluster])
-    scrape(stack, cluster)
     return cluster
 
 
@@ -164,17 +163,18 @@ def step_downs(kind: type[Application], stack: contextlib.ExitStack, build: path
         pause_ms = leader.ok("step-down")["gap_ms"]
         took = time.monotonic() - began
         return Times(1000 * application.gap_s(leader), pause_ms, 1000 * took)
-    cluster = scraped_cluster(stack, build)
+    cluster = new_cluster(stack, build)
+    scrape(stack, cluster)
     application = kind(stack, cluster)
     return one_round
 
 
 def endings(kind: type[Stopped], _: contextlib.ExitStack, build: pathlib.Path) -> Round:
     """Returns a round in which the leader's copy ends. Each has a new cluster, because earlier failures delay a
-    move."""
+    move. Nothing scrapes /metrics, because the successor would wait for the claim in that answer."""
     def one_round() -> Times:
         with contextlib.ExitStack() as stack:
-            application = kind(stack, scraped_cluster(stack, build))
+            application = kind(stack, new_cluster(stack, build))
             time.sleep(random.uniform(*REST_S))
             took = application.end_s(leader_of(application.cluster)[0])
         return Times(1000 * took)
