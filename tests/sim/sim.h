@@ -10,6 +10,7 @@
 #ifndef RAFTD_TESTS_SIM_SIM_H
 #define RAFTD_TESTS_SIM_SIM_H
 
+#include "applications.h"
 #include "base/prng.h"
 #include "core/node/node.h"
 #include "core/state/watch.h"
@@ -156,14 +157,6 @@ struct sim_exec {
     } phase;
     uint64_t client; /* its connection */
     sim_us until;    /* when its child stops at the latest; true time; 0: there is none */
-};
-
-struct sim_application { /* applications.c. An exec also uses the sim_exec with its number */
-    bool is_installed;
-    enum { SIM_SOUND, SIM_OFF, SIM_BROKEN, SIM_CONDITIONS } condition;
-    struct application app;
-    sim_us stops_at; /* its program; 0: that was not told to stop */
-    bool has_finished;
 };
 
 struct sim_history { /* of one process */
@@ -506,12 +499,7 @@ struct sim {
     uint32_t final_steps; /* changes that are left to prove that the cluster works */
     bool final_open;      /* one of them is under way */
 
-    struct {
-        bool stand_still;
-        sim_us still_since;
-        raft_term term; /* the last one with a leader */
-        sim_us led_since;
-    } applications;
+    struct sim_applications applications;
 
     /* level 2 */
     sim_us upgrade_at; /* from then on, processes of earlier versions are replaced */
@@ -719,14 +707,6 @@ bool exec_hold(struct sim *s, struct sim_host *h, struct sim_exec *x, uint32_t g
 void exec_release(struct sim *s, struct sim_host *h, struct sim_exec *x);
 void exec_lose(struct sim_host *h, struct sim_exec *x); /* its connection */
 void execs_host_down(struct sim_host *h); /* they can no longer report that they have stopped */
-
-/* ---- applications.c: they replace those programs in some seeds, and the leadership follows them ---- */
-
-void applications_setup(struct sim *s);
-void application_act(struct sim *s, struct sim_host *h, uint64_t number);
-void applications_host_down(struct sim_host *h);
-void applications_note_leader(struct sim *s, const struct raft_view *v); /* after each turn */
-void applications_check(struct sim *s); /* at the end, when the faults stand still */
 
 /* ---- client.c ---- */
 

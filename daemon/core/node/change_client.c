@@ -149,7 +149,7 @@ static void on_refused(struct node *n, struct node_change_slot *s,
      * majority stored it. The leader knows that it was begun even if its progress messages were
      * lost. */
 
-    bool begun = (s->begun || code == -RD_ECONFLICT) && change_leader_is_undone(&s->change, code);
+    bool begun = (s->begun || code == -RD_ECONFLICT) && task_is_undone(&s->change, code);
     static const char changed[] = "it was begun, but undone or changed since: ";
     refuse(n, s, begun ? -RD_ECONFLICT : code, "%s%s", begun ? changed : "", reply->why);
     slot_close(n, s);
@@ -452,12 +452,4 @@ mono_ms change_client_deadline(const struct node *n)
         deadline = mono_earlier(at, deadline);
     }
     return deadline;
-}
-
-mono_ms change_client_interval(const struct node *n, raft_id origin)
-{
-    const struct peer_hello *hello = node_peer_hello(n, origin);
-    uint32_t own = n->config.raft.election_timeout_ms;
-
-    return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
 }

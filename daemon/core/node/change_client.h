@@ -38,7 +38,5 @@ void change_client_lost(struct node *n, raft_id peer);
 bool change_client_cancel(struct node *n, uint64_t token);
 void change_client_free(struct node *n);
 mono_ms change_client_deadline(const struct node *n);
-/* The asking node repeats its question after its own election timeout, which may be longer. */
-mono_ms change_client_interval(const struct node *n, raft_id origin);
 
 #endif

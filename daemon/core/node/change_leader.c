@@ -16,9 +16,7 @@ enum {
     /* for this long, a new server that refuses connections is dialled again */
     DIAL_RETRY_MS = 1000,
     DIAL_MAX_MS = 3500, /* for this long, a new server that does not answer is dialled */
-    TELL_PROGRESS_MS = 200,
     ALIVE_TIMEOUTS = 3, /* election timeouts for which a task goes on after a question */
-    KEEP_TIMEOUTS = 10, /* and for which a final answer, or a task that has not begun, is kept */
     PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
 };
 
@@ -30,72 +28,6 @@ void change_leader_free(struct node *n)
 static void task_close(struct node *n, struct node_task *t)
 {
     *t = n->tasks.items[--n->tasks.count];
-}
-
-/* ---- Answers to the asking node ---- */
-
-static void tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply)
-{
-    reply->incarnation = t->change.incarnation;
-    reply->seq = t->change.seq;
-    if (t->change.kind != PEER_CHANGE_TRANSFER) {
-        reply->term = t->change.term; /* which question this answers */
-    }
-    *output_send(n, t->origin) =
-        (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = mem_dup(reply, sizeof *reply)};
-}
-
-/* Sends the final answer and ends the task; always false. The answer is kept for a while,
- * because the question may arrive again and must not start a new task. */
-static bool finish(struct node *n, struct node_task *t, struct peer_change_reply *reply)
-{
-    t->state = NODE_TASK_OVER;
-    t->hands_over = false;
-    t->told = *reply;
-    t->alive_until = n->now + KEEP_TIMEOUTS * change_client_interval(n, t->origin);
-    t->retry_at = t->alive_until;
-    tell(n, t, reply);
-    return false;
-}
-
-static bool done(struct node *n, struct node_task *t, raft_index index, enum raft_role role)
-{
-    struct peer_change_reply reply = {.step = PEER_CHANGE_DONE, .index = index, .role = role};
-
-    return finish(n, t, &reply);
-}
-
-__attribute__((format(printf, 4, 5))) static bool refuse(struct node *n, struct node_task *t,
-                                                         int code, const char *format, ...)
-{
-    /* Only these two codes leave open whether something was done. The asking node may not know
-     * that the change was begun. */
-    bool is_last = code != -RD_ENOT_LEADER && code != -RD_ENOT_READY;
-    bool undone =
-        is_last && t->state == NODE_TASK_BEGUN && change_leader_is_undone(&t->change, code);
-    struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED,
-                                      .code = undone ? -RD_ECONFLICT : code};
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(reply.why, sizeof reply.why, format, args);
-    va_end(args);
-    return finish(n, t, &reply);
-}
-
-/* Reports a new step at once, and growing numbers now and then. */
-static bool progress(struct node *n, struct node_task *t, enum peer_change_step step,
-                     raft_index match, raft_index last)
-{
-    struct peer_change_reply reply = {.step = step, .match = match, .last = last};
-    bool due = n->now >= t->told_at + TELL_PROGRESS_MS;
-
-    if (t->told.step != step || (due && t->told.match != match)) {
-        t->told = reply;
-        t->told_at = n->now;
-        tell(n, t, &reply);
-    }
-    return true;
 }
 
 /* ---- Steps ---- */
@@ -147,22 +79,7 @@ static bool refused_by_core(struct node *n, struct node_task *t)
     } else {
         core_reason_text(n, &n->fx.refusal, why, sizeof why);
     }
-    return refuse(n, t, code, "%s", why);
-}
-
-/* Tells the asking node the successor, and when the leader waits for its programs. */
-static bool tell_handing_over(struct node *n, struct node_task *t)
-{
-    struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
-                                      .from = n->config.raft.id,
-                                      .to = n->handover.current.target,
-                                      .stopping = view_of(n).transfer_stops};
-
-    if (t->told.step != reply.step || (reply.stopping && !t->told.stopping)) {
-        t->told = reply;
-        tell(n, t, &reply);
-    }
-    return true;
+    return task_refuse(n, t, code, "%s", why);
 }
 
 static int begin_handover(struct node *n, const struct node_task *t, raft_id target,
@@ -188,11 +105,11 @@ static bool hand_over_first(struct node *n, struct node_task *t)
         return true;
     }
     if (code) {
-        return refuse(n, t, code, "node %" PRIu32 " leads and cannot hand over: %s", t->change.id,
-                      why);
+        return task_refuse(n, t, code, "node %" PRIu32 " leads and cannot hand over: %s",
+                           t->change.id, why);
     }
     t->hands_over = true;
-    return tell_handing_over(n, t);
+    return task_tell_handing_over(n, t);
 }
 
 /* The entry renews no lease, so no release changes anything for it. */
@@ -230,7 +147,7 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
         return refused_by_core(n, t);
     }
     t->state = NODE_TASK_BEGUN;
-    return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
+    return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
 }
 
 static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_kind kind)
@@ -246,20 +163,20 @@ static bool done_when_committed(struct node *n, struct node_task *t, raft_index 
                                 enum raft_role role)
 {
     if (view_of(n).change_pending) {
-        return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
+        return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
-    return done(n, t, index, role);
+    return task_done(n, t, index, role);
 }
 
 /* ---- Adding a server that is no member yet ---- */
 
 static bool refuse_removed(struct node *n, struct node_task *t, const char *why)
 {
-    return refuse(n, t, -RD_ENOT_EMPTY,
-                  "node %" PRIu32
-                  " at %s has the data of a removed member (%s): stop it, empty its "
-                  "data directory (raftctl reset), start it",
-                  t->change.id, t->change.address, why);
+    return task_refuse(n, t, -RD_ENOT_EMPTY,
+                       "node %" PRIu32
+                       " at %s has the data of a removed member (%s): stop it, empty its "
+                       "data directory (raftctl reset), start it",
+                       t->change.id, t->change.address, why);
 }
 
 static bool add_dialled(struct node *n, struct node_task *t, const struct peer_hello *hello)
@@ -278,11 +195,11 @@ static bool add_dialled(struct node *n, struct node_task *t, const struct peer_h
         return refuse_removed(n, t, why);
     }
     if (uuid_is_set(&hello->cluster) && !uuid_equal(&hello->cluster, &view.cluster)) {
-        return refuse(n, t, -RD_EWRONG_CLUSTER, "node %" PRIu32 " at %s is in another cluster",
-                      t->change.id, t->change.address);
+        return task_refuse(n, t, -RD_EWRONG_CLUSTER, "node %" PRIu32 " at %s is in another cluster",
+                           t->change.id, t->change.address);
     }
     if (!hello->empty && !uuid_is_set(&hello->cluster)) {
-        return refuse(
+        return task_refuse(
             n, t, -RD_ENOT_EMPTY,
             "node %" PRIu32
             " at %s has data: stop it, empty its data directory (raftctl reset), start it",
@@ -298,7 +215,7 @@ static bool refuse_taken_address(struct node *n, struct node_task *t,
     char why[PEER_WHY_SIZE];
 
     address_taken_text(n, other, t->change.id, why);
-    return refuse(n, t, -RD_EINVALID, "%s", why);
+    return task_refuse(n, t, -RD_EINVALID, "%s", why);
 }
 
 static bool add_dial(struct node *n, struct node_task *t)
@@ -311,10 +228,10 @@ static bool add_dial(struct node *n, struct node_task *t)
         return true;
     }
     if (view.change_pending) {
-        return refuse(n, t, -RD_ECHANGE_PENDING,
-                      "the change at index %" PRIu64
-                      " is not committed yet, the commit index is %" PRIu64 ": try again",
-                      raft_membership(n->raft)->index, view.commit);
+        return task_refuse(n, t, -RD_ECHANGE_PENDING,
+                           "the change at index %" PRIu64
+                           " is not committed yet, the commit index is %" PRIu64 ": try again",
+                           raft_membership(n->raft)->index, view.commit);
     }
     const struct raft_member *other = address_owner(n, &t->change);
     if (other) {
@@ -331,11 +248,12 @@ static bool add_dial(struct node *n, struct node_task *t)
         return add_dialled(n, t, &peer->hello);
     }
     if (n->now >= t->dial_since + DIAL_MAX_MS) {
-        return refuse(n, t, -RD_EUNREACHABLE, "node %" PRIu32 " does not answer at %s within %d ms",
-                      t->change.id, t->change.address, DIAL_MAX_MS);
+        return task_refuse(n, t, -RD_EUNREACHABLE,
+                           "node %" PRIu32 " does not answer at %s within %d ms", t->change.id,
+                           t->change.address, DIAL_MAX_MS);
     }
     task_retry(t, t->dial_since + DIAL_MAX_MS);
-    return progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
+    return task_progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
 }
 
 /* A peer's refusal becomes an answer to a client, so only codes that can be true are kept. */
@@ -360,7 +278,7 @@ void change_leader_unreachable(struct node *n, raft_id peer, int code, const cha
         if (code == -RD_EREMOVED) {
             (void)refuse_removed(n, t, why);
         } else {
-            (void)refuse(n, t, code, "node %" PRIu32 " cannot be added: %s", peer, why);
+            (void)task_refuse(n, t, code, "node %" PRIu32 " cannot be added: %s", peer, why);
         }
     }
 }
@@ -390,15 +308,15 @@ static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
     const struct raft_view view = view_of(n);
 
     if (view.change_pending) {
-        return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
+        return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
     if (raft_check_links_of_learner(n->raft, id, &why) == -RD_EWOULD_LOSE_QUORUM) {
         core_reason_text(n, &why, text, sizeof text);
-        return refuse(n, t, -RD_ENOT_CAUGHT_UP, "node %" PRIu32 " was added; %s", id, text);
+        return task_refuse(n, t, -RD_ENOT_CAUGHT_UP, "node %" PRIu32 " was added; %s", id, text);
     }
     (void)raft_peer_view(n->raft, id, &peer);
-    task_retry(t, n->now + TELL_PROGRESS_MS);
-    return progress(n, t, PEER_CHANGE_CATCHING_UP, peer.match, view.last);
+    task_retry(t, n->now + TASK_PROGRESS_MS);
+    return task_progress(n, t, PEER_CHANGE_CATCHING_UP, peer.match, view.last);
 }
 
 /* NULL: the member has the wanted role. Else which role it has, and what to do. */
@@ -424,25 +342,26 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
         return true;
     }
     if (is_elsewhere) {
-        return refuse(n, t, -RD_EALREADY_MEMBER,
-                      "node %" PRIu32 " is a member already, at %s: use another id, or set-address "
-                      "if it has moved",
-                      member->id, member->address);
+        return task_refuse(n, t, -RD_EALREADY_MEMBER,
+                           "node %" PRIu32
+                           " is a member already, at %s: use another id, or set-address "
+                           "if it has moved",
+                           member->id, member->address);
     }
     if (other) {
-        return refuse(n, t, -RD_EALREADY_MEMBER, "node %" PRIu32 " %s", member->id, other);
+        return task_refuse(n, t, -RD_EALREADY_MEMBER, "node %" PRIu32 " %s", member->id, other);
     }
     if (refusals_why(n, member->id)) { /* its data directory may have been emptied */
-        return refuse(n, t, -RD_EALREADY_MEMBER,
-                      "node %" PRIu32 " is a member already, but refused: %s%s", member->id,
-                      refusals_why(n, member->id), refusals_advice(n, member->id));
+        return task_refuse(n, t, -RD_EALREADY_MEMBER,
+                           "node %" PRIu32 " is a member already, but refused: %s%s", member->id,
+                           refusals_why(n, member->id), refusals_advice(n, member->id));
     }
     bool catches_up = member->role == RAFT_LEARNER && !t->change.learner && !t->change.no_wait;
     /* it is down, or about to refuse us */
     if (!catches_up && !t->change.no_wait && t->state == NODE_TASK_NEW &&
         n->now < t->asked_at + DIAL_RETRY_MS && contact_silent_ms(n, member->id, n->now)) {
         task_retry_soon(n, t);
-        return progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
+        return task_progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
     }
     t->state = NODE_TASK_BEGUN;
     if (catches_up) {
@@ -478,14 +397,14 @@ static bool turn_add(struct node *n, struct node_task *t)
     char why[PEER_WHY_SIZE];
 
     if (replaces && !membership_find(m, replaces) && !membership_tombstone(m, replaces, NULL)) {
-        return refuse(n, t, -RD_ENOT_FOUND,
-                      "node %" PRIu32 ", which is to be replaced, is no member", replaces);
+        return task_refuse(n, t, -RD_ENOT_FOUND,
+                           "node %" PRIu32 ", which is to be replaced, is no member", replaces);
     }
     /* another operator removed it: do not add it again */
     if (!member && t->state == NODE_TASK_BEGUN) {
         return may_be_undone(n) ||
-               refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
-                      t->change.id);
+               task_refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
+                           t->change.id);
     }
     int code = names_check_change(n, &t->change, why);
     if (code == -RD_ENOT_READY) {
@@ -493,7 +412,7 @@ static bool turn_add(struct node *n, struct node_task *t)
         return true;
     }
     if (code) {
-        return refuse(n, t, code, "%s", why);
+        return task_refuse(n, t, code, "%s", why);
     }
     if (member) {
         names_note_change(n, &t->change);
@@ -548,8 +467,9 @@ static bool turn_address(struct node *n, struct node_task *t)
     const struct raft_member *other = address_owner(n, &t->change);
     /* if it does not work, the two exchange their addresses */
     if (other && address_works(n, other)) {
-        return may_be_undone(n) || refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s",
-                                          other->id, other->address);
+        return may_be_undone(n) ||
+               task_refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s", other->id,
+                           other->address);
     }
     memcpy(c.address, t->change.address, sizeof c.address);
     return propose(n, t, &c);
@@ -574,11 +494,12 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     if (t->change.id == n->config.raft.id && !view.transfer_waits) { /* it leads, and goes on */
         applications_note_named(n, view.term);
         reply = handed_to(n, n->config.raft.id, view.term);
-        return finish(n, t, &reply);
+        return task_finish(n, t, &reply);
     }
     if (t->change.term != view.term) { /* the question arrived late */
-        return refuse(n, t, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads again, in term %" PRIu64,
-                      n->config.raft.id, view.term);
+        return task_refuse(n, t, -RD_ETRANSFER_FAILED,
+                           "node %" PRIu32 " leads again, in term %" PRIu64, n->config.raft.id,
+                           view.term);
     }
     int code = begin_handover(n, t, t->change.id, why);
     if (may_be_early(n, t, code)) {
@@ -586,11 +507,11 @@ static bool turn_transfer(struct node *n, struct node_task *t)
         return true;
     }
     if (code) {
-        return refuse(n, t, code, "%s", why);
+        return task_refuse(n, t, code, "%s", why);
     }
     t->state = NODE_TASK_BEGUN;
     reply = handed_to(n, n->handover.current.target, 0);
-    return t->change.no_wait ? finish(n, t, &reply) : tell_handing_over(n, t);
+    return t->change.no_wait ? task_finish(n, t, &reply) : task_tell_handing_over(n, t);
 }
 
 typedef bool task_turn(struct node *n, struct node_task *t); /* false: the task is over */
@@ -609,14 +530,14 @@ static bool transfer_is_over(struct node *n, struct node_task *t, const struct h
     struct peer_change_reply reply = handed_to(n, end->to, end->term);
 
     if (end->code) {
-        return refuse(n, t, end->code, "%s", end->why);
+        return task_refuse(n, t, end->code, "%s", end->why);
     }
     if (t->change.id != 0 && t->change.id != end->to) {
-        return refuse(n, t, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads now, in term %" PRIu64,
-                      end->to, end->term);
+        return task_refuse(n, t, -RD_ETRANSFER_FAILED,
+                           "node %" PRIu32 " leads now, in term %" PRIu64, end->to, end->term);
     }
     reply.gap_ms = end->gap_ms;
-    return finish(n, t, &reply);
+    return task_finish(n, t, &reply);
 }
 
 void change_leader_handed_over(struct node *n, const struct handover_end *end)
@@ -626,11 +547,11 @@ void change_leader_handed_over(struct node *n, const struct handover_end *end)
         if (t->change.kind == PEER_CHANGE_TRANSFER && t->state == NODE_TASK_BEGUN) {
             (void)transfer_is_over(n, t, end);
         } else if (t->hands_over && end->code && end->leads_still) {
-            (void)refuse(n, t, end->code, "node %" PRIu32 " leads and did not hand over: %s",
-                         t->change.id, end->why);
+            (void)task_refuse(n, t, end->code, "node %" PRIu32 " leads and did not hand over: %s",
+                              t->change.id, end->why);
         } else if (t->hands_over) { /* the new leader is asked for the change itself */
-            (void)refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead any more",
-                         n->config.raft.id);
+            (void)task_refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead any more",
+                              n->config.raft.id);
         }
     }
 }
@@ -693,7 +614,7 @@ static bool leads_still(const struct node *n, const struct node_task *t,
  * while: a new task would need a new proof for leads_still(), which may be as late as this one. */
 static void rest_or_close(struct node *n, struct node_task *t)
 {
-    t->retry_at = t->alive_until + KEEP_TIMEOUTS * change_client_interval(n, t->origin);
+    t->retry_at = t->alive_until + TASK_KEEP_TIMEOUTS * task_interval(n, t->origin);
     if (t->state != NODE_TASK_NEW || n->now >= t->retry_at) {
         task_close(n, t);
     }
@@ -705,7 +626,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
         /* the end of the hand-over ends it, even if no client waits any more */
         t->retry_at = UINT64_MAX;
         if (view->transfer_stops) {
-            (void)tell_handing_over(n, t);
+            (void)task_tell_handing_over(n, t);
         }
         return;
     }
@@ -715,7 +636,8 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     } else if (t->state == NODE_TASK_OVER) {
         return;
     } else if (view->state != RAFT_LEADER || view->term != t->leads_in) {
-        (void)refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead", n->config.raft.id);
+        (void)task_refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead",
+                          n->config.raft.id);
     } else if (view->leader_committed && leads_still(n, t, view)) {
         /* Until this leader has committed an entry, changes of earlier leaders may or may not be
          * committed, so no answer would be certain. */
@@ -737,7 +659,7 @@ static bool make_space(struct node *n)
 static void ask_again(struct node *n, struct node_task *t, mono_ms alive_until)
 {
     if (t->state == NODE_TASK_OVER) {
-        tell(n, t, &t->told);
+        task_tell(n, t, &t->told);
         return;
     }
     t->alive_until = alive_until;
@@ -770,7 +692,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
 void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change *change)
 {
     struct node_task *t = task_find(n, from, change);
-    mono_ms alive_until = n->now + ALIVE_TIMEOUTS * change_client_interval(n, from);
+    mono_ms alive_until = n->now + ALIVE_TIMEOUTS * task_interval(n, from);
     struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED};
 
     if (t) {
@@ -786,7 +708,7 @@ void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change
                              .leads_in = view.term};
     reply.code = check_ask(n, from, change, &view, &reply);
     if (reply.code) {
-        tell(n, &task, &reply);
+        task_tell(n, &task, &reply);
     } else {
         *task_add(n) = task;
         /* A read that no client waits for, so that the proof need not wait for a heartbeat. */

@@ -46,6 +46,7 @@
 #include "core/node/trim.h"
 #include "core/node/trust.h"
 #include "core/node/requests.h"
+#include "core/node/task.h"
 #include "core/node/change_leader.h"
 #include "core/node/change_client.h"
 #include "core/node/reads.h"

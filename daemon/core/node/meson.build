@@ -8,7 +8,8 @@ node_sources = files(
   'link_reports.c', 'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c',
   'motives.c', 'snapshot_send.c', 'trim.c', 'trust.c',
   # Requests of clients
-  'requests.c', 'change_leader.c', 'change_client.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
+  'requests.c', 'task.c', 'change_leader.c',
+  'change_client.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
   'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',

@@ -1,0 +1,88 @@
+#include <stdio.h>
+
+#include "core/node/internal.h"
+
+mono_ms task_interval(const struct node *n, raft_id origin)
+{
+    const struct peer_hello *hello = node_peer_hello(n, origin);
+    uint32_t own = n->config.raft.election_timeout_ms;
+
+    return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
+}
+
+void task_tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply)
+{
+    reply->incarnation = t->change.incarnation;
+    reply->seq = t->change.seq;
+    if (t->change.kind != PEER_CHANGE_TRANSFER) {
+        reply->term = t->change.term; /* which question this answers */
+    }
+    *output_send(n, t->origin) =
+        (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = mem_dup(reply, sizeof *reply)};
+}
+
+/* Sends the final answer and ends the task; always false. The answer is kept for a while,
+ * because the question may arrive again and must not start a new task. */
+bool task_finish(struct node *n, struct node_task *t, struct peer_change_reply *reply)
+{
+    t->state = NODE_TASK_OVER;
+    t->hands_over = false;
+    t->told = *reply;
+    t->alive_until = n->now + TASK_KEEP_TIMEOUTS * task_interval(n, t->origin);
+    t->retry_at = t->alive_until;
+    task_tell(n, t, reply);
+    return false;
+}
+
+bool task_done(struct node *n, struct node_task *t, raft_index index, enum raft_role role)
+{
+    struct peer_change_reply reply = {.step = PEER_CHANGE_DONE, .index = index, .role = role};
+
+    return task_finish(n, t, &reply);
+}
+
+bool task_refuse(struct node *n, struct node_task *t, int code, const char *format, ...)
+{
+    /* Only these two codes leave open whether something was done. The asking node may not know
+     * that the change was begun. */
+    bool is_last = code != -RD_ENOT_LEADER && code != -RD_ENOT_READY;
+    bool undone = is_last && t->state == NODE_TASK_BEGUN && task_is_undone(&t->change, code);
+    struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED,
+                                      .code = undone ? -RD_ECONFLICT : code};
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(reply.why, sizeof reply.why, format, args);
+    va_end(args);
+    return task_finish(n, t, &reply);
+}
+
+/* Reports a new step at once, and growing numbers now and then. */
+bool task_progress(struct node *n, struct node_task *t, enum peer_change_step step,
+                   raft_index match, raft_index last)
+{
+    struct peer_change_reply reply = {.step = step, .match = match, .last = last};
+    bool due = n->now >= t->told_at + TASK_PROGRESS_MS;
+
+    if (t->told.step != step || (due && t->told.match != match)) {
+        t->told = reply;
+        t->told_at = n->now;
+        task_tell(n, t, &reply);
+    }
+    return true;
+}
+
+/* Tells the asking node the successor, and when the leader waits for its programs. */
+bool task_tell_handing_over(struct node *n, struct node_task *t)
+{
+    struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
+                                      .from = n->config.raft.id,
+                                      .to = n->handover.current.target,
+                                      .stopping = view_of(n).transfer_stops};
+
+    if (t->told.step != reply.step || (reply.stopping && !t->told.stopping)) {
+        t->told = reply;
+        task_tell(n, t, &reply);
+    }
+    return true;
+}
