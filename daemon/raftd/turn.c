@@ -190,6 +190,7 @@ static int turn(struct server *s)
     if (raftd_checkpoint_turn(s)) {
         calls_checkpoint(&s->calls);
     }
+    commands_holders_turn(s);
     commands_backups_turn(s);
     commands_identify_turn(s);
     show_lock_log_lines(s);

@@ -278,7 +278,7 @@ static void fill_hold(struct uplink *l, const struct query *q, struct admin_requ
     const struct supervisor_settings *settings = &l->context->supervisor->settings;
 
     (void)q;
-    r->grace_ms = (uint32_t)min_u64(settings->grace_ms, UINT32_MAX);
+    r->grace_ms = (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX); /* 0: no promise */
     r->timed = settings->wait_ms != UINT64_MAX;
 }
 

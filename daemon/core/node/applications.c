@@ -127,6 +127,17 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     }
 }
 
+/* Only an exec with a grace has promised to keep asking. */
+void node_application_check(struct node *n, struct application *app)
+{
+    const mono_ms since = n->applications.claims_since;
+
+    if (app->grace_ms && since &&
+        n->now > mono_later(since, app->asked_at) + n->config.raft.election_timeout_ms) {
+        node_application_end(n, app, APPLICATION_FAILED);
+    }
+}
+
 void applications_note_named(struct node *n, raft_term term)
 {
     n->applications.named_in = max_u64(n->applications.named_in, term);
@@ -140,7 +151,9 @@ void applications_turn(struct node *n)
 {
     struct applications *a = &n->applications;
     const struct raft_view view = view_of(n);
+    const bool has_claim = a->execs && raft_claim_remaining(n->raft, n->now) > 0;
 
+    a->claims_since = !has_claim ? 0 : a->claims_since ? a->claims_since : n->now;
     if (view.state == RAFT_LEADER) {
         a->tenure.had_timed |= a->counts[APPLICATION_TIMED] > 0;
         a->tenure.had_one |=

@@ -24,6 +24,8 @@ struct applications {
     bool has_news;     /* no turn has seen the last change */
     uint32_t grace_ms; /* node_set_grace() */
 
+    mono_ms claims_since; /* this node has had a claim to give since then; 0: it has none */
+
     uint32_t failures; /* the number of terms with one, until they are forgotten */
     raft_term failed_in;
     mono_ms failed_at;

@@ -345,6 +345,8 @@ void node_set_grace(struct node *n, uint32_t grace_ms);
  * An end counts only once. Also between two turns. */
 void node_application_begin(struct node *n, struct application *app);
 void node_application_end(struct node *n, struct application *app, enum application_end how);
+/* Ends an exec that hangs: it has not asked for a claim that it could have had. After node_end(). */
+void node_application_check(struct node *n, struct application *app);
 /* A client received the claim that node_public_get() shows now, and may act on it until the
  * claim expires. A successor waits for that. Call this whenever is_leader or its lease leaves
  * the process. */

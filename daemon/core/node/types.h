@@ -285,6 +285,7 @@ struct application { /* on this host */
     uint32_t grace_ms; /* of an exec: it stops within this time if it is asked; 0: it does not */
     bool is_present;
     mono_ms since;
+    mono_ms asked_at; /* the caller sets it at each `hold` */
 };
 
 enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FAILED };

@@ -134,6 +134,8 @@ bool admin_call_may(const struct admin_call *call, enum admin_permission permiss
 
 /* The application that the client is, for the server to fill in. All zeros at first. */
 struct application *admin_call_application(struct admin_call *call);
+void admin_visit_applications(struct admin *a,
+                              void (*visit)(void *server, struct application *app));
 
 /* The server's own number for a call, to find it again in cancel(). */
 void admin_call_set(struct admin_call *call, uint64_t token);

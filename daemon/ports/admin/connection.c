@@ -187,6 +187,17 @@ uint32_t admin_connections(const struct admin *a)
     return a->conns_count;
 }
 
+void admin_visit_applications(struct admin *a, void (*visit)(void *server, struct application *app))
+{
+    struct admin_conn *c;
+
+    LIST_FOREACH (c, &a->conns, link) {
+        if (c->application.is_present) {
+            visit(a->ops.server, &c->application);
+        }
+    }
+}
+
 /* ---- The socket ---- */
 
 /* A name goes before a number, as for chgrp. */

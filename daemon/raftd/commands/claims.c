@@ -107,6 +107,7 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
                                  .grace_ms = r->grace_ms};
         node_application_begin(s->node, app);
     }
+    app->asked_at = s->now;
     commands_query(server, call, r);
 }
 
@@ -138,6 +139,22 @@ void commands_client_gone(void *server, uint64_t client, struct application *app
 
     node_application_end(s->node, app,
                          commands_holds(s, client) ? APPLICATION_FAILED : APPLICATION_STOPPED);
+}
+
+static void check_holder(void *server, struct application *app)
+{
+    const struct server *s = server;
+
+    node_application_check(s->node, app);
+}
+
+/* It needs no deadline, because each heartbeat brings a turn. */
+void commands_holders_turn(struct server *s)
+{
+    if (s->now >= s->holders_check_at && s->seen.is_leader) {
+        s->holders_check_at = s->now + s->config->heartbeat_ms / 2;
+        admin_visit_applications(s->admin, check_holder);
+    }
 }
 
 bool commands_holds(void *server, uint64_t client)

@@ -87,6 +87,7 @@ void commands_free(struct server *s);
 /* claims.c: tells watchers what has changed for them. Call it before commands_queries_run(), which
  * answers new watchers. */
 void commands_watchers_run(struct server *s);
+void commands_holders_turn(struct server *s);       /* notices those that hang */
 bool commands_holds(void *server, uint64_t client); /* as in struct admin_ops */
 void commands_client_gone(void *server, uint64_t client, struct application *app); /* the same */
 

@@ -152,6 +152,7 @@ struct server {
     struct prng lease_ids;
     uint32_t backups, probes;
     struct holders holders;
+    mono_ms holders_check_at;
 
     bool batch_in_flight;
     uint64_t batch_seq; /* of the last batch */

@@ -59,6 +59,7 @@ ENDS = {
     "interrupted": ("stopped", lambda job: job.signal(signal.SIGINT)),
     "killed": ("failed", lambda job: os.kill(job.commands()[0].pid, signal.SIGKILL)),
     "raftctl killed": ("failed", lambda job: job.signal(signal.SIGKILL)),
+    "raftctl frozen": ("failed", lambda job: job.signal(signal.SIGSTOP)),
 }
 
 

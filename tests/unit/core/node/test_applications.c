@@ -165,6 +165,23 @@ static void an_application_that_comes_late_draws_it(void **state)
     assert_leads(g, 3);
 }
 
+static void an_exec_that_hangs_has_failed(void **state)
+{
+    struct rig *g = with(state, "eee");
+
+    apps[1][0].grace_ms = apps[2][0].grace_ms = apps[3][0].grace_ms = 1000;
+    for (int ms = 0; ms < 5000; ms += 10) {
+        apps[1][0].asked_at = ms < 2000 ? g->now : apps[1][0].asked_at;
+        apps[3][0].asked_at = rig_public(g, 3).is_leader ? g->now : 0;
+        assert_true(ms > 2400 || rig_public(g, 1).is_leader);
+        for (raft_id id = 1; id <= 3; id++) {
+            node_application_check(g->nodes[id], &apps[id][0]);
+        }
+        rig_run(g, 10);
+    }
+    assert_leads(g, 3); /* the standby on node 2 hangs, too */
+}
+
 static void one_of_two_applications_is_enough(void **state)
 {
     struct rig *g = with(state, "2e2");
@@ -468,6 +485,7 @@ int main(void)
         rig_test(it_leaves_an_application_that_stops_or_fails),
         rig_test(a_rolling_restart_of_the_application_needs_no_pause),
         rig_test(an_application_that_comes_late_draws_it),
+        rig_test(an_exec_that_hangs_has_failed),
         rig_test(one_of_two_applications_is_enough),
         rig_test(a_drained_voter_gets_it_after_its_maintenance),
         rig_test(a_voter_with_a_low_disk_gets_it_when_it_has_space),
