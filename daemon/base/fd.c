@@ -2,6 +2,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 int fd_write_all(int fd, const void *data, size_t size)
@@ -48,4 +54,55 @@ int stdfd_ensure(void)
         }
     }
     return 0;
+}
+
+static mode_t type_of(int fd)
+{
+    struct stat st;
+
+    return fstat(fd, &st) == 0 ? st.st_mode & S_IFMT : 0;
+}
+
+int stdfd_open_own(int fd)
+{
+    return type_of(fd) == S_IFIFO || isatty(fd)
+               ? open(fd == STDOUT_FILENO ? "/proc/self/fd/1" : "/proc/self/fd/2",
+                      O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
+               : -1;
+}
+
+/* Writes to a file that cannot be opened again. A pipe that poll() reports takes PIPE_BUF bytes,
+ * unless another process fills it first. Since Linux 6.4, RWF_NOWAIT closes that gap. */
+static ssize_t write_if_ready(int fd, const void *data, size_t size)
+{
+    if (poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, 0) <= 0) {
+        errno = EAGAIN;
+        return -1;
+    }
+    struct iovec piece = {.iov_len = size < PIPE_BUF ? size : PIPE_BUF};
+    memcpy((void *)&piece.iov_base, (const void *)&data, sizeof data); /* it is only read */
+    if (type_of(fd) == S_IFIFO) {
+        const ssize_t n = pwritev2(fd, &piece, 1, -1, RWF_NOWAIT);
+
+        if (n >= 0 || errno == EAGAIN) {
+            return n;
+        }
+    }
+    return writev(fd, &piece, 1);
+}
+
+ssize_t stdfd_write_now(int fd, const void *data, size_t size)
+{
+    if (type_of(fd) == S_IFSOCK) {
+        return send(fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
+    const int own = stdfd_open_own(fd);
+    if (own < 0) {
+        return write_if_ready(fd, data, size);
+    }
+    const ssize_t n = write(own, data, size);
+    const int error = errno;
+    (void)close(own);
+    errno = error;
+    return n;
 }

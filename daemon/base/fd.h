@@ -3,6 +3,7 @@
 #define RAFTD_BASE_FD_H
 
 #include <stddef.h>
+#include <sys/types.h>
 
 /* Continues after a short write or a signal. */
 int fd_write_all(int fd, const void *data, size_t size);
@@ -19,5 +20,13 @@ void fd_close(int fd);
  * others. So their use still fails, as it would with a closed descriptor. A program that this
  * process executes finds them closed. 0; -errno: one is still closed. */
 int stdfd_ensure(void);
+
+/* Opens the pipe or terminal of descriptor 1 or 2 again, with O_NONBLOCK. That flag belongs to the
+ * open file, which other programs may share. -1: it is another kind of file, or another user's. */
+int stdfd_open_own(int fd);
+
+/* Writes what descriptor 1 or 2 takes without a wait for its reader. Returns the number of bytes,
+ * or -1 with errno, which is EAGAIN if it is full. Async-signal-safe. */
+ssize_t stdfd_write_now(int fd, const void *data, size_t size);
 
 #endif

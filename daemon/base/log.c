@@ -1,20 +1,18 @@
 #include "base/log.h"
 
-#include <fcntl.h>
 #include <limits.h>
-#include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/fd.h"
 #include "base/jw.h"
 #include "base/last_words.h"
 #include "base/mono.h"
@@ -58,45 +56,21 @@ static bool stderr_is_journal(void)
            st.st_dev == (dev_t)device && st.st_ino == (ino_t)inode;
 }
 
-/* ---- Ways out: bytes written, -1: none ---- */
-
-static ssize_t put_socket(const void *text, size_t size)
+static ssize_t put_now(const void *text, size_t size)
 {
-    return send(STDERR_FILENO, text, size, MSG_DONTWAIT | MSG_NOSIGNAL);
-}
-
-/* poll() only reports a pipe with a free page. A pipe that could still append to its last page
- * is not ready. */
-static ssize_t put_when_ready(const void *text, size_t size)
-{
-    return poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, 0) > 0
-               ? write(STDERR_FILENO, text, size)
-               : -1;
-}
-
-/* O_NONBLOCK belongs to the open file, which other programs may share, so this process opens its
- * own. It cannot open a pipe that another user made. */
-static int open_own(const struct stat *st)
-{
-    return S_ISFIFO(st->st_mode) || isatty(STDERR_FILENO)
-               ? open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
-               : -1;
+    return stdfd_write_now(STDERR_FILENO, text, size);
 }
 
 /* The process's own file becomes stderr, so libc and other libraries do not wait either. */
 static void find_way_out(void)
 {
-    struct stat st = {0};
+    const int own = stdfd_open_own(STDERR_FILENO);
 
-    (void)fstat(STDERR_FILENO, &st);
-    int own = open_own(&st);
     if (own >= 0) {
         (void)dup2(own, STDERR_FILENO);
         (void)close(own);
-        log_state.put = last_words_put_plain;
-    } else {
-        log_state.put = S_ISSOCK(st.st_mode) ? put_socket : put_when_ready;
     }
+    log_state.put = own >= 0 ? last_words_put_plain : put_now;
 }
 
 void log_init(enum log_level level, enum log_format format)

@@ -5,10 +5,80 @@
 #include "client/error.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+enum { REPORT_WAIT_MS = 2000 };
+
+static struct {
+    bool never_blocks;
+    uint64_t dropped; /* lines, since the last one that was written */
+    bool is_cut;      /* only a part of the last line was written */
+} sink;
+
+void ctl_never_block(void)
+{
+    sink.never_blocks = true;
+}
+
+/* Writes what the descriptor takes until that time, and returns the number of bytes. A pipe
+ * without a reader does not end raftctl. */
+static size_t write_until(int fd, const struct buf *text, mono_ms until)
+{
+    const sigset_t broken_pipe = ctl_signals((const int[]){SIGPIPE, 0});
+    sigset_t mask;
+    size_t done = 0;
+
+    (void)pthread_sigmask(SIG_BLOCK, &broken_pipe, &mask);
+    while (done < text->size) {
+        const ssize_t n = stdfd_write_now(fd, text->data + done, text->size - done);
+        const bool is_full = n < 0 && errno == EAGAIN;
+        const mono_ms now = mono_now_ms();
+
+        if (n > 0) {
+            done += (size_t)n;
+        } else if (is_full && now < until) {
+            (void)poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, (int)(until - now));
+        } else {
+            break;
+        }
+    }
+    (void)sigtimedwait(&broken_pipe, NULL, &(struct timespec){0});
+    (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    return done;
+}
+
+/* Writes a line after the number of those that are missing, or counts it as missing. */
+static void say_or_drop(const char *line, uint64_t wait_ms)
+{
+    struct buf text = BUF_INIT;
+
+    if (sink.dropped) {
+        buf_printf(&text,
+                   "%sraftctl: lines are missing here, because stderr was full: %" PRIu64 "\n",
+                   sink.is_cut ? "\n" : "", sink.dropped);
+    }
+    buf_printf(&text, "%s\n", line);
+    const size_t done = write_until(STDERR_FILENO, &text, ctl_deadline(wait_ms));
+    sink.dropped = done == text.size ? 0 : sink.dropped + 1;
+    sink.is_cut = done ? text.data[done - 1] != '\n' : sink.is_cut;
+    buf_done(&text);
+}
+
+/* Writes a line to stderr, and frees it. `wait_ms` counts only after ctl_never_block(). */
+static void say_line(struct buf *line, uint64_t wait_ms)
+{
+    if (sink.never_blocks) {
+        say_or_drop(buf_str(line), wait_ms);
+    } else {
+        (void)fprintf(stderr, "%s\n", buf_str(line));
+    }
+    buf_done(line);
+}
 
 static int put_piece(const char *piece, size_t size, void *out)
 {
@@ -42,22 +112,35 @@ void ctl_error_json(const struct ctl_error *e, struct buf *out)
                      out);
 }
 
+static void report_json(const struct ctl *ctl, const struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+
+    ctl_error_json(e, &out);
+    if (sink.never_blocks && !isatty(STDOUT_FILENO)) {
+        buf_put_u8(&out, '\n');
+        (void)write_until(STDOUT_FILENO, &out, ctl_deadline(REPORT_WAIT_MS));
+        buf_done(&out);
+    } else {
+        (void)ctl_print_result(ctl, &out, &(struct ctl_error){0});
+    }
+}
+
 int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e)
 {
     /* A bad command line, and a raftd that does not answer, need no code. */
     const bool has_code = e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->is_routine;
     struct buf out = BUF_INIT;
-    struct ctl_error ignored;
 
     if (ctl->json) {
-        ctl_error_json(e, &out);
-        (void)ctl_print_result(ctl, &out, &ignored);
+        report_json(ctl, e);
     } else {
-        (void)fprintf(stderr, "raftctl: %s%s%s%s%s", command ? command : "", command ? ": " : "",
-                      has_code ? ctl_code_name(e->code) : "", has_code ? ": " : "", e->message);
-        (void)fprintf(stderr,
-                      e->leader && e->code == -RD_ENOT_LEADER ? " (the leader is node %u)\n" : "\n",
-                      e->leader);
+        buf_printf(&out, "raftctl: %s%s%s%s%s", command ? command : "", command ? ": " : "",
+                   has_code ? ctl_code_name(e->code) : "", has_code ? ": " : "", e->message);
+        if (e->leader && e->code == -RD_ENOT_LEADER) {
+            buf_printf(&out, " (the leader is node %u)", e->leader);
+        }
+        say_line(&out, REPORT_WAIT_MS);
     }
     return e->status ? e->status : err_exit_ctl(e->code);
 }
@@ -68,8 +151,7 @@ __attribute__((format(printf, 2, 0))) static void put_line(struct buf *text, con
     buf_vprintf(text, format, args);
     size_t size = strlen(buf_str(text));
     utf8_make_printable(text->data, size);
-    (void)fprintf(stderr, "%s\n", (const char *)text->data);
-    buf_done(text);
+    say_line(text, 0);
 }
 
 void ctl_note(const struct ctl *ctl, const char *format, ...)

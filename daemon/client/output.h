@@ -39,6 +39,11 @@ void ctl_error_json(const struct ctl_error *e, struct buf *out);
 /* Report the error of a command (NULL: of the command line). Returns the exit status. */
 int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e);
 
+/* From now on, a note or a warning is dropped if stderr is full, and a later line says how many
+ * were. ctl_report() waits for two seconds at most. This is for a command on which a service
+ * depends, and it also holds in the processes that the command forks. */
+void ctl_never_block(void);
+
 /* A note on stderr, unless -q is given. */
 void ctl_note(const struct ctl *ctl, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

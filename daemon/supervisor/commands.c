@@ -90,8 +90,9 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     struct loop_plan plan =
         plan_of(ctl, inv, &claim_of_leadership, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
     struct check check;
-    int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
 
+    ctl_never_block();
+    int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
     if (code == 0) {
         warn_of_remote_control(inv);
         warnings_print_at_start(inv);
@@ -481,6 +482,9 @@ int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *
 
     if (given->set[OPT_RELOAD] || given->set[OPT_FREE_UNITS]) {
         return result_of(run_alone(ctl, given, e), e);
+    }
+    if (!given->set[OPT_DRY_RUN]) {
+        ctl_never_block();
     }
     *inv = *given;
     h.ctl = *ctl;

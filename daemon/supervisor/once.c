@@ -218,6 +218,7 @@ int once_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     const char *given = ctl->socket;
     char *socket = mem_strdup(given); /* spawn_rename() overwrites the command line */
     ctl->socket = socket;
+    ctl_never_block();
     int code = lock_name_read(inv->args[0], &name, e);
     record_init(&o.record, ctl, inv, name);
     code = code ? code : look_for(&o, inv->rest[0], e);

@@ -44,12 +44,6 @@ struct checker {
 
 /* ---- One check ---- */
 
-/* A line is left out if stderr would block, because the checks must continue. */
-static bool can_tell(void)
-{
-    return poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, 0) == 1;
-}
-
 static void tell_of_leftovers(struct checker *c, const struct leftovers *found)
 {
     static const char *const fates[LEFTOVER_FATES] = {
@@ -65,7 +59,7 @@ static void tell_of_leftovers(struct checker *c, const struct leftovers *found)
         const char *name = found->names[i].text;
         const bool is_new = strcmp(name, c->named.names[i].text) != 0;
 
-        if (name[0] && (is_new || mono_now_ms() >= c->remind_at[i]) && can_tell()) {
+        if (name[0] && (is_new || mono_now_ms() >= c->remind_at[i])) {
             ctl_warn(c->task.name, "%s has started %s, %s",
                      c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", name,
                      fates[i]);
@@ -173,9 +167,6 @@ static void tell(struct checker *c, enum check_verdict verdict, const struct out
     const struct checker_task *t = &c->task;
     bool is_first = verdict == CHECK_EXCUSED && !c->told;
 
-    if (!can_tell()) {
-        return;
-    }
     if (verdict == CHECK_SUSPECT) {
         ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
                  t->rules.failures, o->why);
