@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -18,6 +19,7 @@
 enum {
     POLL_MS_MAX = 60000,
     FITNESS_MS = 250, /* between two calls of `judge` */
+    NICE_OF_UNITS = -15,
 };
 
 struct loop {
@@ -32,7 +34,8 @@ struct loop {
     /* Copies, because the keeper and the guardian overwrite their command lines. */
     char program[PATH_MAX], socket[PATH_MAX];
     mono_ms fitness_at;
-    bool is_busy; /* something has happened in this turn, so another one follows at once */
+    mono_ms awake_since; /* the time of the last event, plus the timeout of a sleep after it */
+    bool is_busy;        /* something has happened in this turn, so another one follows at once */
 };
 
 /* ---- Effects ---- */
@@ -120,7 +123,12 @@ static void tell(struct loop *l, const struct supervisor_event *event)
         return;
     }
     const enum phase before = l->supervisor.phase;
-    supervisor_step(&l->supervisor, mono_now_ms(), event, &effects);
+    const mono_ms now = mono_now_ms();
+    struct supervisor_event timed = *event;
+
+    timed.stalled_ms = now - mono_earlier(l->awake_since, now);
+    l->awake_since = now;
+    supervisor_step(&l->supervisor, now, &timed, &effects);
     l->is_busy |= effects.count || l->supervisor.phase != before ||
                   (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
     if (l->supervisor.phase == PHASE_OUTSIDE && before != PHASE_OUTSIDE) {
@@ -241,7 +249,7 @@ static void take_turn(struct loop *l)
     tell(l, &(struct supervisor_event){.type = EVENT_TIMER});
 }
 
-static void doze(const struct loop *l)
+static void doze(struct loop *l)
 {
     struct pollfd p[3 + RELOAD_FDS + 2 * SUPERVISOR_RESOURCES_MAX] = {
         {.fd = signals_fd(l), .events = POLLIN},
@@ -265,7 +273,11 @@ static void doze(const struct loop *l)
         }
     }
     const mono_ms now = mono_now_ms();
-    (void)poll(p, count, until > now ? (int)min_u64(until - now, POLL_MS_MAX) : 0);
+    const uint64_t ms = min_u64(mono_later(until, now) - now,
+                                min_u64(supervisor_sleep_ms_max(&l->supervisor), POLL_MS_MAX));
+
+    l->awake_since += ms;
+    (void)poll(p, count, (int)ms);
 }
 
 static void run(struct loop *l)
@@ -326,7 +338,8 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
 {
     const char *program = plan->inv->rest[0];
 
-    *l = (struct loop){.plan = *plan, .callers = plan, .ctl = *plan->ctl};
+    *l = (struct loop){
+        .plan = *plan, .callers = plan, .ctl = *plan->ctl, .awake_since = mono_now_ms()};
     l->context =
         (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
     l->link = (struct uplink){.context = &l->context, .lock = plan->contestant};
@@ -334,6 +347,8 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
     (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
     l->plan.settings.program = program ? l->program : NULL;
     l->plan.settings.socket = l->ctl.socket = l->socket;
+    l->plan.settings.has_cpu_quota = family_has_cpu_quota();
+    l->plan.settings.has_priority = getpriority(PRIO_PROCESS, 0) <= NICE_OF_UNITS;
     notifier_open(&l->notifier);
 }
 

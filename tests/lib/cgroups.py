@@ -1,11 +1,14 @@
 """Control groups (cgroup2) that a test makes, fills and kills, as systemd does with a unit."""
+import contextlib
 import itertools
 import os
 import pathlib
+import re
 import time
+from collections.abc import Iterator
 from typing import Self
 
-from harness import SLOWDOWN
+from harness import SLOWDOWN, wait_until
 
 MOUNT = next((each for each in map(pathlib.Path, ("/sys/fs/cgroup", "/sys/fs/cgroup/unified"))
               if (each / "cgroup.procs").exists()), None)
@@ -28,6 +31,11 @@ def why_unavailable() -> str | None:
         return f"no control group can be made: {error}"
 
 
+def entering(directory: pathlib.Path) -> list[str]:
+    """The words before a command that run it in this group."""
+    return ["sh", "-c", 'echo 0 > "$0" && exec "$@"', str(directory / "cgroup.procs")]
+
+
 class Group:
     """A new group below `parent`, or below that of this process. Leaving `with` kills and removes it."""
 
@@ -43,7 +51,7 @@ class Group:
 
     def command(self, *words: object) -> list[str]:
         """A command line that enters the group and then becomes `words`, with the same process id."""
-        return ["sh", "-c", 'echo 0 > "$0" && exec "$@"', str(self.directory / "cgroup.procs"), *map(str, words)]
+        return [*entering(self.directory), *map(str, words)]
 
     def add(self, pid: int) -> None:
         (self.directory / "cgroup.procs").write_text(str(pid))
@@ -78,3 +86,22 @@ class Group:
 
     def __exit__(self, *_: object) -> None:
         self.remove()
+
+
+@contextlib.contextmanager
+def cpu_quota(percent: int, weight: int) -> Iterator[list[str]]:
+    """The words before a command that run it in a new group with this CPUQuota= and CPUWeight=. OSError: none can be
+    made. With cgroup2, the group of this process has to pass the controller on, which only the root group can."""
+    old = re.search(r":cpu(?:,cpuacct)?:/(.*)", pathlib.Path("/proc/self/cgroup").read_text())
+    above = f"cpu/{old[1]}" if old else own_group()
+    values = {"cpu.cfs_quota_us": 1000 * percent, "cpu.shares": 1024 * weight // 100} if old else \
+        {"cpu.max": 1000 * percent, "cpu.weight": weight}
+    directory = pathlib.Path("/sys/fs/cgroup", above, f"raftd-test-{os.getpid()}-{next(NUMBERS)}")
+    directory.mkdir()
+    try:
+        for name, value in values.items():
+            (directory / name).write_text(str(value))
+        yield entering(directory)
+    finally:
+        wait_until(lambda: not (directory / "cgroup.procs").read_text(), 30, "the group is empty")
+        directory.rmdir()

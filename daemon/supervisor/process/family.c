@@ -1,5 +1,6 @@
 #include "supervisor/process/family.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -170,25 +171,64 @@ void family_signal_group(struct family *f, int number, pid_t group)
 
 /* ---- Control groups ---- */
 
-/* The line is "0::PATH", and is the last one. */
-static bool read_cgroup(int directory, const char *file, char *path, size_t size)
+#define UNIFIED "\n0::"
+
+/* Reads the path that follows `prefix` in its line, such as "0::PATH". */
+static bool read_cgroup(int directory, const char *file, const char *prefix, char *path,
+                        size_t size)
 {
     char text[4 * PATH_MAX] = "\n";
     int fd = openat(directory, file, O_RDONLY | O_CLOEXEC);
     ssize_t n = read(fd, text + 1, sizeof text - 2);
-    const char *line = strstr(text, "\n0::");
+    const char *line = strstr(text, prefix);
 
     (void)close(fd);
     if (!line || text[n] != '\n') {
         return false;
     }
-    line += strlen("\n0::");
+    line += strlen(prefix);
     return (size_t)snprintf(path, size, "%.*s", (int)strcspn(line, "\n"), line) < size;
 }
 
 bool family_cgroup(char *path, size_t size)
 {
-    return read_cgroup(AT_FDCWD, "/proc/self/cgroup", path, size) && strcmp(path, "/") != 0;
+    return read_cgroup(AT_FDCWD, "/proc/self/cgroup", UNIFIED, path, size) &&
+           strcmp(path, "/") != 0;
+}
+
+/* Does this file of the group, or of one above it, begin with a number? Without a quota it has
+ * "max" or "-1". Shortens `group`. */
+static bool has_quota(const char *mount, char *group, const char *file)
+{
+    char path[2 * PATH_MAX], first = 0;
+
+    for (char *end = strchr(group, 0); end && !isdigit((unsigned char)first);
+         end = strrchr(group, '/')) {
+        *end = 0;
+        (void)snprintf(path, sizeof path, "%s%s/%s", mount, group, file);
+        const int fd = open(path, O_RDONLY | O_CLOEXEC);
+        (void)!read(fd, &first, 1);
+        (void)close(fd);
+    }
+    return isdigit((unsigned char)first);
+}
+
+bool family_has_cpu_quota(void)
+{
+    static const struct {
+        const char *prefix, *mount, *file;
+    } places[] = {{UNIFIED, "/sys/fs/cgroup", "cpu.max"},
+                  {":cpu:", "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us"},
+                  {":cpu,cpuacct:", "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us"}};
+    char group[PATH_MAX];
+
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        if (read_cgroup(AT_FDCWD, "/proc/self/cgroup", places[i].prefix, group, sizeof group) &&
+            has_quota(places[i].mount, group, places[i].file)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_below(const char *path, const char *cgroup)
@@ -208,7 +248,7 @@ bool family_is_within(struct family *f, const char *cgroup)
     for (uint32_t i = 0; is_within && i < f->count; i++) {
         int process = open_descendant(f, i);
 
-        if (read_cgroup(process, "cgroup", path, sizeof path)) {
+        if (read_cgroup(process, "cgroup", UNIFIED, path, sizeof path)) {
             is_within = is_below(path, cgroup);
             add_children(f, process);
         } else {

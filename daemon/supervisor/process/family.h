@@ -42,6 +42,8 @@ void family_signal_group(struct family *f, int number, pid_t group);
 
 /* The control group (cgroup2) of this process. False: it is unknown, or the root, which never ends. */
 bool family_cgroup(char *path, size_t size);
+/* Does the control group of this process, or a visible one above it, have a CPU quota? */
+bool family_has_cpu_quota(void);
 /* Are this process and all descendants in that control group, or below it? In doubt, no. */
 bool family_is_within(struct family *f, const char *cgroup);
 

@@ -28,6 +28,8 @@ void deadline_asked(struct deadline *d, uint64_t now)
 {
     d->open = true;
     d->asked_at = now;
+    d->stalled_ms[1] = d->stalled_ms[0];
+    d->stalled_ms[0] = 0;
     d->ask_at = UINT64_MAX; /* deadline_wake() from now on asks for a newer answer */
 }
 
@@ -127,4 +129,12 @@ uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now)
     uint64_t open_ms = d->open ? now - d->asked_at : 0;
 
     return open_ms >= ttl_pace_ms(d->longest_ms, d->is_short) ? open_ms : 0;
+}
+
+/* A claim outlasts a stall of a quarter. raftd is the cause if it was silent for another quarter. */
+uint64_t deadline_stalled_ms(const struct deadline *d, uint64_t now)
+{
+    const uint64_t ms = d->stalled_ms[0] + d->stalled_ms[1], quarter_ms = d->longest_ms / 4;
+
+    return ms >= quarter_ms && deadline_unanswered_ms(d, now) < ms + quarter_ms ? ms : 0;
 }

@@ -9,7 +9,7 @@
  *      asked                          term_at        kill_at   ends_at
  *        |------ longest_ms --------------|- quarter ---|- tenth -|
  *
- * With a short TTL, each quarter is a tenth.
+ * With a short TTL, and for the leadership under a CPU quota, each quarter is a tenth.
  *
  * Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_DEADLINE_H
@@ -44,8 +44,10 @@ struct deadline {
     uint64_t ends_at;    /* end of the claims: the program must not run after it */
     uint64_t asked_at;
     uint64_t ask_at; /* UINT64_MAX: not before deadline_wake() */
-    bool is_short;   /* as the TTL was that the user asked for */
-    bool open;       /* a question is not answered yet */
+    /* For how long raftctl did not run: since the last question, and between the last two */
+    uint64_t stalled_ms[2];
+    bool is_short; /* as in struct supervisor */
+    bool open;     /* a question is not answered yet */
     bool lost;
 };
 
@@ -75,6 +77,8 @@ uint64_t deadline_kill_at(const struct deadline *d);
 /* How long raftd has not answered; 0: it answers. A question that is open for less than the time
  * between two questions says nothing. */
 uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now);
+/* For how long raftctl has not run, if that is why the claim was not renewed; 0: it is not. */
+uint64_t deadline_stalled_ms(const struct deadline *d, uint64_t now);
 /* The time between SIGKILL and the end of the claim. */
 uint64_t deadline_margin_ms(const struct deadline *d);
 

@@ -127,6 +127,7 @@ enum event_type {
 
 struct supervisor_event {
     enum event_type type;
+    uint64_t stalled_ms; /* since the last event, raftctl had work for so long, and did not run */
     struct answer answer;
     struct trouble trouble;
     struct fitness fitness;

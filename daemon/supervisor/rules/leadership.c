@@ -122,5 +122,6 @@ const struct claim_kind claim_of_leadership = {
     .lacks = "this node does not lead",
     .asked = "this node hands over",
     .silence = "raftd has not answered",
-    .diagnosis = "",
+    .diagnosis = ", so it hangs or gets no processor time",
+    .length = "[raft] election_timeout",
 };

@@ -349,4 +349,5 @@ const struct claim_kind claim_of_lock = {
     .asked = "its holder was asked to step down",
     .silence = "no answer has come; raftctl status shows whether there is a leader",
     .diagnosis = ", so it has no quorum or hangs",
+    .length = "--ttl",
 };

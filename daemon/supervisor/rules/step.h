@@ -26,6 +26,7 @@ struct claim_kind {
     int lost_code, moved_code;
     uint64_t retry_ms_max; /* between two attempts to connect */
     const char *what, *holds, *lacks, *asked, *silence, *diagnosis; /* parts of sentences */
+    const char *length; /* the setting that makes the claim longer */
 };
 
 bool step_is_all_ready(const struct tenure *t);

@@ -44,11 +44,19 @@ static void begin_tenure(struct supervisor *s)
     }
 }
 
+/* Does the claim get the timing of a short TTL? A lock's TTL counts before raftd raises it. A CPU
+ * quota can stop raftctl for two periods of 100 ms, which the leadership outlasts only in this way. */
+static bool is_short(const struct supervisor_settings *settings)
+{
+    return settings->kind == &claim_of_lock ? ttl_is_short(settings->ttl_ms)
+                                            : settings->has_cpu_quota;
+}
+
 void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now)
 {
     rd_assert(settings->resources_count - 1 < SUPERVISOR_RESOURCES_MAX);
     *s = (struct supervisor){.settings = *settings, .began = now};
-    s->is_short = settings->kind == &claim_of_lock && ttl_is_short(settings->ttl_ms);
+    s->is_short = is_short(settings);
     begin_tenure(s);
 }
 
@@ -563,6 +571,7 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
     rd_assert(s->phase != PHASE_DONE);
     rd_assert(in->type < EVENT_UP || s->tenure.resources[in->resource] != RESOURCE_DOWN);
     out->count = 0;
+    s->tenure.deadline.stalled_ms[0] += in->stalled_ms;
     takers[in->type](&x);
     for (enum phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
         if (s->phase == phase) { /* it may lead into a later one */

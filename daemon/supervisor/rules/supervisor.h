@@ -57,6 +57,8 @@ struct supervisor_settings {
     bool consults;      /* before a planned move, a standby asks its provider (A10) */
     uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
     uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
+    bool has_cpu_quota; /* raftctl's control group has, so the program can use up its time */
+    bool has_priority;  /* raftctl has the nice value of the shipped units, or a better one */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t resources_count;
     const char *program, *socket; /* for messages */
@@ -121,7 +123,7 @@ struct supervisor { /* read only, outside this directory */
     struct tenure tenure;
     struct outcome outcome;
     mono_ms began;
-    bool is_short;    /* the lock's TTL was, before raftd raised it */
+    bool is_short;    /* the claim has the timing of a short TTL */
     uint64_t guarded; /* the entry that the last EFFECT_GUARD was for */
 
     enum { LINK_CLOSED, LINK_OPENING, LINK_OPEN } link;
@@ -156,6 +158,15 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
 
 /* When EVENT_TIMER is needed. It also has to follow each group of other events. */
 mono_ms supervisor_due(const struct supervisor *s);
+
+/* The longest sleep that still shows a stall. raftctl cannot see for how long an answer has waited
+ * for it, so it has to wake up while a question is open. UINT64_MAX: no limit. */
+static inline uint64_t supervisor_sleep_ms_max(const struct supervisor *s)
+{
+    const struct deadline *d = &s->tenure.deadline;
+
+    return d->fence && d->open && !d->lost ? deadline_margin_ms(d) / 2 : UINT64_MAX;
+}
 
 /* As keepalived calls it: MASTER, BACKUP or FAULT. NULL: it is changing. */
 const char *supervisor_role(const struct supervisor *s);

@@ -142,17 +142,43 @@ void words_waited_enough(const struct step *x)
                human_duration_text(x->now - s->began).text, why_waiting(s));
 }
 
+/* Says that raftctl did not run, and which setting helps. */
+static void explain_stall(const struct supervisor_settings *settings, uint64_t ms, char *why,
+                          size_t size)
+{
+    const char *remedy = "raise CPUWeight= or ", *length = "";
+
+    if (!settings->has_priority) {
+        remedy = "give raftctl Nice=-15";
+    } else if (settings->has_cpu_quota) {
+        remedy = "raise CPUQuota= and CPUWeight=";
+    } else {
+        length = settings->kind->length;
+    }
+    step_print(why, size, "raftctl itself got no processor time for %s%s. If that repeats, %s%s",
+               human_duration_text(ms).text,
+               settings->has_cpu_quota ? ", and its control group has a CPU quota" : "", remedy,
+               length);
+}
+
 static void explain_silence(const struct step *x, char *why, size_t size)
 {
+    const struct claim_kind *kind = x->s->settings.kind;
     const uint64_t unanswered_ms = deadline_unanswered_ms(&x->t->deadline, x->now);
+    const uint64_t stalled_ms = deadline_stalled_ms(&x->t->deadline, x->now);
 
     if (supervisor_has_program(x->s) && x->s->link != LINK_OPEN) {
         step_print(why, size, "%s", x->s->missing);
+    } else if (stalled_ms) {
+        explain_stall(&x->s->settings, stalled_ms, why, size);
     } else if (supervisor_has_program(x->s) && unanswered_ms) {
-        step_print(why, size, "raftd has not answered for %s%s",
-                   human_duration_text(unanswered_ms).text, x->s->settings.kind->diagnosis);
+        step_print(why, size, "raftd has not answered for %s%s. If that repeats, raise %s",
+                   human_duration_text(unanswered_ms).text, kind->diagnosis, kind->length);
     } else {
-        step_print(why, size, "its lease was not renewed in time");
+        step_print(
+            why, size,
+            "its lease was not renewed in time. If that repeats, see raftctl health, and raise %s",
+            kind->length);
     }
 }
 

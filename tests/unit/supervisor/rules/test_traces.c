@@ -64,6 +64,8 @@ static void begin(const char *line)
                                            .follows_start = has(line, "follows"),
                                            .consults = has(line, "consults"),
                                            .doubt_ms = number(line, "doubt=", 0),
+                                           .has_cpu_quota = has(line, "quota"),
+                                           .has_priority = has(line, "priority"),
                                            .program = has(line, "no-cmd") ? NULL : "app",
                                            .socket = "the socket"};
 
@@ -98,6 +100,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
     return (struct supervisor_event){
         .type = choice(line, events, COUNT(events)),
         .resource = choice(line, resources, s.settings.resources_count),
+        .stalled_ms = number(line, "stalled=", 0),
         .signal = 15,
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "value")},
