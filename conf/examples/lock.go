@@ -22,6 +22,8 @@ const ttl, margin, timeout = 10 * time.Second, 2 * time.Second, 2 * time.Second
 
 var deadline atomic.Int64 // on the clock of now()
 
+var direct = &http.Transport{} // the default one obeys HTTP_PROXY
+
 type answer struct {
 	Name  string
 	Lease string
@@ -48,7 +50,7 @@ func call(verb, path, body string, limit time.Duration) (status int, a answer) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	response, err := (&http.Client{Timeout: limit}).Do(request)
+	response, err := (&http.Client{Transport: direct, Timeout: limit}).Do(request)
 	if err != nil {
 		return 0, answer{Error: err}
 	}

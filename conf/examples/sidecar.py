@@ -13,11 +13,15 @@ connection the sidecar asks for the claim. The claim is valid until the time whe
 lease_remaining_ms. The clock is CLOCK_BOOTTIME, which is never set and runs while the machine sleeps. A third
 thread watches the deadline, so on_lose is not late if raftd hangs or a request is lost.
 
+With ?application, the stream also announces the sidecar, so raftd prefers this host as the leader. When the
+stream closes, the leadership moves to a host that still has its sidecar. So the stream stays open for the life
+of the process, even if raftd is silent. raftd accepts the announcement only from a loopback address.
+
 on_gain(fence) and on_lose() are called alternately, never both at once, from a thread of the sidecar. They
 should be short, because the deadline does not wait for them. on_lose is called MARGIN_S before the claim
 expires, or earlier if raftd reports that this node no longer leads. If raftd cannot be reached, the logger
 "sidecar" gets one warning for each reason. Run as a program, it takes the address from RAFTD_HTTP, and
-prints each gain and loss.
+prints each gain and loss. sidecar.service runs it on each host.
 
 With [http] https the address is https://HOST:7480, and SSL_CERT_FILE has to name a copy of [tls] ca.
 """
@@ -25,19 +29,29 @@ import http.client
 import json
 import logging
 import os
+import socket
 import ssl
 import threading
 import time
 
 MARGIN_S = 0.02  # time for on_lose before the claim expires
 ASK_TIMEOUT_S = 2
-SILENCE_S = 5    # without an event or a heartbeat for this time, the stream is opened again
+REOPEN_S = 0.25  # after the stream has ended
+KEEPALIVE_S = 5  # between the probes of TCP, which end the stream if the host of raftd is gone
 
 log = logging.getLogger("sidecar")
 
 
 def now():
     return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def wait_while_connected(sock: socket.socket) -> None:
+    """Removes the time limit of reads. They then fail only if the connection is lost."""
+    sock.settimeout(None)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
+        sock.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
 
 
 class Sidecar:
@@ -52,6 +66,7 @@ class Sidecar:
         self._changed = threading.Condition()
         self._news = threading.Event()  # the stream says: ask
         self._trouble = None     # why the last request failed
+        self._stream = "/v1/watch?application"
 
     def start(self):
         for work in (self._ask_always, self._listen_always, self._guard):
@@ -108,10 +123,16 @@ class Sidecar:
     # ---- The stream ----
 
     def _listen(self):
-        connection = self._connection(SILENCE_S)
+        connection = self._connection(ASK_TIMEOUT_S)
         try:
-            connection.request("GET", "/v1/watch", headers={"Accept": "text/event-stream"})
+            connection.connect()
+            wait_while_connected(connection.sock)
+            connection.request("GET", self._stream, headers={"Accept": "text/event-stream"})
             answer = connection.getresponse()
+            if answer.status == 403 and self._stream != "/v1/watch":
+                log.warning("raftd at %s refuses the announcement, so the leadership does not follow this "
+                            "sidecar. Use a loopback address", self.address)
+                self._stream = "/v1/watch"
             while answer.status == 200:
                 line = answer.readline()
                 if not line:
@@ -128,7 +149,7 @@ class Sidecar:
                 self._listen()
             except (OSError, http.client.HTTPException):
                 pass
-            time.sleep(1)
+            time.sleep(REOPEN_S)
 
     # ---- Calling the application ----
 

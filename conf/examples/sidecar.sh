@@ -12,6 +12,11 @@
 # The rule: the claim is valid for lease_remaining_ms after the request was *sent*, because it is not known
 # how long the answer took to arrive. So a long poll shows only *when to ask*, not for how long to act.
 #
+# An open stream announces the sidecar, so raftd prefers this host as the leader. When the script ends, the
+# leadership moves to a host that still has its sidecar. raftd accepts that stream only from a loopback address.
+#
+# Each curl has --noproxy. With http_proxy in the environment, all hosts would ask the raftd beside the proxy.
+#
 # The clock is /proc/uptime. It runs while the machine sleeps, and it is never set, unlike `date`. Its unit is
 # 10 ms; MARGIN covers the rest, and the time of the kill.
 set -u
@@ -20,6 +25,7 @@ MARGIN=60 # ms before the claim expires
 url=${RAFTD_URL:-http://127.0.0.1:7480}
 child=
 held=
+stream= # the curl that announces this sidecar
 deadline=0
 trouble= # why the last request failed
 
@@ -36,7 +42,14 @@ seconds() { # MILLISECONDS: the same in seconds, for curl and sleep
 ask() { # MILLISECONDS [CURL_ARGUMENT]...: prints the answer, or why there is none
     limit=$(seconds "$1")
     shift
-    exec curl -sS -G --max-time "$limit" "$@" "$url/v1/leader" 2>&1
+    exec curl -sS --noproxy '*' -G --max-time "$limit" "$@" "$url/v1/leader" 2>&1
+}
+
+announce() { # opens the stream, unless it is still open
+    if [ -z "$stream" ] || ! kill -0 "$stream" 2>/dev/null; then
+        curl -fs --noproxy '*' "$url/v1/watch?application" >/dev/null 2>&1 &
+        stream=$!
+    fi
 }
 
 complain() { # WHY: prints its first line, once for each reason; differences in numbers do not count
@@ -73,6 +86,7 @@ has_ended() { # by itself; the shell has reaped it while it waited for curl
 [ $# -gt 0 ] || { echo "usage: sidecar.sh COMMAND [ARGUMENT]..." >&2; exit 2; }
 poll=
 trap 'lose "got a signal"; [ -z "$poll" ] || kill "$poll" 2>/dev/null; exit 0' TERM INT
+trap '[ -z "$stream" ] || kill "$stream" 2>/dev/null' EXIT
 
 while :; do
     if has_ended; then
@@ -88,7 +102,7 @@ while :; do
     answer=$(ask "$limit") || { [ -n "$child" ] || complain "$answer"; answer=; }
     fence=$(field fence)
     leads=$(field is_leader)
-    [ -z "$leads" ] || trouble=
+    [ -z "$leads" ] || { trouble= && announce; }
     if [ "$leads" = true ]; then
         [ "$fence" = "$held" ] || lose "the fence is $fence now"
         lease=$(field lease_remaining_ms)

@@ -35,6 +35,7 @@ def test_systemd_accepts_the_unit(unit, tmp_path):
         text = re.sub(r"/\S+/raftd (?=-c)", f"{RAFTD} ", text).replace("/usr/bin/app", "/bin/true")
         text = re.sub(r"=/\S+/share/raftd/", f"={CONF}/barriers/", text)
         text = text.replace("=/usr/local/sbin/raftd-power", f"={EXAMPLES}/power.sh")
+        text = text.replace("=/usr/local/bin/sidecar.py", f"={EXAMPLES}/sidecar.py")
         (tmp_path / path.name).write_text(text)
     done = run("systemd-analyze", "verify", "--man=no", tmp_path / unit.name)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
@@ -47,6 +48,12 @@ def test_unit_starts_the_application_again(unit):
     assert (said["Restart"], said["StartLimitIntervalSec"]) == ("always", "0")
     lasting = {"125", "126", "127"} if re.search("raftctl (exec|lock)", said["ExecStart"]) else set()
     assert set(said.get("RestartPreventExitStatus", "").split()) == lasting
+
+
+@pytest.mark.parametrize("unit", UNITS, ids=name)
+def test_unit_starts_no_raftd(unit):
+    """An operator may have stopped or disabled it, as on a removed member."""
+    assert not re.search(r"^(Wants|Requires|BindsTo|Upholds)=.*\braftd\.service", unit.read_text(), re.M)
 
 
 def test_the_pause_for_a_floating_address_follows_sigkill():
@@ -74,7 +81,7 @@ def test_python_is_of_the_standard_library():
     assert os.access(path, os.X_OK)
     names = {alias.name.partition(".")[0] for node in ast.walk(ast.parse(path.read_text()))
              if isinstance(node, ast.Import) for alias in node.names}
-    assert names == {"http", "json", "logging", "os", "ssl", "threading", "time"}
+    assert names == {"http", "json", "logging", "os", "socket", "ssl", "threading", "time"}
 
 
 def test_hook_of_the_target(trio, tmp_path):

@@ -226,7 +226,7 @@ def test_a_file_in_place_of_keepalived(api_node, shell, tmp_path, row):
         assert "is valid: 2 addresses" in output(shell(api_node, ENABLE, {"/etc/raftd/locks": str(tmp_path)}))
         assert not log.exists()
         holder = shell(api_node, f"exec raftctl lock db --config {path}")
-        wanted = {"up.sh" if row else "notify.sh INSTANCE db MASTER", "curl -fsS http://127.0.0.1/"}
+        wanted = {"up.sh" if row else "notify.sh INSTANCE db MASTER", "curl -fsS --noproxy 127.0.0.1 http://127.0.0.1/"}
         wait_until(lambda: log.exists() and wanted <= set(log.read_text().splitlines()), 30, "it is the master")
         assert {"10.0.0.100/24", "fd00::100/64"} <= set(output(shell(api_node, "ip address")).split())
         holder.terminate()
@@ -346,6 +346,20 @@ def stand_in(name, renew):
             yield types.SimpleNamespace(id=0, sock="", api=f"127.0.0.1:{server.server_port}", requests=server.requests)
         finally:
             server.shutdown()
+
+
+@pytest.mark.heavy
+def test_the_examples_use_no_proxy(shell):
+    """Go uses no proxy for a loopback address anyway. Linux also connects 0.0.0.0 to 127.0.0.1."""
+    with stand_in("", lambda: 200) as proxy:
+        for command in [*("exec " + each for each in built_examples(shell, proxy)), CURL]:
+            with stand_in(command.split()[-1], lambda: 200) as node:
+                node.api = node.api.replace("127.0.0.1", "0.0.0.0")
+                process = shell(node, f"unset no_proxy NO_PROXY; export http_proxy=http://{proxy.api}\n{command}")
+                wait_until(lambda n=node: len(n.requests.queue) >= 3 or proxy.requests.queue, 30, "it asks")
+                process.terminate()
+                process.wait(30 * SLOWDOWN)
+                assert not proxy.requests.queue, command
 
 
 @pytest.mark.heavy

@@ -33,7 +33,7 @@ def late_address(hosts: Hosts) -> str:
     host.edit(("\nlisten = 0.0.0.0:7400", f"\nlisten = {host.address}:7400"))
     host.run("systemctl", "stop", "raftd-wait-online", "raftd")
     host.run("ip", "address", "del", f"{host.address}/24", "dev", "host0")
-    host.run("systemctl", "start", "--no-block", "needs")
+    host.run("systemctl", "start", "--no-block", "raftd", "needs")
     wait_until(lambda: int(host.show("NRestarts")) >= 3, 20, "systemd starts raftd again and again")
     state = host.run("systemctl", "is-active", "raftd-wait-online", check=False)
     expect(state == "activating\n", f"raftd-wait-online is {state}")
