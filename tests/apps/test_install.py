@@ -43,7 +43,7 @@ def test_all_files_are_installed(installed):
                  "share/man/man7/raftd-api.7",
                  "lib/systemd/system/raftd-backup.service", "lib/systemd/system/raftd-backup.timer",
                  "lib/systemd/system/raftd-reboot.service", "lib/systemd/system/raftd-reboot.timer",
-                 "lib/systemd/system/raftd-maintain.service",
+                 "lib/systemd/system/raftd-maintain.service", "lib/systemd/system/raftd-step-down.service",
                  "lib/systemd/system/raftd-reserve@.service", "share/raftd/reserve",
                  "lib/systemd/system/raftd-drbd@.service", "share/raftd/drbd",
                  "lib/sysusers.d/raftd.conf", "share/raftd/raftd.conf", "share/man/man8/raftd.8",
@@ -132,10 +132,10 @@ def test_the_configuration_below_a_prefix_names_its_own_paths(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["raftd", "raftd-backup", "raftd-follow", "raftd-lock@", "raftd-maintain",
-                                  "raftd-reboot", "raftd-wait-online"])
+                                  "raftd-reboot", "raftd-step-down", "raftd-wait-online"])
 def test_units_name_what_is_installed(installed, name):
     text = (prefix_of(installed) / f"lib/systemd/system/{name}.service").read_text()
-    program = re.search(r"^ExecStart=(\S+)", text, re.M).group(1)
+    program = re.search(r"^Exec(?:Start=|Stop=-)(\S+)", text, re.M).group(1)
     assert (installed / program[1:]).is_file(), program
     assert os.path.dirname(program) in re.search(r"^RequiresMountsFor=(.*)", text, re.M).group(1).split()
     for page, section in re.findall(r"man:([\w.-]+)\((\d)\)", text):

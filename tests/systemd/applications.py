@@ -34,13 +34,16 @@ def hooks(hosts: Hosts) -> str:
     return "a unit followed the leader"
 
 
+def install_leader_app(host: Host, program: str) -> None:
+    text = (host.root / "usr/share/doc/raftd/examples/leader-app.service").read_text()
+    host.unit("leader-app.service", text.replace("/usr/bin/app", program).replace("User=app", "User=nobody"))
+
+
 def application(hosts: Hosts) -> str:
     """The installed example starts a program again that ends with exit status 2, as after a panic of Go."""
     leader_id = hosts[0].ctl("leader")["leader"]["id"]
     host = next(x for x in hosts if x.id() == leader_id)
-    text = (host.root / "usr/share/doc/raftd/examples/leader-app.service").read_text()
-    host.unit("leader-app.service", text.replace(
-        "/usr/bin/app", "/bin/sh -c 'exit 2'").replace("User=app", "User=nobody"))
+    install_leader_app(host, "/bin/sh -c 'exit 2'")
     host.run("systemctl", "start", "--no-block", "leader-app")  # systemd may see the exit first (its issue 28304)
     wait_until(lambda: int(host.run("systemctl", "show", "--value", "-p", "NRestarts", "leader-app")) >= 2, 15,
                "the program is started again")

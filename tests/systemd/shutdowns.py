@@ -1,0 +1,194 @@
+"""Stops of the shipped units, and raftd-step-down.service at a shutdown, on a cluster of three hosts."""
+import contextlib
+import time
+from collections.abc import Iterator
+
+from applications import install_leader_app, install_lock_app
+from hosts import Host, Hosts, expect, wait_until
+from stories import ENABLED
+
+EXAMPLES = "usr/share/doc/raftd/examples"
+STEP_DOWN = "raftd-step-down.service"
+GRACE_S = 4  # of leader-app.service
+SLOW_STOP = "touch /shared/stopping; until [ -e /shared/go ]; do sleep 0.1; done; touch /shared/stopped"
+SLOW = f"""[Unit]
+After=raftd.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStop=/bin/sh -c '{SLOW_STOP}'
+{ENABLED}"""
+SLOW_APP = f"""/bin/sh -c 'trap "{SLOW_STOP}; exit" TERM; touch /shared/runs; while :; do sleep 0.1; done'"""
+
+
+def leadership(asked: Host) -> tuple[int, int]:
+    """The id of the leader, and its term."""
+    asked.ctl("wait", "--for", "has-leader")
+    answer = asked.ctl("leader")
+    return answer["leader"]["id"], answer["term"]
+
+
+def by_role(hosts: Hosts) -> Hosts:
+    """The leader comes first."""
+    leader_id, _ = leadership(hosts[0])
+    return sorted(hosts, key=lambda host: host.id() != leader_id)
+
+
+def expect_no_failure(host: Host) -> None:
+    failed = host.run("systemctl", "list-units", "--failed", "--plain", "--no-legend", "raftd*", "*-app.*", "sidecar.*")
+    expect(not failed, f"{host}: {failed}")
+
+
+@contextlib.contextmanager
+def slow_shutdown(host: Host, unit: str) -> Iterator[None]:
+    """During the block, the shutdown of the host waits in SLOW_STOP of this unit. Then the host boots again."""
+    assert host.process
+    host.run("systemctl", "--no-block", "poweroff", check=False)
+    wait_until((host.shared / "stopping").exists, 30, f"{unit} stops")
+    yield
+    (host.shared / "go").touch()
+    host.process.wait(60)
+    expect((host.shared / "stopped").exists(), f"{unit} has ended by itself")
+    for name in ("stopping", "go", "stopped"):
+        (host.shared / name).unlink()
+    host.end()
+    host.boot()
+    host.ctl("wait", "--for", "caught-up")
+
+
+def start_slow_unit(host: Host) -> None:
+    host.unit("slow.service", SLOW)
+    host.run("systemctl", "enable", "--runtime", "--now", "slow")
+
+
+def leader_shuts_down(hosts: Hosts) -> str:
+    """The leadership has moved while a unit with After=raftd.service still stops."""
+    leader, other, _ = by_role(hosts)
+    start_slow_unit(leader)
+    with slow_shutdown(leader, "slow"):
+        wait_until(lambda: leadership(other)[0] != leader.id(), 10, "another host leads")
+    expect(leader.show("ActiveState", STEP_DOWN) == "active", "the boot has started the unit")
+    return "another host led before raftd stopped"
+
+
+def follower_shuts_down(hosts: Hosts) -> str:
+    leader, follower, _ = by_role(hosts)
+    before = leadership(leader)
+    start_slow_unit(follower)
+    with slow_shutdown(follower, "slow"):
+        pass
+    expect(leadership(leader) == before, "the leadership has stayed")
+    return "nothing moved"
+
+
+def exec_shuts_down(hosts: Hosts) -> str:
+    """The program of leader-app.service has its TimeoutStopSec, which is longer than its --grace."""
+    leader, other, _ = by_role(hosts)
+    before = leadership(other)
+    leader.shared.chmod(0o777)
+    install_leader_app(leader, SLOW_APP)
+    leader.run("systemctl", "enable", "--runtime", "--now", "leader-app")
+    wait_until((leader.shared / "runs").exists, 30, "the program runs")
+    with slow_shutdown(leader, "leader-app"):
+        time.sleep(GRACE_S + 2)
+        expect(leadership(other) == before, "the leadership stays while the program stops")
+    expect(leadership(other)[0] != leader.id(), "another host leads")
+    return f"the program took over {GRACE_S + 2} s to stop, and ended by itself"
+
+
+def upgrade_moves_once(hosts: Hosts) -> str:
+    """The package moves nothing. The restart after it moves once, and starts the unit on a host that had none."""
+    leader, follower, _ = by_role(hosts)
+    leader_id, term = leadership(leader)
+    follower.run("systemctl", "stop", STEP_DOWN)
+    for host in (follower, leader):
+        host.install()
+        expect(leadership(leader) == (leader_id, term), f"the upgrade of {host} moves nothing")
+    for host, moves in ((follower, 0), (leader, 1)):
+        host.run("systemctl", "try-restart", "raftd")
+        host.ctl("wait", "--for", "caught-up")
+        expect(leadership(host)[1] == term + moves, f"the restart of {host} makes {moves} moves")
+        wait_until(lambda: host.show("ActiveState", STEP_DOWN) == "active", 10, "the unit is active")
+        expect_no_failure(host)
+    return "one move, by the restart of the leader"
+
+
+def removal_moves_once(hosts: Hosts) -> str:
+    """The removal of the package leaves no active unit behind."""
+    leader, other, _ = by_role(hosts)
+    _, term = leadership(other)
+    leader.run("dpkg", "--remove", "raftd")
+    expect(leader.show("ActiveState", STEP_DOWN) == "inactive", "the unit has stopped")
+    expect(leadership(other)[1] == term + 1, "the leadership has moved once")
+    leader.install()
+    leader.run("systemctl", "start", "raftd")
+    leader.ctl("wait", "--for", "caught-up")
+    return "one move, and the unit has stopped"
+
+
+ALONE = "[node]\nid = 1\ndata_dir = /run/alone/data\nlisten = 127.0.0.1:7401\n[http]\nlisten =\n" \
+        "[admin]\nsocket = /run/alone/raftd.sock\n"
+
+
+def nothing_to_hand_over(hosts: Hosts) -> str:
+    """Without raftd, and on a single node, the unit does not fail. It does not wait either, as it has an hour here."""
+    def stop_the_unit(socket: str) -> None:
+        file = host.show("FragmentPath", STEP_DOWN)
+        command = host.run("sed", "-n", "/^ExecStop=/s/--timeout .*/--timeout 1h/p", file)
+        host.unit(drop_in, f"[Service]\nEnvironment=RAFTCTL_SOCKET={socket}\nTimeoutStopSec=1h\nExecStop=\n{command}")
+        host.run("systemctl", "start", STEP_DOWN)
+        host.run("systemctl", "stop", STEP_DOWN)
+        expect_no_failure(host)
+
+    host, drop_in = by_role(hosts)[1], f"{STEP_DOWN}.d/test.conf"
+    host.run("systemctl", "stop", "raftd")
+    stop_the_unit("/run/raftd/raftd.sock")
+    (host.root / "etc/alone.conf").write_text(ALONE)
+    host.run("systemd-run", "--unit=alone", "--uid=raftd", "-pType=notify", "-pRuntimeDirectory=alone", "raftd", "-c",
+             "/etc/alone.conf")
+    host.shell("export RAFTCTL_SOCKET=/run/alone/raftd.sock; raftctl bootstrap; raftctl wait --for leader")
+    stop_the_unit("/run/alone/raftd.sock")
+    host.run("systemctl", "stop", "alone")
+    host.unit(drop_in, "")
+    host.run("systemctl", "start", "raftd")
+    host.ctl("wait", "--for", "caught-up")
+    return "no failure and no wait"
+
+
+def raftd_stays_stopped(hosts: Hosts) -> str:
+    host, units = by_role(hosts)[1], ("raftd-follow", "raftd-wait-online")
+    host.run("mkdir", "-p", "/etc/raftd/hooks.d")
+    host.run("systemctl", "stop", "raftd", *units)
+    host.run("systemctl", "start", "--no-block", *units)
+    wait_until(lambda: all(host.show("MainPID", unit) != "0" for unit in units), 30, "both units run")
+    expect(host.show("ActiveState") == "inactive", "raftd is not started")
+    host.run("systemctl", "start", "raftd", *units)
+    host.run("systemctl", "stop", "raftd-follow")
+    return "raftd-follow and raftd-wait-online waited for raftd"
+
+
+def examples_stop(hosts: Hosts) -> str:
+    """A plain stop leaves no example failed. Only raftctl has the high priority."""
+    host = by_role(hosts)[0]
+    host.run("cp", "/bin/sleep", "/usr/local/bin/plain-app")
+    install_leader_app(host, "/usr/local/bin/plain-app infinity")
+    install_lock_app(host, "/usr/local/bin/plain-app", "infinity")
+    for unit in ("lock-app", "leader-app"):
+        host.run("systemctl", "start", unit)
+        program = wait_until(lambda: host.run("pidof", "plain-app", check=False).strip(), 30, f"{unit} runs")
+        nice = [host.run("ps", "-o", "nice=", "-p", pid).strip() for pid in (host.show("MainPID", unit), program)]
+        host.run("systemctl", "stop", unit)
+        expect_no_failure(host)
+        expect(nice == ["-15", "0"], f"the nice values of raftctl and of the program of {unit} are {nice}")
+    expect(host.show("CPUWeight", "leader-app") == host.show("CPUWeight"), "leader-app has the weight of raftd")
+    host.run("cp", f"/{EXAMPLES}/sidecar.py", "/usr/local/bin")
+    host.unit("sidecar.service", (host.root / EXAMPLES / "sidecar.service").read_text())
+    host.run("systemctl", "start", "sidecar")
+    wait_until(lambda: "gain" in host.journal("sidecar"), 30, "the sidecar acts")
+    host.run("systemctl", "stop", "sidecar")
+    expect_no_failure(host)
+    return "leader-app, lock-app and sidecar are inactive"
+
+
+TESTS = [leader_shuts_down, follower_shuts_down, exec_shuts_down, upgrade_moves_once, removal_moves_once,
+         nothing_to_hand_over, raftd_stays_stopped, examples_stop]
