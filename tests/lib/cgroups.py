@@ -90,12 +90,12 @@ class Group:
 
 @contextlib.contextmanager
 def cpu_quota(percent: int, weight: int) -> Iterator[list[str]]:
-    """The words before a command that run it in a new group with this CPUQuota= and CPUWeight=. OSError: none can be
-    made. With cgroup2, the group of this process has to pass the controller on, which only the root group can."""
+    """The words before a command that run it in a new group with this CPUQuota= and CPUWeight=, and a period of 10 ms.
+    OSError: none can be made. With cgroup2, only the root group has processes and passes the controller on."""
     old = re.search(r":cpu(?:,cpuacct)?:/(.*)", pathlib.Path("/proc/self/cgroup").read_text())
     above = f"cpu/{old[1]}" if old else own_group()
-    values = {"cpu.cfs_quota_us": 1000 * percent, "cpu.shares": 1024 * weight // 100} if old else \
-        {"cpu.max": 1000 * percent, "cpu.weight": weight}
+    values = {"cpu.max": f"{100 * percent} 10000", "cpu.weight": weight} if not old else \
+        {"cpu.cfs_period_us": 10000, "cpu.cfs_quota_us": 100 * percent, "cpu.shares": 1024 * weight // 100}
     directory = pathlib.Path("/sys/fs/cgroup", above, f"raftd-test-{os.getpid()}-{next(NUMBERS)}")
     directory.mkdir()
     try:

@@ -67,7 +67,7 @@ def test_the_quota_of_a_container(node, text, has_quota):
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("raftctl has to be as fast as it is for users")
 def test_busy_workers_under_a_quota(make_cluster, half_a_core):
-    """With the default election timeout, and the nice value and the weight of leader-app.service."""
+    """With the default election timeout, and the settings of leader-app.service."""
     node = make_cluster(1, options={"raft.election_timeout": "500ms"}).formed()[1]
     os.setpriority(os.PRIO_PROCESS, node.pid, -15)
     workers = "for i in $(seq 16); do while :; do :; done & done; wait"
