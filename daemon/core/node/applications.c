@@ -68,14 +68,14 @@ static void note_failure(struct node *n, raft_term term)
 
 /* Notes a failure for the views. An exec also fails if its leader loses the majority, which is no
  * fault of the program. */
-static void note_crash(struct node *n)
+static void note_crash(struct node *n, bool is_certain)
 {
     struct applications *a = &n->applications;
 
     if (raft_quorum_age(n->raft, n->now) < n->config.raft.election_timeout_ms / 2) {
         a->crashed_at[1] = a->crashed_at[0];
         a->crashed_at[0] = n->now;
-        a->has_crashed = true;
+        a->has_crashed |= is_certain;
     }
 }
 
@@ -86,8 +86,13 @@ static void note_finish(struct applications_tenure *t, enum application_rank ran
 }
 
 /* A loss ends what kept the leadership here: a finished job, or the order of an operator. */
-static void note_loss(struct applications *a, bool has_failed)
+static void note_loss(struct node *n, bool has_failed)
 {
+    struct applications *a = &n->applications;
+
+    if (!a->tenure.lost_at || n->now >= a->tenure.lost_at + APPLICATION_LASTS_MS) {
+        a->tenure.lost_at = n->now;
+    }
     a->tenure.missing++;
     a->tenure.motive = has_failed ? MOTIVE_FAILED : MOTIVE_STOPPED;
     a->tenure.has_finished = false;
@@ -116,14 +121,15 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     if (app->rank == APPLICATION_TIMED || how == APPLICATION_FINISHED) {
         return;
     }
-    if (has_failed || (!app->is_exec && n->now < app->since + APPLICATION_LASTS_MS)) {
+    const bool was_short = !app->is_exec && n->now < app->since + APPLICATION_LASTS_MS;
+    if (has_failed || was_short) {
         note_failure(n, view.term);
     }
-    if (has_failed) {
-        note_crash(n);
+    if (has_failed || (ran && was_short)) {
+        note_crash(n, has_failed);
     }
     if (ran && !view.transfer_stops) {
-        note_loss(a, has_failed);
+        note_loss(n, has_failed);
     }
 }
 

@@ -10,7 +10,8 @@ struct node;
 
 struct applications_tenure { /* since another node last led */
     bool had_one, had_timed;
-    uint32_t missing;               /* were stopped or have failed, and are not back */
+    uint32_t missing; /* were stopped or have failed, and are not back */
+    mono_ms lost_at;  /* the first of the losses that followed each other closely; 0: none */
     enum handover_motive motive;    /* for the last of those; MOTIVE_NONE: there was none */
     bool has_finished;              /* a program has, and none was lost since */
     enum application_rank finished; /* the best rank of such a program */
@@ -29,8 +30,8 @@ struct applications {
     uint32_t failures; /* the number of terms with one, until they are forgotten */
     raft_term failed_in;
     mono_ms failed_at;
-    mono_ms crashed_at[2]; /* the last two failures that were surely the program's own; 0: none */
-    bool has_crashed;      /* and no application has come since */
+    mono_ms crashed_at[2]; /* the last two failures while this node led; 0: none */
+    bool has_crashed;      /* an exec has, and no application has come since */
 
     struct applications_tenure tenure;
     raft_term named_in; /* a request has named this node as the leader of this term; 0: none */

@@ -72,7 +72,7 @@ static bool refused_by_core(struct node *n, struct node_task *t)
 
     if (may_pass(n, t, code)) {
         task_retry_soon(n, t);
-        return true;
+        return !view_of(n).transfer_stops || task_tell_handing_over(n, t);
     }
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
         core_no_place_text(n, t->change.replaces, why);

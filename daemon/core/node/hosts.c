@@ -65,16 +65,18 @@ enum application_state hosts_application_state(const struct node *n)
 {
     const struct applications *a = &n->applications;
     const struct peer_host own = applications_of_host(n);
+    const struct raft_view view = view_of(n);
 
     if (keeps_failing(n)) {
         return APPLICATION_FAILING;
     }
     if (has_one_waiting(n)) {
-        const raft_id target = view_of(n).transfer;
-
-        return peer_host_count(node_member_host(n, target), APPLICATION_TIMED)
+        return peer_host_count(node_member_host(n, view.transfer), APPLICATION_TIMED)
                    ? APPLICATION_MOVING
                    : APPLICATION_NOWHERE;
+    }
+    if (view.transfer_stops) {
+        return APPLICATION_MOVING;
     }
     if (peer_host_count(own, APPLICATION_RANKS)) {
         return APPLICATION_RUNS;

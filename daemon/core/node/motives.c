@@ -10,6 +10,8 @@ enum {
     /* A member that has just stepped down may be about to restart. The time counts from the first
      * commit of the term, because that member has to see that its hand-over has worked. */
     SPARED_MS = 5000,
+    /* For an application to come back, if a move would stop others. A unit restarts it after 1 s. */
+    RETURN_MS = 2000,
     STAY_MS_MIN = 500, /* of a leader whose application fails, like those of all better voters */
     STAY_MS_MAX = 60000,
     DOUBLINGS_MAX = 8,
@@ -130,8 +132,8 @@ static bool takes_a_voter_out(const struct node *n)
 static bool misses_application(const struct node *n, raft_term term)
 {
     const struct applications *a = &n->applications;
-    const bool lacks =
-        a->tenure.missing || !peer_host_count(applications_of_host(n), APPLICATION_RANKS);
+    const bool lacks = !peer_host_count(applications_of_host(n), APPLICATION_RANKS) ||
+                       (a->tenure.missing && n->now >= a->tenure.lost_at + RETURN_MS);
 
     return lacks && a->named_in != term && n->now >= n->motives.application.until &&
            !takes_a_voter_out(n);

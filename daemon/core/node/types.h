@@ -296,7 +296,7 @@ enum application_state {
     APPLICATION_NONE,    /* no member has one */
     APPLICATION_RUNS,
     APPLICATION_DONE,    /* a job has finished */
-    APPLICATION_MOVING,  /* a hand-over to a voter that has it is under way */
+    APPLICATION_MOVING,  /* it stops for a hand-over, or one to a voter that has it is under way */
     APPLICATION_FAILING, /* at each start on the leader */
     APPLICATION_NOWHERE,
     APPLICATION_STATES,

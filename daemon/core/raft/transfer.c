@@ -309,9 +309,18 @@ static void limit_waits(struct raft *r, const struct raft_transfer *request)
     }
 }
 
-/* Begins the wait for the programs, if there are any. A holder learns of it with its next renewal,
- * and needs a moment for its release. Other clients get no more claims, for which the successor
- * would have to wait. */
+/* Sets the end of the wait for the programs, by the holders that are left. A holder learns of the
+ * wait with its next renewal, and needs a moment for its release. */
+static void follow_holders(struct raft *r)
+{
+    const struct transfer *t = &r->transfer;
+    const mono_ms end = t->stop_began + r->grace_ms + r->config.election_timeout_ms;
+
+    wait_until(r, r->grace_ms ? mono_earlier(t->stop_by, end) : r->now);
+}
+
+/* Begins that wait, if there are any programs. Other clients get no more claims, for which the
+ * successor would have to wait. */
 static bool begin_stop(struct raft *r)
 {
     struct transfer *t = &r->transfer;
@@ -321,7 +330,7 @@ static bool begin_stop(struct raft *r)
     }
     t->stop_began = r->now;
     t->claims_end = t->claims_end ? t->claims_end : r->now;
-    wait_until(r, mono_earlier(t->stop_by, r->now + r->grace_ms + r->config.election_timeout_ms));
+    follow_holders(r);
     return true;
 }
 
@@ -430,8 +439,8 @@ void transfer_advance(struct raft *r)
 {
     const struct progress *p = r->transfer.phase ? peers_find(r, r->transfer.target) : NULL;
 
-    if (transfer_stops(r) && !r->grace_ms) {
-        wait_until(r, r->now);
+    if (transfer_stops(r)) {
+        follow_holders(r);
     }
     if (!p || transfer_waits(r)) {
         return;

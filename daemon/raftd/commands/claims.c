@@ -103,11 +103,11 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
             (struct application){.is_exec = true,
                                  .rank = r->timed                             ? APPLICATION_TIMED
                                          : admin_call_may(call, ADMIN_CHANGE) ? APPLICATION_TRUSTED
-                                                                              : APPLICATION_OTHER,
-                                 .grace_ms = r->grace_ms};
+                                                                              : APPLICATION_OTHER};
         node_application_begin(s->node, app);
     }
     app->asked_at = s->now;
+    app->grace_ms = r->grace_ms;
     commands_query(server, call, r);
 }
 

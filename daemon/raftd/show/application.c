@@ -18,10 +18,11 @@ static const char *obstacle_of(const struct report_member *m)
                                          : NULL;
 }
 
-/* Appends the members besides the leader that have an application. False: there are none. */
+/* Appends the members besides the leader that have an application. True: one of them could lead. */
 static bool put_standbys(const struct report_status *s, struct buf *out)
 {
     const size_t begin = out->size;
+    bool could_lead = false;
 
     for (uint32_t i = 0; i < s->members.count; i++) {
         const struct report_member *m = &s->members.rows[i];
@@ -32,9 +33,10 @@ static bool put_standbys(const struct report_status *s, struct buf *out)
             if (obstacle_of(m)) {
                 buf_printf(out, ", which %s", obstacle_of(m));
             }
+            could_lead |= !obstacle_of(m) && peer_host_count(m->host, APPLICATION_TIMED);
         }
     }
-    return out->size > begin;
+    return could_lead;
 }
 
 static void put_nowhere(const struct report_member *leader, struct buf *out)
@@ -72,10 +74,12 @@ void show_application(const struct report_status *s, struct buf *out)
         put_nowhere(leader, out);
     }
     put_member(leader, out);
-    const bool waits = put_standbys(s, out);
+    const bool could_move = put_standbys(s, out);
     if (state == APPLICATION_NOWHERE) {
-        buf_put_str(out, waits ? ". Start it on the leader, or use raftctl transfer"
-                               : ". Start it again");
+        buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
+                                    : ". Start it on the leader");
+    } else if (state == APPLICATION_DONE && could_move) {
+        buf_put_str(out, ". If that is no job, use raftctl transfer");
     }
 }
 

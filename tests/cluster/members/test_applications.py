@@ -256,6 +256,33 @@ def test_the_program_ends_by_itself_before_the_next_one_starts(slow, run_exec, t
     command.ends()
 
 
+def test_a_program_that_is_stopping_keeps_its_time(slow, tmp_path):
+    """Its unit has stopped it, and decides how long that may take."""
+    cluster, leader, job = slow(grace="100ms")
+    job.signal(signal.SIGTERM)
+    wait_until((tmp_path / "asked").exists, 20, "the program gets SIGTERM")
+    command = Command(cluster.others(leader)[0], "step-down")
+    command.says("waiting until the program")
+    outlast_a_claim(leader, job, tmp_path)
+    claims_expire(2)
+    (tmp_path / "end").touch()
+    assert job.wait() == 0
+    command.ends()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("how", ["demote", "remove-server"])
+def test_a_repeated_command_waits_for_the_program_too(slow, tmp_path, how):
+    cluster, leader, job = slow()
+    asker = cluster.others(leader)[0]
+    Command(asker, how, leader.id).says("waiting until the program").kill()
+    command = Command(asker, how, leader.id)
+    claims_expire(11)
+    (tmp_path / "end").touch()
+    command.ends(0, "waiting until the program")
+    assert job.wait() == LOST and "sh was stopped within" in job.err
+
+
 def test_a_single_raftd_waits_for_the_program_too(slow, tmp_path):
     _, leader, job = slow(size=1)
     leader.signal(signal.SIGTERM)

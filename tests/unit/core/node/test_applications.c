@@ -187,6 +187,15 @@ static void one_of_two_applications_is_enough(void **state)
     struct rig *g = with(state, "2e2");
 
     go(g, 1, 1, APPLICATION_FAILED);
+    rig_run(g, 1000);
+    come_as(g, 1, 1, apps[1][1]);
+    assert_stays(g, 1);
+    for (int starts = 0; starts < 3; starts++) { /* now it fails at each start */
+        assert_leads(g, 1);
+        go(g, 1, 1, APPLICATION_FAILED);
+        rig_run(g, 800);
+        come_as(g, 1, 1, apps[1][1]);
+    }
     assert_leads(g, 3);
 }
 
@@ -435,6 +444,8 @@ static void sidecars_that_crash_everywhere_do_the_same(void **state)
     struct rig *g = with(state, "sss");
 
     assert_in_range(crash_for(g, 130000, ~0U), 1, 10);
+    (void)crash_for(g, 3000, ~0U);
+    assert_all_say(g, "failing");
 }
 
 static void a_sound_standby_needs_no_pause(void **state)

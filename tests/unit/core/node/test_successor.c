@@ -135,6 +135,16 @@ static void the_command_waits_beyond_its_timeout_for_a_program(void **state)
     assert_code(rig_answer(g, 900), 0);
 }
 
+static void another_change_waits_for_that_program_too(void **state)
+{
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+    const struct peer_change c = {.kind = PEER_CHANGE_DEMOTE, .id = 1, .grace_ms = 90000};
+
+    rig_change(g, 2, 901, &c, 2000);
+    rig_run(g, 5000);
+    assert_code(rig_wait(g, 901), 0);
+}
+
 static void a_timeout_cuts_the_grace_short(void **state)
 {
     struct rig *g = begin_to_stop(state, 4000, 0);
@@ -291,6 +301,7 @@ int main(void)
         rig_test(a_short_timeout_on_a_follower_ends_the_wait),
         rig_test(a_hasty_stop_ends_the_wait),
         rig_test(the_command_waits_beyond_its_timeout_for_a_program),
+        rig_test(another_change_waits_for_that_program_too),
         rig_test(a_timeout_cuts_the_grace_short),
         rig_test(a_stop_of_raftd_cuts_it_short),
         rig_test(a_low_disk_does_not_wait_for_a_program),
