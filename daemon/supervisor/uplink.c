@@ -68,13 +68,21 @@ static void read_claim(struct uplink *l, const json_t *json, struct answer *a)
     a->is_asked = answer_says(json, "stopping");
 }
 
+/* Has the program got the SIGTERM of its unit? That unit then decides how long it may take, so a
+ * hand-over only waits. */
+static bool is_being_stopped(const struct uplink *l)
+{
+    return relay_has_got(&l->context->relay, SIGTERM);
+}
+
 static void read_hold(struct uplink *l, const json_t *json, struct answer *a)
 {
     const char *limit = answer_text(json, "stop_limit");
 
     read_claim(l, json, a);
     (void)snprintf(l->stop_limit, sizeof l->stop_limit, "%s", limit ? limit : "");
-    a->stop_limit = limit ? l->stop_limit : NULL;
+    a->is_asked &= !is_being_stopped(l);
+    a->stop_limit = limit && a->is_asked ? l->stop_limit : NULL;
 }
 
 static void refuse_own_holder(struct uplink *l, const struct answer *a)
@@ -273,12 +281,15 @@ static void fill_renewal(struct uplink *l, const struct query *q, struct admin_r
     }
 }
 
+/* A grace of 0 would be no promise to stop. */
 static void fill_hold(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     const struct supervisor_settings *settings = &l->context->supervisor->settings;
 
     (void)q;
-    r->grace_ms = (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX); /* 0: no promise */
+    r->grace_ms = is_being_stopped(l)
+                      ? UINT32_MAX
+                      : (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX);
     r->timed = settings->wait_ms != UINT64_MAX;
 }
 
