@@ -12,14 +12,14 @@ struct monitor_call {
     TAILQ_ENTRY(monitor_call) link; /* one of the lists of struct monitor */
     struct monitor *monitor;
     struct http_request *request;
-    struct blob *lock;              /* the name in a check of a lock; otherwise NULL */
-    bool is_watcher;                /* waits or streams, and counts for max_watchers */
-    struct application application; /* is present while the stream of a sidecar is open */
-    bool is_viewer;                 /* streams the overview */
-    bool is_gone;                   /* a watcher or viewer that the next turn frees */
-    bool is_ndjson;                 /* a stream: lines instead of events */
-    uint64_t etag; /* waiting: the client has this state; streams: the last one sent */
-    mono_ms until; /* when waiting ends */
+    void *sidecar;     /* of monitor_ops.begin_sidecar; NULL: it has not announced itself */
+    struct blob *lock; /* the name in a check of a lock; otherwise NULL */
+    bool is_watcher;   /* waits or streams, and counts for max_watchers */
+    bool is_viewer;    /* streams the overview */
+    bool is_gone;      /* a watcher or viewer that the next turn frees */
+    bool is_ndjson;    /* a stream: lines instead of events */
+    uint64_t etag;     /* waiting: the client has this state; streams: the last one sent */
+    mono_ms until;     /* when waiting ends */
 };
 TAILQ_HEAD(monitor_calls, monitor_call);
 

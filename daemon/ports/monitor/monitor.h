@@ -15,7 +15,6 @@
 #define RAFTD_PORTS_MONITOR_MONITOR_H
 
 #include "base/mem.h"
-#include "core/node/types.h"
 #include "ports/http/operation.h"
 #include "ports/http/server.h"
 
@@ -56,8 +55,10 @@ struct monitor_ops {
     void (*put_history)(void *server, struct buf *out);
     bool (*put_lock_history)(void *server, struct cursor name, struct buf *out); /* false: hidden */
     uint64_t (*overview_mark)(void *server); /* changes with leader, verdict, links and locks */
-    /* A sidecar has announced itself, or its stream has ended. Also from monitor_close(). */
-    void (*note_sidecar)(void *server, struct application *app, bool is_present);
+    /* A sidecar has announced itself. The result is not NULL, and is given back when its stream
+     * ends. That may be in monitor_close(). */
+    void *(*begin_sidecar)(void *server);
+    void (*end_sidecar)(void *server, void *sidecar);
     /* monitor_answer() answers it, once, now or later. */
     void (*status)(void *server, struct monitor_call *call);
     void (*members)(void *server, struct monitor_call *call);

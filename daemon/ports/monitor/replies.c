@@ -11,8 +11,8 @@ static void call_free(struct monitor_call *call)
 {
     const struct monitor_ops *ops = &call->monitor->ops;
 
-    if (call->application.is_present) {
-        ops->note_sidecar(ops->server, &call->application, false);
+    if (call->sidecar) {
+        ops->end_sidecar(ops->server, call->sidecar);
     }
     call->monitor->watchers -= call->is_watcher;
     call->monitor->viewers.count -= call->is_viewer;

@@ -117,7 +117,7 @@ void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool 
     call->etag = m->state.etag;
     join(call, &m->streams);
     if (is_application) {
-        m->ops.note_sidecar(m->ops.server, &call->application, true);
+        call->sidecar = m->ops.begin_sidecar(m->ops.server);
     }
     put_state(m, call->is_ndjson);
     stream_put(call, &m->body);

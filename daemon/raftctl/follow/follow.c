@@ -216,6 +216,7 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (lock_state_check(inv, e) || check_hooks(ctl, inv->text[OPT_HOOK], e)) {
         return e->code;
     }
+    ctl_never_block();
     f.signals = signals_open();
     if (f.signals < 0) {
         return ctl_fail(e, -RD_EINVALID, "cannot wait for signals");

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "core/raft/membership.h"
 #include "raftd/commands/commands.h"
 #include "raftd/commands/requests.h"
 
@@ -86,8 +85,7 @@ static void warn_of_target(struct server *s, struct admin_call *call, const stru
 {
     struct buf warning = BUF_INIT;
 
-    if (c->asked.id != c->leader &&
-        membership_is_voter(raft_membership(node_raft(s->node)), c->asked.id)) {
+    if (c->asked.id != c->leader) {
         show_warn_of_successor(s, c->asked.id, c->host, &warning);
     }
     if (warning.size) {

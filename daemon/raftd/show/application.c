@@ -1,5 +1,6 @@
 /* Sentences about the application of the leader: where it runs, and where it waits. */
 #include "base/human.h"
+#include "core/raft/membership.h"
 #include "raftd/show/show.h"
 
 static void put_member(const struct report_member *m, struct buf *out)
@@ -103,6 +104,9 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
     const struct peer_host host = node_member_host(s->node, id);
     const bool is_known = host.is_counted || (host.is_told && before.has_exec);
 
+    if (!membership_is_voter(raft_membership(node_raft(s->node)), id)) {
+        return;
+    }
     if (is_known && peer_host_count(before, APPLICATION_RANKS) &&
         !peer_host_count(host, APPLICATION_RANKS)) {
         buf_printf(out, "no %s waits on ", before.has_exec ? "raftctl exec" : "sidecar");

@@ -221,23 +221,30 @@ static void put_metrics(void *server, struct buf *out)
 }
 
 /* HTTP does not tell the user, so a sidecar has no rights. */
-static void note_sidecar(void *server, struct application *app, bool is_present)
+static void *begin_sidecar(void *server)
 {
-    struct server *s = server;
+    const struct server *s = server;
+    struct application *app = mem_zalloc(sizeof *app);
 
-    if (is_present) {
-        *app = (struct application){.rank = APPLICATION_OTHER};
-        node_application_begin(s->node, app);
-    } else {
-        node_application_end(s->node, app, APPLICATION_STOPPED);
-    }
+    app->rank = APPLICATION_OTHER;
+    node_application_begin(s->node, app);
+    return app;
+}
+
+static void end_sidecar(void *server, void *sidecar)
+{
+    const struct server *s = server;
+
+    node_application_end(s->node, sidecar, APPLICATION_STOPPED);
+    mem_free(sidecar);
 }
 
 struct monitor_ops show_web_ops(struct server *s)
 {
     return (struct monitor_ops){.server = s,
                                 .state = state,
-                                .note_sidecar = note_sidecar,
+                                .begin_sidecar = begin_sidecar,
+                                .end_sidecar = end_sidecar,
                                 .put_leader = put_leader,
                                 .put_ready = put_ready,
                                 .put_health = put_health,

@@ -1,4 +1,4 @@
-"""The reader of raftctl's stderr stops or ends. exec, lock and once keep working."""
+"""The reader of raftctl's stderr stops or ends. exec, lock, once and follow keep working."""
 import os
 import subprocess
 
@@ -91,3 +91,16 @@ def test_once_ends_after_a_warning(single, full):
                               timeout=10 * SLOWDOWN).returncode
 
     assert (status("24h"), status("month")) == (0, 0)
+
+
+def test_follow_tells_its_hook_that_raftd_is_gone(single, full, tmp_path):
+    hook, state = tmp_path / "hook", tmp_path / "state"
+    hook.write_text(f"#!/bin/sh\necho $RAFTD_IS_LEADER >{state}\n")
+    hook.chmod(0o755)
+    with subprocess.Popen(single[1].command("follow", "--hook", hook, as_json=False), stderr=full.write_fd) as follow:
+        try:
+            wait_until(lambda: state.exists() and state.read_text() == "1\n", 10, "the hook learns that it leads")
+            single[1].kill()
+            wait_until(lambda: state.read_text() == "0\n", 10, "the hook learns of the loss")
+        finally:
+            follow.kill()

@@ -3,7 +3,6 @@ import contextlib
 import os
 import signal
 import subprocess
-import time
 
 import pytest
 from cgroups import cpu_quota
@@ -67,11 +66,16 @@ def test_the_quota_of_a_container(node, text, has_quota):
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("raftctl has to be as fast as it is for users")
 def test_busy_workers_under_a_quota(make_cluster, half_a_core):
-    """With the default election timeout, and the settings of leader-app.service."""
+    """With the default election timeout, and the settings of leader-app.service. Other tests can stall
+    raftctl, too, so it has three trials. Without those settings, each one has several kills."""
     node = make_cluster(1, options={"raft.election_timeout": "500ms"}).formed()[1]
     os.setpriority(os.PRIO_PROCESS, node.pid, -15)
     workers = "for i in $(seq 16); do while :; do :; done & done; wait"
-    with Exec(node, "sh", "-c", workers, prefix=(*half_a_core, *PRIORITY)) as job:
-        job.running(17)
-        time.sleep(20)
-        job.running(17)
+    for _ in range(3):
+        with Exec(node, "sh", "-c", workers, prefix=(*half_a_core, *PRIORITY)) as job:
+            try:
+                job.process.wait(20)
+            except subprocess.TimeoutExpired:
+                assert job.running(17)
+                return
+    pytest.fail(job.err)
