@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """attack.py - attack a whole cluster with two faults at a time, and check all that its clients were told.
 
-usage: attack.py [--runs N] [--fault NAME] [--seed S] [--jobs N]
+usage: attack.py [--runs N] [--fault NAME] [--mixed] [--seed S] [--jobs N]
        attack.py --removed-rules [--seed S] [--jobs N]
        attack.py --minutes N [--seed S]
 
@@ -13,7 +13,8 @@ The seed decides the faults, but not the timing of the processes.
 
 Clients on the socket, /v1/, etcd's JSON and gRPC read, write, hold locks and watch. Others ask
 each node whether it leads. On each member, `raftctl lock` of the build under test runs a short job and a service, and
-is started again whenever it ends. The checks:
+is started again whenever it ends. Some members also have an application under `raftctl exec`. In each round it comes
+late, is stopped, begins to fail at each start, or is repaired on one member. The checks:
   linearizable  one order of all reads and writes explains each answer, and agrees with the clock
   holders       two clients are never entitled to one lock
   copies        two copies of a program never run at once, by a file lock, and each later copy has a higher fence
@@ -22,13 +23,15 @@ is started again whenever it ends. The checks:
   watches       each watch gets each change once and in order, however often it resumes
   states        nodes have equal digests at the same index
   recovery      after the faults, each member takes writes and catches up without help. The service runs, and each
-                member runs the job again
+                member runs the job again. The application runs, even if it works on only one member. For that check,
+                each node of the previous release gets a working one, because such a leader does not give way
   processes     no raftd ends unless it is asked to, and no term has two leaders. raftctl ends only with its
                 program, with 75, or by a fault
 A run does not count if a fault has no proof that it landed, or if an entrance has too few operations. The next seed
 then takes its place. A run that fails keeps its history and logs, and prints its evidence.
 
 --fault NAME     each round has this fault
+--mixed          each run has nodes of the previous release
 --removed-rules  builds a raftd whose rules can be removed one at a time. Without its rule, each check has to fail
 --minutes N      one cluster with the same clients and checks, under kills and hand-overs. Memory, descriptors and
                  disk have to level off. That takes about three minutes, so give at least 10
@@ -51,11 +54,12 @@ import lib_path  # noqa: F401
 from campaign import say
 from harness import ROOT, die_with_parent
 from whole import clients, rules
+from whole.applications import EVENTS
 from whole.endurance import endure
 from whole.entrances import ENTRANCES
 from whole.faults import FAULTS
 from whole.hosts import Programs
-from whole.plan import CHANGES, draw
+from whole.plan import CHANGES, MIXED_SHARE, draw
 from whole.run import Counts, Result, attack, why_unavailable
 
 PREVIOUS_RELEASE = "0.6.0"
@@ -94,19 +98,24 @@ def tell_totals(counts: Counts) -> None:
     say(f"{counts['claims', 'valid']:,} claims to lead, {counts['cluster', 'leaderships']:,} leaderships, "
         f"{counts['cluster', 'snapshots']:,} snapshots installed")
     say(f"{counts['raftctl', 'starts']:,} programs started by raftctl lock, {counts['raftctl', 'lost']:,} locks lost")
+    say("the application " + ", ".join(f"{event} {counts['application', event]:,} times" for event in EVENTS))
     errors = [f"{code} {count:,}" for (group, code), count in counts.most_common() if group == "errors"]
     say(f"errors: {', '.join(errors)}")
 
 
-def many_runs(runs: int, first_seed: int, jobs: int, fault: str | None) -> bool:
+def many_runs(runs: int, first_seed: int, jobs: int, fault: str | None, is_mixed: bool) -> bool:
     programs, seeds = Programs(old=previous_release()), itertools.count(first_seed)
+    if is_mixed and not programs.old:
+        return False
+    mixed_share = 1 if is_mixed else MIXED_SHARE if programs.old else 0
+    options = (f" --fault '{fault}'" if fault else "") + (" --mixed" if is_mixed else "")
     began, passed, failed, void = time.monotonic(), 0, [], 0
     counts: Counts = collections.Counter()
     pending = {}
     with processes(min(jobs, runs) or 1) as pool:
         while True:
             while len(pending) < min(jobs, runs - passed - len(failed)) and void < passed + 5:
-                plan = draw(seed := next(seeds), programs.old is not None, always=fault)
+                plan = draw(seed := next(seeds), mixed_share, always=fault)
                 pending[pool.submit(attack, plan, programs)] = seed, plan
             if not pending:
                 break
@@ -116,7 +125,7 @@ def many_runs(runs: int, first_seed: int, jobs: int, fault: str | None) -> bool:
             say(f"seed {seed}: {'FAILED' if result.found else verdict}, {result.seconds:.0f} s; {plan}")
             if result.found:
                 failed.append(seed)
-                tell_failure(result, f"--seed {seed} --runs 1" + (f" --fault '{fault}'" if fault else ""))
+                tell_failure(result, f"--seed {seed} --runs 1{options}")
             elif result.lacks:
                 void += 1
             else:
@@ -133,7 +142,7 @@ def removed_rules(seed: int, jobs: int) -> bool:
     say("building a raftd with all mutants")
     program, began = rules.build(), time.monotonic()
     with processes(jobs) as pool:
-        control = pool.submit(attack, draw(seed, False), Programs(mutants=program))
+        control = pool.submit(attack, draw(seed, 0), Programs(mutants=program))
         futures = [pool.submit(rules.refute, rule, program, seed) for rule in rules.RULES]
         say(f"with all rules: {'FAILED' if control.result().found else 'each check passes'}")
         if control.result().found:
@@ -164,6 +173,7 @@ def main() -> int:
     mode.add_argument("--removed-rules", action="store_true")
     mode.add_argument("--minutes", type=float, metavar="N")
     parser.add_argument("--fault", choices=[name for name in FAULTS if name not in CHANGES], metavar="NAME")
+    parser.add_argument("--mixed", action="store_true")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 30), metavar="S",
                         help="of the first run (default: random)")
     parser.add_argument("--jobs", type=int, default=2, metavar="N", help="runs at the same time (default: 2)")
@@ -178,7 +188,7 @@ def main() -> int:
         elif options.minutes is not None:
             is_ok = one_long_run(options.minutes, options.seed)
         else:
-            is_ok = many_runs(options.runs, options.seed, options.jobs, options.fault)
+            is_ok = many_runs(options.runs, options.seed, options.jobs, options.fault, options.mixed)
     except KeyboardInterrupt:
         return 130
     say(f"attack: {'ok' if is_ok else 'FAILED'}")

@@ -7,6 +7,7 @@ entrances     one connection, in each protocol
 clients       the threads that make a history
 hosts         the nodes, with their network and disks
 supervised    programs under `raftctl lock`, and their checks
+applications  a program under `raftctl exec` on some members, its events and its checks
 faults        what is done to them, and the proof that it happened
 plan          the faults of one run, from its seed
 run           one run

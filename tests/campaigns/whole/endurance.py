@@ -53,7 +53,7 @@ def endure(seed: int, minutes: float, tell: Callable[[str], None]) -> Result:
     def piece(prefix: str) -> None:
         rounds = [round_of(chance, *chance.sample(["kill", "hand-over"], 2)) for _ in range(4)]
         result.found |= judge(run.record(prefix, rounds, calm_s=1, value_size=VALUE_SIZE))
-        result.found |= run.supervised.judge()
+        result.found |= run.judge_copies()
         for key in range(KEYS):
             hosts.until(lambda: hosts.ask(hosts.members[0], "del", key=f"{prefix}{key}"), "the keys are deleted")
         samples.append(sample(hosts.members))

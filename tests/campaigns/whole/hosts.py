@@ -32,6 +32,7 @@ class Layout(NamedTuple):
     short_log: bool = True           # so that a node which was away for a second needs a snapshot
     tls: bool = False                # between the members
     large_share: float = 0           # of the values that clients write
+    bare_nodes: tuple[int, ...] = ()  # begin without the application
 
     def options(self) -> dict[str, str]:
         timeout = int(self.election_timeout_ms * SLOWDOWN)

@@ -45,10 +45,10 @@ def round_of(chance: random.Random, first: str, second: str) -> Round:
             Fault(second, chance.randrange(1 << 30), delay_s, chance.uniform(0.4, 1.0)))
 
 
-def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS), always: str | None = None) -> Plan:
+def draw(seed: int, mixed_share: float, names: tuple[str, ...] = tuple(FAULTS), always: str | None = None) -> Plan:
     chance = random.Random(seed)
     nodes = voters = chance.choice([3, 3, 5])
-    is_mixed = chance.random() < MIXED_SHARE and may_mix
+    is_mixed = chance.random() < mixed_share
     old_nodes = tuple(chance.sample(range(1, nodes + 1), chance.randrange(1, nodes))) if is_mixed else ()
     usable = [name for name in names if is_mixed or name != "other version"]
     rounds = []
@@ -62,4 +62,6 @@ def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS), alway
     fills = any(fault.name == "full disk" for pair in rounds for fault in pair)
     timeout_ms, tls = chance.choice(ELECTION_TIMEOUTS_MS), chance.random() < TLS_SHARE
     large_share = 0 if fills else chance.choice(LARGE_SHARES)
-    return Plan(Layout(nodes, timeout_ms, old_nodes, small_disks=fills, tls=tls, large_share=large_share), rounds)
+    bare_nodes = tuple(chance.sample(range(1, nodes + 1), chance.randrange(nodes)))
+    return Plan(Layout(nodes, timeout_ms, old_nodes, small_disks=fills, tls=tls, large_share=large_share,
+                       bare_nodes=bare_nodes), rounds)

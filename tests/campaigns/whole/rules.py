@@ -51,7 +51,7 @@ def refute(rule: Rule, program: pathlib.Path, first_seed: int) -> tuple[bool, st
     number = next(row["number"] for row in weave.mutants() if row["name"] == rule.mutant)
     others = set()
     for seed in range(first_seed, first_seed + ATTEMPTS):
-        result = attack(draw(seed, False, rule.faults), Programs(mutants=program, mutant=number))
+        result = attack(draw(seed, 0, rule.faults), Programs(mutants=program, mutant=number))
         if result.kept:
             shutil.rmtree(result.kept)
         if evidence := result.found.get(rule.check):

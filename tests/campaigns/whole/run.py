@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import pathlib
+import random
 import shutil
 import threading
 import time
@@ -15,6 +16,7 @@ from inject import strace_works
 from shaped import can_make_namespaces
 
 from . import clients
+from .applications import Applications
 from .checks import judge
 from .entrances import ENTRANCES, Socket
 from .faults import FAULTS, Scene
@@ -55,6 +57,7 @@ class Run:
     def __init__(self, layout: Layout, programs: Programs) -> None:
         self.hosts = Hosts(layout, programs)
         self.supervised = Supervised(self.hosts)
+        self.applications = Applications(self.hosts)
         self.result = Result()
         # A raftd ends with the thread that started it, so these threads outlive the cluster.
         self.threads = concurrent.futures.ThreadPoolExecutor(2)
@@ -69,11 +72,20 @@ class Run:
             scene.ended = now()
             scene.note([], "ends")
 
+    def change_application(self, faults: Round) -> None:
+        """At some moment of the first fault."""
+        chance = random.Random(sum(fault.seed for fault in faults))
+        time.sleep(chance.uniform(0, faults[0].seconds))
+        self.applications.change(chance)
+
     def one_round(self, faults: Round) -> None:
         hosts, ready = self.hosts, threading.Barrier(2)
         scenes = [Scene(hosts, self.supervised, *fault, ready) for fault in faults]
         futures = [self.threads.submit(self.cause, scene) for scene in scenes]
-        errors = [error for future in futures if (error := future.exception())]
+        try:
+            self.change_application(faults)
+        finally:
+            errors = [error for future in futures if (error := future.exception())]
         if errors:
             raise min(errors, key=lambda error: isinstance(error, threading.BrokenBarrierError))
         for scene, future in zip(scenes, futures):
@@ -85,6 +97,7 @@ class Run:
         hosts.history.count("rounds", "together", max(s.began for s in scenes) < min(s.ended for s in scenes))
         hosts.wait_for_write(hosts.members)
         self.supervised.follow(hosts.members)
+        self.applications.follow(hosts.members)
         hosts.retire_removed()
 
     def finish_watches(self, setting: clients.Setting, watchers: list[clients.Watcher]) -> None:
@@ -107,13 +120,15 @@ class Run:
                                   large_share=hosts.layout.large_share)
         watchers = [clients.Watcher(setting, kind) for kind in ENTRANCES]
         with clients.running([*watchers]):
-            with clients.running(clients.workers(setting, max(VOTERS) + 1)), self.supervised.running():
+            with clients.running(clients.workers(setting, max(VOTERS) + 1)), self.supervised.running(), \
+                    self.applications.running():
                 for faults in rounds:
                     time.sleep(calm_s)
                     self.one_round(faults)
                 for node in hosts.members:
                     hosts.wait_for_write([node])
                 self.supervised.wait_for_holders()
+                self.applications.wait_for_program()
                 time.sleep(calm_s)
                 with contextlib.suppress(AssertionError):  # a lease that is left may block the locks for two TTLs
                     wait_until(lambda: not shortages(history.counts), 6, "enough operations")
@@ -122,11 +137,16 @@ class Run:
         self.result.lacks += shortages(history.counts)
         return history
 
+    def judge_copies(self) -> dict[str, str]:
+        """As checks.judge()."""
+        lines = self.supervised.findings() + self.applications.findings()
+        return {"copies": "\n    ".join(lines)} if lines else {}
+
     def conclude(self) -> None:
         cluster, result = self.hosts.cluster, self.result
         self.hosts.close()
         self.threads.shutdown()
-        result.found |= judge(self.hosts.history) | self.supervised.judge()
+        result.found |= judge(self.hosts.history) | self.judge_copies()
         result.counts += self.hosts.history.counts
         result.counts["cluster", "leaderships"] = len(cluster.leaders_by_term())
         result.counts["cluster", "snapshots"] = sum(node.log_text().count("installed a snapshot") for node in cluster)

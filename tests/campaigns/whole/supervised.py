@@ -10,7 +10,7 @@ import time
 import uuid
 from collections.abc import Iterator
 
-from copies import Copies, Finding
+from copies import Copies
 from exec_jobs import LOST, Scanner
 from exec_rounds import Loop
 from harness import SLOWDOWN, Node, wait_until
@@ -28,13 +28,13 @@ EVIDENCE_S = 3 * LOCK_TTL_S  # before and after a violation
 
 
 class Keeper(Loop):
-    """One lock on one node."""
+    """One lock on one node, or `raftctl exec` if there is no lock. The program may end with `own_status`."""
 
-    def __init__(self, hosts: Hosts, node: Node, lock: str, copies: Copies, mark: str) -> None:
-        super().__init__(node, mark, copies.command(node.id, "sh", "-c", COMMANDS[lock]),
-                         ["--ttl", f"{LOCK_TTL_S:g}s"], lock)
-        self.hosts, self.lock = hosts, lock
-        self.name = f"raftctl lock {lock} on n{node.id}"
+    def __init__(self, hosts: Hosts, node: Node, lock: str | None, command: list[str], mark: str,
+                 own_status: int | None = None) -> None:
+        super().__init__(node, mark, command, ["--ttl", f"{LOCK_TTL_S:g}s"] if lock else [], lock)
+        self.hosts, self.lock, self.own_status = hosts, lock, own_status
+        self.name = f"raftctl {f'lock {lock}' if lock else 'exec'} on n{node.id}"
         self.killed: set[int] = set()  # process ids
         self.surprises: list[str] = []  # exit status, description
 
@@ -52,10 +52,32 @@ class Keeper(Loop):
             self.hosts.cluster.check_text(self.name, self.job.err_path.read_bytes())
             return
         text = self.tell(f"ended with {status}")
-        self.hosts.history.count("raftctl", "lost", status == LOST)
-        if status != LOST and not (status == -signal.SIGKILL and self.job.pid in self.killed):
+        self.hosts.history.count("raftctl", "lost", status == LOST and self.lock is not None)
+        if status not in (LOST, self.own_status) and not (status == -signal.SIGKILL and self.job.pid in self.killed):
             self.surprises.append(text)
         self.stopping.wait(RESTART_S)
+
+    def last_words(self) -> str:
+        lines = self.job.err.splitlines()[-2:] if self.job else []
+        return f"{self.name} said last: {' | '.join(lines) or 'nothing'}"
+
+    def retire(self) -> None:
+        self.kill()
+        if self.failure:
+            raise self.failure
+        if self.job:
+            self.tell("is stopped for good")
+        self.hosts.cluster.complaints += self.surprises[:3]
+
+
+def evidence(hosts: Hosts, name: str, copies: Copies) -> list[str]:
+    """Of the first violation, if there is one: the faults and the ends of raftctl around it."""
+    for finding in copies.findings()[:1]:
+        at = now() - (time.time() - finding.start.at)
+        notes = [note for note in hosts.history.notes if abs(float(note.split()[0]) - at) < EVIDENCE_S]
+        lines = sorted([*notes, f"{at:.4f} -- THE START: {finding.start}"], key=lambda line: float(line.split()[0]))
+        return [f"{name}: {finding.text}", *lines, f"all starts: {copies.log}"]
+    return []
 
 
 class Supervised:
@@ -67,20 +89,13 @@ class Supervised:
     def follow(self, nodes: list[Node]) -> None:
         """From now on raftctl runs on exactly these nodes."""
         for node, lock in [key for key in self.keepers if key[0] not in nodes]:
-            self.retire(self.keepers.pop((node, lock)))
+            self.keepers.pop((node, lock)).retire()
         for node in nodes:
             for lock, copies in self.copies.items():
                 if (node, lock) not in self.keepers:
-                    self.keepers[node, lock] = Keeper(self.hosts, node, lock, copies, self.mark)
+                    command = copies.command(node.id, "sh", "-c", COMMANDS[lock])
+                    self.keepers[node, lock] = Keeper(self.hosts, node, lock, command, self.mark)
                     self.keepers[node, lock].start()
-
-    def retire(self, keeper: Keeper) -> None:
-        keeper.kill()
-        if keeper.failure:
-            raise keeper.failure
-        if keeper.job:
-            keeper.tell("is stopped for good")
-        self.hosts.cluster.complaints += keeper.surprises[:3]
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
@@ -123,18 +138,8 @@ class Supervised:
         except AssertionError as error:
             lines = [f"the last start of the {lock}: {start}" for lock, copies in self.copies.items()
                      for start in copies.starts()[-1:]]
-            lines += [f"{each.name} said last: {' | '.join(each.job.err.splitlines()[-2:]) or 'nothing'}"
-                      for each in self.keepers.values() if each.job]
+            lines += [each.last_words() for each in self.keepers.values()]
             raise AssertionError("\n    ".join([str(error), *lines])) from None
 
-    def evidence(self, lock: str, finding: Finding) -> str:
-        at = now() - (time.time() - finding.start.at)
-        notes = [note for note in self.hosts.history.notes if abs(float(note.split()[0]) - at) < EVIDENCE_S]
-        lines = sorted([*notes, f"{at:.4f} -- THE START: {finding.start}"], key=lambda line: float(line.split()[0]))
-        return "\n    ".join([f"lock {lock}: {finding.text}", *lines, f"all starts: {self.copies[lock].log}"])
-
-    def judge(self) -> dict[str, str]:
-        """As checks.judge(). The evidence has the faults and the ends of raftctl around the first violation."""
-        found = [self.evidence(lock, finding) for lock, copies in self.copies.items()
-                 for finding in copies.findings()[:1]]
-        return {"copies": "\n    ".join(found)} if found else {}
+    def findings(self) -> list[str]:
+        return [line for lock, copies in self.copies.items() for line in evidence(self.hosts, f"lock {lock}", copies)]

@@ -5,13 +5,14 @@ import shutil
 
 import pytest
 from exec_jobs import Exec
+from whole import applications
 from whole.checks import CHECKS, judge
 from whole.endurance import growth
 from whole.entrances import ENTRANCES
 from whole.faults import FAULTS
 from whole.history import ABSENT, CHANGED, CONFLICT, FOUND, REFUSED, UNKNOWN, Answer, Change, History, Op, Tenure, Watch
 from whole.hosts import Layout, Programs
-from whole.plan import Plan, draw, round_of
+from whole.plan import MIXED_SHARE, Plan, draw, round_of
 from whole.rules import RULES, weave
 from whole.run import Run, attack, why_unavailable
 from whole.supervised import SERVICE
@@ -147,8 +148,8 @@ def test_each_check_has_a_rule_to_remove():
 
 
 def test_seeds_repeat_and_reach_each_fault():
-    plans = [draw(seed, True) for seed in range(100)]
-    assert plans == [draw(seed, True) for seed in range(100)]
+    plans = [draw(seed, MIXED_SHARE) for seed in range(100)]
+    assert plans == [draw(seed, MIXED_SHARE) for seed in range(100)]
     assert {fault.name for plan in plans for fault in itertools.chain(*plan.rounds)} == set(FAULTS)
 
 
@@ -162,6 +163,29 @@ def test_one_short_run():
     assert all(result.counts["faults", name] for name in itertools.chain(*pairs)), result.lacks
     assert all(result.counts[kind.name, "writes"] and result.counts[kind.name, "events"] for kind in ENTRANCES)
     assert result.counts["raftctl", "starts"] > 3
+    assert sum(result.counts["application", event] for event in applications.EVENTS) >= len(pairs)
+
+
+def test_an_application_that_runs_nowhere_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The leadership does not follow an application to a drained member."""
+    if reason := why_unavailable():
+        pytest.skip(reason)
+    run = Run(Layout(election_timeout_ms=300, bare_nodes=(1, 2, 3)), Programs())
+
+    def story() -> None:
+        with run.applications.running():
+            run.applications.wait_for_program()
+            (active,) = run.applications.working()
+            drained = next(node for node in run.hosts.members if node is not active)
+            assert drained.ctl("drain").code == 0
+            run.applications.cause("failed", active)
+            run.applications.cause("came late", drained)
+            monkeypatch.setattr(applications, "PATIENCE_S", 2)
+            run.applications.wait_for_program()
+    result = run.perform(story)
+    assert set(result.found) == {"recovery"} and "the application runs on n" in result.found["recovery"], result.found
+    assert result.counts["application", "failed"] == 1
+    shutil.rmtree(run.hosts.cluster.dir)
 
 
 def test_a_copy_under_another_lock_fails_the_run() -> None:
