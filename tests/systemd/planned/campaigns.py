@@ -1,4 +1,5 @@
 """What is done to the cluster: each campaign is a list of cases, and each case prepares one round."""
+import fnmatch
 import random
 import shutil
 import signal
@@ -11,11 +12,13 @@ from hosts import Host, Hosts, expect, wait_until
 from planned import steps, troubles
 from planned.cluster import Cluster, on_each
 from planned.rounds import Round
-from planned.steps import STEPS, Step
+from planned.steps import ASKED, OF_THE_LEADER, STEPS, Step
 from planned.terminal import Act, Interruption
 
 ROLES = ("leader", "holder", "neither")
-CORE = (("restart", "leader"), ("maintain --reboot", "holder"))
+SEVERAL = "several"  # the column of a step on several members in turn
+CORE = (("restart, a slow stop", "leader"), ("maintain --reboot", "holder"), ("stop sidecar", "leader"),
+        ("break exec, a program that dies", "leader"))
 SIGNALS = (signal.SIGINT, signal.SIGHUP, signal.SIGKILL)
 
 
@@ -57,20 +60,65 @@ def arrange(cluster: Cluster) -> dict[str, Host]:
     return dict(zip(ROLES, (leader, holder, neither)))
 
 
+def row_of(step: Step, trouble: troubles.Trouble) -> str:
+    return ", ".join(filter(None, (step.name, trouble.name)))
+
+
 def cell(step: Step, role: str, trouble: troubles.Trouble = troubles.NONE) -> Case:
     def prepare(cluster: Cluster) -> Round:
         hosts = arrange(cluster)
         has_it = hosts["holder" if "store" in step.anywhere else "leader"]
         other = next(host for host in reversed(hosts.values()) if host not in (hosts[role], has_it))
-        return Round([Act(step, hosts[role], other)], trouble, may_fail=trouble != troubles.NONE)
-    return Case(trouble.name or step.name, role, prepare)
+        return Round([Act(step, hosts[role], other)], trouble, trouble.is_in_the_way)
+    return Case(row_of(step, trouble), role, prepare)
+
+
+def in_turn(step: Step, roles: tuple[str, ...], trouble: troubles.Trouble = troubles.NONE) -> Case:
+    def prepare(cluster: Cluster) -> Round:
+        hosts = arrange(cluster)
+        return Round(on_all(step, [hosts[role] for role in roles]), trouble, trouble.is_in_the_way, in_turn=True)
+    return Case(row_of(step, trouble), SEVERAL, prepare)
+
+
+def faults_of(name: str) -> Iterator[Case]:
+    """The same faults for the service under a lock and for the applications of the leader."""
+    active = "holder" if name == "store" else "leader"
+    yield from (cell(steps.stop(name), role) for role in (active, "neither"))
+    yield cell(steps.signal_to(name, "KILL"), active)
+    yield cell(steps.signal_to(name, "STOP"), active, troubles.frozen(name))
+    yield cell(steps.breakage(name), active, troubles.dying(name))
+    yield in_turn(steps.breakage(name), ("neither", active), troubles.dying(name))
+    yield in_turn(steps.broken_upgrade(name), ROLES, troubles.broken_everywhere(name))
+
+
+def beside(trouble: troubles.Trouble, role: str, *names: str) -> list[Case]:
+    named = {step.name: step for step in STEPS}
+    return [cell(named[name], role, trouble) for name in names]
+
+
+def troubled() -> Iterator[Case]:
+    for name in ASKED:
+        yield from faults_of(name)
+    yield from (cell(steps.CRASH, role) for role in ("leader", "neither"))
+    yield in_turn(steps.RESTART_OF_A_SCRIPT, ROLES)
+    yield from beside(troubles.SLOW_STOP, "holder", "step-down --lock")
+    yield from beside(troubles.SLOW_STOP, "leader", "step-down", "transfer", "restart", "reboot", "maintain", "demote",
+                      "remove-server")
+    yield from beside(troubles.SLOW_START, "leader", "maintain")
+    for name in OF_THE_LEADER:
+        yield from beside(troubles.voter_without(name), "leader", "step-down", "restart", "maintain")
+    for step in (steps.IDLE, steps.stop(*OF_THE_LEADER), steps.stop("exec")):
+        yield cell(step, "leader", troubles.BROKEN_LINK)
+    for role in ROLES:
+        yield from beside(troubles.SLOW_UNIT, role, "reboot")
+    yield from beside(troubles.BY_HAND, "leader", "step-down", "transfer", "pause, resume")
 
 
 def matrix(rows: list[str]) -> list[Case]:
     """The last row is the removal of a holder that cannot stop."""
-    cases = [*(cell(step, role) for step in STEPS for role in ROLES),
+    cases = [*(cell(step, role) for step in STEPS for role in ROLES), *troubled(),
              cell(steps.REMOVAL, "holder", troubles.BUSY_MOUNT)]
-    return [case for case in cases if case.row in rows or not rows]
+    return [case for case in cases if not rows or any(fnmatch.fnmatchcase(case.row, row) for row in rows)]
 
 
 def core() -> list[Case]:
@@ -102,7 +150,9 @@ def draw_interruption(chance: random.Random, step: Step) -> Interruption | None:
 def draw_round(chance: random.Random) -> tuple[int, Callable[[Cluster], Round]]:
     """Returns the number of its steps, too. Nothing that is drawn depends on the state of the cluster."""
     if chance.random() < 0.04:
-        return 3, lambda cluster: Round(on_all(troubles.BROKEN_UPGRADE, cluster.members), troubles.BROKEN, True)
+        name = chance.choice(("store", "exec"))
+        step, broken = steps.broken_upgrade(name), troubles.broken_everywhere(name)
+        return 3, lambda cluster: Round(on_all(step, cluster.members), broken, True)
     trouble = chance.choice(troubles.BESIDE_STEPS) if chance.random() < 0.3 else troubles.NONE
     drawn = [(step, at, (at + chance.randint(1, 2)) % 3, draw_interruption(chance, step))
              for step, at in zip(draw_steps(chance, trouble), chance.sample(range(3), 2))]

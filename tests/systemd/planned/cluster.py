@@ -15,7 +15,7 @@ import package_tests
 from harness import ROOT
 from hosts import Host, Hosts, expect, sh, wait_until
 from planned import clients
-from planned.kinds import SECRET, Kind, write
+from planned.kinds import SECRET, Job, Kind, write
 
 TICK_S = 0.1
 USERS = {"patroni": "/service/", "lavinmq": "lavinmq/"}
@@ -182,7 +182,7 @@ class Cluster:
         """Undoes all that steps can leave."""
         wait_until(self.mend_members, 60, "the first three hosts are the voters")
         for host in self.spares:
-            if host.show("ActiveState", "sidecar") == "active":
+            if host.show("ActiveState", Job.unit) == "active":
                 self.empty(host)
         on_each([x for x in self.members if self.units(x)],
                 lambda host: host.shell(f"raftctl undrain || true; systemctl start {self.units(host)}"))

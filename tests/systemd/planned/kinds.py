@@ -66,21 +66,26 @@ class Kind:
         return self.record.host
 
 
-class Store(Kind):
+class Server(Kind):
+    """Its program is server.py."""
+    port: int
+
+
+class Store(Server):
     """A container has no block device, so a directory that the hosts share is the disk."""
     name, unit, view, queue = "store", "raftd-lock@store", "raftctl holder store | cut -f1", "store/"
-    PORT, MOUNT = 7001, "/srv/store"
+    port, MOUNT = 7001, "/srv/store"
 
     def install(self, host: Host) -> None:
         (host.shared / "disk").mkdir(exist_ok=True)
         units.write_file(host, self.name, f"address = {units.ADDRESS}/24\nvalue = {host}\n"
                                           "unit = srv-store.mount\nunit = store.service\n"
-                                          f"check = bash -c ': </dev/tcp/127.0.0.1/{self.PORT}'\n")
+                                          f"check = bash -c ': </dev/tcp/127.0.0.1/{self.port}'\n")
         write(host, {"srv-store.mount": f"[Mount]\nWhat=/shared/disk\nWhere={self.MOUNT}\nOptions=bind\n",
-                     "store.service": f"[Service]\nExecStart={SERVER} store {self.PORT}\n"})
+                     "store.service": f"[Service]\nExecStart={SERVER} store {self.port}\n"})
 
     def clients(self) -> list[Client]:
-        return [Writer(self.record, to_server(units.ADDRESS, self.PORT)),
+        return [Writer(self.record, to_server(units.ADDRESS, self.port)),
                 clients.one_host_has(self.record, self.hosts, "mountinfo", f" {self.MOUNT} "),
                 clients.one_host_has(self.record, self.hosts, "net/fib_trie", f" {units.ADDRESS}\n")]
 
@@ -88,7 +93,7 @@ class Store(Kind):
         return {*self.record.rows} - {*map(int, (self.hosts[0].shared / "disk/rows").read_text().split())}
 
 
-class Exec(Kind):
+class Exec(Server):
     name, unit, view = "exec", "leader-app.service", "raftctl leader"
     port = 7002
 
@@ -109,7 +114,12 @@ class Sidecar(Exec):
     port = 7003
 
     def install(self, host: Host) -> None:
-        write(host, {self.unit: f"[Service]\nUser=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
+        write(host, {self.unit: "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
+                                f"User=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
+
+    def has_standbys(self, hosts: Hosts) -> bool:
+        """The unit is active before the program has announced itself."""
+        return all(host.run("ss", "-Hltn", f"sport = {self.port}") for host in hosts)
 
 
 class Job(Kind):
@@ -194,6 +204,9 @@ class Patroni(Kind):
 
     def lost(self) -> set[int]:
         return {*self.record.rows} - {*map(int, self.sql("select n from rows"))}
+
+
+SERVERS: dict[str, type[Server]] = {kind.name: kind for kind in (Store, Exec, Sidecar)}
 
 
 def without_patroni(hosts: Hosts) -> list[Kind]:

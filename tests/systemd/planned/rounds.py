@@ -1,4 +1,4 @@
-"""One round: steps that run at the same time, the verdict on them, and the way back to three healthy voters."""
+"""One round: its steps, the verdict on them, and the way back to three healthy voters."""
 import concurrent.futures
 import contextlib
 import dataclasses
@@ -17,6 +17,7 @@ class Round(NamedTuple):
     acts: list[Act]
     trouble: troubles.Trouble = troubles.NONE
     may_fail: bool = False  # something may be in the way of a command
+    in_turn: bool = False   # each step begins when the previous one has ended
 
     def __str__(self) -> str:
         return " + ".join(map(str, self.acts)) + (f", with {self.trouble.name}" if self.trouble.name else "")
@@ -54,7 +55,7 @@ class Result:
 
 
 def perform_all(cluster: Cluster, round_: Round, result: Result) -> None:
-    with concurrent.futures.ThreadPoolExecutor(len(round_.acts)) as pool:
+    with concurrent.futures.ThreadPoolExecutor(1 if round_.in_turn else len(round_.acts)) as pool:
         futures = [pool.submit(perform, cluster, act, len(round_.acts)) for act in round_.acts]
         for act, future in zip(round_.acts, futures):
             with result.under(3):
@@ -72,6 +73,7 @@ def judge_moves(cluster: Cluster, round_: Round, places: dict[str, Host], result
 
 def disturb(cluster: Cluster, round_: Round, result: Result) -> None:
     idle = [host for host in cluster.members if all(act.host != host for act in round_.acts)]
+    own_acts = round_.trouble.acts(cluster, idle)
     if any(act.step.needs_spare for act in round_.acts):
         cluster.spares[0].shell(f"systemctl start {cluster.units(cluster.spares[0])}")
     with round_.trouble.during(cluster, idle):
@@ -84,7 +86,7 @@ def disturb(cluster: Cluster, round_: Round, result: Result) -> None:
     with result.under(2):
         cluster.await_service()
         result.add(1, verdict.losses(cluster))  # the cluster may be beyond repair afterwards
-    judge_moves(cluster, round_, places, result)
+    judge_moves(cluster, round_._replace(acts=round_.acts + own_acts), places, result)
     if len(round_.acts) == 1 and not round_.may_fail and [x.status for x in result.outcomes] == [0]:
         result.add(3, verdict.effect(cluster, round_.acts[0]))
     result.add(4, verdict.views(cluster))

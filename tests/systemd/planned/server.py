@@ -2,8 +2,8 @@
 """server.py store|exec|sidecar PORT - the application that runs in the hosts.
 
 A client sends one line. An active copy answers with its host and with a word that names the copy. The store first
-appends the line to a file in its mount. The store dies after a second if /run/broken exists, and starts slowly if
-/shared/slow exists.
+appends the line to a file in its mount. The line "session" is answered twice: at once, and at the end of a slow stop.
+Each kind dies after a second if /run/broken-KIND exists, and starts slowly if /shared/slow exists.
 """
 import contextlib
 import fcntl
@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable
 
 SLOW_START_S = 8
+SLOW_STOP_S = 1.5
 
 Work = Callable[[bytes], object]  # returns the name of the copy, or None if this host may not act
 
@@ -32,10 +33,6 @@ def run_alone(name: str) -> Work:
 
 def store() -> Work:
     name = run_alone("store")
-    if os.path.exists("/run/broken"):
-        signal.alarm(1)
-    if os.path.exists("/shared/slow"):
-        time.sleep(SLOW_START_S)
 
     def append(line: bytes) -> object:
         with open("/srv/store/rows", "ab") as rows:
@@ -52,14 +49,37 @@ def sidecar() -> Work:
     return lambda _: claim.fence()
 
 
-def serve(work: Work, port: int) -> None:
+def die_if_broken(name: str) -> None:
+    if os.path.exists(f"/run/broken-{name}") and not signal.getitimer(signal.ITIMER_REAL)[0]:
+        signal.alarm(1)
+
+
+def keep_session(client: socket.socket) -> None:
+    """From now on a stop takes time. The client sees whether the program was given that time."""
+    def stop(*_signal: object) -> None:
+        time.sleep(SLOW_STOP_S)
+        with contextlib.suppress(OSError):
+            client.sendall(b"closed\n")
+        sys.exit(0)
+    signal.signal(signal.SIGTERM, stop)
+    client.sendall(b"open\n")
+
+
+def serve(name: str, work: Work, port: int) -> None:
+    die_if_broken(name)
+    if os.path.exists("/shared/slow"):
+        time.sleep(SLOW_START_S)
     listener = socket.create_server(("", port))
     while True:
         with contextlib.suppress(OSError), listener.accept()[0] as client:
+            die_if_broken(name)
             client.settimeout(5)
-            if (line := client.recv(100)) and (copy := work(line)):
+            if (line := client.recv(100)) == b"session\n":
+                keep_session(client.dup())
+            elif line and (copy := work(line)):
                 client.sendall(f"{socket.gethostname()} {copy}".encode())
 
 
 if __name__ == "__main__":
-    serve({"store": store, "exec": lambda: run_alone("exec"), "sidecar": sidecar}[sys.argv[1]](), int(sys.argv[2]))
+    kind = sys.argv[1]
+    serve(kind, {"store": store, "exec": lambda: run_alone("exec"), "sidecar": sidecar}[kind](), int(sys.argv[2]))

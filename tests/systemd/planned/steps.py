@@ -3,6 +3,7 @@ from typing import NamedTuple
 
 import reboots
 from harness import SLOWDOWN
+from planned.kinds import SERVERS
 
 Kinds = tuple[str, ...]
 
@@ -37,15 +38,19 @@ class Step(NamedTuple):
 MAINTAIN_REBOOT = Step("maintain --reboot", (f"{MAINTAIN} --reboot",), ALL, clears=ASKED, reboots=True, stops=True)
 REMOVAL = Step("remove-server", (STOP_BROKER, "raftctl remove-server {host}", STOP_RAFTD), (*ASKED, "lavinmq"),
                clears=ASKED, stops=True)
+RESTART_OF_A_SCRIPT = Step("step-down, restart", ("raftctl step-down --if-leader", "systemctl restart raftd",
+                                                  "raftctl wait --for caught-up"),
+                           OF_THE_LEADER, clears=OF_THE_LEADER, stops=True, is_blind=True)
 
 STEPS = [
-    Step("step-down", ("raftctl step-down",), anywhere=OF_THE_LEADER),
+    Step("step-down", ("raftctl step-down",), anywhere=OF_THE_LEADER, clears=OF_THE_LEADER),
     Step("transfer", ("raftctl transfer {other}",), anywhere=OF_THE_LEADER, clears=OF_THE_LEADER),
     Step("step-down --lock", ("raftctl step-down --lock store",), anywhere=("store",)),
     Step("transfer --lock", ("raftctl transfer {other} --lock store",), anywhere=("store",), clears=("store",)),
     Step("restart", ("systemctl restart raftd",), OF_THE_LEADER, stops=True, is_blind=True),
+    RESTART_OF_A_SCRIPT,
     Step("reboot", ("systemctl reboot",), ALL, anywhere=("job",), reboots=True, stops=True, is_blind=True),
-    Step("drain", ("raftctl drain", "raftctl undrain"), ASKED, clears=("store",), refusals=BROKER_STAYS),
+    Step("drain", ("raftctl drain", "raftctl undrain"), ("store",), clears=("store",), refusals=BROKER_STAYS),
     Step("maintain", (MAINTAIN, "raftctl undrain"), ASKED, clears=ASKED, stops=True),
     Step("maintain -- CMD", (f"{MAINTAIN} -- systemctl restart raftd raftd-lock@store",), ASKED, clears=ASKED,
          stops=True),
@@ -62,3 +67,34 @@ STEPS = [
 # These run on all members at once, so each one waits for the turns of the others.
 ROLLING_REBOOT = MAINTAIN_REBOOT._replace(lines=("raftctl maintain --reboot",))
 UPGRADE = Step("upgrade", (reboots.upgrade_line(), RUNS_NEW_FILES), ASKED, stops=True)
+
+
+# ---- Faults. They are typed like steps, and an application under a lock survives each of them ----
+
+def companions_of(name: str) -> Kinds:
+    """The applications of the leader can only move together."""
+    return OF_THE_LEADER if name in OF_THE_LEADER else (name,)
+
+
+def stop(*names: str) -> Step:
+    line = f"systemctl stop {' '.join(SERVERS[name].unit for name in names)}"
+    return Step(f"stop {', '.join(names)}", (line,), companions_of(names[0]), clears=names)
+
+
+def signal_to(name: str, signal: str) -> Step:
+    """To the main process of the unit, which is raftctl unless the application is a sidecar."""
+    line = f"systemctl kill --kill-who=main --signal={signal} {SERVERS[name].unit}"
+    return Step(f"SIG{signal} to {name}", (line,), companions_of(name))
+
+
+def breakage(name: str) -> Step:
+    return Step(f"break {name}", (f"touch /run/broken-{name}",), companions_of(name), clears=(name,))
+
+
+def broken_upgrade(name: str) -> Step:
+    line = f"{MAINTAIN} -- sh -c 'touch /run/broken-{name}; systemctl restart {SERVERS[name].unit}'"
+    return Step(f"upgrade {name}", (line,), ASKED, stops=True)
+
+
+CRASH = Step("SIGKILL to raftd", ("systemctl kill --signal=KILL raftd",), OF_THE_LEADER)
+IDLE = Step("no step", (f"sleep {12 * SLOWDOWN:g}",))  # a leader gives way for a broken link after a few seconds
