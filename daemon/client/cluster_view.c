@@ -27,6 +27,7 @@ static struct member_view member_of(const json_t *row)
         .can_write = !answer_text(row, "ability") || answer_is(row, "ability", "sound") || is_low,
         .has_low_disk = is_low,
         .has_exec = answer_says(row, "exec"),
+        .has_application = answer_says(row, "exec") || answer_number(row, "applications", 0),
         .reports_exec = json_is_boolean(json_object_get(row, "exec")),
         .failed_ms = answer_number(row, "application_failed_ms", UINT64_MAX),
         .match = answer_number(row, "match_index", 0)};

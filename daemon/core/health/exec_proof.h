@@ -1,5 +1,7 @@
 /* exec_proof.h - whether the `raftctl exec` of a leader lasts (M12 in docs/design/maintenance.md).
  *
+ * A sidecar that has announced itself counts like an exec here.
+ *
  * An exec ends with its program, so a program that dies at each start shows as an exec that comes
  * and goes. Since 0.7.0, raftd also tells why it has ended.
  *

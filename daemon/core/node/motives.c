@@ -1,5 +1,6 @@
 /* The three motives cannot undo each other. A move for the application needs as much disk space,
- * and a move for links needs space and as many applications. So the leadership comes to rest. */
+ * and a move for links needs space and as many applications, unless it is the way to more. So the
+ * leadership comes to rest. */
 #include "base/minmax.h"
 #include "core/node/internal.h"
 
@@ -154,13 +155,19 @@ static mono_ms stay_ms(const struct node *n)
                : min_u64((mono_ms)STAY_MS_MIN << min_u64(failures - 2, DOUBLINGS_MAX), STAY_MS_MAX);
 }
 
+static bool has_more(const struct node *n, struct peer_host host)
+{
+    const enum application_rank ranks = hosts_counted_ranks(n, host);
+
+    return peer_host_weight(host, ranks) > peer_host_weight(applications_of_host(n), ranks);
+}
+
 /* What a voter has told an earlier leader may be outdated, so it does not count. */
 static bool offers_application(const struct node *n, raft_id id)
 {
     const struct peer_host host = node_member_host(n, id);
-    const enum application_rank ranks = hosts_counted_ranks(n, host);
 
-    if (peer_host_weight(host, ranks) <= peer_host_weight(applications_of_host(n), ranks)) {
+    if (!has_more(n, host)) {
         return false;
     }
     const raft_term term = view_of(n).term;
@@ -203,10 +210,23 @@ void motives_handed_over(struct node *n, const struct handover_end *end)
 
 /* ---- A member without a link to this leader ---- */
 
+/* Would the applications of this leader run as well on that voter? */
 static bool keeps_application(const struct node *n, raft_id id)
 {
-    return offers_space(n, id) && peer_host_weight(node_member_host(n, id), APPLICATION_RANKS) >=
-                                      peer_host_weight(applications_of_host(n), APPLICATION_RANKS);
+    const struct peer_host host = node_member_host(n, id);
+    const uint64_t own = peer_host_weight(applications_of_host(n), APPLICATION_RANKS);
+
+    return !own || (!host.failures && peer_host_weight(host, APPLICATION_RANKS) >= own);
+}
+
+/* Is this member, which the leader cannot reach, the better host for a lost application? Then the
+ * way to it leads through a voter that reaches it. */
+static bool is_worth_a_detour(const struct node *n, raft_id id)
+{
+    const struct peer_host host = node_member_host(n, id);
+
+    return misses_application(n, view_of(n).term) && has_more(n, host) && !host.failures &&
+           !host.is_drained && membership_is_voter(raft_membership(n->raft), id);
 }
 
 /* Lists the voters that would give the most members a leader. Returns one of those members; 0:
@@ -214,13 +234,16 @@ static bool keeps_application(const struct node *n, raft_id id)
 static raft_id list_better_linked(const struct node *n, raft_id *out)
 {
     raft_id voters[RAFT_VOTERS_MAX];
-    const uint32_t count = list_voters(n, keeps_application, voters);
+    const uint32_t count = list_voters(n, offers_space, voters);
     struct link_gain best = {0};
     uint32_t listed = 0;
 
     for (uint32_t i = 0; i < count; i++) {
         const struct link_gain gain = link_reports_gain(n, voters[i]);
 
+        if (!keeps_application(n, voters[i]) && !is_worth_a_detour(n, gain.member)) {
+            continue;
+        }
         if (gain.count > best.count) {
             best = gain;
             listed = 0;

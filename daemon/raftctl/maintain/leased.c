@@ -186,7 +186,7 @@ void leased_put_worst(const struct leased *l, struct buf *out)
     const struct leased_group *g = l->worst;
 
     if (strcmp(g->name, exec_name) == 0) {
-        buf_put_str(out, "raftctl exec ran here before, and is not back");
+        buf_put_str(out, "an application of the leader ran here before, and is not back");
     } else if (g->found.count < g->absence.before.count) {
         buf_printf(out, "a %s under '%s' is missing, or has not been renewed since the work",
                    g->is_queue ? "contestant" : "key with a lease", g->name);

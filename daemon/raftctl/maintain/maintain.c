@@ -222,7 +222,7 @@ static bool take_lead(struct run *r)
     struct ctl_error e;
 
     r->look.failed_leader = r->look.view.cluster.leader;
-    ctl_note(r->ctl, "the program of raftctl exec does not last on the leader, so this member "
+    ctl_note(r->ctl, "the application does not last on the leader, so this member "
                      "takes the leadership");
     if (drain_order(&r->look.drain, req, &e)) {
         ctl_warn("maintain", "transfer: %s", e.message);
@@ -287,7 +287,7 @@ static void begin_work(struct run *r)
         }
     }
     if (r->m.waives_exec) {
-        ctl_warn("maintain", "the program of raftctl exec has not lasted on this member either. It "
+        ctl_warn("maintain", "the application has not lasted on this member either. It "
                              "may be a job, so this command goes on");
     }
     warn_without_check(r);

@@ -157,18 +157,20 @@ static void look_at_execs(struct look *l, struct maintenance_facts *f)
     f->has_exec = v->is_voter && look_finds_exec(l);
     f->other_has_exec = false;
     for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
-        f->other_has_exec |= m->id != v->self && m->is_voter && m->has_exec;
+        f->other_has_exec |= m->id != v->self && m->is_voter && m->has_application;
     }
     if (!leader) {
         f->exec = EXEC_PROVING;
         return;
     }
+    const struct member_view *self = cluster_view_find(v, v->self);
     const json_t *application = json_object_get(v->status, "application");
     const struct exec_facts facts = {.now = mono_now_ms(),
                                      .proof_ms = drain_proof_ms(),
                                      .term = v->term,
-                                     .is_known = leader->reports_exec,
-                                     .runs = leader->has_exec,
+                                     .is_known = answer_text(application, "state") ||
+                                                 (leader->reports_exec && self && self->has_exec),
+                                     .runs = leader->has_application,
                                      .has_finished = answer_is(application, "state", "finished"),
                                      .keeps_failing = answer_is(application, "state", "failing"),
                                      .has_just_failed = leader->failed_ms < drain_proof_ms()};
@@ -356,7 +358,7 @@ bool look_finds_exec(const struct look *l)
 {
     const struct member_view *self = cluster_view_find(&l->view.cluster, l->drain.member);
 
-    return self && self->has_exec;
+    return self && self->has_application;
 }
 
 /* ---- Words ---- */
@@ -496,7 +498,7 @@ void look_put_lost(const struct look *l, struct buf *out)
 
 void look_put_exec(const struct look *l, struct buf *out)
 {
-    buf_put_str(out, "the program of raftctl exec has to last for ");
+    buf_put_str(out, "the application has to last for ");
     drain_put_proof(out, " on ");
     if (l->view.cluster.leader) {
         cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
@@ -509,7 +511,7 @@ void look_put_lost_exec(const struct look *l, struct buf *out)
 {
     const struct cluster_view *v = &l->view.cluster;
 
-    buf_put_str(out, "the program of raftctl exec has not lasted on ");
+    buf_put_str(out, "the application has not lasted on ");
     cluster_view_put_member(v, l->failed_leader, out);
     buf_put_str(out, v->leader == v->self
                          ? ", so this member leads again. See the log of that program there"

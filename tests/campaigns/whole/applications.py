@@ -17,7 +17,7 @@ from .supervised import Keeper, evidence
 
 BROKEN = 3   # the exit status of the program on a broken host
 PROGRAM = f'until [ -e "$0" ]; do sleep 0.1; done; exit {BROKEN}'
-PATIENCE_S = 60 + RECOVERY_S  # a leader may stay for a minute before it tries a host on which the program has failed
+STAY_S = 60  # of each broken host, before the leadership tries another one on which the program has failed
 ACTIVE_SHARE = 0.75  # of the events that can hit the host of the latest copy
 EVENTS = ("came late", "was stopped", "failed", "was repaired")
 
@@ -111,7 +111,7 @@ class Applications:
             self.provide(next(node for node in members if node is not leader))
         names = " or ".join(f"n{node.id}" for node in self.working())
         try:
-            wait_until(self.runs, PATIENCE_S, f"the application runs on {names}")
+            wait_until(self.runs, STAY_S * len(self.keepers) + RECOVERY_S, f"the application runs on {names}")
         except AssertionError as error:
             leader, status = self.hosts.leader()
             lines = [f"n{leader.id} leads, and says: {status.get('application')}" if leader else "no node leads",

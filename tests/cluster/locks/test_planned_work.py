@@ -171,7 +171,7 @@ def test_an_exec_has_to_wait_there_again(trio):
             wait_until(has_exec, 30, "the exec waits")
             maintain(node, "--reboot").ends()
         wait_until(lambda: not has_exec(), 30, "the exec has ended")
-        command = boot(node).says("raftctl exec ran here before")
+        command = boot(node).says("an application of the leader ran here before")
         with Exec(node, "sleep", "1d"):
             command.ends(0, "this member is back")
 

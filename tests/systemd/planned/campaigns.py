@@ -85,7 +85,8 @@ def faults_of(name: str) -> Iterator[Case]:
     active = "holder" if name == "store" else "leader"
     yield from (cell(steps.stop(name), role) for role in (active, "neither"))
     yield cell(steps.signal_to(name, "KILL"), active)
-    yield cell(steps.signal_to(name, "STOP"), active, troubles.frozen(name))
+    if name != "sidecar":  # its stream stays open, and its requests for claims do not name it
+        yield cell(steps.signal_to(name, "STOP"), active, troubles.frozen(name))
     yield cell(steps.breakage(name), active, troubles.dying(name))
     yield in_turn(steps.breakage(name), ("neither", active), troubles.dying(name))
     yield in_turn(steps.broken_upgrade(name), ROLES, troubles.broken_everywhere(name))

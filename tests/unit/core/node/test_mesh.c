@@ -423,6 +423,38 @@ static void a_missing_link_takes_no_leadership_from_the_application(void **state
     assert_int_equal(rig_view(g, 3).state, RAFT_LEADER);
 }
 
+static void nor_does_it_go_to_a_host_on_which_that_fails(void **state)
+{
+    struct rig *g = meshed(state, 3, 3);
+    const raft_term term = rig_view(g, 1).term;
+    struct application sidecar = {0};
+
+    start_exec(g, 1);
+    start_exec(g, 3);
+    node_application_begin(g->nodes[3], &sidecar);
+    node_application_end(g->nodes[3], &sidecar, APPLICATION_STOPPED);
+    block(g, 1, 2);
+    rig_run(g, 12000);
+    assert_int_equal(rig_view(g, 1).term, term);
+}
+
+static void a_lost_application_takes_a_detour(void **state)
+{
+    struct rig *g = meshed(state, 3, 3);
+    struct application second = {.is_exec = true};
+
+    start_exec(g, 1);
+    node_application_begin(g->nodes[1], &second);
+    start_exec(g, 2);
+    start_exec(g, 2);
+    rig_run(g, 100);
+    block(g, 1, 2);
+    node_application_end(g->nodes[1], &second, APPLICATION_STOPPED);
+    rig_run(g, 12000);
+    assert_int_equal(rig_view(g, 2).state, RAFT_LEADER);
+    assert_int_equal(rig_view(g, 3).leader, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -448,6 +480,8 @@ int main(void)
         rig_test(a_leader_stays_if_a_member_tells_no_links),
         rig_test(an_exec_is_no_reason_for_a_leader_without_a_majority),
         rig_test(the_application_counts_before_a_stranded_member),
+        rig_test(nor_does_it_go_to_a_host_on_which_that_fails),
+        rig_test(a_lost_application_takes_a_detour),
         rig_test(a_missing_link_takes_no_leadership_from_the_application),
     };
 
