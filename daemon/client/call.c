@@ -137,7 +137,7 @@ static void take_progress(struct waiting *w, const struct admin_reply *reply)
         w->deadline += w->grace_ms;
         w->grace_ms = 0;
     }
-    if (warning && !w->ctl->quiet) {
+    if (warning && w->command->advise && !w->ctl->quiet) {
         command_warn(w->ctl, w->command, warning);
     }
     json_decref(answer);

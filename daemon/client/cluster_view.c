@@ -26,6 +26,7 @@ static struct member_view member_of(const json_t *row)
         .is_silent = json_is_false(json_object_get(row, "answers")),
         .can_write = !answer_text(row, "ability") || answer_is(row, "ability", "sound") || is_low,
         .has_low_disk = is_low,
+        .is_drained = answer_says(row, "drained"),
         .has_exec = answer_says(row, "exec"),
         .has_application = answer_says(row, "exec") || answer_number(row, "applications", 0),
         .reports_exec = json_is_boolean(json_object_get(row, "exec")),

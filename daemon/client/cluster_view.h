@@ -18,6 +18,7 @@ struct member_view {
     bool answers, is_silent; /* neither: not known */
     bool can_write;          /* true if that is not known */
     bool has_low_disk, has_exec;
+    bool is_drained;
     bool has_application; /* an exec, or a sidecar that has announced itself */
     bool reports_exec;    /* false before 0.6.0 */
     uint64_t failed_ms;   /* since an application has failed there; UINT64_MAX: none has */

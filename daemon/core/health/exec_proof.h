@@ -32,7 +32,8 @@ struct exec_facts {    /* about the leader */
     uint64_t term;
     bool is_known, runs;
     bool has_finished, keeps_failing; /* as raftd says */
-    bool has_just_failed;             /* within `proof_ms`, perhaps between two looks */
+    bool has_standby;     /* raftd would try another voter, on which it has not failed */
+    bool has_just_failed; /* within `proof_ms`, perhaps between two looks */
 };
 
 struct exec_proof { /* all zeros at first */

@@ -148,6 +148,18 @@ uint32_t look_finds_drained(const struct look *l)
 
 /* ---- The exec ---- */
 
+/* Is there a voter to which the leader would hand over at once if its application failed? */
+static bool has_standby(const struct cluster_view *v)
+{
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->id != v->leader && m->is_voter && m->answers && m->can_write && !m->has_low_disk &&
+            !m->is_drained && m->has_application && m->failed_ms == UINT64_MAX) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Without a leader, it is about to start somewhere. */
 static void look_at_execs(struct look *l, struct maintenance_facts *f)
 {
@@ -173,6 +185,8 @@ static void look_at_execs(struct look *l, struct maintenance_facts *f)
                                      .runs = leader->has_application,
                                      .has_finished = answer_is(application, "state", "finished"),
                                      .keeps_failing = answer_is(application, "state", "failing"),
+                                     .has_standby =
+                                         answer_text(application, "state") && has_standby(v),
                                      .has_just_failed = leader->failed_ms < drain_proof_ms()};
     f->exec = exec_proof_judge(&l->exec, facts);
 }

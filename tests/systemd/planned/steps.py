@@ -88,7 +88,9 @@ def signal_to(name: str, signal: str) -> Step:
 
 
 def breakage(name: str) -> Step:
-    return Step(f"break {name}", (f"touch /run/broken-{name}",), companions_of(name), clears=(name,))
+    """Beside the sidecar, `exec` first starts once more on the same host, which its clients see as a move."""
+    moves = companions_of(name) + (name,) * (name == "exec")
+    return Step(f"break {name}", (f"touch /run/broken-{name}",), moves, clears=(name,))
 
 
 def broken_upgrade(name: str) -> Step:

@@ -30,7 +30,7 @@ def allowed_moves(name: str, place: Host, acts: list[Act]) -> int:
     """An application that one step moves may arrive on the member of another step."""
     if not any(name in act.step.anywhere or (name in act.step.here and act.host == place) for act in acts):
         return 0
-    return sum(name in act.step.anywhere + act.step.here for act in acts)
+    return sum(max(act.step.anywhere.count(name), act.step.here.count(name)) for act in acts)
 
 
 def calm(kind: Kind, place: Host, acts: list[Act]) -> Iterator[str]:

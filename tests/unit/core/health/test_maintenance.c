@@ -538,6 +538,8 @@ static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
     assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
     told.keeps_failing = true;
     assert_int_equal(exec_proof_judge(&p, told), EXEC_RESTARTS);
+    told.has_standby = true;
+    assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
     told = (struct exec_facts){.term = 4, .is_known = true, .has_finished = true};
     assert_int_equal(exec_proof_judge(&p, told), EXEC_FINISHED);
 }
