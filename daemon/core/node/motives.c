@@ -140,8 +140,8 @@ static bool misses_application(const struct node *n, raft_term term)
            !takes_a_voter_out(n);
 }
 
-/* How long a leader stays before it tries a host on which the application has failed, too. That
- * doubles with each move that did not help. */
+/* How long a leader with a failure in this term stays before it tries a host that had one, too.
+ * That doubles with each move that did not help. */
 static mono_ms stay_ms(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -153,6 +153,12 @@ static mono_ms stay_ms(const struct node *n)
     return failures < 2
                ? 0
                : min_u64((mono_ms)STAY_MS_MIN << min_u64(failures - 2, DOUBLINGS_MAX), STAY_MS_MAX);
+}
+
+/* False: the application has failed here in this term, and lately on that host, too. */
+static bool needs_no_pause(const struct node *n, struct peer_host host)
+{
+    return !host.failures || n->applications.failed_in != view_of(n).term;
 }
 
 static bool has_more(const struct node *n, struct peer_host host)
@@ -173,7 +179,7 @@ static bool offers_application(const struct node *n, raft_id id)
     const raft_term term = view_of(n).term;
     const bool is_spared = id == n->motives.predecessor.id && term == n->motives.predecessor.term &&
                            n->now < n->motives.predecessor.spared_until;
-    const bool is_due = !host.failures || n->now >= n->led_since + stay_ms(n);
+    const bool is_due = needs_no_pause(n, host) || n->now >= n->led_since + stay_ms(n);
 
     return known_find(n, id)->host_term == term && !host.is_drained && !is_spared && is_due &&
            (has_space(n, id) || n->disk.space.low) && can_write(n, id);
@@ -225,7 +231,7 @@ static bool is_worth_a_detour(const struct node *n, raft_id id)
 {
     const struct peer_host host = node_member_host(n, id);
 
-    return misses_application(n, view_of(n).term) && has_more(n, host) && !host.failures &&
+    return misses_application(n, view_of(n).term) && has_more(n, host) && needs_no_pause(n, host) &&
            !host.is_drained && membership_is_voter(raft_membership(n->raft), id);
 }
 

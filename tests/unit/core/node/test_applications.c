@@ -458,6 +458,18 @@ static void a_sound_standby_needs_no_pause(void **state)
     assert_leads(g, 3);
 }
 
+static void old_failures_do_not_delay_a_planned_stop(void **state)
+{
+    struct rig *g = with(state, "ee-");
+
+    (void)crash_for(g, 70000, ~0U);
+    (void)crash_for(g, 100, 0);
+    const raft_id next = transfer(g, 3, 0);
+    rig_run(g, SPARED_MS + 100);
+    go(g, next, 0, APPLICATION_STOPPED);
+    assert_leads(g, 3 - next);
+}
+
 static void failures_are_forgotten(void **state)
 {
     struct rig *g = with(state, "e--");
@@ -515,6 +527,7 @@ int main(void)
         rig_test(a_program_that_is_broken_everywhere_moves_once_a_minute),
         rig_test(sidecars_that_crash_everywhere_do_the_same),
         rig_test(a_sound_standby_needs_no_pause),
+        rig_test(old_failures_do_not_delay_a_planned_stop),
         rig_test(failures_are_forgotten),
         rig_test(a_hand_over_that_fails_is_repeated_after_a_pause),
     };
