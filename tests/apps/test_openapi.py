@@ -10,10 +10,11 @@ import yaml
 from certs import Certs
 from exec_jobs import Exec
 from gateway import Client, b64
-from harness import CALM, WITH_PARENT, wait_until
+from harness import CALM, WITH_PARENT, new_network, wait_until
 from maintenance import KEY
 from openapi import Mismatch, Port
 from proxy import behind_proxies
+from shaped import can_make_namespaces
 from viewing import DOUBTFUL, PAUSABLE, PAUSED, PROVEN, SERVICE, STUCK, noted
 
 SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
@@ -270,6 +271,18 @@ def a_link_that_has_just_gone_down(http, cluster):
             proxy.close()
 
 
+def a_sidecar_on_another_host(http, make_cluster):
+    """Returns what this user cannot show."""
+    if not can_make_namespaces():
+        return {("watchLeader", "403", "application/json"), ("watchLeader", "application")}
+    with new_network():
+        subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
+        http.address = "192.0.2.1:7480"
+        make_cluster(1, options={"http.listen": http.address}).formed()
+        http.ask("watchLeader", 403, application=True)
+    return set()
+
+
 def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     cluster = make_cluster(1, api=True, options={
         "api.users": users, "api.max_streams": STREAMS, "api.lease_cgroup": "none.slice/none.service",
@@ -315,4 +328,5 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     api.ask("grantLease", 507, ttl="1h")
     http.ask("getOverview")
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
-    assert (api.unseen(), http.unseen()) == (set(), set())
+    out_of_reach = a_sidecar_on_another_host(http, make_cluster)
+    assert (api.unseen(), http.unseen()) == (set(), out_of_reach)

@@ -63,7 +63,7 @@ ENDS = {
 }
 
 
-@pytest.mark.parametrize("how", [pytest.param("stopped", marks=pytest.mark.smoke), *list(ENDS)[1:]])
+@pytest.mark.parametrize("how", ENDS)
 def test_a_program_that_ends_runs_on_another_host(trio, run_exec, how):
     leader = leader_of(trio)
     old, new = run_exec(leader), run_exec(trio.others(leader)[-1])
@@ -118,6 +118,7 @@ def test_a_job_runs_once(trio, run_exec, tmp_path, options):
     assert leader_of(trio) is leader and (tmp_path / "log").read_text() == "ran\n"
 
 
+@pytest.mark.smoke
 def test_it_follows_a_sidecar(trio, stack):
     leader = leader_of(trio)
     other = trio.others(leader)[-1]

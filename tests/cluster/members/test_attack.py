@@ -180,7 +180,8 @@ def test_an_application_that_runs_nowhere_fails_the_run(monkeypatch: pytest.Monk
             assert drained.ctl("drain").code == 0
             run.applications.cause("failed", active)
             run.applications.cause("came late", drained)
-            monkeypatch.setattr(applications, "PATIENCE_S", 2)
+            monkeypatch.setattr(applications, "STAY_S", 0)
+            monkeypatch.setattr(applications, "RECOVERY_S", 2)
             run.applications.wait_for_program()
     result = run.perform(story)
     assert set(result.found) == {"recovery"} and "the application runs on n" in result.found["recovery"], result.found
