@@ -100,7 +100,8 @@ static void note_loss(struct node *n, bool has_failed)
 }
 
 /* The stream of a sidecar does not say why it ends. A short life counts as a failure, so that
- * sidecars that crash on all hosts do not keep the cluster electing. */
+ * sidecars that crash on all hosts do not keep the cluster electing. On a standby it counts only
+ * once. Else that host would always have the latest failure, and never get its turn. */
 void node_application_end(struct node *n, struct application *app, enum application_end how)
 {
     struct applications *a = &n->applications;
@@ -122,7 +123,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
         return;
     }
     const bool was_short = !app->is_exec && n->now < app->since + APPLICATION_LASTS_MS;
-    if (has_failed || was_short) {
+    if (has_failed || (was_short && (ran || !applications_of_host(n).failures))) {
         note_failure(n, view.term);
     }
     if (has_failed || (ran && was_short)) {

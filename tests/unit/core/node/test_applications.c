@@ -168,11 +168,13 @@ static void an_application_that_comes_late_draws_it(void **state)
 static void an_exec_that_hangs_has_failed(void **state)
 {
     struct rig *g = with(state, "eee");
+    int led_ms = 0;
 
     apps[1][0].grace_ms = apps[2][0].grace_ms = apps[3][0].grace_ms = 1000;
     for (int ms = 0; ms < 5000; ms += 10) {
         apps[1][0].asked_at = ms < 2000 ? g->now : apps[1][0].asked_at;
-        apps[3][0].asked_at = rig_public(g, 3).is_leader ? g->now : 0;
+        led_ms += rig_public(g, 3).is_leader ? 10 : 0;
+        apps[3][0].asked_at = led_ms > 400 ? g->now : 0; /* a standby asks only once it leads */
         assert_true(ms > 2400 || rig_public(g, 1).is_leader);
         for (raft_id id = 1; id <= 3; id++) {
             node_application_check(g->nodes[id], &apps[id][0]);
@@ -448,6 +450,21 @@ static void sidecars_that_crash_everywhere_do_the_same(void **state)
     assert_all_say(g, "failing");
 }
 
+/* Else its failure would always be the latest, and the other two hosts would take turns. */
+static void a_host_gets_its_turn_while_one_of_its_sidecars_crashes(void **state)
+{
+    struct rig *g = with(state, "ees");
+    bool has_led = false;
+
+    come_as(g, 3, 1, apps[3][0]);
+    go(g, 3, 0, APPLICATION_STOPPED);
+    for (uint32_t second = 0; second < 30 && !has_led; second++) {
+        (void)crash_for(g, 1000, ~0U);
+        has_led = rig_public(g, 3).is_leader;
+    }
+    assert_true(has_led);
+}
+
 static void a_sound_standby_needs_no_pause(void **state)
 {
     struct rig *g = with(state, "ee-");
@@ -526,6 +543,7 @@ int main(void)
         rig_test(a_voter_that_is_being_removed_does_not_get_it),
         rig_test(a_program_that_is_broken_everywhere_moves_once_a_minute),
         rig_test(sidecars_that_crash_everywhere_do_the_same),
+        rig_test(a_host_gets_its_turn_while_one_of_its_sidecars_crashes),
         rig_test(a_sound_standby_needs_no_pause),
         rig_test(old_failures_do_not_delay_a_planned_stop),
         rig_test(failures_are_forgotten),

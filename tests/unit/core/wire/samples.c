@@ -350,7 +350,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         .seq = number_from(p, 1),
         .term = sample_number(p),
         .last = sample_number(p),
-        .application = prng_range(p, 0, APPLICATION_STATES),
+        .application = (enum application_state)prng_range(p, 0, APPLICATION_STATES),
         .members_count = (uint32_t)prng_range(p, 0, RAFT_MEMBERS_MAX + 1),
     };
     for (uint32_t i = 0; i < out->members_count; i++) {
