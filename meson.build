@@ -114,7 +114,7 @@ foreach room : ['base', 'config',
     'core/health', 'core/raft', 'core/state', 'core/node', 'core/wire', 'core/call', 'core/native', 'core/etcd',
     'store', 'net',
     'ports/owners', 'ports/admin', 'ports/http', 'ports/monitor', 'ports/dns', 'ports/api', 'ports/openapi',
-    'raftd', 'client', 'supervisor/rules', 'supervisor', 'raftctl', 'manual']
+    'raftd', 'client', 'supervisor/rules', 'supervisor', 'raftctl/maintain/rules', 'raftctl', 'manual']
   subdir('daemon' / room)
 endforeach
 subdir('conf')

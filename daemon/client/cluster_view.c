@@ -80,16 +80,6 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
     }
 }
 
-const struct member_view *cluster_view_find(const struct cluster_view *v, uint64_t id)
-{
-    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
-        if (m->id == id) {
-            return m;
-        }
-    }
-    return NULL;
-}
-
 const struct member_view *cluster_view_named(const struct cluster_view *v, const char *name)
 {
     const struct member_view *found = NULL;

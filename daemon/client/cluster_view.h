@@ -3,11 +3,12 @@
 #ifndef RAFTD_CLIENT_CLUSTER_VIEW_H
 #define RAFTD_CLIENT_CLUSTER_VIEW_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"
+
+struct json_t; /* only by name, so that pure code can read a view */
 
 enum { CLUSTER_VIEW_MEMBERS_MAX = 31 };
 
@@ -27,7 +28,7 @@ struct member_view {
 };
 
 struct cluster_view {                      /* all zeros: there is no answer */
-    json_t *status;                        /* owned, and all texts borrow from it */
+    struct json_t *status;                 /* owned, and all texts borrow from it */
     uint32_t self, leader, in_maintenance; /* 0: none is known */
     const char *store;                     /* of the node that has answered, as are the next six */
     bool is_voter, is_learner, is_drained, is_removed;
@@ -41,15 +42,24 @@ struct cluster_view {                      /* all zeros: there is no answer */
 };
 
 /* Frees the last answer, and takes over this one, which may be NULL. */
-void cluster_view_take(struct cluster_view *v, json_t *status);
+void cluster_view_take(struct cluster_view *v, struct json_t *status);
 
-const struct member_view *cluster_view_find(const struct cluster_view *v,
-                                            uint64_t id); /* or NULL */
+/* NULL: there is none. */
+static inline const struct member_view *cluster_view_find(const struct cluster_view *v, uint64_t id)
+{
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->id == id) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
 /* NULL: there is none, or more than one. */
 const struct member_view *cluster_view_named(const struct cluster_view *v, const char *name);
 /* "web1", or "node 1". */
 void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out);
 
-bool overview_has_leader(const json_t *overview); /* in its `status` */
+bool overview_has_leader(const struct json_t *overview); /* in its `status` */
 
 #endif

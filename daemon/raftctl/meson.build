@@ -1,9 +1,9 @@
 # Everything but main(), so that the tests can link it.
-raftctl_needs = [client, supervisor, health, node, store, net]
+raftctl_needs = [client, supervisor, health, planned, node, store, net]
 raftctl_lib = static_library('raftctl_parts',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c',
   'cluster/changes.c', 'cluster/endpoint.c', 'cluster/holders.c', 'cluster/level.c', 'cluster/lock_state.c', 'cluster/pauses.c',
-  'cluster/quorum.c', 'cluster/settings.c', 'cluster/status.c', 'cluster/step_down.c', 'cluster/verdict.c',
+  'cluster/settings.c', 'cluster/status.c', 'cluster/step_down.c', 'cluster/verdict.c',
   'cluster/version.c', 'cluster/watch.c',
   'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/details.c', 'data/look.c',
   'data/numbers.c', 'data/owner.c', 'data/place.c', 'data/recover.c', 'data/reset.c', 'data/restore.c',

@@ -3,7 +3,7 @@ weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
     'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
-    'health': maintenance_sources, 'cluster': quorum_source}
+    'planned': planned_sources}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
@@ -20,7 +20,7 @@ mutated = static_library('mutated', woven['raft'], woven['node'], woven['state']
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
-executable('sim-mutants', woven['health'], woven['cluster'], link_whole: [mutated, mutated_calls],
+executable('sim-mutants', woven['planned'], link_whole: [mutated, mutated_calls],
   objects: [sim.extract_objects(sim_sources), native_lib.extract_all_objects(recursive: false)],
   dependencies: [base, proto, wire, client], build_by_default: false)
 executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
@@ -74,8 +74,9 @@ endforeach
 unit_mutants += executable('supervisor-units-reset-mutants', '../unit/supervisor/units/test_reset.c',
   link_whole: mutated, dependencies: [supervisor, cmocka], include_directories: inc, build_by_default: false)
 foreach name : ['absence', 'departure', 'maintenance']
-  unit_mutants += executable('core-health-' + name + '-mutants', '../unit/core/health/test_' + name + '.c',
-    woven['health'], 'switch.c', dependencies: [base, cmocka], include_directories: inc,
+  unit_mutants += executable('raftctl-maintain-rules-' + name + '-mutants',
+    '../unit/raftctl/maintain/rules/test_' + name + '.c',
+    woven['planned'], 'switch.c', dependencies: [base, raft, cmocka], include_directories: inc,
     c_args: ['-O0', '-U_FORTIFY_SOURCE'], build_by_default: false)
 endforeach
 alias_target('unit-mutants', unit_mutants)

@@ -12,9 +12,8 @@ sim_sources = files(
   'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
-quorum_source = files('../../daemon/raftctl/cluster/quorum.c')
-sim = executable('sim', sim_sources, quorum_source,
-  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, client],
+sim = executable('sim', sim_sources,
+  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, planned, client],
   include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'], build_by_default: builds_tests)
 tests += {'sim': {'program': sim, 'args': ['--seeds', '1..200'], 'suite': 'sim', 'timeout': 300}}
 

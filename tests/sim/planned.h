@@ -1,14 +1,14 @@
 /* planned.h - a simulation of its own, in which an operator does planned work beside faults that
  * stand still: invariant 35.
  *
- * Each `raftctl maintain` decides with core/health/maintenance.c and raftctl/cluster/quorum.c, on
+ * Each `raftctl maintain` decides with raftctl/maintain/rules/maintenance.c and raftctl/maintain/rules/quorum.c, on
  * what its node knows. No member has a lock. So no service delays a step or warns of one, and the
  * permit alone keeps two stops apart. */
 #ifndef RAFTD_TESTS_SIM_PLANNED_H
 #define RAFTD_TESTS_SIM_PLANNED_H
 
 #include "client/cluster_view.h"
-#include "core/health/maintenance.h"
+#include "raftctl/maintain/rules/maintenance.h"
 #include "sim.h"
 
 struct site;

@@ -3,7 +3,7 @@
 #include "operator.h"
 #include "planned.h"
 
-#include "raftctl/cluster/quorum.h"
+#include "raftctl/maintain/rules/quorum.h"
 
 static void await(struct site *site, uint64_t op, site_fn *next)
 {

@@ -8,6 +8,6 @@ unit_build = {'c_args': unit_args, 'link_args': unit_link_args, 'include_directo
   'build_by_default': builds_tests}
 foreach room : ['base', 'config', 'core/health', 'core/raft', 'core/state', 'core/node', 'core/wire', 'core/call',
     'core/native', 'core/etcd', 'store', 'net', 'ports/admin', 'ports/monitor', 'ports/dns', 'ports/http', 'ports/api',
-    'raftd', 'raftctl', 'client', 'supervisor/rules', 'supervisor']
+    'raftd', 'raftctl/maintain/rules', 'raftctl', 'client', 'supervisor/rules', 'supervisor']
   subdir(room)
 endforeach

@@ -1,12 +1,12 @@
 /* drain.h - takes the locks from a member: for `drain` and `maintain` from this one, and before a
- * removal from any. core/health/departure.h decides. Threads: one. */
+ * removal from any. raftctl/maintain/rules/departure.h decides. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 #define RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 
 #include "client/cluster_view.h"
 #include "client/lock_view.h"
-#include "core/health/departure.h"
-#include "core/health/maintenance.h"
+#include "raftctl/maintain/rules/departure.h"
+#include "raftctl/maintain/rules/maintenance.h"
 
 enum { DRAIN_LOOK_MS = 100 };    /* between two looks */
 enum { DRAIN_NOTICE_MS = 3000 }; /* a contestant has learnt by then that its member has changed */

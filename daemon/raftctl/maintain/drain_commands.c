@@ -6,9 +6,9 @@
 #include "client/call.h"
 #include "client/output.h"
 #include "client/wait.h"
-#include "raftctl/cluster/quorum.h"
 #include "raftctl/maintain/maintain_look.h"
 #include "raftctl/maintain/record.h"
+#include "raftctl/maintain/rules/quorum.h"
 
 /* ---- drain ---- */
 

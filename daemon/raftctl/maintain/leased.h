@@ -1,12 +1,12 @@
 /* leased.h - the clients that a maintenance may end, and that raftd knows only by their keys with
- * a lease, or by the connection of `exec`. core/health/absence.h judges their return.
+ * a lease, or by the connection of `exec`. raftctl/maintain/rules/absence.h judges their return.
  *
  * Threads: one. Errors: 0, or a negative code and the error. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_LEASED_H
 #define RAFTD_RAFTCTL_MAINTAIN_LEASED_H
 
-#include "core/health/absence.h"
 #include "raftctl/maintain/drain.h"
+#include "raftctl/maintain/rules/absence.h"
 
 struct leased_group {
     char *name; /* a directory with its slash, or "", or "exec" */

@@ -1,4 +1,4 @@
-/* `maintain`: carries out the acts that core/health/maintenance.c decides on. */
+/* `maintain`: carries out the acts that raftctl/maintain/rules/maintenance.c decides on. */
 #include "raftctl/maintain/commands.h"
 
 #include <ctype.h>

@@ -5,9 +5,9 @@
 #include "client/output.h"
 #include "client/progress_line.h"
 #include "client/wait.h"
-#include "raftctl/cluster/quorum.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/host.h"
+#include "raftctl/maintain/rules/quorum.h"
 
 #define OUT_OF_TOUCH "this member is not in touch with the cluster: %s"
 

@@ -6,8 +6,8 @@
 
 #include "client/cluster_view.h"
 #include "client/command.h"
-#include "core/health/maintenance.h"
 #include "core/state/permit.h"
+#include "raftctl/maintain/rules/maintenance.h"
 
 struct permit_view {             /* zeros: nothing has been read */
     struct cluster_view cluster; /* it is newer than the permit, also after an error */

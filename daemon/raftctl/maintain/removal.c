@@ -17,9 +17,9 @@
 #include "client/output.h"
 #include "client/wait.h"
 #include "raftctl/cluster/changes.h"
-#include "raftctl/cluster/quorum.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/commands.h"
+#include "raftctl/maintain/rules/quorum.h"
 #include "raftctl/setup/authority.h"
 
 const char removal_details[] =

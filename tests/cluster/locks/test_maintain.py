@@ -1,4 +1,4 @@
-"""raftctl maintain. The decisions are tested in tests/unit/core/health, and real reboots in tests/systemd."""
+"""raftctl maintain. The decisions are tested in tests/unit/raftctl/maintain/rules, and real reboots in tests/systemd."""
 import json
 import os
 import signal

@@ -1,4 +1,4 @@
-#include "core/health/exec_proof.h"
+#include "raftctl/maintain/rules/exec_proof.h"
 
 #include "base/minmax.h"
 

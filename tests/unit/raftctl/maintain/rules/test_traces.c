@@ -7,7 +7,7 @@
  *
  * A look names only the facts that differ from a healthy cluster in which the last act has
  * succeeded. `well` says that there are none. */
-#include "core/health/maintenance.h"
+#include "raftctl/maintain/rules/maintenance.h"
 #include "trace_files.h"
 
 #define ACT(name) [MAINTENANCE_##name] = #name

@@ -5,11 +5,11 @@
  * the rules M1 to M12.
  *
  * Pure. Threads: any. Ownership: plain data. */
-#ifndef RAFTD_CORE_HEALTH_MAINTENANCE_H
-#define RAFTD_CORE_HEALTH_MAINTENANCE_H
+#ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_MAINTENANCE_H
+#define RAFTD_RAFTCTL_MAINTAIN_RULES_MAINTENANCE_H
 
-#include "core/health/exec_proof.h"
-#include "core/health/obstacle.h"
+#include "raftctl/maintain/rules/exec_proof.h"
+#include "raftctl/maintain/rules/obstacle.h"
 
 enum maintenance_phase {
     MAINTENANCE_WAITING,    /* for its turn */

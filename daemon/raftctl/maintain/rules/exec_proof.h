@@ -6,8 +6,8 @@
  * and goes. Since 0.7.0, raftd also tells why it has ended.
  *
  * Pure: the time is a fact. Threads: any. Ownership: plain data. */
-#ifndef RAFTD_CORE_HEALTH_EXEC_PROOF_H
-#define RAFTD_CORE_HEALTH_EXEC_PROOF_H
+#ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_EXEC_PROOF_H
+#define RAFTD_RAFTCTL_MAINTAIN_RULES_EXEC_PROOF_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "raftctl/cluster/quorum.h"
+#include "raftctl/maintain/rules/quorum.h"
 
 #include "base/minmax.h"
 #include "core/raft/mesh.h"

@@ -1,9 +1,11 @@
-/* quorum.h - the cluster without one of its members. Threads: one. */
-#ifndef RAFTD_RAFTCTL_CLUSTER_QUORUM_H
-#define RAFTD_RAFTCTL_CLUSTER_QUORUM_H
+/* quorum.h - the cluster without one of its members.
+ *
+ * Pure. Threads: any. */
+#ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_QUORUM_H
+#define RAFTD_RAFTCTL_MAINTAIN_RULES_QUORUM_H
 
 #include "client/cluster_view.h"
-#include "core/health/maintenance.h"
+#include "raftctl/maintain/rules/maintenance.h"
 
 struct quorum_case {  /* 0: no such member or entry */
     uint32_t stopped; /* it still counts for the size of a majority */
@@ -25,7 +27,7 @@ struct quorum {
 struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c);
 /* May the member that has answered stop? `trial` is as `index` above. */
 enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64_t trial);
-/* Of a removal or demotion, as a set of core/health/obstacle.h. The rules are the leader's, in
+/* Of a removal or demotion, as a set of raftctl/maintain/rules/obstacle.h. The rules are the leader's, in
  * core/raft/change.c. */
 uint32_t quorum_obstacles(const struct cluster_view *v, uint32_t removed);
 

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "core/health/absence.h"
+#include "raftctl/maintain/rules/absence.h"
 
 enum { TTL_MS = 30000 };
 

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "core/health/maintenance.h"
+#include "raftctl/maintain/rules/maintenance.h"
 
 /* A healthy cluster in which each act works. The tests spoil its facts. */
 struct world {

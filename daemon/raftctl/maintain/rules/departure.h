@@ -4,10 +4,10 @@
  * with new facts. docs/design/maintenance.md has the rules.
  *
  * Pure: the time is a fact. Threads: any. Ownership: plain data. */
-#ifndef RAFTD_CORE_HEALTH_DEPARTURE_H
-#define RAFTD_CORE_HEALTH_DEPARTURE_H
+#ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_DEPARTURE_H
+#define RAFTD_RAFTCTL_MAINTAIN_RULES_DEPARTURE_H
 
-#include "core/health/obstacle.h"
+#include "raftctl/maintain/rules/obstacle.h"
 
 enum { DEPARTURE_PROOF_MS = 5000 }; /* the usual `proof_ms` */
 enum { DEPARTURE_SUCCESSORS_MAX = 32 };

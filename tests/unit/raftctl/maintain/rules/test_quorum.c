@@ -4,9 +4,10 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <jansson.h>
 
-#include "core/health/obstacle.h"
-#include "raftctl/cluster/quorum.h"
+#include "raftctl/maintain/rules/obstacle.h"
+#include "raftctl/maintain/rules/quorum.h"
 
 /* Node 1 leads, and node 2 cannot reach node 3. */
 static struct cluster_view view_of(int voters)

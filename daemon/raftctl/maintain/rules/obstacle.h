@@ -1,8 +1,8 @@
 /* obstacle.h - what can keep a member from going, and how each planned step reacts to it.
  *
  * Pure. Threads: any. */
-#ifndef RAFTD_CORE_HEALTH_OBSTACLE_H
-#define RAFTD_CORE_HEALTH_OBSTACLE_H
+#ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_OBSTACLE_H
+#define RAFTD_RAFTCTL_MAINTAIN_RULES_OBSTACLE_H
 
 #include <stdbool.h>
 #include <stdint.h>

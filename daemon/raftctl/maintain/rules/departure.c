@@ -1,4 +1,4 @@
-#include "core/health/departure.h"
+#include "raftctl/maintain/rules/departure.h"
 
 /* ---- On the member that goes ---- */
 

@@ -1,4 +1,4 @@
-#include "core/health/obstacle.h"
+#include "raftctl/maintain/rules/obstacle.h"
 
 #define NONE REACTION_NONE
 #define WARN REACTION_WARN

@@ -1,4 +1,4 @@
-#include "core/health/maintenance.h"
+#include "raftctl/maintain/rules/maintenance.h"
 
 static enum maintenance_act enter(struct maintenance *m, enum maintenance_phase phase,
                                   enum maintenance_act act)

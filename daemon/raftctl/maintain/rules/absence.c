@@ -1,4 +1,4 @@
-#include "core/health/absence.h"
+#include "raftctl/maintain/rules/absence.h"
 
 #include "base/crc.h"
 #include "base/minmax.h"

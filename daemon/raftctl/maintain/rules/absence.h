@@ -5,8 +5,8 @@
  * the keys with a lease counts, in each directory of the whole cluster.
  *
  * Pure: times are in ms since the wait has begun. Threads: any. Ownership: plain data. */
-#ifndef RAFTD_CORE_HEALTH_ABSENCE_H
-#define RAFTD_CORE_HEALTH_ABSENCE_H
+#ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_ABSENCE_H
+#define RAFTD_RAFTCTL_MAINTAIN_RULES_ABSENCE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "core/health/departure.h"
+#include "raftctl/maintain/rules/departure.h"
 
 struct world {
     struct departure d;
