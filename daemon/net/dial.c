@@ -16,28 +16,34 @@ static bool is_winner(const struct dial *d, const struct dial_address *a)
     return a->size == d->winner.size && memcmp(&a->to, &d->winner.to, a->size) == 0;
 }
 
-static bool comes_next(const struct dial *d, const struct dial_address *a)
+/* Ranks an address; the lowest is dialled next. The last winner is first, and then the families
+ * take turns. An address gets a second dial only after each other one has had its first. */
+static uint32_t rank_of(const struct dial *d, const struct dial_address *a)
 {
-    return d->next == 0 ? is_winner(d, a)
-                        : a->to.ss_family != d->addresses[d->next - 1].to.ss_family;
+    return 4 * a->dials + (is_winner(d, a) ? 0U : 2U) + (a->to.ss_family == d->family);
 }
 
-/* The last winner is first, and then the families take turns. */
+/* The address to dial next, or NULL. */
 static struct dial_address *choose_next(struct dial *d)
 {
-    struct dial_address *place = &d->addresses[d->next];
+    struct dial_address *best = NULL;
 
-    for (struct dial_address *a = place; a < d->addresses + d->count; a++) {
-        if (comes_next(d, a)) {
-            const struct dial_address chosen = *a;
-
-            memmove(place + 1, place, (size_t)(a - place) * sizeof *a);
-            *place = chosen;
-            break;
+    for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
+        if (!a->conn && !a->has_failed && (!best || rank_of(d, a) < rank_of(d, best))) {
+            best = a;
         }
     }
-    d->next++;
-    return place;
+    return best;
+}
+
+static bool has_other_address(const struct dial *d, const struct dial_address *than)
+{
+    for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
+        if (a != than && !a->has_failed) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool dial_take(struct dial *d, const struct evutil_addrinfo *list)
@@ -55,26 +61,31 @@ bool dial_take(struct dial *d, const struct evutil_addrinfo *list)
 
 /* ---- One address ---- */
 
-/* What one address has answered says more than the silence of another. */
-static void note_failure(struct dial_address *a, int code, const char *why)
+static void note_failure(struct dial_address *a, int code, const char *sentence)
 {
     struct dial *d = a->dial;
-    char peer[SOCKET_TEXT_SIZE];
+    const size_t used = strlen(d->why);
 
-    if (d->code && code == -ETIMEDOUT) {
-        return;
-    }
-    d->code = code;
+    a->has_failed = true;
+    d->code = d->code ? d->code : code;
+    (void)snprintf(d->why + used, sizeof d->why - used, "%s%s", used ? "; " : "", sentence);
+}
+
+static void note_no_connection(struct dial_address *a, int code, const char *why)
+{
+    char peer[SOCKET_TEXT_SIZE], sentence[SOCKET_TEXT_SIZE + CONN_WHY_SIZE + 32];
+
     socket_text((const struct sockaddr *)&a->to, peer, NULL);
     if (code == -RD_ETLS) {
-        (void)snprintf(d->why, sizeof d->why, "%s %s", peer, why);
+        (void)snprintf(sentence, sizeof sentence, "%s %s", peer, why);
     } else if (code == -ECONNREFUSED) {
-        (void)snprintf(d->why, sizeof d->why, "connection refused by %s", peer);
+        (void)snprintf(sentence, sizeof sentence, "connection refused by %s", peer);
     } else if (code == -ETIMEDOUT) {
-        (void)snprintf(d->why, sizeof d->why, "%s does not answer", peer);
+        (void)snprintf(sentence, sizeof sentence, "%s does not answer", peer);
     } else {
-        (void)snprintf(d->why, sizeof d->why, "cannot connect to %s: %s", peer, err_text(code));
+        (void)snprintf(sentence, sizeof sentence, "cannot connect to %s: %s", peer, err_text(code));
     }
+    note_failure(a, code, sentence);
 }
 
 static bool connect_to(struct dial_address *a, struct tls_context *tls)
@@ -84,7 +95,7 @@ static bool connect_to(struct dial_address *a, struct tls_context *tls)
                                d->manner.user_timeout_ms, &address_ops, a, &a->conn);
 
     if (code) {
-        note_failure(a, code, "");
+        note_no_connection(a, code, "");
         return false;
     }
     conn_use_tls(a->conn, tls);
@@ -95,12 +106,14 @@ static bool connect_to(struct dial_address *a, struct tls_context *tls)
 /* The earliest address that is being dialled, or NULL. */
 static const struct conn *first_open(const struct dial *d)
 {
-    for (uint32_t i = 0; i < d->next; i++) {
-        if (d->addresses[i].conn) {
-            return d->addresses[i].conn;
+    const struct dial_address *first = NULL;
+
+    for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
+        if (a->conn && (!first || a->began < first->began)) {
+            first = a;
         }
     }
-    return NULL;
+    return first ? first->conn : NULL;
 }
 
 static void give_up(struct dial *d)
@@ -109,29 +122,44 @@ static void give_up(struct dial *d)
     d->ops->failed(d->arg, d->code, d->why);
 }
 
+static bool begin_address(struct dial_address *a)
+{
+    a->dial->family = a->to.ss_family;
+    a->began = mono_now_ms();
+    a->dials++;
+    return connect_to(a, a->dial->manner.tls);
+}
+
 static void dial_next(struct dial *d)
 {
-    while (d->next < d->count && !connect_to(choose_next(d), d->manner.tls)) {
+    while (choose_next(d) && !begin_address(choose_next(d))) {
     }
-    if (d->next < d->count) {
+    if (choose_next(d)) {
         (void)event_add(&d->timer, MONO_TIMEVAL(DIAL_NEXT_MS));
     } else if (!first_open(d)) {
         give_up(d);
     }
 }
 
+/* Gives the connection to the owner. A listener that stays silent must not hold up the other
+ * addresses. So an unproven address first gets a short time, and the full time after the others. */
 static void address_connected(void *arg)
 {
     struct dial_address *a = arg;
     struct dial *d = a->dial;
     struct conn *c = a->conn;
     const struct conn *first = first_open(d);
+    const uint32_t short_ms = DIAL_NEXT_MS + 2 * (uint32_t)(mono_now_ms() - a->began);
 
+    if (first->state == CONN_CONNECTING) {
+        memcpy(d->silent, first->peer, sizeof d->silent);
+    }
+    d->is_hurried = a->dials == 1 && !is_winner(d, a) && has_other_address(d, a);
+    d->given = a;
     a->conn = NULL;
-    d->winner = *a;
-    const bool is_silent = first && first->state == CONN_CONNECTING;
     dial_stop(d);
-    d->ops->connected(d->arg, c, is_silent ? first->peer : "");
+    conn_set_deadline(c, d->is_hurried ? short_ms : d->manner.answer_ms, "timed out");
+    d->ops->connected(d->arg, c);
 }
 
 static void address_failed(void *arg, int code, const char *why)
@@ -141,7 +169,9 @@ static void address_failed(void *arg, int code, const char *why)
     const bool goes_plain = a->conn->speaks_plain && d->manner.plain_too;
 
     a->conn = NULL;
-    note_failure(a, code, why);
+    if (!goes_plain) {
+        note_no_connection(a, code, why);
+    }
     if (d->manner.follows_loss && code == -ECONNREFUSED && is_winner(d, a)) {
         give_up(d);
     } else if (!goes_plain || !connect_to(a, NULL)) {
@@ -171,15 +201,19 @@ void dial_start(struct dial *d, const struct dial_manner *manner)
 {
     d->manner = *manner;
     d->code = 0;
+    d->family = AF_UNSPEC;
+    d->why[0] = d->silent[0] = 0;
+    for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
+        a->dials = 0;
+        a->has_failed = false;
+    }
     dial_next(d);
 }
 
 void dial_stop(struct dial *d)
 {
     (void)event_del(&d->timer);
-    for (; d->next > 0; d->next--) {
-        struct dial_address *a = &d->addresses[d->next - 1];
-
+    for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
         if (a->conn) {
             conn_close(a->conn);
             a->conn = NULL;
@@ -187,9 +221,36 @@ void dial_stop(struct dial *d)
     }
 }
 
+void dial_accept(struct dial *d)
+{
+    d->winner = *d->given;
+}
+
+void dial_reject(struct dial *d, int code, const char *why)
+{
+    if (!d->is_hurried || code != -ETIMEDOUT) {
+        note_failure(d->given, code, why);
+    }
+    if (d->manner.follows_loss && is_winner(d, d->given)) {
+        give_up(d);
+    } else {
+        dial_next(d);
+    }
+}
+
+bool dial_is_beside_winner(const struct dial *d)
+{
+    for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
+        if (is_winner(d, a)) {
+            return a != d->given;
+        }
+    }
+    return false;
+}
+
 bool dial_is_answered(const struct dial *d)
 {
-    for (uint32_t i = 0; i < d->next; i++) {
+    for (uint32_t i = 0; i < d->count; i++) {
         if (d->addresses[i].conn && d->addresses[i].conn->state != CONN_CONNECTING) {
             return true;
         }

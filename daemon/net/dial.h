@@ -1,11 +1,13 @@
 /* dial.h - makes one connection to a name that may have several addresses.
  *
  * A network may drop one family of addresses in silence. So if an address has not answered after
- * DIAL_NEXT_MS, the next one is dialled beside it, and the first connection wins (RFC 8305).
+ * DIAL_NEXT_MS, the next one is dialled beside it (RFC 8305). The owner gets the first connection,
+ * and finds out which node is there. It then calls dial_accept() or dial_reject(). So the owner has
+ * only one connection at a time: a peer would replace the first of two by the second.
  *
  * Threads:   loop thread only.
- * Callbacks: a start ends with one of them, or with dial_stop(). `failed` may be called inside
- *            dial_start(). */
+ * Callbacks: dial_start() and dial_reject() end with one of them, or with dial_stop(). `failed` may
+ *            be called inside both. */
 #ifndef RAFTD_NET_DIAL_H
 #define RAFTD_NET_DIAL_H
 
@@ -17,20 +19,20 @@ enum {
     DIAL_ADDRESSES_MAX = 8,
     DIAL_NEXT_MS = 250,
     DIAL_CONNECT_MS = 3000, /* for each address, with the handshake */
-    DIAL_WHY_SIZE = SOCKET_TEXT_SIZE + CONN_WHY_SIZE + 32,
+    DIAL_WHY_SIZE = 640,
 };
 
 struct dial_ops {
-    /* The callee takes the connection, and sets its `ops`. `silent` is an address that was dialled
-     * earlier and has not answered, or "". */
-    void (*connected)(void *arg, struct conn *c, const char *silent);
-    void (*failed)(void *arg, int code, const char *why); /* one sentence, with the address */
+    /* The callee takes the connection, and sets its `ops`. It has a deadline for the answer. */
+    void (*connected)(void *arg, struct conn *c);
+    void (*failed)(void *arg, int code, const char *why); /* a sentence for each address */
 };
 
 struct dial_manner {
     struct tls_context *tls; /* borrowed until the dial ends; NULL: no TLS */
     bool plain_too;          /* an address without TLS is dialled again without it */
     uint32_t user_timeout_ms;
+    uint32_t answer_ms; /* for the peer's first message */
     /* A refusal at the address that won last ends the dial, because the process there has ended. */
     bool follows_loss;
 };
@@ -40,6 +42,9 @@ struct dial_address {
     struct sockaddr_storage to;
     socklen_t size;
     struct conn *conn; /* NULL: it is not being dialled */
+    mono_ms began;     /* of its last dial */
+    uint32_t dials;    /* since dial_start() */
+    bool has_failed;
 };
 
 struct dial {
@@ -49,10 +54,14 @@ struct dial {
     struct dial_manner manner;
     struct event timer; /* for the next address */
     struct dial_address addresses[DIAL_ADDRESSES_MAX];
-    uint32_t count, next;
-    struct dial_address winner; /* of the last dial. It is dialled first */
-    int code;                   /* of the failure that says most; 0: no address has failed */
+    uint32_t count;
+    sa_family_t family;         /* of the address that was dialled last */
+    struct dial_address *given; /* the owner has its connection */
+    bool is_hurried;            /* that connection has a short deadline, because others wait */
+    struct dial_address winner; /* the last accepted address. It is dialled first */
+    int code;                   /* of the first failure; 0: no address has failed */
     char why[DIAL_WHY_SIZE];
+    char silent[SOCKET_TEXT_SIZE]; /* an address that a later one has overtaken, or "" */
 };
 
 void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops, void *arg);
@@ -60,7 +69,12 @@ void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops,
 bool dial_take(struct dial *d, const struct evutil_addrinfo *list);
 void dial_start(struct dial *d, const struct dial_manner *manner);
 void dial_stop(struct dial *d);
+void dial_accept(struct dial *d); /* the address of the owner's connection wins */
+/* Goes on with the other addresses. The owner has closed its connection. `why` names the address. */
+void dial_reject(struct dial *d, int code, const char *why);
 
+/* The name still has the address that won last, and the owner's connection is to another one. */
+bool dial_is_beside_winner(const struct dial *d);
 bool dial_is_answered(const struct dial *d);   /* a handshake of TLS is under way */
 bool dial_awaits_kernel(const struct dial *d); /* conn_awaits_kernel(), of the first address */
 

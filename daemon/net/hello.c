@@ -38,6 +38,8 @@ void net_take_hello(struct net *n, const struct peer_hello *hello)
 {
     struct peer_hello less = *hello;
 
+    n->id = hello->id;
+    n->process = hello->process;
     n->empty = hello->empty;
     n->has_tls_fault = hello->tls.fault != PEER_TLS_SOUND;
     net_set_hello_of(n, NODE_MEMBER, hello);
@@ -81,6 +83,11 @@ enum said_news net_said(struct net *n, struct said *s, const struct peer_hello *
     }
     s->hash = net_encode_hello(hello, &n->scratch);
     return s->hash == was ? SAID_AGAIN : SAID_NEW;
+}
+
+bool net_is_own_hello(const struct net *n, const struct peer_hello *hello)
+{
+    return hello->id == n->id && hello->process != 0 && hello->process == n->process;
 }
 
 int net_check(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal)

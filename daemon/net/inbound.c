@@ -240,8 +240,18 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
     }
 }
 
-/* The node does not learn of it, and the member's own connection stays. */
-static void inbound_pass_trial(struct inbound *in, const struct peer_hello *hello)
+/* Does the sender look for another node, although it has a connection to this one? Without one the
+ * hello counts, because it shows where the sender is after members have swapped their addresses. */
+static bool inbound_is_astray(const struct inbound *in, const struct peer_hello *hello)
+{
+    const struct inbound *older = inbound_find(in->net, hello->id);
+
+    return hello->dialled && hello->dialled != in->net->id && older && older != in;
+}
+
+/* Answers a hello, and ends the connection. The node does not learn of it, and the member's own
+ * connection stays. */
+static void inbound_pass(struct inbound *in, const struct peer_hello *hello)
 {
     struct net *n = in->net;
     struct conn *c = in->conn;
@@ -251,7 +261,7 @@ static void inbound_pass_trial(struct inbound *in, const struct peer_hello *hell
     inbound_forget(in);
     (void)net_put_hello(n, c, relation);
     conn_drain(c);
-    if (l && relation == NODE_MEMBER) {
+    if (l && relation == NODE_MEMBER && hello->trial && !inbound_is_astray(in, hello)) {
         link_hear_trial(l, hello->trial);
     }
 }
@@ -265,12 +275,13 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
         return;
     }
     const enum said_news news = net_said(in->net, &in->said, hello);
+    const bool is_own = net_is_own_hello(in->net, hello);
     if (news == SAID_TOO_OFTEN) {
         inbound_protocol_error(in, "more than 100 hellos within a second");
-    } else if (news == SAID_NEW && inbound_check(in, hello, &refusal)) {
+    } else if (news == SAID_NEW && !is_own && inbound_check(in, hello, &refusal)) {
         inbound_refuse(in, hello, &refusal);
-    } else if (hello->trial) {
-        inbound_pass_trial(in, hello);
+    } else if (is_own || hello->trial || inbound_is_astray(in, hello)) {
+        inbound_pass(in, hello);
     } else if (news == SAID_NEW) {
         inbound_accept(in, hello);
     }

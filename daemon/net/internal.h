@@ -40,7 +40,7 @@ enum {
     NET_RELATIONS = NODE_MEMBER + 1,
     NET_RENEW_MS = 250,     /* between two connections that are replaced after a reload */
     NET_RENEWED_MS = 30000, /* time for a replaced link to be up again */
-    NET_WHY_SIZE = 640,
+    NET_WHY_SIZE = DIAL_WHY_SIZE,
     NET_TROUBLE_SIZE = NET_WHY_SIZE + 32,
 };
 
@@ -69,12 +69,18 @@ struct errand { /* of a link that is a trial */
     bool plain_too;
 };
 
+struct verdict {                 /* a refusal in the attempt of a link */
+    struct peer_refusal refusal; /* code 0: there was none */
+    bool is_by_peer;
+};
+
 struct link {
     TAILQ_ENTRY(link) entry; /* in net->links */
     SLIST_ENTRY(link) dead;  /* in net->dead_links */
     struct net *net;
     raft_id id;     /* 0: it is a probe or a trial, and in no list */
     raft_id found;  /* by a probe */
+    raft_id known;  /* a probe has met this member. It is the result if no other node is found */
     mono_ms opened; /* a probe or a trial */
     struct errand errand;
     bool is_answered;                /* a trial: the member has dialled back */
@@ -88,7 +94,9 @@ struct link {
     struct event timer;
     struct conn *conn;                /* HELLO, UP */
     struct resolver_request *request; /* RESOLVING */
-    struct dial dial;                 /* CONNECTING */
+    struct dial dial;                 /* CONNECTING, HELLO */
+    struct verdict verdict;           /* it counts if no other address of the name wins */
+    uint64_t poked; /* the peer's last incarnation whose hello has restarted an attempt */
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
     uint32_t tries;      /* attempts since the link was up */
@@ -190,6 +198,8 @@ struct net {
         struct buf frame; /* empty before the first net_set_hello() */
         uint64_t hash;
     } hellos[NET_RELATIONS]; /* our hello for each relation; the nodes that we dial get all of it */
+    raft_id id;              /* ours */
+    uint64_t process;        /* ours */
     bool empty;              /* our log is empty */
     bool has_tls_fault;      /* our hello names one */
     struct buf scratch;
@@ -216,6 +226,7 @@ void net_greet(struct net *n);
 bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation);
 /* Counts a hello, and says whether it is new. */
 enum said_news net_said(struct net *n, struct said *s, const struct peer_hello *hello);
+bool net_is_own_hello(const struct net *n, const struct peer_hello *hello);
 /* Calls net_ops.check(), and puts the code into the refusal. */
 int net_check(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal);
 /* With TLS: does the certificate name this node? 0, or the code and the refusal. */

@@ -134,18 +134,63 @@ static void link_lost(struct link *l, int code)
     }
 }
 
+/* Is the end of the connection only the end of one of several addresses? */
+static bool link_has_choice(const struct link *l)
+{
+    return l->state != LINK_UP && l->dial.count > 1;
+}
+
+static void link_try_next_address(struct link *l, int code, const char *sentence)
+{
+    if (l->conn) {
+        conn_close(l->conn);
+        l->conn = NULL;
+    }
+    link_set_state(l, LINK_CONNECTING);
+    dial_reject(&l->dial, code, sentence);
+}
+
+/* The connection has ended without a refusal; l->why says why. */
+static void link_broken(struct link *l, int code)
+{
+    if (link_has_choice(l)) {
+        link_try_next_address(l, code, l->why);
+    } else {
+        link_lost(l, code);
+    }
+}
+
 /* ---- Hellos ---- */
 
 /* l->why has the reason for `status`; `sentence` has it for net_ops.failed(). */
-static void link_refused(struct link *l, int code, const char *sentence)
+static void link_end_refused(struct link *l, const struct verdict *v, const char *sentence)
 {
     bool was_up = l->state == LINK_UP;
 
     l->refused = true;
-    link_lost(l, code);
+    link_lost(l, v->refusal.code);
     if (!was_up) {
-        link_owe_failed(l, code, sentence);
+        link_owe_failed(l, v->refusal.code, sentence);
     }
+    if (v->is_by_peer && l->id) {
+        l->net->ops.refused(l->net->ops.arg, l->id, &v->refusal);
+    }
+}
+
+/* Ends the attempt, or goes on if the refusal may come from a wrong node at one of several
+ * addresses. Such a refusal says nothing about a member that is known to be at another one. */
+static void link_refused(struct link *l, const struct verdict *v, const char *sentence)
+{
+    const int code = v->refusal.code;
+
+    if (!link_has_choice(l) || (code != -RD_EINVALID && code != -RD_EWRONG_CLUSTER)) {
+        link_end_refused(l, v, sentence);
+        return;
+    }
+    if (!l->verdict.refusal.code && !dial_is_beside_winner(&l->dial)) {
+        l->verdict = *v;
+    }
+    link_try_next_address(l, code, sentence);
 }
 
 static void link_refuse(struct link *l, const struct peer_hello *hello,
@@ -158,7 +203,8 @@ static void link_refuse(struct link *l, const struct peer_hello *hello,
     link_set_why(l, "refused: %s: %s", err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "%s is refused: %s", c->peer, refusal->why);
     net_refuse(l->net, c, hello, refusal);
-    link_refused(l, refusal->code, hello->id == l->id ? sentence : refusal->why);
+    link_refused(l, &(struct verdict){.refusal = *refusal},
+                 hello->id == link_peer(l) ? sentence : refusal->why);
 }
 
 static void link_refused_by_peer(struct link *l, const struct peer_refusal *refusal)
@@ -167,9 +213,17 @@ static void link_refused_by_peer(struct link *l, const struct peer_refusal *refu
 
     link_set_why(l, "refused by %s (%s): %s", l->conn->peer, err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer, refusal->why);
-    link_refused(l, refusal->code, sentence);
-    if (l->id) {
-        l->net->ops.refused(l->net->ops.arg, l->id, refusal);
+    link_refused(l, &(struct verdict){*refusal, true}, sentence);
+}
+
+/* A name may include an address that each host has, such as that of Docker's bridge. */
+static void link_reached_itself(struct link *l)
+{
+    link_set_why(l, "%s is this node itself", l->conn->peer);
+    if (link_has_choice(l)) {
+        link_try_next_address(l, -RD_EINVALID, l->why);
+    } else {
+        link_end_refused(l, &(struct verdict){.refusal.code = -RD_EINVALID}, l->why);
     }
 }
 
@@ -184,8 +238,25 @@ bool link_review(struct link *l)
     return false;
 }
 
+static void link_log_silent(struct link *l)
+{
+    const char *silent = l->dial.silent;
+    uint32_t suppressed;
+
+    if (silent[0] && strcmp(silent, l->conn->peer) != 0 &&
+        log_limit_allows(&l->net->log_limit, log_limit_key(0, silent, -ETIMEDOUT), mono_now_ms(),
+                         &suppressed)) {
+        log_warning("net", "an address of a member does not answer, so another one is used",
+                    LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
+                    LOG_STR("silent", silent), LOG_STR("used", l->conn->peer),
+                    LOG_STR("do", "open the firewall for it, or take it out of the name"));
+    }
+}
+
 static void link_up(struct link *l, const struct peer_hello *hello)
 {
+    dial_accept(&l->dial);
+    link_log_silent(l);
     link_set_state(l, LINK_UP);
     (void)event_del(&l->timer);
     l->is_urgent = false;
@@ -213,6 +284,22 @@ static void probe_end(struct link *l, raft_id found)
     link_set_state(l, LINK_WAITING);
 }
 
+/* Ends a probe or a trial at this node. A probe first looks for a new node at the other addresses. */
+static void probe_meet(struct link *l, raft_id id)
+{
+    const bool is_new = id != l->net->id && !net_is_connected(l->net, id);
+
+    if (!link_has_choice(l) || (l->errand.kind ? id == l->errand.id : is_new)) {
+        probe_end(l, id);
+    } else if (id == l->net->id) {
+        link_reached_itself(l);
+    } else {
+        l->known = l->errand.kind ? 0 : id;
+        link_set_why(l, "%s answers as node %" PRIu32, l->conn->peer, id);
+        link_try_next_address(l, -RD_EINVALID, l->why);
+    }
+}
+
 /* The certificate has the id, so the node gets no hello. */
 static void probe_read_certificate(struct link *l)
 {
@@ -222,9 +309,9 @@ static void probe_read_certificate(struct link *l)
 
     if (code) {
         link_set_why(l, "%s %s", l->conn->peer, why);
-        link_refused(l, code, l->why);
+        link_refused(l, &(struct verdict){.refusal.code = code}, l->why);
     } else {
-        probe_end(l, id);
+        probe_meet(l, id);
     }
 }
 
@@ -234,7 +321,11 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
     struct peer_refusal refusal = {.code = -RD_EINVALID};
 
     if (!l->id) {
-        probe_end(l, hello->id);
+        probe_meet(l, hello->id);
+        return;
+    }
+    if (net_is_own_hello(n, hello)) {
+        link_reached_itself(l);
         return;
     }
     if (hello->id != l->id) {
@@ -281,20 +372,25 @@ static void link_message(void *arg, struct peer_msg *msg)
     } else { /* a node sends messages only on connections that it dialled */
         l->net->stats.bad_frames++;
         link_set_why(l, "%s sends messages on a connection it did not dial", l->conn->peer);
-        link_lost(l, -RD_EPROTOCOL);
+        link_broken(l, -RD_EPROTOCOL);
     }
     peer_msg_done(msg);
 }
 
-static void link_put_trial(const struct link *trial)
+static void link_put_first_hello(struct link *l)
 {
-    const struct net *n = trial->net;
+    struct net *n = l->net;
     struct peer_hello hello;
     const struct peer_msg msg = {.type = PEER_HELLO, .hello = &hello};
 
     n->ops.greeting(n->ops.arg, &hello);
-    hello.trial = trial->errand.kind;
-    (void)queue_put(&trial->conn->out, &msg, n->config.queue_bytes_max);
+    if (!l->errand.kind) {
+        net_take_hello(n, &hello);
+        l->told = n->hellos[NODE_MEMBER].hash;
+    }
+    hello.trial = l->errand.kind;
+    hello.dialled = link_peer(l) ? link_peer(l) : hello.id;
+    (void)queue_put(&l->conn->out, &msg, n->config.queue_bytes_max);
 }
 
 static void link_connected(struct link *l)
@@ -306,6 +402,10 @@ static void link_connected(struct link *l)
         probe_read_certificate(l);
         return;
     }
+    if (link_has_choice(l) && l->conn->tls && tls_peer_id(l->conn->tls) == l->net->id) {
+        link_reached_itself(l);
+        return;
+    }
     /* A node gets no hello from us before its certificate has shown that it is the one we dialled. */
     if (net_check_certificate(l->conn, id, &refusal)) {
         link_refuse(l, &(struct peer_hello){.id = id}, &refusal);
@@ -313,14 +413,7 @@ static void link_connected(struct link *l)
     }
     link_set_state(l, LINK_HELLO);
     l->said = (struct said){0};
-    conn_set_deadline(l->conn, NET_HELLO_MS, "timed out");
-    if (l->errand.kind) {
-        link_put_trial(l);
-    } else {
-        net_greet(l->net);
-        l->told = l->net->hellos[NODE_MEMBER].hash;
-        (void)net_put_hello(l->net, l->conn, NODE_MEMBER);
-    }
+    link_put_first_hello(l);
     conn_flush(l->conn);
 }
 
@@ -365,24 +458,10 @@ static void link_failed(void *arg, int code, const char *why)
     } else {
         link_set_why(l, "%s: %s", why, c->peer);
     }
-    link_lost(l, code);
+    link_broken(l, code);
 }
 
-static void link_log_silent(struct link *l, const char *silent)
-{
-    uint32_t suppressed;
-
-    if (l->id && silent[0] &&
-        log_limit_allows(&l->net->log_limit, log_limit_key(0, silent, -ETIMEDOUT), mono_now_ms(),
-                         &suppressed)) {
-        log_warning("net", "an address of a member does not answer, so another one is used",
-                    LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
-                    LOG_STR("silent", silent), LOG_STR("used", l->conn->peer),
-                    LOG_STR("do", "open the firewall for it, or take it out of the name"));
-    }
-}
-
-static void link_dialled(void *arg, struct conn *c, const char *silent)
+static void link_dialled(void *arg, struct conn *c)
 {
     static const struct conn_ops ops = {.message = link_message, .failed = link_failed};
     struct link *l = arg;
@@ -390,14 +469,21 @@ static void link_dialled(void *arg, struct conn *c, const char *silent)
     c->ops = &ops;
     c->arg = l;
     l->conn = c;
-    link_log_silent(l, silent);
     link_connected(l);
 }
 
 static void link_dial_failed(void *arg, int code, const char *why)
 {
-    link_set_why(arg, "%s", why);
-    link_lost(arg, code);
+    struct link *l = arg;
+
+    link_set_why(l, "%s", why);
+    if (l->known) {
+        probe_end(l, l->known);
+    } else if (l->verdict.refusal.code) {
+        link_end_refused(l, &l->verdict, l->why);
+    } else {
+        link_lost(l, code);
+    }
 }
 
 static void link_connect(struct link *l)
@@ -407,8 +493,10 @@ static void link_connect(struct link *l)
                                        .plain_too =
                                            l->errand.kind ? l->errand.plain_too : env->plain_too,
                                        .user_timeout_ms = l->net->config.user_timeout_ms,
+                                       .answer_ms = NET_HELLO_MS,
                                        .follows_loss = l->is_urgent};
 
+    l->verdict.refusal.code = 0;
     l->dialled = ++l->net->order;
     link_set_state(l, LINK_CONNECTING);
     if (l->is_urgent) {
@@ -501,7 +589,14 @@ void link_poke(struct link *l, uint64_t incarnation)
     bool is_silent = l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
     bool is_old = mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
     bool stale_dial = l->state == LINK_RESOLVING ? is_old : is_silent && (is_old || l->dial.code);
+    bool is_dialling = l->state == LINK_CONNECTING || l->state == LINK_HELLO;
 
+    /* The peer may be at an address that has failed. Only once, or two nodes that dial each other
+     * at the same time could restart each other's attempts for ever. */
+    if (is_dialling && l->dial.code && incarnation != l->poked) {
+        l->poked = incarnation;
+        stale_dial = true;
+    }
     if (stale_link) {
         link_set_why(l, "node %" PRIu32 " has restarted", l->id);
         link_lost(l, -ECONNRESET);

@@ -2,8 +2,8 @@
  *
  * Numeric addresses are answered at once; names come from /etc/hosts, then from the name servers
  * of resolv.conf (libevent's evdns). These are all asked at once, and the first in the file that has
- * an address wins. A silent one is passed over after 0.5 s. Both files are read again when they have
- * changed.
+ * an address wins. A silent one is passed over after 0.5 s. After an address of one family, the other
+ * family gets 50 ms (RFC 8305). Both files are read again when they have changed.
  *
  * Threads:   loop thread only.
  * Ownership: the list given to the callback is borrowed for the call. */

@@ -139,6 +139,7 @@ struct peer_hello {
     enum peer_disk disk;
     raft_id survivor; /* a node of an earlier cluster that still dials the sender; 0: none */
     enum peer_trial trial;
+    raft_id dialled; /* the node that the sender looks for; in a probe, the sender; 0: not told */
     struct peer_tls tls;
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];

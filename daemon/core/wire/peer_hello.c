@@ -10,7 +10,8 @@ enum {
     HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
-                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5) + (2 + 9) + HELLO_TLS_MAX + (2 + 1),
+                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5) + (2 + 9) + HELLO_TLS_MAX + (2 + 1) +
+                     (2 + 5),
     HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
     HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
@@ -24,7 +25,7 @@ _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HE
 /* clang-format off */
 #define HELLO_FIELDS(X) \
     X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
-    X(session) X(membership_index)
+    X(session) X(membership_index) X(dialled)
 /* clang-format on */
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)

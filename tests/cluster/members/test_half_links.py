@@ -36,21 +36,40 @@ def test_the_switch_has_a_smaller_mtu_than_the_hosts(placed):
         assert Client(node.api).ok("kv/range", named("large"))["kvs"][0]["value"] == b64("v" * 100_000)
 
 
+def use_names(cluster, addresses):
+    """Each member is known as webN, which has these addresses."""
+    names = cluster.dir / "hosts"
+    names.write_text("".join(f"{address.format(n=n)} web{n}\n" for n in (1, 2, 3) for address in addresses))
+    for node in cluster:
+        node.address, node.options["node.listen"] = f"web{node.id}:7400", "[::]:7400"
+        node.options["node.advertise"] = node.address
+        node.wrapper = ["unshare", "--mount", "--fork", "--kill-child", "sh", "-c",
+                        f'mount --bind {names} /etc/hosts && exec "$@"', "sh"]
+    cluster.member_list[:] = [f"{node.id}@{node.address}" for node in cluster]
+
+
+def test_each_host_has_the_second_address_of_each_name(placed):
+    for node in placed:
+        node.host.ip("address add 172.17.0.1/32 dev lo")
+    use_names(placed, ["10.0.0.{n}", "172.17.0.1"])
+    for node in placed.formed():
+        node.stop()
+        other = placed.others(node)[0]
+        dialled = f"connection refused by 10.0.0.{node.id}:7400; 172.17.0.1:7400 is this node itself"
+        wait_until(lambda o=other, d=dialled: d in o.run("status", text=True).stdout, 15, "status names both addresses")
+        node.start()
+        placed.linked()
+
+
 def test_ipv6_is_dropped(placed):
     if not shutil.which("nft"):
         pytest.skip("nft is missing")
-    names = placed.dir / "hosts"
-    names.write_text("".join(f"fd00::{n} web{n}\nfd00::1:{n} web{n}\n10.0.0.{n} web{n}\n" for n in (1, 2, 3)))
+    use_names(placed, ["fd00::{n}", "fd00::1:{n}", "10.0.0.{n}"])
     for node in placed:
         node.host.add_ipv6()
         subprocess.run([*node.host.inside, "nft",
                         "table ip6 wall { chain input { type filter hook input priority 0; tcp dport 7400 drop; }; }"],
                        check=True)
-        node.address, node.options["node.listen"] = f"web{node.id}:7400", "[::]:7400"
-        node.options["node.advertise"] = node.address
-        node.wrapper = ["unshare", "--mount", "--fork", "--kill-child", "sh", "-c",
-                        f'mount --bind {names} /etc/hosts && exec "$@"', "sh"]
-    placed.member_list[:] = [f"{node.id}@{node.address}" for node in placed]
     node = placed.others(placed.formed().leader())[0]
     mark = node.log_mark()
     node.restart().ok("put", "k", "v")

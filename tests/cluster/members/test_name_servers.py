@@ -117,6 +117,7 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the ser
     "search domains": ([SLOW_RIGHT, Server(WRONG)], RIGHT, {"domain": "", "search": "lan members.test"}),
     "only AAAA": ([Server("::1", delay_s=0.05), Server(WRONG)], "::1", {"listen": "[::1]"}),
     "AAAA is dropped": ([Server(RIGHT, drops=(AAAA,))], RIGHT, {}),
+    "A is dropped": ([Server("::1", drops=(A,))], "", {"listen": "[::1]"}),
     "hosts": ([Server(WRONG)], RIGHT, {"hosts": "".join(f"{RIGHT}\tn{i}.members.test\tn{i}\n" for i in (1, 2, 3))}),
 }
 

@@ -73,6 +73,9 @@ struct name_server {
     struct evdns_server_port *port;
     bool silent;
     bool ignorant; /* it does not even know that name */
+    bool has_ipv6;
+    int holds; /* the type of the queries whose answers wait in `held`; 0: none */
+    struct evdns_server_request *held;
     uint32_t asked;
     uint16_t port_number;
 };
@@ -95,10 +98,26 @@ static void name_server_cb(struct evdns_server_request *request, void *arg)
             if (q->type == EVDNS_TYPE_A) {
                 struct in_addr at = {.s_addr = htonl(0x0a000009)};
                 assert_int_equal(evdns_server_request_add_a_reply(request, q->name, 1, &at, 60), 0);
+            } else if (s->has_ipv6) {
+                assert_int_equal(
+                    evdns_server_request_add_aaaa_reply(request, q->name, 1, &in6addr_loopback, 60),
+                    0);
             }
         }
     }
-    assert_int_equal(evdns_server_request_respond(request, known ? 0 : DNS_ERR_NOTEXIST), 0);
+    if (request->questions[0]->type != s->holds) {
+        assert_int_equal(evdns_server_request_respond(request, known ? 0 : DNS_ERR_NOTEXIST), 0);
+    } else if (!s->held) {
+        s->held = request;
+    } else {
+        assert_int_equal(evdns_server_request_drop(request), 0);
+    }
+}
+
+static void name_server_release(struct name_server *s)
+{
+    assert_int_equal(evdns_server_request_respond(s->held, 0), 0);
+    s->held = NULL;
 }
 
 static void name_server_open(struct world *w, struct name_server *s, char *conf_path)
@@ -221,6 +240,68 @@ static void one_of_two_name_servers_is_enough(void **state)
     world_done(&w);
 }
 
+/* The answer comes before the missing query is repeated, which is after a second. If the other
+ * family then has an address, the next request waits for it. */
+static void a_missing_family_is_not_waited_for(void **state)
+{
+    static const struct {
+        int holds;
+        const char *other;
+    } cases[] = {{EVDNS_TYPE_AAAA, "10.0.0.9:7400"}, {EVDNS_TYPE_A, "[::1]:7400"}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct world w;
+        struct name_server s;
+        char conf[32];
+
+        world_init(&w);
+        name_server_open(&w, &s, conf);
+        s.has_ipv6 = true;
+        s.holds = cases[i].holds;
+        struct resolver *r = resolver_new(w.base, conf, "/nonexistent");
+        assert_non_null(ask(r, "known.test"));
+        until(&w, answer.count == 1 && s.held);
+        assert_int_equal(s.asked, 2);
+        assert_string_equal(answer.first, cases[i].other);
+        still_ms(&w, 200, answer.count == 1);
+        name_server_release(&s);
+        still_ms(&w, 50, answer.count == 1);
+        assert_non_null(ask(r, "known.test"));
+        still_ms(&w, 100, answer.count == 0);
+        until(&w, s.held);
+        name_server_release(&s);
+        until(&w, answer.count == 1);
+        assert_int_equal(answer.addresses, 2);
+        resolver_free(r);
+        name_server_close(&s, conf);
+        world_done(&w);
+    }
+}
+
+/* "No address of this family" comes from a cache, and the other answer takes its time. */
+static void an_empty_answer_does_not_end_the_wait(void **state)
+{
+    struct world w;
+    struct name_server s;
+    char conf[32];
+
+    (void)state;
+    world_init(&w);
+    name_server_open(&w, &s, conf);
+    s.holds = EVDNS_TYPE_A;
+    struct resolver *r = resolver_new(w.base, conf, "/nonexistent");
+    assert_non_null(ask(r, "known.test"));
+    until(&w, s.held);
+    still_ms(&w, 700, answer.count == 0);
+    name_server_release(&s);
+    until(&w, answer.count == 1);
+    assert_string_equal(answer.first, "10.0.0.9:7400");
+    resolver_free(r);
+    name_server_close(&s, conf);
+    world_done(&w);
+}
+
 static void cancelled_is_silent(void **state)
 {
     struct world w;
@@ -293,6 +374,8 @@ int main(void)
         cmocka_unit_test(numbers_at_once),
         cmocka_unit_test(hosts_file_and_its_changes),
         cmocka_unit_test(name_server_answers),
+        cmocka_unit_test(a_missing_family_is_not_waited_for),
+        cmocka_unit_test(an_empty_answer_does_not_end_the_wait),
         cmocka_unit_test(cancelled_is_silent),
         cmocka_unit_test(one_of_two_name_servers_is_enough),
         cmocka_unit_test(freed_while_asking),

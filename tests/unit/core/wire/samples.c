@@ -106,6 +106,7 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->disk_low = prng_chance(p, 500000);
     h->survivor = h->disk_low ? h->id : 0;
     if (h->empty) {
+        h->dialled = h->id;
         h->trial = h->disk_low ? PEER_TRIAL_ASK : PEER_TRIAL_ANSWER;
         h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY, 1, h->id, 3, {4, UINT64_MAX}};
     }
@@ -448,6 +449,7 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->membership_index, b->membership_index);
     assert_int_equal(a->survivor, b->survivor);
     assert_int_equal(a->trial, b->trial);
+    assert_int_equal(a->dialled, b->dialled);
     assert_memory_equal(&a->tls, &b->tls, sizeof a->tls);
     assert_int_equal(a->disk, b->disk);
     assert_string_equal(a->name, b->name);

@@ -112,6 +112,7 @@ static void largest_hello(struct peer_hello *h)
     fill_text(h->uri, sizeof h->uri);
     fill_text(h->api_url, sizeof h->api_url);
     h->trial = PEER_TRIAL_ANSWER;
+    h->dialled = UINT32_MAX;
     h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY,    1ULL << 41, 1ULL << 41,
                                1,           {1, 2, 3, 4, 5, 6}};
     fill_text(h->address, sizeof h->address);
