@@ -298,6 +298,7 @@ static void conn_tls_broken(struct conn *c)
     char why[CONN_WHY_SIZE];
 
     c->speaks_plain = tls_is_plain(c->tls);
+    c->is_foreign = tls_is_foreign(c->tls);
     bool is_told = c->speaks_plain && !c->is_dialled;
     if (is_told && c->env->plain_too) {
         conn_use_tls(c, NULL);
@@ -554,6 +555,7 @@ static void conn_bad_frame(struct conn *c, int code)
 {
     c->env->stats->bad_frames++;
     if (code == -RD_ETOO_LARGE && conn_begins_as_tls(c)) {
+        c->is_foreign = tls_is_dial_of_member(c->in.data, c->in.size);
         conn_part(c, "speaks TLS; set [tls] here, or take it away there",
                   "this node speaks no TLS");
         return;

@@ -266,6 +266,15 @@ static void inbound_pass(struct inbound *in, const struct peer_hello *hello)
     }
 }
 
+static void inbound_tell_call(const struct inbound *in, const struct uuid *cluster)
+{
+    const struct net_ops *ops = &in->net->ops;
+
+    if (ops->called) {
+        ops->called(ops->arg, in->conn->host, cluster);
+    }
+}
+
 static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
 {
     struct peer_refusal refusal;
@@ -273,6 +282,9 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
     if (in->id && hello->id != in->id) {
         inbound_protocol_error(in, "its id is not that of its first hello");
         return;
+    }
+    if (!in->id && uuid_is_set(&hello->cluster) && !hello->empty) {
+        inbound_tell_call(in, &hello->cluster);
     }
     const enum said_news news = net_said(in->net, &in->said, hello);
     const bool is_own = net_is_own_hello(in->net, hello);
@@ -345,6 +357,9 @@ static void inbound_failed(void *arg, int code, const char *why)
     } else {
         log_debug("net", "inbound connection ended", LOG_U64("peer", in->id),
                   LOG_STR("address", in->conn->peer), LOG_STR("why", why));
+    }
+    if (in->conn->is_foreign) {
+        inbound_tell_call(in, NULL);
     }
     struct link *l = in->inside ? link_find(in->net, in->id) : NULL;
     if (l) { /* its dial may have failed first */

@@ -71,6 +71,9 @@ struct net_ops {
     /* The peer does not accept our hello; this holds until its next accepted one. The cluster
      * and the index in the refusal are only claims of the peer, so compare them. Borrowed. */
     void (*refused)(void *arg, raft_id peer, const struct peer_refusal *refusal);
+    /* A member of a cluster has dialled us from this host. `cluster` is NULL if it has sent no hello,
+     * because it trusts no certificate of ours. Nothing of this is proven. May be NULL. */
+    void (*called)(void *arg, const char *host, const struct uuid *cluster);
 };
 
 struct net_config {

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #include "base/check.h"
@@ -21,6 +22,7 @@ struct tls {
     enum tls_end end;
     bool looked; /* the first byte was checked, and is TLS */
     bool plain;
+    bool foreign;
     bool wants_write;
     char why[TLS_WHY_SIZE];
 };
@@ -98,6 +100,23 @@ static int refuse(struct tls *t, const char *what, const char *detail)
     return -RD_ETLS;
 }
 
+/* Refuses a certificate of an unknown authority. That of a dialled node is named, because another
+ * id at a member's address shows a second cluster. */
+static int refuse_authority(struct tls *t)
+{
+    STACK_OF(X509) *chain = t->end == TLS_DIALS ? SSL_get_peer_cert_chain(t->ssl) : NULL;
+    char uri[TLS_URI_SIZE] = "";
+
+    if (sk_X509_num(chain) > 0) {
+        tls_name_of(sk_X509_value(chain, 0), uri);
+    }
+    (void)snprintf(t->why, sizeof t->why,
+                   "shows a certificate that is not signed by an authority in %s%s%.120s",
+                   t->end == TLS_SERVES ? "api.client_ca" : "tls.ca",
+                   uri[0] ? PEER_FOREIGN_NAME : "", uri);
+    return -RD_ETLS;
+}
+
 /* We refuse the other side's certificate. */
 static int refuse_certificate(struct tls *t, long error)
 {
@@ -112,14 +131,22 @@ static int refuse_certificate(struct tls *t, long error)
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-        return refuse(t, "shows a certificate that is not signed by an authority in ",
-                      t->end == TLS_SERVES ? "api.client_ca" : "tls.ca");
+        return refuse_authority(t);
     case X509_V_ERR_INVALID_PURPOSE:
         return refuse(t, "shows a certificate that is not for this end of a connection", "");
     default:
         return refuse(
             t, "shows a certificate that is not accepted: ", X509_verify_cert_error_string(error));
     }
+}
+
+static bool has_protocol(const struct tls *t)
+{
+    const unsigned char *protocol = NULL;
+    unsigned int size = 0;
+
+    SSL_get0_alpn_selected(t->ssl, &protocol, &size);
+    return size > 0;
 }
 
 /* An alert came: the other side refuses us. */
@@ -130,6 +157,7 @@ static int refused_by_alert(struct tls *t, int alert)
         return refuse(t, "refuses our certificate: it has expired, or the clock there is wrong",
                       "");
     case SSL_AD_UNKNOWN_CA:
+        t->foreign = t->end == TLS_ACCEPTS && has_protocol(t);
         return refuse(t, words_of(t)->unknown_authority, "");
     case SSL_AD_CERTIFICATE_REQUIRED:
         return refuse(t, "refuses us: no certificate was shown", "");
@@ -259,11 +287,8 @@ int tls_handshake(struct tls *t)
     errno = 0;
     int rc = SSL_do_handshake(t->ssl);
     if (rc == 1) {
-        const unsigned char *protocol = NULL;
-        unsigned int size = 0;
-        SSL_get0_alpn_selected(t->ssl, &protocol, &size);
         t->wants_write = false;
-        return size || t->end == TLS_SERVES ? 0 : refuse(t, words_of(t)->alpn, "");
+        return has_protocol(t) || t->end == TLS_SERVES ? 0 : refuse(t, words_of(t)->alpn, "");
     }
     code = code_of(t, rc, errno);
     if (code == 0 || code == -ECONNRESET || code == -EPIPE) {
@@ -330,6 +355,18 @@ const char *tls_why(const struct tls *t)
 bool tls_is_plain(const struct tls *t)
 {
     return t->plain;
+}
+
+bool tls_is_foreign(const struct tls *t)
+{
+    return t->foreign;
+}
+
+bool tls_is_dial_of_member(const uint8_t *data, size_t size)
+{
+    static const char offer[] = "\x07" TLS_ALPN;
+
+    return size > 0 && is_record(data, size) && memmem(data, size, offer, sizeof offer - 1);
 }
 
 static void peer_name(const struct tls *t, char uri[TLS_URI_SIZE])

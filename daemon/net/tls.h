@@ -120,6 +120,10 @@ void tls_finish(struct tls *t);
 const char *tls_why(const struct tls *t);
 /* Did the other side not speak TLS at all? Then it may understand plain text. */
 bool tls_is_plain(const struct tls *t);
+/* Has a raftd dialled, and refused our certificate because it has another authority? */
+bool tls_is_foreign(const struct tls *t);
+/* Are these the first bytes of a raftd that dials with TLS? Other clients offer other protocols. */
+bool tls_is_dial_of_member(const uint8_t *data, size_t size);
 
 raft_id tls_peer_id(const struct tls *t); /* that its certificate names, in any cluster; 0: none */
 /* After the handshake: does the certificate name this node of our cluster? 0; or

@@ -18,6 +18,7 @@ enum inbox_kind {
     INBOX_GONE,
     INBOX_REFUSED,
     INBOX_UNREACHABLE,
+    INBOX_CALLED,
 };
 
 struct inbox_item {
@@ -27,6 +28,7 @@ struct inbox_item {
         struct peer_msg message;      /* owned */
         struct peer_hello *hello;     /* owned */
         struct peer_refusal *refusal; /* owned; UNREACHABLE uses code and why */
+        char *host;                   /* owned */
     };
 };
 
@@ -161,6 +163,16 @@ static void peer_gone_cb(void *arg, raft_id peer)
     }
 }
 
+static void peer_called_cb(void *arg, const char *host, const struct uuid *cluster)
+{
+    struct server *s = arg;
+    const struct uuid ours = calls_cluster(&s->calls);
+
+    if (!(cluster && uuid_equal(cluster, &ours)) && !inbox_find(s, INBOX_CALLED, 0)) {
+        inbox_push(s, INBOX_CALLED, 0)->host = mem_strdup(host);
+    }
+}
+
 struct net_ops raftd_inbox_ops(struct server *s)
 {
     return (struct net_ops){.arg = s,
@@ -172,6 +184,7 @@ struct net_ops raftd_inbox_ops(struct server *s)
                             .link_down = peer_down_cb,
                             .gone = peer_gone_cb,
                             .refused = peer_refused_cb,
+                            .called = peer_called_cb,
                             .failed = peer_failed_cb};
 }
 
@@ -234,6 +247,10 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         node_unreachable(n, item->from, item->refusal->code, item->refusal->why);
         mem_free(item->refusal);
         break;
+    case INBOX_CALLED:
+        node_called(n, item->host);
+        mem_free(item->host);
+        break;
     }
 }
 
@@ -257,6 +274,8 @@ void raftd_inbox_free(struct server *s)
         struct inbox_item *item = &s->inbox[i];
         if (item->kind == INBOX_MESSAGE) {
             peer_msg_done(&item->message);
+        } else if (item->kind == INBOX_CALLED) {
+            mem_free(item->host);
         } else if (item->kind == INBOX_HELLO) {
             mem_free(item->hello);
         } else if (item->kind == INBOX_REFUSED || item->kind == INBOX_UNREACHABLE) {

@@ -316,7 +316,7 @@ static int open_net(struct server *s)
     uint32_t timeout_ms = (uint32_t)c->election_timeout_ms;
     const struct net_config config = {
         .listen = c->listen,
-        .backoff_max_ms = timeout_ms,
+        .backoff_max_ms = min_u32(timeout_ms, PEER_DIAL_MS),
         .user_timeout_ms = max_u32(timeout_ms * 4, USER_TIMEOUT_MIN_MS),
         .queue_bytes_max = PEER_QUEUE_BYTES,
         .tls = s->certs,

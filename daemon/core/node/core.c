@@ -49,7 +49,9 @@ void core_step(struct node *n, const struct raft_event *event)
     if (fx->diverged) {
         output_fail(n, -RD_ECORRUPT,
                     "there is another leader in this term, or the logs of this node and the sender "
-                    "differ before an entry that both have: the data of one of them is wrong");
+                    "differ before an entry that both have: the data of one of them is wrong. If "
+                    "members have gone back to older data, as to snapshots of virtual machines, "
+                    "see " NODE_RECOVERY_PAGE);
     }
     if (fx->reason.text) {
         core_reason_text(n, &fx->reason, n->out.reason, sizeof n->out.reason);

@@ -94,10 +94,26 @@ static void waits_for(const struct node *n, char *text, size_t size)
 #define INIT_OR_JOIN                                                                               \
     "stop raftd, and run raftctl init for a new cluster, or raftctl join with an invitation"
 
+/* Says that a cluster expects a member here, and the last refusal, if there is one. */
+static void called_reason(const struct node *n, const char *caller, char *text, size_t size)
+{
+    (void)snprintf(text, size,
+                   "in no cluster, but " PEER_CALLED_BY "%s; if this host has lost its data, "
+                   "rebuild it as " NODE_RECOVERY_PAGE " says",
+                   caller);
+    const size_t used = strlen(text);
+    (void)refusals_reason(n, "; ", text + used, size - used);
+}
+
 void formation_reason(const struct node *n, char *text, size_t size)
 {
+    const char *caller = refusals_caller(n, n->now);
     bool forms = n->config.founders_count > 0;
 
+    if (caller && !forms && !n->config.is_prepared) {
+        called_reason(n, caller, text, size);
+        return;
+    }
     if (refusals_reason(n, forms ? "forming: " : "in no cluster: ", text, size)) {
         if (forms && refusals_witness(n)) {
             const size_t used = strlen(text);

@@ -267,6 +267,8 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
 /* A connection to this peer at its address failed: a server that does not answer cannot be
  * added. `why` is one sentence. */
 void node_unreachable(struct node *n, raft_id peer, int code, const char *why);
+/* A member of a cluster that this node is not in has dialled from this host. Copied. */
+void node_called(struct node *n, const char *host);
 void node_persisted(struct node *n, uint64_t batch_seq);
 void node_disk(struct node *n, bool stalled);
 /* The size of the log on disk and its limit (storage.map_size; 0: none). A leader refuses writes

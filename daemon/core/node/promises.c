@@ -146,7 +146,8 @@ void promises_judge(struct node *n, const struct peer_hello *hello)
                    ": data_dir is an older copy, or its disk lost confirmed data. It must not take "
                    "part: put the newest data back, or empty data_dir and replace this member with "
                    "a new one (raftctl replace-server, or remove-server and "
-                   "add-server)",
+                   "add-server). If all members have gone back, as to snapshots of virtual "
+                   "machines, replace none: see " NODE_RECOVERY_PAGE,
                    hello->id, ours->seen.term, ours->seen.voted ? ", voting for it" : "",
                    ours->seen.index, found->term, found->vote, found->last, found->last_term);
     output_fail(n, -RD_ECORRUPT, why);

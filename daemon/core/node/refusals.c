@@ -146,12 +146,43 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
 
 /* ---- Two clusters: nodes that lost their data have formed a new one ---- */
 
+/* Before 0.7.0, dials come once in an election timeout, which may differ there. */
+enum { GRACE_MS = 3000 };
+
 void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer)
 {
-    enum { GRACE_MS = 3000 }; /* dials come once in an election timeout, which may differ there */
-
     c->peer = peer;
     c->until = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
+}
+
+void node_called(struct node *n, const char *host)
+{
+    struct calls_of_strangers *c = &n->refusals.calls;
+
+    c->first = n->now < c->until ? c->first : n->now;
+    c->last = n->now;
+    c->until = n->now + GRACE_MS;
+    (void)snprintf(c->host, sizeof c->host, "%s", host);
+}
+
+const char *refusals_caller(const struct node *n, mono_ms now)
+{
+    return now < n->refusals.calls.until ? n->refusals.calls.host : NULL;
+}
+
+/* Has this node founded a cluster at the address of another cluster's member? Then it is the only
+ * voter, and the calls go on. Those of a mistaken add-server end at once. */
+static bool has_displaced_member(const struct node *n, mono_ms now)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct calls_of_strangers *c = &n->refusals.calls;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].role == RAFT_VOTER && m->members[i].id != n->config.raft.id) {
+            return false;
+        }
+    }
+    return refusals_caller(n, now) && c->last >= c->first + 2 * (mono_ms)PEER_CALL_MS;
 }
 
 raft_id refusals_survivor(const struct node *n, mono_ms now)
@@ -191,5 +222,10 @@ void refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
                        "%stwo clusters: node %" PRIu32 " answers for another cluster. If it lost "
                        "its data and formed a new one, stop it, and see " NODE_RECOVERY_PAGE,
                        before, estranged->peer);
+    } else if (has_displaced_member(n, now)) {
+        (void)snprintf(text + used, size - used,
+                       "%stwo clusters: a member of another cluster keeps calling this host from "
+                       "%s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
+                       before, refusals_caller(n, now));
     }
 }

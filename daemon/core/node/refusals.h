@@ -21,12 +21,19 @@ struct conflict { /* with a node of another cluster */
     mono_ms until;
 };
 
+struct calls_of_strangers { /* the dials of a cluster that this node is not in */
+    char host[48];          /* of the last one */
+    mono_ms first, last;    /* of those that have followed each other */
+    mono_ms until;
+};
+
 struct refusals {
     struct node_refusal *items; /* NODE_REFUSALS_MAX, oldest first; NULL before the first refusal */
     uint32_t count;
     raft_index removed_at;     /* a member proved that this entry removed this node; 0: none did */
     struct conflict survivor;  /* it dials this node as a member of an earlier cluster */
     struct conflict estranged; /* a member at whose address another cluster answers */
+    struct calls_of_strangers calls;
 };
 
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal);
@@ -43,6 +50,8 @@ raft_id refusals_witness(const struct node *n);
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size);
 /* A dial has shown the conflict. It ends when the dials do. */
 void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer);
+/* The host from which a member of another cluster has just dialled; NULL: none has. */
+const char *refusals_caller(const struct node *n, mono_ms now);
 raft_id refusals_survivor(const struct node *n, mono_ms now); /* 0: none */
 void refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size);
 void refusals_free(struct node *n);

@@ -197,12 +197,47 @@ static void a_member_in_another_cluster_is_reported_while_it_answers(void **stat
     rig_done(&g);
 }
 
+static void an_unknown_authority_shows_another_cluster_only_with_another_id(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "tls.ca" PEER_FOREIGN_NAME "raftd://p/2");
+    assert_string_equal(reason(&g, 1), "");
+    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "tls.ca" PEER_FOREIGN_NAME "raftd://p/22");
+    assert_non_null(strstr(reason(&g, 1), "two clusters: node 2 answers for another cluster"));
+    rig_done(&g);
+}
+
+static void only_a_lone_voter_reports_calls_that_go_on(void **state)
+{
+    (void)state;
+    for (uint32_t voters = 1; voters <= 2; voters++) {
+        struct rig g;
+
+        rig_grow(&g, voters, voters);
+        for (int call = 0; call < 5; call++) {
+            rig_run(&g, 1); /* an idle node has not read the clock */
+            node_called(g.nodes[1], "10.0.0.2");
+            assert_int_equal(strstr(reason(&g, 1), "two clusters") != NULL,
+                             voters == 1 && call > 2);
+            rig_run(&g, PEER_DIAL_MS);
+        }
+        rig_run(&g, 6000);
+        assert_string_equal(reason(&g, 1), "");
+        rig_done(&g);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_later_data_directory_is_accepted),
         cmocka_unit_test(all_members_report_a_survivor_while_it_dials),
         cmocka_unit_test(a_member_in_another_cluster_is_reported_while_it_answers),
+        cmocka_unit_test(an_unknown_authority_shows_another_cluster_only_with_another_id),
+        cmocka_unit_test(only_a_lone_voter_reports_calls_that_go_on),
         cmocka_unit_test(a_forming_node_shows_refusals),
         cmocka_unit_test(other_nodes_without_a_cluster_show_refusals_too),
         cmocka_unit_test(a_member_without_a_leader_shows_refusals),
