@@ -315,11 +315,17 @@ bool host_is_busy(struct buf *why)
     return is_inhibited;
 }
 
+/* A socket counts only if it is enabled. One that was merely started is gone after the boot. */
 bool host_leaves_raftd_down(void)
 {
-    return ask("systemctl show -p ActiveState,WantedBy,RequiredBy,TriggeredBy raftd.service | "
-               "grep -cxE 'ActiveState=active|.*By=' | grep -qx 4",
-               NULL);
+    static const char script[] =
+        "unit=$(systemctl show -p ActiveState,UnitFileState,WantedBy,RequiredBy,UpheldBy "
+        "raftd.service); has() { echo \"$unit\" | grep -qxE \"$1\"; }; "
+        "has ActiveState=active && { has 'UnitFileState=(masked|enabled-runtime)' || "
+        "! { has '(Wanted|Required|Upheld)By=.+' || "
+        "systemctl show -p UnitFileState raftd-api.socket | grep -qx UnitFileState=enabled; }; }";
+
+    return ask(script, NULL);
 }
 
 uint64_t host_soft_reboots(uint64_t unknown)

@@ -265,15 +265,6 @@ static void warn_without_check(const struct run *r)
     }
 }
 
-/* An operator may start raftd by hand, as after unlocking a disk. */
-static void warn_of_no_return(const struct run *r)
-{
-    if (r->m.reboots && host_leaves_raftd_down()) {
-        ctl_warn("maintain", "raftd.service is not enabled, so this member stays down after the "
-                             "boot. Run: systemctl enable raftd");
-    }
-}
-
 static void begin_work(struct run *r)
 {
     if (r->began_at) {
@@ -291,7 +282,6 @@ static void begin_work(struct run *r)
                              "may be a job, so this command goes on");
     }
     warn_without_check(r);
-    warn_of_no_return(r);
     look_warn_of_pauses(&r->look);
     store_or_warn(r);
     client_close(&r->ctl->client); /* the work may restart raftd */

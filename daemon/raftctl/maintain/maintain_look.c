@@ -325,7 +325,7 @@ static json_t *ask_for_check(struct look *l, struct ctl_error *e)
     }
 }
 
-static bool finds_no_return(struct look *l)
+static bool finds_no_return(struct look *l, bool reboots)
 {
     struct ctl_error e = {0};
     json_t *answer = ask_for_check(l, &e);
@@ -344,6 +344,9 @@ static bool finds_no_return(struct look *l)
                     "this member could not return after a restart: its certificate has expired");
     } else if (answer_says(answer, "pending")) {
         buf_put_str(&l->no_return, "the check of the links was interrupted");
+    } else if (reboots && host_leaves_raftd_down()) {
+        buf_put_str(&l->no_return, "raftd.service is not enabled, so this member would stay down "
+                                   "after the boot. Run: systemctl enable raftd");
     }
     json_decref(answer);
     return l->no_return.size;
@@ -359,7 +362,7 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
         f->obstacles |= obstacle_if(host_is_busy(&l->busy), OBSTACLE_BUSY);
     }
     if (!returns) {
-        f->obstacles |= obstacle_if(finds_no_return(l), OBSTACLE_NO_RETURN);
+        f->obstacles |= obstacle_if(finds_no_return(l, m->reboots), OBSTACLE_NO_RETURN);
     }
     if (returns || !m->has_run) {
         const bool passes = host_passes_checks(&l->drain, returns ? "after" : "before", &l->check);

@@ -281,8 +281,24 @@ def test_maintain_waits_while_raftd_would_not_start(api_trio, tmp_path, mistake,
     maintain(one, "--force", "--", "cp", good, one.conf).ends(0, "--force: raftd would not start again")
 
 
+@pytest.mark.parametrize("shown", ["WantedBy=\nTriggeredBy=", "WantedBy=\nTriggeredBy=raftd-api.socket",
+                                   "WantedBy=multi-user.target\nUnitFileState=enabled-runtime"],
+                         ids=["disabled", "socket-only-started", "until-the-boot"])
+def test_a_reboot_waits_while_nothing_starts_raftd(trio, shown):
+    one = trio[1]
+    environment(one)
+    (one.dir / "fakes/unit").write_text(f"RequiredBy=\n{shown}\nActiveState=active\n")
+    maintain(one, "--reboot", *AT_ONCE).ends(124, "systemctl enable raftd")
+    assert is_untouched(one) and not (one.dir / "fakes/calls").exists()
+    maintain(one, "--", "true").ends()
+    waiting = maintain(one, "--reboot").says("is not enabled")
+    (one.dir / "fakes/unit").write_text("RequiredBy=\nWantedBy=multi-user.target\nActiveState=active\n")
+    waiting.ends()
+    assert "reboot" in (one.dir / "fakes/calls").read_text()
+
+
 @pytest.mark.parametrize("wanted_by", ["", "multi-user.target"])
-def test_a_reboot_warns_if_nothing_starts_raftd(node, wanted_by):
+def test_a_forced_reboot_warns_if_nothing_starts_raftd(node, wanted_by):
     environment(node)
     (node.dir / "fakes/unit").write_text(f"RequiredBy=\nWantedBy={wanted_by}\nTriggeredBy=\nActiveState=active\n")
     assert ("is not enabled" in maintain(node, "--force", "--reboot").ends().text) == (not wanted_by)
