@@ -214,6 +214,8 @@ const struct option ctl_options[OPT_COUNT] = {
 };
 #pragma GCC diagnostic pop
 
+#define DESPITE_CALLS "make the cluster although members of another one call this host"
+
 /* Options that mean something else for one command. */
 static const struct {
     const char *command;
@@ -230,6 +232,9 @@ static const struct {
     {"drain", OPT_FORCE, "also stop the holders that have no standby"},
     {"evict", OPT_FORCE, "also a stuck holder, whose units then run beside the next one"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
+    {"init", OPT_FORCE, DESPITE_CALLS},
+    {"bootstrap", OPT_FORCE, DESPITE_CALLS},
+    {"restore", OPT_FORCE, DESPITE_CALLS},
     {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
     {"join", OPT_FORCE,
      "go on if this host lacks the invited address, if no member answers, if a renewed "

@@ -91,11 +91,13 @@ def readme_example(hosts: Hosts) -> str:
     web1.ctl("transfer", web2.name)
     for line in readme.block("raftctl add-server")[1:]:
         web1.shell(line)
-    web4.shell(readme.line("systemctl disable"))
-    web4.fails("curl -s 127.0.0.1:2379/version")
-    expect(web4.show("ActiveState") == "inactive", "no client starts the removed node")
+    wait_until(lambda: web4.ctl("status")["state"] == "removed", 30, "web4 knows of its removal")
+    web4.shell("raftctl reset")
+    expect(web4.show("ActiveState") == "inactive", "reset stops the removed node")
+    web4.shell("curl -s 127.0.0.1:2379/version")
+    expect(web4.ctl("status")["state"] == "unconfigured", "a client starts an empty node")
     members.await_voters(hosts[:3])
-    return "web4 is added by its address, and removed"
+    return "web4 is added by its address, removed and emptied"
 
 
 TESTS = [page_with_tls, page_without_tls, readme_example]

@@ -241,7 +241,7 @@ int check_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     struct stat st;
 
     if (!file) {
-        int code = target_find(ctl, inv, &target, e);
+        int code = target_find_unused(ctl, inv, &target, e);
         return code ? code : check_directory(ctl, target.data_dir, e);
     }
     if (inv->set[OPT_DATA_DIR] || inv->set[OPT_CONFIG]) {

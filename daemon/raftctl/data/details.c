@@ -1,3 +1,4 @@
+#include "raftctl/data/callers.h"
 #include "raftctl/data/commands.h"
 
 #define NEW_NUMBERS                                                                                \
@@ -21,7 +22,7 @@ const char restore_details[] =
     "exist. The new cluster has a new id, and this node as its only voter. The node has the id and "
     "address of its configuration. With --data-dir alone, it has those of the node that made the "
     "backup. Start raftd, then add the other nodes with empty data, by invite or "
-    "add-server.\n\n" NEW_NUMBERS;
+    "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS;
 
 const char check_details[] =
     "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
@@ -43,7 +44,7 @@ const char recover_details[] =
 
 const char reset_details[] =
     "Makes a new, empty store in the data directory, so that the node can join a cluster with "
-    "invite or add-server. No raftd may use the directory. The exit status is 6 unless the node "
-    "was removed "
-    "from its cluster, or --force is given. If the command was interrupted, raftd refuses the "
+    "invite or add-server. If the node's raftd was removed from its cluster, or is in none, the "
+    "command stops it first. Any other raftd has to be stopped. The exit status is 6 unless the "
+    "node was removed, or --force is given. If the command was interrupted, raftd refuses the "
     "directory until the command is run again.";

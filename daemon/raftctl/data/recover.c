@@ -410,7 +410,7 @@ int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     struct buf reason = BUF_INIT;
     int code = parse_members(inv->text[OPT_MEMBERS], &asked, e);
 
-    code = code ? code : target_find(ctl, inv, &target, e);
+    code = code ? code : target_find_unused(ctl, inv, &target, e);
     if (code == 0) {
         asked.data_dir = target.data_dir;
         code = child_run(asked.data_dir, job, &asked, plan, sizeof *plan, &reason);

@@ -78,13 +78,8 @@ static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struc
         a->data_dir, id);
 }
 
-int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_error *e)
 {
-    struct target target;
-    if (target_find(ctl, inv, &target, e)) {
-        return e->code;
-    }
-    const struct asked asked = {target.data_dir, inv->set[OPT_FORCE]};
     struct outcome *out = mem_zalloc(sizeof *out);
     struct buf reason = BUF_INIT;
     int code = child_run(asked.data_dir, job, &asked, out, sizeof *out, &reason);
@@ -104,5 +99,30 @@ int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     }
     buf_done(&reason);
     mem_free(out);
+    return code;
+}
+
+/* Stops a raftd that was removed or is empty. With --force and no raftd to ask, the data may be a
+ * member's, so its socket is left to the operator. */
+static int stop_node(const struct ctl *ctl, struct standstill *node, bool force,
+                     struct ctl_error *e)
+{
+    node->stops_idle = node->stops_removed = true;
+    return force && standstill_look(ctl, node->socket).kind == RAFTD_NONE
+               ? standstill_check(ctl, node, e)
+               : standstill_begin(ctl, node, e);
+}
+
+int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const bool force = inv->set[OPT_FORCE];
+    struct target target;
+
+    if (target_find(ctl, inv, &target, e)) {
+        return e->code;
+    }
+    int code = target.is_of_node ? stop_node(ctl, &target.node, force, e) : 0;
+    code = code ? code : reset(ctl, (struct asked){target.data_dir, force}, e);
+    standstill_end(&target.node);
     return code;
 }

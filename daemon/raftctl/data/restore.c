@@ -13,6 +13,7 @@
 #include "core/raft/membership.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/data/backup_file.h"
+#include "raftctl/data/callers.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
@@ -148,7 +149,7 @@ static int make_store(const struct plan *p, const struct invocation *inv, struct
 int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct target target;
-    int code = target_find(ctl, inv, &target, e);
+    int code = target_find_unused(ctl, inv, &target, e);
 
     if (code) {
         return code;
@@ -159,6 +160,9 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     code = backup_load_file(inv->args[0], &p.backup, e);
     code = code ? code : choose_self(&p, inv, e);
     code = code ? code : fill_beginning(&p, numbers_choose(inv), e);
+    if (code == 0 && target.is_of_node && !inv->set[OPT_FORCE]) {
+        code = callers_listen(&target.config.listen, e);
+    }
     code = code ? code : make_for_raftd(target.data_dir, inv, e);
     code = code ? code : make_store(&p, inv, e);
     code = code ? code : print(ctl, &p, e);

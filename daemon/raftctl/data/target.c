@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "client/output.h"
+#include "raftctl/data/place.h"
+#include "raftctl/data/service.h"
 
 /* With another socket, all other commands go to another node than that of the default file. */
 static bool means_other_node(const struct ctl *ctl, const struct invocation *inv,
@@ -38,6 +40,30 @@ static int take_configured(const struct ctl *ctl, const struct invocation *inv, 
     return 0;
 }
 
+static bool load_default(struct config *out)
+{
+    struct buf ignored = BUF_INIT;
+    const int code = config_load(CONFIG_DEFAULT_PATH, NULL, 0, out, &ignored, &ignored);
+
+    buf_done(&ignored);
+    return code == 0;
+}
+
+static void find_node(const struct invocation *inv, struct target *t)
+{
+    const struct config *c = &t->config;
+
+    t->is_of_node =
+        (t->has_config || load_default(&t->config)) && place_is_same(t->data_dir, c->data_dir);
+    t->node = (struct standstill){0};
+    if (t->is_of_node) {
+        t->node = (struct standstill){.data_dir = t->data_dir,
+                                      .socket = c->admin_socket,
+                                      .id = c->node_id,
+                                      .is_service = service_has_config(node_config_path(inv))};
+    }
+}
+
 int target_find(const struct ctl *ctl, const struct invocation *inv, struct target *out,
                 struct ctl_error *e)
 {
@@ -49,5 +75,17 @@ int target_find(const struct ctl *ctl, const struct invocation *inv, struct targ
         return ctl_fail(e, e->code, "%s. With --data-dir D alone, no configuration is needed",
                         e->message);
     }
-    return is_given ? 0 : take_configured(ctl, inv, out, e);
+    if (!is_given && take_configured(ctl, inv, out, e)) {
+        return e->code;
+    }
+    find_node(inv, out);
+    return 0;
+}
+
+int target_find_unused(const struct ctl *ctl, const struct invocation *inv, struct target *out,
+                       struct ctl_error *e)
+{
+    const int code = target_find(ctl, inv, out, e);
+
+    return code || !out->is_of_node ? code : standstill_check(ctl, &out->node, e);
 }

@@ -1,3 +1,4 @@
+#include "raftctl/data/callers.h"
 #include "raftctl/setup/commands.h"
 
 #define STOPS_IDLE "If the service raftd runs in no cluster, the command stops it first."
@@ -6,7 +7,7 @@ const char init_details[] =
     "Run this on the first host. It makes an authority and this node's "
     "certificate in tls/ beside the configuration, adds the missing settings to that file, and "
     "makes the data directory. The node leads as soon as raftd starts. Add the other hosts with "
-    "invite. " STOPS_IDLE "\n\n"
+    "invite. " STOPS_IDLE " " CALLERS_DETAILS "\n\n"
     "Comments and your own settings stay. The RAFTD_ variables that the command uses are written "
     "to the file. If a setting contradicts the command, or if the host has "
     "a certificate or data already, nothing changes. If the command was interrupted, repeat it. "
@@ -18,8 +19,13 @@ const char init_details[] =
     "nodes on one host, each in its own directory.";
 
 const char init_examples[] =
-    "  raftctl init --name prod --advertise 10.0.0.1 && systemctl start raftd\n"
+    "  raftctl init --name prod --advertise 10.0.0.1 && systemctl enable --now raftd\n"
     "  raftctl init --name test --advertise 127.0.0.1:7401 -c n1/raftd.conf\n";
+
+const char bootstrap_details[] =
+    "Use this only on the first node of a new cluster, if its raftd.conf has no member list. Add "
+    "the other nodes with add-server; they must not be bootstrapped. For a cluster with TLS, use "
+    "init instead. " CALLERS_DETAILS;
 
 const char invite_details[] =
     "Adds NAME as a learner with a new id, and prints its invitation: one line of text that join "
@@ -39,7 +45,7 @@ const char invite_details[] =
     "new-authority prints.";
 
 const char invite_examples[] =
-    "  raftctl invite web2 10.0.0.2 | ssh web2 'raftctl join && systemctl start raftd'\n"
+    "  raftctl invite web2 10.0.0.2 | ssh web2 'raftctl join && systemctl enable --now raftd'\n"
     "  raftctl invite web4 10.0.0.4 --replace web3\n"
     "  raftctl invite web2 --renew | ssh web2 raftctl join\n";
 
@@ -64,7 +70,7 @@ const char join_details[] =
     "file of the authorities, and the latter also sets optional = no. It refuses a step for which "
     "another member is not ready.";
 
-const char join_examples[] = "  raftctl join && systemctl start raftd\n"
+const char join_examples[] = "  raftctl join && systemctl enable --now raftd\n"
                              "  raftctl join -c n2/raftd.conf < invitation.txt\n";
 
 const char new_authority_details[] =

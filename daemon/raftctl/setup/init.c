@@ -8,9 +8,11 @@
 
 #include "base/check.h"
 #include "base/typed.h"
+#include "client/call.h"
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/endpoint.h"
+#include "raftctl/data/callers.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/authority.h"
 #include "raftctl/setup/certificate.h"
@@ -236,6 +238,15 @@ static int check_hosts(struct init *i, struct ctl_error *e)
     return code;
 }
 
+static int check_callers(struct ctl *ctl, const struct init *i, struct ctl_error *e)
+{
+    if (i->inv->set[OPT_FORCE]) {
+        return 0;
+    }
+    return i->site->data.is_running ? callers_ask(ctl, e)
+                                    : callers_listen(&i->site->plan.config.listen, e);
+}
+
 static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
     int code = check_address(i, e);
@@ -244,6 +255,7 @@ static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
     code = code ? code : check_identity(i->site, e);
     code = code ? code : site_plan(i->site, &i->node, e);
     code = code ? code : issue(i, e);
+    code = code ? code : check_callers(ctl, i, e);
     code = code ? code : site_stop_idle(ctl, i->site, e);
     code = code ? code : write_all(i, e);
     if (code == 0 && !endpoint_is_here(&i->own)) {
@@ -266,6 +278,15 @@ static int init_site(struct ctl *ctl, struct init *i, struct ctl_error *e)
     const char *ca_key = access(i->ca_key_path, F_OK) ? NULL : i->ca_key_path;
     return code ? code
                 : next_step_print(ctl, s, &(struct next_step){&i->node, !is_done, ca_key}, e);
+}
+
+int bootstrap_call(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                   struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    const int code = inv->set[OPT_FORCE] ? 0 : callers_ask(ctl, e);
+
+    return code ? code : command_ask(ctl, inv->command, &req, answer, e);
 }
 
 int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

@@ -104,6 +104,23 @@ static int check_joined(const struct join *j, struct ctl_error *e)
     return code;
 }
 
+/* Says how this host could take the invitation. Beside other voters it may have the real data, while
+ * the inviting host has lost its own. Then no command that deletes anything is offered. */
+static void put_way_out(const struct site *s, struct buf *out)
+{
+    if (s->data.voters > 1) {
+        buf_printf(out,
+                   ". If it is this one, keep its data: its cluster has %" PRIu32
+                   " voters. If the inviting host was one of them, there are two clusters now: see "
+                   "man raftd-recovery. To move this host, first remove it from its cluster "
+                   "(raftctl remove-server %" PRIu32 "), and then run raftctl reset",
+                   s->data.voters, s->data.id);
+    } else {
+        next_step_put_reset(s, ". If it is this one, and its cluster no longer needs this node, ",
+                            out);
+    }
+}
+
 static int check_data(const struct join *j, struct ctl_error *e)
 {
     const struct site *s = j->site;
@@ -117,8 +134,7 @@ static int check_data(const struct join *j, struct ctl_error *e)
     if (units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
                            j->in->address) ||
         strcmp(plan_get(&s->plan, "node", "name", TYPED_TEXT).value, j->in->name) == 0) {
-        next_step_put_reset(s, ". If it is this one, and its cluster no longer needs this node, ",
-                            &reset);
+        put_way_out(s, &reset);
     }
     const bool is_same = certified_id(j) != 0;
     int code = ctl_fail(e, is_same ? -RD_EALREADY_MEMBER : -RD_EWRONG_CLUSTER,

@@ -5,6 +5,7 @@
 
 #include "base/jw.h"
 #include "client/output.h"
+#include "raftctl/data/service.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:@,"
 
@@ -29,7 +30,7 @@ static void put_config(const struct site *s, struct buf *out)
 void next_step_put_start(const struct site *s, struct buf *out)
 {
     if (s->is_service) {
-        buf_put_str(out, "systemctl start raftd");
+        buf_put_str(out, SERVICE_START);
         return;
     }
     if (s->owner.name[0]) {
@@ -41,10 +42,16 @@ void next_step_put_start(const struct site *s, struct buf *out)
 
 void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *out)
 {
+    const bool is_removed = s->data.kind == DATA_REMOVED;
+
     buf_printf(out, "%s%srun `raftctl reset%s", lead_in,
-               s->data.is_running ? "stop raftd and " : "",
-               s->data.kind == DATA_REMOVED ? "" : " --force");
-    put_option("--data-dir", s->data_dir, out);
+               s->data.is_running && !is_removed ? "stop raftd and " : "",
+               is_removed ? "" : " --force");
+    if (s->data.is_running && is_removed) { /* reset finds that raftd by its configuration */
+        put_config(s, out);
+    } else {
+        put_option("--data-dir", s->data_dir, out);
+    }
     buf_put_str(out, "`. Then repeat the command");
 }
 

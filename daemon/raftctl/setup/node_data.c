@@ -2,19 +2,14 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/check.h"
 #include "base/entropy.h"
 #include "base/mem.h"
-#include "client/answer.h"
-#include "client/call.h"
-#include "client/client.h"
-#include "client/output.h"
-#include "client/wait.h"
 #include "core/state/txn.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
+#include "raftctl/data/standstill.h"
 
 /* As after `bootstrap`: entry 1 is the membership, and entry 2 raises the state to level 2. */
 enum { FOUNDED_INDEX = 2, FOUNDED_TERM = 1 };
@@ -50,7 +45,11 @@ static int look_job(const void *data_dir, void *answer)
     if (code == 0 && holds == STORE_HOLDS_STORE) {
         struct look *l = mem_zalloc(sizeof *l);
         code = look_at_dir(data_dir, l);
-        *out = (struct node_data){.kind = code ? 0 : kind_of(l), .id = code ? 0 : l->found.id};
+        *out = (struct node_data){0};
+        if (code == 0) {
+            *out = (struct node_data){
+                .kind = kind_of(l), .id = l->found.id, .voters = membership_voters(&l->membership)};
+        }
         mem_free(l);
     } else if (code == 0) {
         *out =
@@ -74,34 +73,21 @@ static int run(const char *data_dir, child_job *job, const void *arg, struct nod
     return code;
 }
 
-/* 0: not known, as for a process in another namespace. */
-static pid_t process_of(const struct client *client)
+static void ask_raftd(const struct ctl *ctl, struct node_data *out)
 {
-    struct ucred peer = {0};
-    socklen_t size = sizeof peer;
+    static const enum node_data_kind kinds[] = {
+        [RAFTD_NONE] = DATA_UNANSWERED, [RAFTD_SILENT] = DATA_UNANSWERED,
+        [RAFTD_IDLE] = DATA_UNUSED,     [RAFTD_EMPTY] = DATA_UNUSED,
+        [RAFTD_MEMBER] = DATA_MEMBER,   [RAFTD_REMOVED] = DATA_REMOVED};
+    const struct raftd_seen seen = standstill_look(ctl, ctl->socket);
 
-    return getsockopt(client_fd(client), SOL_SOCKET, SO_PEERCRED, &peer, &size) ? 0 : peer.pid;
+    out->kind = kinds[seen.kind];
+    out->id = seen.id;
+    out->voters = seen.voters;
+    out->is_idle = seen.kind == RAFTD_IDLE;
 }
 
-static void ask_raftd(struct ctl *ctl, struct node_data *out)
-{
-    struct ctl_error ignored;
-    json_t *status = command_query(ctl, "status", (struct admin_request){0}, &ignored);
-    const char *state = answer_text(status, "state");
-
-    if (state) {
-        const bool is_empty = answer_number(status, "term", 0) == 0;
-
-        out->id = (uint32_t)answer_number(json_object_get(status, "node"), "id", 0);
-        out->kind = strcmp(state, "removed") == 0 ? DATA_REMOVED
-                    : is_empty                    ? DATA_UNUSED
-                                                  : DATA_MEMBER;
-        out->idle = strcmp(state, "unconfigured") == 0 ? process_of(ctl->client) : 0;
-    }
-    json_decref(status);
-}
-
-int node_data_look(struct ctl *ctl, const char *data_dir, struct node_data *out,
+int node_data_look(const struct ctl *ctl, const char *data_dir, struct node_data *out,
                    struct ctl_error *e)
 {
     int code = run(data_dir, look_job, data_dir, out, e);
@@ -110,28 +96,6 @@ int node_data_look(struct ctl *ctl, const char *data_dir, struct node_data *out,
         ask_raftd(ctl, out);
     }
     return code;
-}
-
-/* ---- Stopping ---- */
-
-enum { STOP_LOOK_MS = 10 };
-
-/* Not by systemctl: the signal goes to the very process that has said that it is in no cluster. */
-int node_data_stop_idle(struct ctl *ctl, const char *data_dir, struct node_data *data,
-                        struct ctl_error *e)
-{
-    const mono_ms deadline = ctl_deadline(ctl->timeout_ms);
-    const int code = node_data_look(ctl, data_dir, data, e);
-
-    if (code || !data->idle) {
-        return code;
-    }
-    ctl_note(ctl, "raftd runs, but is in no cluster: stopping it");
-    client_close(&ctl->client);
-    (void)kill(data->idle, SIGTERM);
-    while (kill(data->idle, 0) == 0 && wait_again(deadline, STOP_LOOK_MS)) {
-    }
-    return node_data_look(ctl, data_dir, data, e);
 }
 
 /* ---- Discarding ---- */

@@ -21,17 +21,14 @@ enum node_data_kind {
 struct node_data {
     enum node_data_kind kind;
     bool is_running; /* a raftd uses it */
+    bool is_idle;    /* that raftd only waits to be added */
     uint32_t id;     /* 0: unknown */
-    pid_t idle;      /* that raftd, if it only waits to be added; else 0 */
+    uint32_t voters; /* of its cluster */
 };
 
 /* Changes nothing. If a raftd uses the directory, it is asked through ctl's socket. */
-int node_data_look(struct ctl *ctl, const char *data_dir, struct node_data *out,
+int node_data_look(const struct ctl *ctl, const char *data_dir, struct node_data *out,
                    struct ctl_error *e);
-
-/* Looks again, stops the raftd if it is still idle, and then says what the directory is. */
-int node_data_stop_idle(struct ctl *ctl, const char *data_dir, struct node_data *data,
-                        struct ctl_error *e);
 
 /* Empties the directory. Refused if it no longer is what `seen` says. */
 int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e);

@@ -18,10 +18,10 @@
 #include "net/tls_x509.h"
 #include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/place.h"
+#include "raftctl/data/service.h"
 #include "raftctl/setup/next_step.h"
 #include "raftctl/setup/secret.h"
 
-#define SERVICE_CONFIG "/etc/raftd/raftd.conf" /* an installation elsewhere has no units */
 #define DEFAULT_DATA_DIR "/var/lib/raftd"
 
 enum { HTTP_PORT_OFFSET = 80 }; /* 7400 and 7480 */
@@ -124,8 +124,7 @@ static int find_paths(struct site *s, const char *path, struct ctl_error *e)
         (void)snprintf(s->files[i], sizeof s->files[i], "%s/tls/%s", s->dir, file_names[i]);
     }
     s->is_default = place_is_same(path, CONFIG_DEFAULT_PATH);
-    s->is_service = geteuid() == 0 && place_is_same(path, SERVICE_CONFIG) &&
-                    access("/run/systemd/system", F_OK) == 0;
+    s->is_service = geteuid() == 0 && service_has_config(path);
     return 0;
 }
 
@@ -284,6 +283,7 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out, 
 
 void site_close(struct site *s)
 {
+    standstill_end(&s->standstill);
     fd_close(s->lock);
     plan_done(&s->plan);
     mem_free(s);
@@ -468,7 +468,7 @@ static int check_data(const struct site *s, bool may_run, struct ctl_error *e)
         code = -RD_ENOT_READY;
         buf_printf(&text, "raftd runs on %s%s. Stop it%s, and repeat the command", s->data_dir,
                    kind == DATA_UNUSED ? ", in no cluster" : "",
-                   s->is_service ? " (systemctl stop raftd)" : "");
+                   s->is_service ? " (" SERVICE_STOP ")" : "");
     }
     code = text.size ? ctl_fail(e, code, "%s", buf_str(&text)) : 0;
     buf_done(&text);
@@ -479,17 +479,22 @@ static int check_data(const struct site *s, bool may_run, struct ctl_error *e)
  * installation. */
 int site_check_data(const struct site *s, struct ctl_error *e)
 {
-    return check_data(s, s->is_service && s->data.idle, e);
+    return check_data(s, s->is_service && s->data.is_idle, e);
 }
 
 int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e)
 {
-    if (!s->data.is_running) {
-        return 0;
-    }
-    int code = node_data_stop_idle(ctl, s->data_dir, &s->data, e);
+    const bool was_running = s->data.is_running;
+
+    s->standstill = (struct standstill){.data_dir = s->data_dir,
+                                        .socket = ctl->socket,
+                                        .id = s->id,
+                                        .is_service = s->is_service,
+                                        .stops_idle = s->is_service};
+    int code = standstill_begin(ctl, &s->standstill, e);
+    code = code ? code : node_data_look(ctl, s->data_dir, &s->data, e);
     code = code ? code : check_data(s, false, e);
-    if (code && !s->data.is_running) {
+    if (code && was_running && !s->data.is_running) {
         return ctl_fail(e, code, "%s. raftd is stopped now: systemctl start raftd starts it again",
                         e->message);
     }

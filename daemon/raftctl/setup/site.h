@@ -13,6 +13,7 @@
 #include "client/options.h"
 #include "raftctl/data/owner.h"
 #include "raftctl/data/place.h"
+#include "raftctl/data/standstill.h"
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/node_data.h"
 #include "raftctl/setup/settings_plan.h"
@@ -34,6 +35,7 @@ struct site {
     uint32_t id;  /* in the configuration; 0: none */
     struct owner owner;
     struct node_data data;
+    struct standstill standstill;
     struct settings_plan plan;
     int lock;
 };
@@ -66,7 +68,8 @@ int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_err
 /* Refuses a data directory that raftd uses, or that has data of a cluster. The service may run
  * if it is in no cluster. */
 int site_check_data(const struct site *s, struct ctl_error *e);
-/* Stops such a service. Call it after all checks, just before site_begin(). */
+/* Stops such a service, and keeps its socket from starting it until site_close(). Call it after all
+ * checks, just before site_begin(). */
 int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e);
 
 /* Completes s->plan, and checks that everything can be written. Changes nothing. */

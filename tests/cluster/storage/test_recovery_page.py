@@ -1,6 +1,7 @@
 """The commands of docs/recovery.md, on clusters that were formed by init and join, and by hand."""
 import os
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -30,13 +31,13 @@ def run_command(node, command, line=""):
             run_command(cluster[int(remote[2])], part, line)
         return ""
     if command.startswith("systemctl "):
-        if command == "systemctl start raftd":
+        if command in ("systemctl start raftd", "systemctl enable --now raftd"):
             node.start()
-        elif command == "systemctl stop raftd" and node.is_running():
+        elif command == "systemctl stop raftd-api.socket raftd" and node.is_running():
             node.stop(seconds=20)
         return ""
-    if "--members 1,2" in command:
-        command = command.replace("1,2", f"{id_of(cluster[1])},{id_of(cluster[2])}")
+    command = re.sub(r"(?<=--members )[\d,]+", lambda m: ",".join(id_of(cluster[int(n)]) for n in m[0].split(",")),
+                     command)
     command = re.sub(r"10\.0\.0\.(\d)(:7400)?", lambda m: cluster[int(m[1])].address, command)
     command = re.sub(r"raftctl (check$|restore|recover|reset|invite|join)", rf"\g<0> --config {node.conf}", command)
     command = command.replace("/var/lib/raftd", str(node.data)).replace("/var/backups", str(cluster.dir))
@@ -106,6 +107,30 @@ def test_backup_and_restore(make_cluster, is_invited):
         run(cluster, for_host(number, INVITE if is_invited else ADD.replace("raftctl remove-server 3\n", "")))
     assert_whole(cluster, done)
     assert cluster[3].status()["revision"] > 1_000_000_000
+
+
+def test_all_members_go_back_to_snapshots(brisk):
+    """The last one still runs when the first is back, so it remembers the later state."""
+    done = write(brisk[1], 5, "a")
+    brisk.settled()
+    brisk.kill()
+    for node in brisk:
+        shutil.copytree(node.data, node.dir / "snapshot")
+    brisk.start()
+    brisk.leader().ok("transfer", 3)
+    write(brisk[3], 20, "later")
+    brisk.settled()
+    before = brisk[3].status()
+    for node in brisk:
+        node.kill()
+        shutil.rmtree(node.data)
+        shutil.copytree(node.dir / "snapshot", node.data)
+        if node.id == 1:
+            node.start(wait=False).wait_exit(15, expect=EXIT_DATA)
+            assert re.search("older copy.*If all members have gone back.*raftd-recovery", node.log_tail())
+    run(brisk, *blocks("All members went back to snapshots"))
+    assert_whole(brisk, done)
+    assert all(brisk[2].status()[name] > before[name] for name in ("term", "revision")), "no fence is used twice"
 
 
 @pytest.mark.smoke

@@ -420,7 +420,7 @@ static const char *const mistakes[][2] = {
     {"restore f --data-dir d --id 4294967296", "above the limit, 4294967295"},
     {"restore f --data-dir d --id n1", "'n1' is not a number"},
     {"restore f --data-dir d --address=", "--address: the value is empty"},
-    {"restore f --data-dir d --force", "does not take"},
+    {"restore f --data-dir d --learner", "does not take"},
     {"recover", "--members ID[@HOST:PORT][,...] is missing"},
     {"recover --data-dir d", "--members ID[@HOST:PORT][,...] is missing"},
     {"recover --data-dir d --force", "--members ID[@HOST:PORT][,...] is missing"},

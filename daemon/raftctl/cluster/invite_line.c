@@ -1,0 +1,76 @@
+#include "raftctl/cluster/invite_line.h"
+
+#include <inttypes.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/call.h"
+#include "raftctl/cluster/endpoint.h"
+
+/* The first label of the host's name. For an address without a usable name it is "NAME". */
+static void find_name(const struct host_port *a, char name[UNITS_HOST_SIZE])
+{
+    struct addrinfo *list = NULL;
+    bool is_known = true;
+
+    (void)snprintf(name, UNITS_HOST_SIZE, "%s", a->host);
+    if (getaddrinfo(a->host, NULL, &(struct addrinfo){.ai_flags = AI_NUMERICHOST}, &list) == 0) {
+        is_known = getnameinfo(list->ai_addr, list->ai_addrlen, name, UNITS_HOST_SIZE, NULL, 0,
+                               NI_NAMEREQD) == 0;
+        freeaddrinfo(list);
+    }
+    name[strcspn(name, ".")] = 0;
+    /* The line is pasted into a shell, and a name server can answer anything. */
+    if (!is_known || strspn(name, "abcdefghijklmnopqrstuvwxyz") == 0 ||
+        name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-")]) {
+        (void)snprintf(name, UNITS_HOST_SIZE, "NAME");
+    }
+}
+
+static void put_line(const struct admin_request *req, const struct host_port *a, struct buf *out)
+{
+    char name[UNITS_HOST_SIZE];
+
+    find_name(a, name);
+    buf_printf(out, "raftctl invite %s %s%s", name,
+               a->port == ENDPOINT_PORT ? a->host : req->address, req->learner ? " --learner" : "");
+    if (req->replaces) {
+        buf_printf(out, " --replace %" PRIu32, req->replaces);
+    }
+    buf_printf(out, " | ssh %s 'raftctl join && systemctl enable --now raftd'", a->host);
+}
+
+static bool has_tls(struct ctl *ctl)
+{
+    json_t *status =
+        command_query(ctl, "status", (struct admin_request){0}, &(struct ctl_error){0});
+    const bool has = json_is_object(json_object_get(status, "tls"));
+
+    json_decref(status);
+    return has;
+}
+
+int invite_line_advise(struct ctl *ctl, const struct admin_request *req, struct ctl_error *e)
+{
+    const bool is_plain = strstr(e->message, "speaks no TLS; ") != NULL;
+    struct buf line = BUF_INIT;
+    struct host_port a;
+
+    if (units_parse_host_port(req->address, &a) ||
+        !(is_plain || (e->code == -RD_EUNREACHABLE && has_tls(ctl)))) {
+        return e->code;
+    }
+    put_line(req, &a, &line);
+    if (is_plain) {
+        (void)ctl_fail(e, e->code,
+                       "%s speaks no TLS, and this cluster needs it. Give that host a certificate, "
+                       "and add it, with: %s",
+                       req->address, buf_str(&line));
+    } else {
+        (void)ctl_fail(e, e->code, "%s. If that host has no certificate yet, add it with: %s",
+                       e->message, buf_str(&line));
+    }
+    buf_done(&line);
+    return e->code;
+}

@@ -1,0 +1,113 @@
+#include "raftctl/data/callers.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/wait.h"
+#include "net/listener.h"
+#include "net/net.h"
+
+static int refuse(const char *host, size_t size, struct ctl_error *e)
+{
+    return ctl_fail(e, -RD_EALREADY_MEMBER,
+                    PEER_CALLED_BY
+                    "%.*s, so a new cluster here would be a second one, and "
+                    "applications could run twice. If this host has lost its data, run raftctl "
+                    "invite NAME ADDRESS --replace NAME on a member, and raftctl join here "
+                    "(without TLS: remove-server and add-server). If the old cluster is to end, "
+                    "stop all its members first. If it has nothing to do with this host, repeat "
+                    "the command with --force",
+                    (int)size, host);
+}
+
+/* ---- Without a raftd ---- */
+
+static void on_called(void *caller, const char *host, const struct uuid *cluster)
+{
+    (void)cluster;
+    (void)snprintf(caller, SOCKET_HOST_SIZE, "%s", host);
+}
+
+static int on_check(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
+{
+    (void)arg;
+    (void)hello;
+    (void)snprintf(refusal->why, sizeof refusal->why, "raftd does not run here");
+    return -RD_EUNREACHABLE;
+}
+
+static void await_call(struct event_base *base, struct net *net, const char *caller)
+{
+    /* The listener starts with the first hello. It is never sent, because all others are refused. */
+    net_set_hello(net, &(struct peer_hello){.id = 1,
+                                            .store = {{1}},
+                                            .protocol_min = PEER_PROTOCOL_MIN,
+                                            .protocol_max = PEER_PROTOCOL_MAX});
+    rd_assert(event_base_loopexit(base, MONO_TIMEVAL(PEER_CALL_MS)) == 0);
+    do {
+        (void)event_base_loop(base, EVLOOP_ONCE);
+        net_turn(net);
+    } while (!caller[0] && !event_base_got_exit(base));
+}
+
+int callers_listen(const struct host_port *listen, struct ctl_error *e)
+{
+    char caller[SOCKET_HOST_SIZE] = "";
+    const struct net_config config = {
+        .listen = *listen, .user_timeout_ms = PEER_CALL_MS, .queue_bytes_max = 1 << 20};
+    const struct net_ops ops = {.arg = caller, .check = on_check, .called = on_called};
+    struct event_base *base = event_base_new();
+    struct net *net = NULL;
+    struct sigaction before;
+
+    rd_assert(base);
+    log_set_level(LOG_ERROR); /* net/ would log each caller */
+    (void)sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, &before);
+    if (listener_try(listen, SOCK_STREAM) == 0 && net_open(base, &config, &ops, &net) == 0) {
+        await_call(base, net, caller);
+        net_close(net);
+        (void)event_base_loop(base, EVLOOP_NONBLOCK); /* frees the resolver */
+    }
+    (void)sigaction(SIGPIPE, &before, NULL);
+    event_base_free(base);
+    return caller[0] ? refuse(caller, strlen(caller), e) : 0;
+}
+
+/* ---- With a raftd ---- */
+
+/* Returns for how many more milliseconds raftd has to listen, or a negative code. */
+static int ask_once(struct ctl *ctl, struct ctl_error *e)
+{
+    json_t *status =
+        command_query(ctl, "status", (struct admin_request){0}, &(struct ctl_error){0});
+    const char *reason = answer_text(status, "reason");
+    const char *host = reason ? strstr(reason, PEER_CALLED_BY) : NULL;
+    const uint64_t up_ms =
+        answer_number(json_object_get(status, "process"), "uptime_ms", UINT64_MAX);
+    int result = 0;
+
+    if (host) {
+        host += strlen(PEER_CALLED_BY);
+        result = refuse(host, strcspn(host, ";"), e);
+    } else if (answer_is(status, "state", "unconfigured") && up_ms < PEER_CALL_MS) {
+        result = (int)(PEER_CALL_MS - up_ms);
+    }
+    json_decref(status);
+    return result;
+}
+
+int callers_ask(struct ctl *ctl, struct ctl_error *e)
+{
+    int result = ask_once(ctl, e);
+
+    if (result > 0) {
+        (void)wait_again(UINT64_MAX, (uint64_t)result);
+        result = ask_once(ctl, e);
+    }
+    return result < 0 ? result : 0;
+}

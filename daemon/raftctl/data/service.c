@@ -1,0 +1,69 @@
+#include "raftctl/data/service.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "raftctl/data/place.h"
+#include "supervisor/process/runner.h"
+
+enum { SYSTEMCTL_MS = 30000 };
+
+/* `output` may be NULL. */
+static bool systemctl(const char *verb, const char *option, const char *unit, struct buf *output)
+{
+    const char *const argv[] = {"systemctl", "--no-ask-password", verb, option, unit, NULL};
+    struct runner r;
+
+    runner_run(&r, &(struct runner_task){.argv = argv, .text = output, .limit_ms = SYSTEMCTL_MS});
+    return r.end.status == 0;
+}
+
+bool service_has_config(const char *path)
+{
+    return place_is_same(path, SERVICE_CONFIG) && access("/run/systemd/system", F_OK) == 0;
+}
+
+static enum service_state state_in(const char *shown)
+{
+    static const struct {
+        const char *line;
+        enum service_state state;
+    } rows[] = {{"SubState=auto-restart", SERVICE_UP},
+                {"ActiveState=activating", SERVICE_CHANGING},
+                {"ActiveState=deactivating", SERVICE_CHANGING},
+                {"ActiveState=active", SERVICE_UP},
+                {"ActiveState=reloading", SERVICE_UP}};
+    const char *control = strstr(shown, "ControlPID=");
+    const pid_t pid = control ? (pid_t)strtol(strchr(control, '=') + 1, NULL, 10) : 0;
+
+    if (pid && (pid == getpid() || family_has_ancestor(pid))) {
+        return SERVICE_WAITING;
+    }
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        if (strstr(shown, rows[i].line)) {
+            return rows[i].state;
+        }
+    }
+    return SERVICE_DOWN;
+}
+
+enum service_state service_state(void)
+{
+    struct buf shown = BUF_INIT;
+
+    (void)systemctl("show", "--property=ActiveState,SubState,ControlPID", "raftd.service", &shown);
+    const enum service_state state = state_in(buf_str(&shown));
+    buf_done(&shown);
+    return state;
+}
+
+bool service_has_socket(void)
+{
+    return systemctl("is-active", "--quiet", SERVICE_SOCKET, NULL);
+}
+
+bool service_set_socket(bool is_active)
+{
+    return systemctl(is_active ? "start" : "stop", "--quiet", SERVICE_SOCKET, NULL);
+}

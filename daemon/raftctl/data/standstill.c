@@ -1,0 +1,167 @@
+#include "raftctl/data/standstill.h"
+
+#include <signal.h>
+#include <sys/socket.h>
+
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/client.h"
+#include "client/output.h"
+#include "client/wait.h"
+#include "raftctl/data/service.h"
+#include "store/offline.h"
+
+enum { POLL_MS = 10 };
+
+/* ---- Looking ---- */
+
+static pid_t process_of(const struct client *client)
+{
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+
+    return getsockopt(client_fd(client), SOL_SOCKET, SO_PEERCRED, &peer, &size) ? 0 : peer.pid;
+}
+
+static enum raftd_kind kind_of(const json_t *status)
+{
+    if (!answer_text(status, "state")) {
+        return RAFTD_SILENT;
+    }
+    if (answer_is(status, "state", "removed")) {
+        return RAFTD_REMOVED;
+    }
+    if (answer_number(status, "term", 0)) {
+        return RAFTD_MEMBER;
+    }
+    return answer_is(status, "state", "unconfigured") ? RAFTD_IDLE : RAFTD_EMPTY;
+}
+
+struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket)
+{
+    struct ctl own = {.socket = socket, .timeout_ms = ctl->timeout_ms, .commands = ctl->commands};
+    struct ctl_error ignored = {0};
+
+    if (client_open(socket, ctl_deadline(ctl->timeout_ms), &own.client, &ignored)) {
+        return (struct raftd_seen){RAFTD_NONE, 0, 0, 0};
+    }
+    const pid_t pid = process_of(own.client);
+    json_t *status = command_query(&own, "status", (struct admin_request){0}, &ignored);
+    const struct raftd_seen seen = {
+        .kind = kind_of(status),
+        .id = (uint32_t)answer_number(json_object_get(status, "node"), "id", 0),
+        .voters = (uint32_t)answer_number(json_object_get(status, "quorum"), "voters", 0),
+        .pid = pid};
+
+    json_decref(status);
+    client_close(&own.client);
+    return seen;
+}
+
+/* A configuration without a socket of its own shares the default one with another node. */
+static struct raftd_seen look_at_own(const struct ctl *ctl, const struct standstill *s)
+{
+    const struct raftd_seen seen = standstill_look(ctl, s->socket);
+    const bool is_own = s->is_service || seen.kind == RAFTD_SILENT || seen.id == s->id;
+
+    return is_own ? seen : (struct raftd_seen){RAFTD_NONE, 0, 0, 0};
+}
+
+/* ---- Refusing ---- */
+
+static int refuse_running(const struct standstill *s, struct ctl_error *e)
+{
+    return ctl_fail(e, -RD_EINVALID,
+                    "another process uses the data directory %s: the node's raftd, which keeps its "
+                    "data even if that directory is moved. Stop it%s, and repeat the command",
+                    s->data_dir, s->is_service ? " (" SERVICE_STOP ")" : "");
+}
+
+static int check_service(const struct standstill *s, struct ctl_error *e)
+{
+    const enum service_state state = service_state();
+
+    if (state == SERVICE_WAITING || (state == SERVICE_DOWN && !service_has_socket())) {
+        return 0;
+    }
+    return ctl_fail(
+        e, -RD_EINVALID,
+        "%s, so raftd can start on %s at any moment. Run " SERVICE_STOP ", and repeat the command",
+        state == SERVICE_DOWN ? SERVICE_SOCKET " is active" : "raftd.service is not stopped",
+        s->data_dir);
+}
+
+int standstill_check(const struct ctl *ctl, const struct standstill *s, struct ctl_error *e)
+{
+    if (look_at_own(ctl, s).kind != RAFTD_NONE) {
+        return refuse_running(s, e);
+    }
+    return s->is_service ? check_service(s, e) : 0;
+}
+
+/* ---- Stopping ---- */
+
+/* The end of process 1 would end its container, and this command with it. */
+static bool may_stop(const struct standstill *s, struct raftd_seen seen)
+{
+    return seen.pid > 1 && ((seen.kind == RAFTD_IDLE && s->stops_idle) ||
+                            (seen.kind == RAFTD_REMOVED && s->stops_removed));
+}
+
+/* Waits for the end of a start or a stop. */
+static void await_service(const struct standstill *s, mono_ms deadline)
+{
+    while (s->is_service && service_state() == SERVICE_CHANGING && wait_again(deadline, POLL_MS)) {
+    }
+}
+
+static bool has_ended(const struct ctl *ctl, const struct standstill *s)
+{
+    enum store_holds holds = STORE_HOLDS_NOTHING;
+
+    (void)store_offline_peek(s->data_dir, &holds);
+    return holds != STORE_HOLDS_USED_STORE && look_at_own(ctl, s).kind == RAFTD_NONE &&
+           (!s->is_service || service_state() == SERVICE_DOWN);
+}
+
+/* Not by systemctl: the signal goes to the very process that has said that it does no work. */
+static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct raftd_seen seen,
+                       mono_ms deadline)
+{
+    if (kill(seen.pid, SIGTERM)) {
+        return;
+    }
+    ctl_note(ctl, "raftd runs, but %s: stopping it",
+             seen.kind == RAFTD_IDLE ? "is in no cluster" : "was removed from its cluster");
+    while (!has_ended(ctl, s) && wait_again(deadline, POLL_MS)) {
+    }
+}
+
+int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_error *e)
+{
+    const mono_ms deadline = ctl_deadline(ctl->timeout_ms);
+    struct raftd_seen seen = look_at_own(ctl, s);
+
+    /* systemd would not start the socket again beside a raftd that stays. */
+    if (seen.kind != RAFTD_NONE && !may_stop(s, seen)) {
+        return refuse_running(s, e);
+    }
+    if (s->is_service && service_state() != SERVICE_WAITING) {
+        s->has_stopped_socket = service_has_socket() && service_set_socket(false);
+        await_service(s, deadline);
+        seen = look_at_own(ctl, s);
+    }
+    if (may_stop(s, seen)) {
+        stop_raftd(ctl, s, seen, deadline);
+    }
+    return standstill_check(ctl, s, e);
+}
+
+void standstill_end(struct standstill *s)
+{
+    if (s->has_stopped_socket && !service_set_socket(true)) {
+        ctl_warn(SERVICE_SOCKET, "it was stopped for this command, and has not started again. "
+                                 "Stop raftd, and run: systemctl start " SERVICE_SOCKET " raftd");
+    }
+    s->has_stopped_socket = false;
+}

@@ -1,0 +1,143 @@
+"""A host that has lost its data founds no second cluster, and no command works on the data of a running raftd."""
+import contextlib
+import shutil
+import socket
+import ssl
+import threading
+
+import pytest
+from harness import Node, wait_until
+from new_hosts import TIMING, found, grow, host, init_words, invite, run, unchanged, works
+
+CALLED = r"already_member: a member of a cluster calls this host from 127\..*invite NAME ADDRESS --replace"
+RUNS = "the node's raftd, which keeps its data.*Stop it"
+
+
+def health(node: Node) -> str:
+    return node.run("health", text=True).stdout
+
+
+def reinstall(node: Node) -> Node:
+    """As the package leaves a host: it has another id, and neither data nor certificates."""
+    node.kill()
+    shutil.rmtree(node.data)
+    shutil.rmtree(node.dir / "tls", ignore_errors=True)
+    node.log_path.unlink()  # a new cluster uses the terms again
+    node.write_conf = lambda: None
+    node.conf.write_text(f"[node]\nid = 77\nname = web1\nlisten = {node.address}\nadvertise = {node.address}\n"
+                         f"data_dir = {node.data}\n[admin]\nsocket = {node.sock}\ngroup =\n"
+                         f"[http]\nlisten = {node.http}\n{TIMING}")
+    node.dir.chmod(0o700)
+    return node
+
+
+@pytest.fixture(params=["tls", "plain"])
+def members(request, make_cluster):
+    """Without TLS, their election timeout is much longer than the time for which a command listens."""
+    if request.param == "plain":
+        return list(request.getfixturevalue("trio"))
+    first = found(make_cluster(0))
+    return [first, grow(first), grow(first)]
+
+
+@pytest.mark.smoke
+def test_a_host_that_members_call_founds_no_cluster(members):
+    backup = members[1].dir / "backup"
+    members[1].ok("backup", backup)
+    node = reinstall(members[0])
+    unchanged(node, *init_words(node), says=CALLED)
+    unchanged(node, "restore", backup, says=CALLED)
+    answer = node.start().ctl("bootstrap")
+    assert answer.error == "already_member" and "--replace" in answer.message, answer
+    assert node.status()["state"] == "unconfigured" and "calls this host" in health(node)
+
+
+def test_both_sides_name_a_second_cluster_that_was_forced(members):
+    node, old = reinstall(members[0]), members[1]
+    if (old.dir / "tls").exists():
+        works(node, *init_words(node), "--force")
+        node.start()
+    else:
+        node.start().ok("bootstrap", "--force")
+    for member in members:
+        wait_until(lambda: "two clusters" in health(member), 20, f"n{member.id} reports the other cluster")
+    node.stop()
+    node.log_path.unlink()
+    wait_until(lambda: "two clusters" not in health(old), 30, "the report ends")
+
+
+def test_join_offers_no_reset_to_a_member_with_the_real_data(make_cluster):
+    first = found(make_cluster(0))
+    second = grow(first)
+    second.stop()  # so it does not call
+    works(reinstall(first), *init_words(first))
+    first.start().ok("wait", "--for", "leader")
+    line = invite(first, second)
+    for _ in ("stopped", "running"):
+        done = run(second, "join", line=line)
+        assert done.returncode == 1 and "--force" not in done.stderr and "two clusters" in done.stderr, done.stderr
+        if not second.is_running():
+            second.start()
+    first.stop()
+    first.log_path.unlink()
+
+
+def test_a_probe_is_no_member(make_cluster):
+    node, ends, answered = host(make_cluster(0)), threading.Event(), set()
+    address, _, port = node.address.rpartition(":")
+    web = ssl.create_default_context()
+    web.set_alpn_protocols(["h2", "http/1.1"])
+    probes = {"scan": lambda _: None, "http": lambda s: s.sendall(b"GET / HTTP/1.0\r\n\r\n"),
+              "tls": lambda s: web.wrap_socket(s, server_hostname="web1").close()}
+
+    def probe():
+        while not ends.wait(0.02):
+            for name, speak in probes.items():
+                with contextlib.suppress(OSError), socket.create_connection((address, int(port)), 1) as connection:
+                    answered.add(name)
+                    speak(connection)
+    thread = threading.Thread(target=probe)
+    thread.start()
+    try:
+        works(node, *init_words(node))
+    finally:
+        ends.set()
+        thread.join()
+    assert answered == {*probes}
+
+
+def test_no_command_works_beside_a_raftd_whose_directory_was_moved(make_cluster):
+    first = found(make_cluster(0))
+    node, backup = grow(first, "--learner"), first.dir / "backup"
+    first.ok("backup", backup)
+    node.data.rename(node.dir.parent / "moved")
+    shutil.copytree(node.dir.parent / "moved", node.dir.parent / "copy")
+    node.log_path = node.log_path.rename(node.dir.parent / "moved.log")
+    unchanged(node, "restore", backup, says=RUNS)
+    assert not node.data.exists()
+    (node.dir.parent / "copy").rename(node.data)
+    for words in (["check"], ["reset", "--force"], ["recover", "--members", node.status()["node"]["id"], "--force"]):
+        unchanged(node, *words, says=RUNS)
+    works(node, "restore", backup, "--data-dir", node.dir / "elsewhere")
+    shutil.rmtree(node.data)
+    shutil.rmtree(node.tls)
+    node.conf.write_text(node.conf.read_text().partition("[tls]")[0])
+    unchanged(node, *init_words(node), "--force", says=RUNS)
+    node.kill()
+
+
+def test_reset_stops_a_raftd_that_was_removed(make_cluster):
+    first = found(make_cluster(0))
+    node = grow(first, "--learner")
+    unchanged(node, "reset", "--force", says="Stop it")
+    first.ok("remove-server", node.name)
+    wait_until(lambda: node.status()["state"] == "removed", 20, "it knows of its removal")
+    line = invite(first, node, "--learner")
+    unchanged(node, "join", line=line, says="was removed.*data, run `raftctl reset --config")
+    for _ in ("removed", "empty, as after a repeat"):
+        works(node, "reset")
+        node.wait_exit(expect=0)
+        node.start()
+    node.stop()
+    works(node, "join", line=line)
+    node.start().ok("wait", "--for", "caught-up")
