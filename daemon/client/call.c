@@ -282,8 +282,8 @@ static int judge(const struct ctl *ctl, const struct invocation *inv, const stru
     return code;
 }
 
-static int ask_once(struct ctl *ctl, const struct invocation *inv, struct buf *out,
-                    struct ctl_error *e)
+int command_ask_plain(struct ctl *ctl, const struct invocation *inv, struct buf *out,
+                      struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill ? inv->command->fill(inv, &req, e) : 0;
@@ -297,7 +297,7 @@ int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                  struct ctl_error *e)
 {
     call_fn *call = inv->set[OPT_PREFIX] ? inv->command->call_prefix : inv->command->call;
-    int code = call ? call(ctl, inv, out, e) : ask_once(ctl, inv, out, e);
+    int code = call ? call(ctl, inv, out, e) : command_ask_plain(ctl, inv, out, e);
 
     return code == 0 && inv->command->judge ? judge(ctl, inv, out, e) : code;
 }

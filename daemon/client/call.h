@@ -14,6 +14,9 @@ int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
 int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                  struct ctl_error *e);
 
+/* What command_call() does for a command without `call`: one request, made by `fill`. */
+call_fn command_ask_plain;
+
 /* Send a request and wait for its last reply. Its id and command are set here. The JSON text of the
  * reply is appended to `out`. 0, or a negative code. */
 int command_ask(struct ctl *ctl, const struct command *command, struct admin_request *req,

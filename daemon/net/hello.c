@@ -50,6 +50,7 @@ void net_take_hello(struct net *n, const struct peer_hello *hello)
     less.cluster_name[0] = 0;
     less.member_list[0] = 0;
     less.tls = (struct peer_tls){0};
+    less.users = 0;
     less.uri[0] = 0; /* it may contain a password */
     net_set_hello_of(n, NODE_STRANGER, &less);
 }

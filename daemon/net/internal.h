@@ -107,6 +107,7 @@ struct link {
     uint64_t copy;      /* the process that runs from a copy of the peer's directory; 0: none */
     mono_ms renewed;    /* when link_renew() began, until the link is up; 0: not renewed */
     bool told_down;     /* the last line in the log says that there is no link */
+    bool has_failed;    /* an attempt or the link has ever ended */
     bool refused;       /* the last attempt was refused; a changed hello may be accepted */
     bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
     bool report_gone;   /* net_ops.gone has to be called, if that is still true */

@@ -118,6 +118,7 @@ static void link_lost(struct link *l, int code)
 
     link_let_go(l);
     link_set_state(l, LINK_WAITING);
+    l->has_failed = true;
     link_log(l, was_up ? "link down" : "no link", code);
     if (was_up) {
         link_owe_down(l);

@@ -257,6 +257,13 @@ bool net_is_connected(const struct net *n, raft_id id)
     return l && l->state == LINK_UP;
 }
 
+bool net_may_connect(const struct net *n, raft_id id)
+{
+    const struct link *l = link_find(n, id);
+
+    return !l || l->state == LINK_UP || !l->has_failed;
+}
+
 bool net_is_plain(const struct net *n, raft_id id)
 {
     return net_is_connected(n, id) && !link_find(n, id)->conn->tls;

@@ -143,6 +143,8 @@ bool net_has_work(const struct net *n); /* the next turn has to begin at once */
 
 /* Our dialled link is up, the hello accepted. */
 bool net_is_connected(const struct net *n, raft_id id);
+bool net_may_connect(const struct net *n,
+                     raft_id id);                   /* it is up, or its first dial is under way */
 bool net_is_plain(const struct net *n, raft_id id); /* that link is up, and has no TLS */
 /* The address of that link; "": there is none. */
 const char *net_address(const struct net *n, raft_id id);

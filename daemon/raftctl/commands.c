@@ -185,6 +185,7 @@ const struct command command_table[] = {
          "not. Below is a table of the members, with a * beside the node that answers. If a "
          "member is not connected to this node, the reason follows, if it is known.",
      .examples = "  raftctl status\n",
+     .call = verdict_ask_started,
      .render = render_status},
     {.name = "init",
      .heading = "Members and the leader",
@@ -246,7 +247,7 @@ const struct command command_table[] = {
      .fill = fill_add_server,
      .call = changes_add,
      .render = render_member,
-     .advise = advise_if_silent},
+     .advise = advise_of_newcomer},
     {.name = "promote",
      .args = "ID",
      .options = {OPT_FORCE},
@@ -355,7 +356,8 @@ const struct command command_table[] = {
      .fill = fill_replace_server,
      .call = removal_replace,
      .run_dry = preview_run,
-     .render = render_replaced},
+     .render = render_replaced,
+     .advise = advise_of_differences},
     {.name = "set-address",
      .args = "ID HOST[:PORT]",
      .needs = NEEDS_OPERATOR,
@@ -405,7 +407,8 @@ const struct command command_table[] = {
          "work, the quota is not full, and the "
          "cluster tolerates the failure of any one voter. If a link has just gone down, the "
          "command "
-         "waits about 2s for it. A cluster of one or two voters "
+         "waits about 2s for it. It also waits if raftd has just started. A setting that differs "
+         "between the members is named, but is no fault. A cluster of one or two voters "
          "tolerates no failure, so it is not healthy: use --tolerates 0 for it. Each member "
          "reports the verdict of the leader, or its own if there is no leader or it cannot apply "
          "the leader's changes. The exit status "
@@ -429,6 +432,7 @@ const struct command command_table[] = {
      .help = "the committed membership",
      .details = "The members that the cluster has agreed on, and whether a change is pending.",
      .examples = "  raftctl members\n",
+     .call = verdict_ask_started,
      .render = render_members},
     {.name = "leader",
      .options = {OPT_LOCK},
@@ -439,6 +443,7 @@ const struct command command_table[] = {
      .examples = "  raftctl leader\n"
                  "  raftctl leader --lock mail\n",
      .fill = fill_lock_state,
+     .call = verdict_ask_started,
      .render = render_leader,
      .judge = judge_leader},
     {.name = "is-leader",

@@ -1,4 +1,5 @@
 /* Opens the [api] port, and reads the files that say which clients it accepts. */
+#include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/modules.h"
@@ -33,8 +34,24 @@ int raftd_access_load(const struct config *files, const struct config *config, c
     return code;
 }
 
+/* Tells the other members a hash of the users, in which the order of the lines does not count. */
+static void tell_users(struct server *s, const struct users *users)
+{
+    uint32_t count = 0, hash = 0;
+
+    if (!users) {
+        return;
+    }
+    const struct user *all = users_all(users, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        hash += (uint32_t)hash64(0, &all[i], sizeof all[i]);
+    }
+    node_set_users(s->node, hash | 1);
+}
+
 bool raftd_access_take(struct server *s, struct raftd_access *access)
 {
+    tell_users(s, access->users);
     bool changed = access->users && api_set_users(s->api, access->users);
 
     access->users = NULL;
@@ -80,6 +97,7 @@ int raftd_api_open(struct server *s)
         buf_done(&errors);
         return -RD_ECONFIG;
     }
+    tell_users(s, access.users);
     config.users = access.users;
     config.tls = access.tls;
     s->client_ca_digest = tls_context_digest(access.tls, TLS_CLIENT_CA);

@@ -271,6 +271,14 @@ def a_link_that_has_just_gone_down(http, cluster):
             proxy.close()
 
 
+def a_node_that_has_just_started(http, cluster):
+    first, second = cluster.formed()
+    first.stop()
+    second.pause()
+    http.address = first.start().http
+    assert http.ask("getStatus")["health"]["starting"]
+
+
 def a_sidecar_on_another_host(http, make_cluster):
     """Returns what this user cannot show."""
     if not can_make_namespaces():
@@ -328,5 +336,6 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     api.ask("grantLease", 507, ttl="1h")
     http.ask("getOverview")
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
+    a_node_that_has_just_started(http, make_cluster(2, options=CALM))
     out_of_reach = a_sidecar_on_another_host(http, make_cluster)
     assert (api.unseen(), http.unseen()) == (set(), out_of_reach)

@@ -21,6 +21,9 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .protocol_max = PEER_PROTOCOL_MAX,
         .empty = view.last == 0,
         .election_timeout_ms = n->config.raft.election_timeout_ms,
+        .heartbeat_ms = n->config.raft.heartbeat_ms,
+        .users = n->config.users,
+        .state_max_bytes = n->config.state_bytes_max,
         .disk_low = n->disk.space.low,
         .disk = n->disk.state,
         .survivor = refusals_survivor(n, n->now),
@@ -72,6 +75,7 @@ uint64_t hello_mark(const struct node *n)
     mark = hash64_mix(mark, n->disk.state);
     mark = hash64_mix(mark, n->names.edits);
     mark = hash64_mix(mark, n->tls_hash);
+    mark = hash64_mix(mark, n->config.users);
     mark = hash64_mix(mark, refusals_survivor(n, n->now));
     /* Our hello stays the same, but node_hello_check() may give another result. */
     mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
@@ -96,6 +100,11 @@ void node_set_api_url(struct node *n, const char *url)
     (void)snprintf(n->config.api_url, sizeof n->config.api_url, "%s", url);
 }
 
+void node_set_users(struct node *n, uint32_t hash)
+{
+    n->config.users = hash;
+}
+
 void node_set_tls(struct node *n, const struct peer_tls *tls)
 {
     n->tls = *tls;
@@ -113,6 +122,23 @@ struct peer_tls node_member_tls(const struct node *n, raft_id id)
         return n->tls;
     }
     return hello ? hello->tls : (struct peer_tls){0};
+}
+
+struct node_settings node_member_settings(const struct node *n, raft_id id)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+    const struct peer_hello *h = node_peer_hello(n, id);
+    const struct node_config *c = &n->config;
+
+    if (id == c->raft.id) {
+        return (struct node_settings){c->raft.election_timeout_ms, c->raft.heartbeat_ms, c->users,
+                                      c->state_bytes_max};
+    }
+    if (!member || !h || !uuid_equal(&h->store, &member->store)) {
+        return (struct node_settings){0};
+    }
+    return (struct node_settings){h->election_timeout_ms, h->heartbeat_ms, h->users,
+                                  h->state_max_bytes};
 }
 
 /* A member answers us without its cluster id until we show that we know it. What it said of its

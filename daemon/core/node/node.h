@@ -48,6 +48,7 @@ struct node_config {
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];
+    uint32_t users;                  /* node_set_users() */
     char address[RAFT_ADDRESS_SIZE]; /* the advertised address */
     char version[PEER_VERSION_SIZE];
     char cluster_name[PEER_NAME_SIZE];
@@ -338,6 +339,12 @@ void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline);
 void node_cancel(struct node *n, uint64_t token);
 void node_set_uri(struct node *n, const char *uri);
 void node_set_api_url(struct node *n, const char *url);
+void node_set_users(struct node *n, uint32_t hash); /* of [api] users; 0: there are none */
+struct node_settings { /* have to be the same on all members. 0: not told */
+    uint32_t election_timeout_ms, heartbeat_ms, users;
+    uint64_t state_max_bytes;
+};
+struct node_settings node_member_settings(const struct node *n, raft_id id);
 void node_set_tls(struct node *n, const struct peer_tls *tls);
 void node_set_drained(struct node *n, bool is_drained);
 /* The longest time that a holder with a claim needs to stop its program; 0: no holder does so when

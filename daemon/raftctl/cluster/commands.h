@@ -18,8 +18,10 @@ render_fn render_evict, render_move;
 call_fn pauses_change_lock;
 render_fn render_pause;
 
-/* settings.c: log-level and reload. */
+/* settings.c: log-level and reload, and the warnings about the settings of a new member. */
 fill_fn fill_log_level;
 render_fn render_log_level, render_reload;
+void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void advise_of_newcomer(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

@@ -3,9 +3,15 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "client/answer.h"
+#include "client/call.h"
 #include "client/error.h"
 #include "client/output.h"
 #include "client/terminal.h"
+#include "client/wait.h"
+#include "raftctl/cluster/changes.h"
+
+enum { HELLO_MS = 1000, LOOK_MS = 50 };
 
 int fill_log_level(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
@@ -53,4 +59,41 @@ void render_reload(const struct result *r, struct buf *out)
                  json_array_size(waiting) ? "nothing of it can change while raftd runs"
                                           : "nothing has changed");
     }
+}
+
+/* Does a raftd that compares settings still lack the hello of this member? */
+static bool awaits_hello(const json_t *status, uint64_t id)
+{
+    bool is_heard = false;
+
+    ANSWER_FOREACH (m, json_object_get(status, "members")) {
+        is_heard = is_heard || (answer_number(m, "id", 0) == id && answer_text(m, "version"));
+    }
+    return !is_heard && json_object_get(json_object_get(status, "health"), "differences");
+}
+
+/* A follower dials the new member only after the change, so it gets a moment for that. */
+void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    const uint64_t id = answer_number(answer, "added", answer_number(answer, "id", 0));
+    const mono_ms until = ctl_deadline(HELLO_MS);
+    struct ctl_error ignored;
+    json_t *status = NULL;
+
+    do {
+        json_decref(status);
+        status = command_query(ctl, "status", (struct admin_request){0}, &ignored);
+    } while (awaits_hello(status, id) && wait_again(until, LOOK_MS));
+    ANSWER_FOREACH (text, json_object_get(json_object_get(status, "health"), "differences")) {
+        if (json_is_string(text)) {
+            command_warn(ctl, inv->command, json_string_value(text));
+        }
+    }
+    json_decref(status);
+}
+
+void advise_of_newcomer(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    advise_if_silent(ctl, inv, answer);
+    advise_of_differences(ctl, inv, answer);
 }

@@ -16,6 +16,7 @@
 enum {
     MEMBERS_MAX = 31,
     LOOK_MS = 50,
+    START_MS = 2000,  /* for a raftd that has just started; `health` waits longer */
     REDIAL_MS = 2000, /* an older raftd does not say for how long a link has been down */
     /* An older raftd reports when a member last answered, but not the election timeout. */
     SILENT_MS = 3000,
@@ -189,6 +190,59 @@ void verdict_put(const struct health *h, const char *line, struct buf *out)
     put_coloured(colours[h->status], line, out);
 }
 
+/* ---- Right after a start ---- */
+
+bool verdict_is_early(const json_t *status)
+{
+    return answer_says(json_object_get(status, "health"), "starting");
+}
+
+/* Has the command found no leader, or a member that is not known to answer? A status says itself
+ * whether it is early. */
+static bool may_be_early(int code, struct buf *answer)
+{
+    json_t *json = code ? NULL : answer_parse(answer);
+    bool lacks = false;
+
+    ANSWER_FOREACH (m, json_object_get(json, "members")) {
+        lacks = lacks || (answer_says(m, "connected") ? json_is_false(json_object_get(m, "answers"))
+                                                      : json_object_get(m, "connected") != NULL);
+    }
+    lacks = json_object_get(json, "health") ? verdict_is_early(json) : lacks;
+    json_decref(json);
+    return lacks || code == -RD_ENO_LEADER;
+}
+
+bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms)
+{
+    const mono_ms until = ctl_deadline(min_u32(timeout_ms, START_MS));
+    struct ctl_error ignored;
+
+    for (;;) {
+        json_t *status = command_query(ctl, "status",
+                                       (struct admin_request){.timeout_ms = timeout_ms}, &ignored);
+        const bool is_answered = status != NULL, is_early = verdict_is_early(status);
+
+        json_decref(status);
+        if (!is_early || !wait_again(until, LOOK_MS)) {
+            return is_answered;
+        }
+    }
+}
+
+int verdict_ask_started(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                        struct ctl_error *e)
+{
+    const int code = command_ask_plain(ctl, inv, answer, e);
+
+    if (inv->set[OPT_LOCK] || !may_be_early(code, answer) ||
+        !verdict_await_start(ctl, command_timeout(ctl, inv))) {
+        return code;
+    }
+    answer->size = 0;
+    return command_ask_plain(ctl, inv, answer, e);
+}
+
 /* ---- health ---- */
 
 /* Frees `out`. */
@@ -252,14 +306,18 @@ static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, 
     return code ? code : 1;
 }
 
-/* A link that has just gone down is no alarm. But a script may be about to stop a voter. */
-static bool needs_another_look(const struct invocation *inv, const json_t *status)
+/* A link that has just gone down is no alarm. But a script may be about to stop a voter. A bad
+ * verdict right after a start is only the last word if no time is left. */
+static bool needs_another_look(const struct invocation *inv, const json_t *status, bool has_time)
 {
     struct buf line = BUF_INIT;
     const struct health h = verdict_of(status, &line);
 
     buf_done(&line);
-    return answer_says(json_object_get(status, "health"), "unsettled") && is_good(inv, &h) &&
+    if (!is_good(inv, &h)) {
+        return has_time && verdict_is_early(status);
+    }
+    return answer_says(json_object_get(status, "health"), "unsettled") &&
            options_number(inv, OPT_TOLERATES, 1) > 0;
 }
 
@@ -278,8 +336,8 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
         }
         json_t *json = answer_parse(&answer);
         const mono_ms now = mono_now_ms();
-        const bool waits =
-            json && (needs_another_look(inv, json) || (now < redialled && uncounted_links(json)));
+        const bool waits = json && (needs_another_look(inv, json, now < until) ||
+                                    (now < redialled && uncounted_links(json)));
         const int code = waits ? 0 : json ? print(ctl, inv, json, e) : command_unreadable(ctl, e);
         json_decref(json);
         buf_done(&answer);

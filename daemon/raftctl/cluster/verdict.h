@@ -15,4 +15,11 @@ void verdict_put(const struct health *h, const char *line, struct buf *out);
 
 run_fn health_run;
 
+/* Does the raftd of this status still wait for its first dials, a leader or the leader's report? */
+bool verdict_is_early(const json_t *status);
+/* Gives such a raftd up to 2 s. False: it does not answer. */
+bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms);
+/* For status, members and leader: asks again after that wait, if the first answer lacks something. */
+call_fn verdict_ask_started;
+
 #endif

@@ -10,6 +10,7 @@
 #include "client/client.h"
 #include "client/lock_name.h"
 #include "client/output.h"
+#include "raftctl/cluster/verdict.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/feed.h"
 #include "raftctl/top/layout.h"
@@ -33,6 +34,12 @@ static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_
     struct scene scene = {0};
     struct buf out = BUF_INIT;
     json_t *overview = ask(ctl, inv, e);
+
+    if (verdict_is_early(json_object_get(overview, "status"))) {
+        json_decref(overview);
+        (void)verdict_await_start(ctl, command_timeout(ctl, inv));
+        overview = ask(ctl, inv, e);
+    }
     if (!overview || ctl->json) {
         return overview ? ctl_print_json(overview, e) : e->code;
     }

@@ -182,6 +182,7 @@ struct server {
     mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
     struct server_health health;
+    bool knows_cluster;      /* show_is_starting() is over for good */
     struct node_public seen; /* as logged last */
     raft_id known_leader;    /* the last known leader, and its term */
     raft_term known_term;

@@ -171,6 +171,7 @@ static void log_membership(struct server *s)
 void show_log_lines_turn(struct server *s, const struct node_out *out)
 {
     remember(s);
+    (void)show_is_starting(s); /* so that a later fault is not taken for the start */
     log_membership(s);
     log_motive(out);
     if (out->handover.over) {

@@ -224,8 +224,16 @@ static void put_health(struct jw *j, const struct report_health *h)
     jw_str(j, "summary", h->line);
     jw_u64(j, "tolerates", h->verdict.tolerates);
     jw_flag(j, "unsettled", h->is_unsettled);
+    jw_flag(j, "starting", h->is_starting);
     put_nonzero(j, "told_by", h->by);
     put_known(j, "age_ms", h->age_ms);
+    jw_array(j, "differences");
+    for (size_t i = 0; i < HEALTH_SETTINGS; i++) {
+        if (h->differences[i][0]) {
+            jw_str(j, NULL, h->differences[i]);
+        }
+    }
+    jw_array_end(j);
     jw_object_end(j);
 }
 

@@ -7,6 +7,7 @@
 #define RAFTD_RAFTD_SHOW_REPORT_H
 
 #include "base/jw.h"
+#include "core/health/differences.h"
 #include "core/health/health.h"
 #include "core/native/report.h"
 
@@ -74,8 +75,10 @@ struct report_health {
     char line[REPORT_LINE_SIZE];
     uint32_t unlinked; /* as in struct health_facts */
     bool is_unsettled; /* as in struct node_links */
-    raft_id by;        /* the leader that reported this; 0: this node's own view */
-    uint64_t age_ms;   /* since that leader's report; REPORT_UNKNOWN: there is none */
+    bool is_starting;  /* the verdict is bad, but perhaps only because the process is new */
+    char differences[HEALTH_SETTINGS][REPORT_LINE_SIZE / 4]; /* "": all members agree */
+    raft_id by;      /* the leader that reported this; 0: this node's own view */
+    uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
 struct report_application {

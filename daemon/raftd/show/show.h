@@ -27,6 +27,9 @@ void show_status(struct server *s, struct report_status *out);
 struct report_date show_date(int64_t seconds); /* since 1970 */
 void show_certs(const struct server *s, struct report_tls *out);
 
+/* start.c. True until this process knows a leader and its report, or knows that there is none. */
+bool show_is_starting(struct server *s);
+
 /* overview.c: as struct monitor_ops describes them */
 void show_overview(void *server, struct buf *out);
 void show_history(void *server, struct buf *out);

@@ -381,10 +381,51 @@ static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh,
     return lacks;
 }
 
-static void judge(const struct server *s, const struct node_health *now,
-                  const struct node_links *links, struct report_status *out)
+static void view_differences(const struct server *s, struct report_status *out)
 {
+    struct health_settings members[RAFT_MEMBERS_MAX];
+    struct buf text = BUF_INIT;
 
+    for (uint32_t i = 0; i < out->members.count; i++) {
+        const struct report_member *m = &out->members.rows[i];
+        const struct node_settings told = node_member_settings(s->node, m->id);
+
+        members[i] = (struct health_settings){m->id,
+                                              m->name,
+                                              {[HEALTH_ELECTION_TIMEOUT] = told.election_timeout_ms,
+                                               [HEALTH_HEARTBEAT] = told.heartbeat_ms,
+                                               [HEALTH_STATE_MAX] = told.state_max_bytes,
+                                               [HEALTH_USERS] = told.users}};
+    }
+    for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
+        text.size = 0;
+        health_put_difference(members, out->members.count, i, &text);
+        (void)snprintf(out->health.differences[i], sizeof out->health.differences[i], "%s",
+                       buf_str(&text));
+    }
+    buf_done(&text);
+}
+
+/* A difference does not change the verdict: a script that changes a setting on one member after
+ * the other waits for `health` in between. */
+static void put_remarks(struct server *s, struct report_health *h, struct buf *line)
+{
+    const enum health_status status = h->verdict.status;
+
+    h->is_starting = show_is_starting(s) && status >= HEALTH_DEGRADED;
+    if (h->is_starting) {
+        buf_put_str(line, "; this node has just started");
+    }
+    for (size_t i = 0; i < HEALTH_SETTINGS && status <= HEALTH_DEGRADED; i++) {
+        if (h->differences[i][0]) {
+            buf_printf(line, "; %s", h->differences[i]);
+        }
+    }
+}
+
+static void judge(struct server *s, const struct node_health *now, const struct node_links *links,
+                  struct report_status *out)
+{
     const struct node_public *p = &out->public;
     struct health_member members[RAFT_MEMBERS_MAX];
     struct buf line = BUF_INIT;
@@ -423,12 +464,13 @@ static void judge(const struct server *s, const struct node_health *now,
                                    .lacks = lacks_of(now, &links->mesh, now->members[i].id)};
     }
     out->health.verdict = health_judge(&facts, &line);
+    put_remarks(s, &out->health, &line);
     (void)snprintf(out->health.line, sizeof out->health.line, "%s", buf_str(&line));
     buf_done(&line);
 }
 
 /* Needs the other parts of the status. */
-static void view_verdict(const struct server *s, struct report_status *out)
+static void view_verdict(struct server *s, struct report_status *out)
 {
     struct node_health now;
     struct node_links links;
@@ -524,5 +566,6 @@ void show_status(struct server *s, struct report_status *out)
     view_groups(s, out);
     show_certs(s, &out->tls);
     view_application(s, out);
+    view_differences(s, out);
     view_verdict(s, out);
 }

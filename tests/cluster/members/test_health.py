@@ -1,8 +1,11 @@
 """One verdict on health: the same on every member, in status, log, `raftctl health` and metrics."""
+import contextlib
 import re
+import subprocess
 
 import pytest
-from harness import ELECTION_TIMEOUT_S, wait_until
+from api_users import line as user_line
+from harness import CALM, ELECTION_TIMEOUT_S, wait_until
 from views import all_agree, all_say, healthy, verdict
 
 T = ELECTION_TIMEOUT_S
@@ -94,7 +97,8 @@ def test_one_voter_is_reported_as_fragile(single):
     assert node.run("health", "--tolerates", 1).returncode == 1
     answer = node.ctl("health")
     assert answer.code == 1 and answer.obj == {
-        "status": "fragile", "summary": "1 voter, tolerates no failure", "tolerates": 0, "told_by": 1, "age_ms": 0}
+        "status": "fragile", "summary": "1 voter, tolerates no failure", "tolerates": 0, "told_by": 1, "age_ms": 0,
+        "differences": []}
 
 
 def test_a_raftd_that_does_not_answer_is_unhealthy(single):
@@ -108,3 +112,64 @@ def test_a_raftd_that_does_not_answer_is_unhealthy(single):
     assert answer.code == 1 and answer.obj["status"] == "unreachable" and answer.obj["tolerates"] == 0
     assert str(node.sock) in answer.obj["summary"]
     assert node.run("health", "--nonsense").returncode == 2
+
+
+def asked_before_the_others_answer(cluster, node, command):
+    """Restarts the node while the others stand still, so that the command comes before any link."""
+    node.stop()
+    for other in cluster.others(node):
+        other.pause()
+    node.start()
+    with subprocess.Popen(node.command(*command.split(), timeout="60s", as_json=False), stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True) as asking:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            asking.wait(0.3)
+        for other in cluster.others(node):
+            other.resume()
+        return asking.communicate()[0]
+
+
+GOOD = {"health": r"^healthy: 3 voters", "status": r"\nhealth +healthy: 3 voters", "top --json": r'"status":"healthy"',
+        "members": r"( yes .*\n.*){3}", "leader": r"^leader \d"}
+
+
+@pytest.mark.parametrize("command", GOOD)
+def test_a_command_right_after_a_start_waits_for_the_links(trio, command):
+    """Each wait has a limit, which a busy machine may miss. Without the wait, no round passes."""
+    node = trio.others(trio.leader())[0]
+    wait_until(lambda: re.search(GOOD[command], asked_before_the_others_answer(trio, node, command)), 10,
+               "the first answer is good")
+
+
+@pytest.mark.parametrize("fault", ["stop", "pause"])
+def test_no_quorum_is_reported_after_a_start(brisk, fault):
+    node = brisk[1]
+    node.stop()
+    for other in brisk.others(node):
+        getattr(other, fault)()
+    done = node.start().run("health", timeout="1h", text=True)
+    assert done.returncode == 1 and done.stdout.startswith("NO QUORUM: 1 of 3") and "just started" not in done.stdout
+
+
+def test_a_setting_that_differs_is_named(make_cluster, tmp_path):
+    for name in ("old", "new"):
+        (tmp_path / name).write_text(user_line("app", name))
+        (tmp_path / name).chmod(0o600)
+    cluster = make_cluster(3, api=True, options=CALM)
+    for node in cluster:
+        node.options |= {"storage.state_max_bytes": "1G", "api.users": tmp_path / "old"}
+    follower = cluster.formed().others(cluster.leader())[0]
+    new = cluster.add_node()
+    quota = "storage.state_max_bytes has to be the same on all members, but is 1G on n1, n2 and n3, and 256M on n4"
+    done = follower.run("add-server", new.address, "--no-wait", timeout="60s", text=True)
+    assert done.returncode == 0 and quota in done.stderr, done
+    all_agree(cluster, 0, f"healthy: 4 voters, tolerates 1 failure; {quota}")
+    assert quota in new.run("status", text=True).stdout and new.status()["health"]["differences"] == [quota]
+
+    new.options |= {"storage.state_max_bytes": "1G", "raft.election_timeout": "6s", "api.users": tmp_path / "new"}
+    new.restart()
+    wait_until(lambda: re.search(r"; raft.election_timeout .* is 5s on n1, n2 and n3, and 6s on n4; api.users .* on n4$",
+                                 verdict(follower)[1]), 30, "health names both settings")
+    (tmp_path / "new").write_text((tmp_path / "old").read_text())
+    new.ok("reload")
+    wait_until(lambda: len(follower.status()["health"]["differences"]) == 1, 10, "the users are the same")

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "core/health/differences.h"
 #include "core/health/health.h"
 
 enum { MEMBERS = 5 };
@@ -238,6 +239,22 @@ static void a_member_that_could_not_return_is_named(void **state)
            "is late");
 }
 
+static void a_setting_differs_only_between_members_that_tell_it(void **state)
+{
+    struct health_settings members[] = {{1, "a", {0}},   {2, "b", {500}}, {3, "c", {500}},
+                                        {4, "d", {500}}, {5, "e", {500}}, {6, NULL, {500}}};
+    struct buf text = BUF_INIT;
+
+    (void)state;
+    health_put_difference(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
+    assert_int_equal(text.size, 0);
+    members[5].values[HEALTH_ELECTION_TIMEOUT] = 2000;
+    health_put_difference(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
+    assert_string_equal(buf_str(&text), "raft.election_timeout has to be the same on all members, but "
+                                        "is 500ms on b, c, d and 1 more, and 2s on node 6");
+    buf_done(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +268,7 @@ int main(void)
         cmocka_unit_test(a_hand_over_is_no_fault),
         cmocka_unit_test(a_cluster_without_a_leader),
         cmocka_unit_test(a_node_that_is_in_no_cluster),
+        cmocka_unit_test(a_setting_differs_only_between_members_that_tell_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,96 @@
+#include "core/health/differences.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "base/units.h"
+
+enum { NAMED_MAX = 3 }; /* members for each value; the others are counted */
+
+static void file_text(uint64_t hash, char *text, size_t size)
+{
+    (void)snprintf(text, size, "file %08" PRIx64, hash);
+}
+
+static const struct {
+    const char *key;
+    void (*write)(uint64_t value, char *text, size_t size);
+} settings[HEALTH_SETTINGS] = {
+    [HEALTH_ELECTION_TIMEOUT] = {"raft.election_timeout", units_duration_text},
+    [HEALTH_HEARTBEAT] = {"raft.heartbeat_interval", units_duration_text},
+    [HEALTH_STATE_MAX] = {"storage.state_max_bytes", units_size_text},
+    [HEALTH_USERS] = {"api.users", file_text},
+};
+
+static uint32_t count_with(const struct health_settings *members, uint32_t count,
+                           enum health_setting setting, uint64_t value)
+{
+    uint32_t found = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        found += members[i].values[setting] == value;
+    }
+    return found;
+}
+
+static void put_member(const struct health_settings *m, struct buf *out)
+{
+    if (m->name && m->name[0]) {
+        buf_put_str(out, m->name);
+    } else {
+        buf_printf(out, "node %" PRIu64, m->id);
+    }
+}
+
+/* Appends "1G on web1, web2 and web3", for the value of the first member. */
+static void put_group(const struct health_settings *members, uint32_t count,
+                      enum health_setting setting, struct buf *out)
+{
+    const uint64_t value = members[0].values[setting];
+    const uint32_t all = count_with(members, count, setting, value);
+    char text[32];
+    uint32_t named = 0;
+
+    settings[setting].write(value, text, sizeof text);
+    buf_put_str(out, text);
+    for (uint32_t i = 0; i < count && named < NAMED_MAX; i++) {
+        if (members[i].values[setting] == value) {
+            named++;
+            buf_put_str(out, named == 1 ? " on " : named == all ? " and " : ", ");
+            put_member(&members[i], out);
+        }
+    }
+    if (all > named) {
+        buf_printf(out, " and %" PRIu32 " more", all - named);
+    }
+}
+
+/* Is this member the first one that tells its value? */
+static bool begins_group(const struct health_settings *members, uint32_t number,
+                         enum health_setting setting)
+{
+    const uint64_t value = members[number].values[setting];
+
+    return value && count_with(members, number, setting, value) == 0;
+}
+
+void health_put_difference(const struct health_settings *members, uint32_t count,
+                           enum health_setting setting, struct buf *out)
+{
+    uint32_t groups = 0, written = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        groups += begins_group(members, i, setting);
+    }
+    if (groups < 2) {
+        return;
+    }
+    buf_printf(out, "%s has to be the same on all members, but is ", settings[setting].key);
+    for (uint32_t i = 0; i < count; i++) {
+        if (begins_group(members, i, setting)) {
+            buf_put_str(out, written++ ? ", and " : "");
+            put_group(members + i, count - i, setting, out);
+        }
+    }
+}

@@ -1,0 +1,29 @@
+/* differences.h - the settings that have to be the same on all members, and are not.
+ *
+ * Pure. Threads: any. Ownership: the members are borrowed for the call, text is appended. */
+#ifndef RAFTD_CORE_HEALTH_DIFFERENCES_H
+#define RAFTD_CORE_HEALTH_DIFFERENCES_H
+
+#include <stdint.h>
+
+#include "base/buf.h"
+
+enum health_setting {
+    HEALTH_ELECTION_TIMEOUT, /* ms */
+    HEALTH_HEARTBEAT,        /* ms */
+    HEALTH_STATE_MAX,        /* bytes */
+    HEALTH_USERS,            /* a hash of the file of users */
+    HEALTH_SETTINGS,
+};
+
+struct health_settings { /* of one member */
+    uint64_t id;
+    const char *name;                 /* "" or NULL: none */
+    uint64_t values[HEALTH_SETTINGS]; /* 0: not told, which is no difference */
+};
+
+/* Appends a sentence with each value and its members, or nothing if all members agree. */
+void health_put_difference(const struct health_settings *members, uint32_t count,
+                           enum health_setting setting, struct buf *out);
+
+#endif

@@ -1,0 +1,65 @@
+/* Has this process learned how its cluster is? Until then a bad verdict may only mean that dials,
+ * heartbeats and reports are under way. So `status` marks the verdict, and raftctl asks again. */
+#include "raftd/show/show.h"
+
+enum {
+    START_DIAL_MS = 3000, /* a host that is down is silent for this long before a dial fails */
+    START_TIMEOUTS = 3,   /* election timeouts, for an election after the dials */
+};
+
+static bool may_answer(const struct server *s, raft_id id)
+{
+    return id == s->config->node_id || net_may_connect(s->net, id);
+}
+
+static bool may_find_leader(const struct server *s, const struct node_health *health)
+{
+    uint32_t voters = 0;
+
+    for (uint32_t i = 0; i < health->count; i++) {
+        voters += health->members[i].role == RAFT_VOTER && may_answer(s, health->members[i].id);
+    }
+    return voters >= health->need;
+}
+
+/* Is this member silent, behind or without a link to this node, although it may well run? */
+static bool is_awaited(const struct server *s, const struct node_member_health *m,
+                       const struct mesh *mesh)
+{
+    const raft_id self = s->config->node_id;
+    const bool catches_up = m->ability == RAFT_BEHIND || m->ability == RAFT_NEEDS_SNAPSHOT;
+
+    return may_answer(s, m->id) &&
+           (!m->answers || (m->id == self && catches_up) ||
+            mesh_lacks(mesh, MESH_NOW, m->id, self) || mesh_lacks(mesh, MESH_NOW, self, m->id));
+}
+
+static bool awaits_members(const struct server *s, const struct node_health *health)
+{
+    struct node_links links;
+
+    node_links_get(s->node, health, &links);
+    for (uint32_t i = 0; i < health->count; i++) {
+        if (is_awaited(s, &health->members[i], &links.mesh)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool show_is_starting(struct server *s)
+{
+    struct node_public p;
+    struct node_health health;
+
+    if (s->knows_cluster ||
+        s->now >= s->started + START_DIAL_MS + START_TIMEOUTS * s->config->election_timeout_ms) {
+        return false;
+    }
+    node_public_get(s->node, s->now, &p);
+    node_health_get(s->node, s->now, &health);
+    const bool awaits = p.leader ? !health.by || p.is_behind || awaits_members(s, &health)
+                                 : may_find_leader(s, &health);
+    s->knows_cluster = !p.role || !awaits;
+    return !s->knows_cluster;
+}
