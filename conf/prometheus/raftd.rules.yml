@@ -245,7 +245,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} was removed from its cluster and still runs"
-          description: "The node is no longer a member. Stop it there with: systemctl disable --now raftd"
+          description: "The node is no longer a member. To stop it and delete its data, run there: raftctl reset"
 
       - alert: RaftdDiskStalled
         expr: raftd_disk_state{job="raftd",state="stalled"} == 1 or increase(raftd_disk_stalls_total{job="raftd"}[15m]) > 0

@@ -154,6 +154,8 @@ static void node_config_from(const struct server *s, struct node_config *out)
         .keeps_rows = true,
         .probe_ms = PROBE_MS,
         .is_prepared = tls_context_is_prepared(s->certs),
+        /* A cluster on loopback is a trial on one host, and loses no member to a reinstallation. */
+        .founds_after_ms = c->advertise[0] && units_is_loopback(c->advertise) ? 0 : PEER_CALL_MS,
         .has_no_tls = !s->certs,
         .log_keep_entries = c->log_keep_entries,
         .log_away_entries = c->log_keep_entries * (AWAY_TIMES - 1),

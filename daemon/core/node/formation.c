@@ -6,11 +6,13 @@
  * stored these entries.
  *
  * If all listed nodes have lost their data, only a member that was added later knows of the cluster.
- * A node that has heard from such a witness takes no part either. */
+ * A node that has heard from such a witness takes no part either, and the lowest one first gives
+ * such a member the time to call. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "core/node/internal.h"
 
 void formation_init(struct node *n, const struct uuid *fresh_cluster)
@@ -124,7 +126,12 @@ void formation_reason(const struct node *n, char *text, size_t size)
         }
         return;
     }
-    if (forms) {
+    if (forms && caller) {
+        (void)snprintf(text, size,
+                       "forming: " PEER_CALLED_BY "%s; to form a new cluster all the same, stop "
+                       "that member",
+                       caller);
+    } else if (forms) {
         waits_for(n, text, size);
     } else if (n->config.is_prepared) {
         (void)snprintf(text, size,
@@ -207,13 +214,19 @@ static bool adopt(struct node *n, const struct raft_view *view)
     return false;
 }
 
+/* From when on no member of an earlier cluster is known to call this node. */
+static mono_ms uncalled_from(const struct node *n)
+{
+    return max_u64(n->started + n->config.founds_after_ms, n->refusals.calls.until);
+}
+
 void formation_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
     if (view.last > 0 || adopt(n, &view) || uuid_is_set(&view.cluster) ||
         n->config.founders_count == 0 || n->config.founders[0].id != n->config.raft.id ||
-        refusals_witness(n)) {
+        refusals_witness(n) || n->now < uncalled_from(n)) {
         return;
     }
     for (uint32_t i = 0; i < n->config.founders_count; i++) {
@@ -298,7 +311,10 @@ bool bootstrap_cancel(struct node *n, uint64_t token)
     return is_it;
 }
 
-mono_ms bootstrap_deadline(const struct node *n)
+mono_ms formation_deadline(const struct node *n)
 {
+    if (n->config.founders_count && n->now < uncalled_from(n)) {
+        return uncalled_from(n);
+    }
     return n->formation.token ? n->formation.deadline : UINT64_MAX;
 }

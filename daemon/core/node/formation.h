@@ -18,7 +18,7 @@ void formation_init(struct node *n, const struct uuid *fresh_cluster); /* random
 void formation_turn(struct node *n);
 void bootstrap_turn(struct node *n);
 bool bootstrap_cancel(struct node *n, uint64_t token);
-mono_ms bootstrap_deadline(const struct node *n);
+mono_ms formation_deadline(const struct node *n);
 /* Why this node is in no cluster, and what to do: a node refused it, it waits for a node, or
  * nothing is configured. */
 void formation_reason(const struct node *n, char *text, size_t size);

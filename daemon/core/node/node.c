@@ -483,7 +483,7 @@ mono_ms node_deadline(const struct node *n)
     deadline = mono_earlier(deadline, motives_deadline(n));
     deadline = mono_earlier(deadline, applications_deadline(n));
     deadline = mono_earlier(deadline, snapshot_send_deadline(n));
-    deadline = mono_earlier(deadline, bootstrap_deadline(n));
+    deadline = mono_earlier(deadline, formation_deadline(n));
     deadline = mono_earlier(deadline, disk_probe_deadline(n));
     deadline = mono_earlier(deadline, public_deadline(n));
     return mono_later(deadline, n->now);

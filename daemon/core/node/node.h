@@ -56,7 +56,8 @@ struct node_config {
     bool has_no_tls;        /* no certificate proves the id of a sender (trust.c) */
     bool founds_at_level_1; /* as raftd 0.1.0 and 0.2.0 do: for tests of their clusters */
     bool logs_no_renewals;  /* the same, when it leads (stopwatches.h) */
-    uint32_t founders_count; /* the `member` lines by ascending id, this node included; 0: none */
+    uint32_t founds_after_ms; /* so long after its start, in which an earlier cluster may call */
+    uint32_t founders_count;  /* the `member` lines by ascending id, this node included; 0: none */
     struct {
         raft_id id;
         char address[RAFT_ADDRESS_SIZE];

@@ -6,7 +6,8 @@ import ssl
 import threading
 
 import pytest
-from harness import Node, wait_until
+from harness import Node, new_network, wait_until
+from lan import ip
 from new_hosts import TIMING, found, grow, host, init_words, invite, run, unchanged, works
 
 CALLED = r"already_member: a member of a cluster calls this host from 127\..*invite NAME ADDRESS --replace"
@@ -80,6 +81,23 @@ def test_join_offers_no_reset_to_a_member_with_the_real_data(make_cluster):
             second.start()
     first.stop()
     first.log_path.unlink()
+
+
+def test_a_member_line_founds_no_cluster_on_a_host_that_members_call(make_cluster):
+    with new_network():
+        ip("address add 10.0.0.1/24 dev lo")
+        cluster = make_cluster(0)
+        first = cluster.add_node(start=False)
+        first.address = "10.0.0.1:7400"
+        first.options["cluster.member"] = [f"1@{first.address}"]
+        first.start().ok("wait", "--for", "leader")
+        cluster.grown(3)
+        first.kill()
+        shutil.rmtree(first.data)
+        first.start()
+        wait_until(lambda: first.status()["process"]["uptime_ms"] > 1500, 10, "its wait is over")
+        assert first.status()["state"] == "forming"
+        first.stop()
 
 
 def test_a_probe_is_no_member(make_cluster):
