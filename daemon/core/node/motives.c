@@ -155,10 +155,14 @@ static mono_ms stay_ms(const struct node *n)
                : min_u64((mono_ms)STAY_MS_MIN << min_u64(failures - 2, DOUBLINGS_MAX), STAY_MS_MAX);
 }
 
-/* False: the application has failed here in this term, and lately on that host, too. */
+/* False: the application has failed lately on that host, and here in this term. One that has drawn
+ * the leadership, and was gone before that came, has failed, too. */
 static bool needs_no_pause(const struct node *n, struct peer_host host)
 {
-    return !host.failures || n->applications.failed_in != view_of(n).term;
+    const raft_term term = view_of(n).term;
+    const bool came_in_vain = n->motives.drawn_in == term && !n->applications.tenure.had_one;
+
+    return !host.failures || (n->applications.failed_in != term && !came_in_vain);
 }
 
 static bool has_more(const struct node *n, struct peer_host host)
@@ -204,6 +208,8 @@ void motives_note_offer(struct node *n, const struct raft_msg *m)
     if (!motive_is_application(m->motive)) {
         n->motives.predecessor.id = m->from;
         n->motives.predecessor.term = m->term + 1;
+    } else {
+        n->motives.drawn_in = m->term + 1;
     }
 }
 

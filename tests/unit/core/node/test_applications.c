@@ -450,6 +450,23 @@ static void sidecars_that_crash_everywhere_do_the_same(void **state)
     assert_all_say(g, "failing");
 }
 
+/* So none of them ever fails on a leader. */
+static void sidecars_that_end_before_the_hand_over_do_the_same(void **state)
+{
+    struct rig *g = with(state, "---");
+    const raft_term before = rig_view(g, 1).term;
+
+    for (raft_id round = 0; round < 90; round++) {
+        const raft_id id = 1 + round % 3;
+
+        come_as(g, id, 0, (struct application){.rank = APPLICATION_OTHER});
+        rig_run(g, 1);
+        go(g, id, 0, APPLICATION_STOPPED);
+        rig_run(g, 300);
+    }
+    assert_in_range(rig_view(g, 1).term - before, 1, 10);
+}
+
 /* Else its failure would always be the latest, and the other two hosts would take turns. */
 static void a_host_gets_its_turn_while_one_of_its_sidecars_crashes(void **state)
 {
@@ -543,6 +560,7 @@ int main(void)
         rig_test(a_voter_that_is_being_removed_does_not_get_it),
         rig_test(a_program_that_is_broken_everywhere_moves_once_a_minute),
         rig_test(sidecars_that_crash_everywhere_do_the_same),
+        rig_test(sidecars_that_end_before_the_hand_over_do_the_same),
         rig_test(a_host_gets_its_turn_while_one_of_its_sidecars_crashes),
         rig_test(a_sound_standby_needs_no_pause),
         rig_test(old_failures_do_not_delay_a_planned_stop),
