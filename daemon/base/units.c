@@ -267,6 +267,19 @@ bool units_same_address(const char *a, const char *b)
     return strcasecmp(x.host, y.host) == 0;
 }
 
+bool units_is_spelling_of(const char *word, const char *address)
+{
+    const bool is_bare_ipv6 = word[0] != '[' && strchr(word, ':') != strrchr(word, ':');
+    const char *port = strrchr(address, ':');
+    char whole[UNITS_ADDRESS_SIZE];
+
+    return units_same_address(word, address) ||
+           (port &&
+            (size_t)snprintf(whole, sizeof whole, is_bare_ipv6 ? "[%s]%s" : "%s%s", word, port) <
+                sizeof whole &&
+            units_same_address(whole, address));
+}
+
 bool units_is_loopback(const char *address)
 {
     if (strncmp(address, "127.", strlen("127.")) == 0) { /* a host name can begin like that */

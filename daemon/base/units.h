@@ -35,6 +35,8 @@ int units_parse_host_port(const char *text, struct host_port *out);
 
 /* Are both the same HOST:PORT, however they are spelled? Names are not resolved. */
 bool units_same_address(const char *a, const char *b);
+/* Is the word that HOST:PORT, or only its host? */
+bool units_is_spelling_of(const char *word, const char *address);
 /* Is HOST:PORT only reachable from this host, as far as the text shows? */
 bool units_is_loopback(const char *address);
 /* Is it 0.0.0.0 or [::]? It can be listened on, but not dialled. */

@@ -31,6 +31,7 @@ static struct member_view member_of(const json_t *row)
         .has_application = answer_says(row, "exec") || answer_number(row, "applications", 0),
         .reports_exec = json_is_boolean(json_object_get(row, "exec")),
         .failed_ms = answer_number(row, "application_failed_ms", UINT64_MAX),
+        .added_at = answer_number(row, "added_index", 0),
         .match = answer_number(row, "match_index", 0)};
 }
 
@@ -78,20 +79,6 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
     for (uint32_t i = 0; i < v->count; i++) {
         v->members[i].lacks = lacks_of(v, json_array_get(rows, i));
     }
-}
-
-const struct member_view *cluster_view_named(const struct cluster_view *v, const char *name)
-{
-    const struct member_view *found = NULL;
-    uint32_t count = 0;
-
-    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
-        if (m->name && strcmp(m->name, name) == 0) {
-            found = m;
-            count++;
-        }
-    }
-    return count == 1 ? found : NULL;
 }
 
 void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out)

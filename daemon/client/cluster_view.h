@@ -24,7 +24,8 @@ struct member_view {
     bool reports_exec;    /* false before 0.6.0 */
     uint64_t failed_ms;   /* since an application has failed there; UINT64_MAX: none has */
     uint64_t match;
-    uint32_t lacks; /* a bit for the row of each member that it cannot reach */
+    uint64_t added_at; /* the index of that entry; 0 before 0.7.0 */
+    uint32_t lacks;    /* a bit for the row of each member that it cannot reach */
 };
 
 struct cluster_view {                      /* all zeros: there is no answer */
@@ -55,8 +56,6 @@ static inline const struct member_view *cluster_view_find(const struct cluster_v
     return NULL;
 }
 
-/* NULL: there is none, or more than one. */
-const struct member_view *cluster_view_named(const struct cluster_view *v, const char *name);
 /* "web1", or "node 1". */
 void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out);
 

@@ -52,5 +52,8 @@ uint32_t listed_waiting_on(const struct listed_lock *lock, uint32_t member);
 uint32_t listed_standbys_on(const struct listed_lock *lock, uint32_t member); /* of those */
 const struct listed_host *listed_unready_on(const struct listed_lock *lock,
                                             uint32_t member); /* or NULL */
+/* The holder and the standbys that the lock would have left. One that is unavailable would be a
+ * standby again if its member recovered. UINT64_MAX: the lock loses none. */
+uint64_t listed_copies_without(const struct listed_lock *lock, uint32_t member);
 
 #endif

@@ -7,7 +7,7 @@
 #include "core/wire/admin.h"
 
 int fill_id(const char *what, const char *text, uint32_t *id, struct ctl_error *e);
-/* A number is the id of a member. Any other word is its name, which raftd looks up. */
+/* A number is the id of a member. Any other word is its name or its address. */
 int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
                     struct ctl_error *e);
 

@@ -201,8 +201,9 @@ const struct option ctl_options[OPT_COUNT] = {
                     "the key of the authority (default: tls/ca.key beside the configuration)"},
     [OPT_DAYS] = {"days", 0, OPTION_NUMBER, "N", 1, 7300, NULL,
                   "the node's certificate is valid for N days (default: 10 years)"},
-    [OPT_REPLACE] = {"replace", 0, OPTION_TEXT, "OLD", 0, 0, NULL,
-                     "the new host takes the place of this member, given by its id or name"},
+    [OPT_REPLACE] =
+        {"replace", 0, OPTION_TEXT, "OLD", 0, 0, NULL,
+         "the new host takes the place of this member, given by its name, id or address"},
     [OPT_RENEW] = {"renew", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "a new certificate for the member NAME; the cluster does not change"},
     [OPT_TRUST] = {"trust", 0, OPTION_FLAG, NULL, 0, 0, NULL,

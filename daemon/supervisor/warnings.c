@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/client.h"
@@ -69,7 +70,8 @@ static void warn_of_preferred(struct invocation *inv, const json_t *members)
     ANSWER_FOREACH (member, members) {
         const uint64_t id = answer_number(member, "id", 0);
 
-        found += wanted.text[0] ? answer_is(member, "name", wanted.text) : id == wanted.member_id;
+        found += id == wanted.member_id || answer_is(member, "name", wanted.text) ||
+                 units_is_spelling_of(wanted.text, answer_or_dash(member, "address"));
         buf_printf(&list, "%s%s (id %" PRIu64 ")", list.size ? ", " : "",
                    answer_or_dash(member, "name"), id);
     }

@@ -3,6 +3,7 @@
 strace counts the calls of each thread and each kind separately. With paths it counts only the calls
 that touch them. A signal arrives before the call is carried out.
 """
+import itertools
 import os
 import pathlib
 import re
@@ -150,3 +151,17 @@ def left_in_a_call(output: pathlib.Path) -> bool:
         if match := re.match(r"(\d*) *(\w+\(|<\.\.\. )", line):
             last[match[1]] = line
     return any(line.endswith(("<unfinished ...>", "<detached ...>")) for line in last.values())
+
+
+def kills_at_each(calls, output):
+    """Yields the words before a command that kill it at one of these system calls, each time one call later. It goes
+    on with the next kind when a run was not killed. strace counts for each process, so children are killed too."""
+    for call in calls:
+        for step in itertools.count(1):
+            yield ["strace", "-f", "-o", output, "-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={step}"]
+            if not was_killed(output):
+                break
+
+
+def was_killed(output):
+    return "killed by SIGKILL" in output.read_text()

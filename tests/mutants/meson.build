@@ -11,7 +11,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml', 'successor.toml'),
+        'planned.toml', 'removal.toml', 'successor.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -73,10 +73,10 @@ foreach name, sources : rules_test_sources
 endforeach
 unit_mutants += executable('supervisor-units-reset-mutants', '../unit/supervisor/units/test_reset.c',
   link_whole: mutated, dependencies: [supervisor, cmocka], include_directories: inc, build_by_default: false)
-foreach name : ['absence', 'departure', 'maintenance']
+foreach name : ['absence', 'departure', 'maintenance', 'removal']
   unit_mutants += executable('raftctl-maintain-rules-' + name + '-mutants',
     '../unit/raftctl/maintain/rules/test_' + name + '.c',
-    woven['planned'], 'switch.c', dependencies: [base, raft, cmocka], include_directories: inc,
+    woven['planned'], 'switch.c', dependencies: [base, raft, planned_traces, cmocka], include_directories: inc,
     c_args: ['-O0', '-U_FORTIFY_SOURCE'], build_by_default: false)
 endforeach
 alias_target('unit-mutants', unit_mutants)

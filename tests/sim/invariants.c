@@ -95,4 +95,6 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
         "If the faults stand still, the leadership comes to rest. The application then runs if "
         "a voter could run it that is not drained, and to which the leader could hand over. Only "
         "a named transfer or a finished job prevents that. The leader says whether it runs.",
+    [37] = "A removal ends, and takes no member out while its units run. A wrong address does not "
+           "cost one of an odd number of voters, and the repeat of a replacement finishes it.",
 };

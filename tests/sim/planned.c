@@ -1,5 +1,5 @@
 /* The operator of planned work. It takes random steps without force, and does not ask whether they
- * are safe. Changes go straight to the node, because the check of raftctl could only refuse more. */
+ * are safe. Half of its changes go straight to the node, as with an earlier raftctl. */
 #include "planned.h"
 
 #include "contestants.h"
@@ -34,11 +34,6 @@ void planned_setup(struct sim *s)
 static bool is_member(const struct site *site)
 {
     return members_has(members_now(site->sim), site->host);
-}
-
-static bool takes_requests(const struct site *site)
-{
-    return host_is_up(site->host) && !site->host->retiring;
 }
 
 static bool is_idle(const struct site *site)
@@ -89,8 +84,8 @@ static void kill_raftctl(struct site *site)
 
 static void delete_all(struct site *site)
 {
-    if (takes_requests(site)) {
-        request_delete_all(site);
+    if (request_is_taken(site)) {
+        (void)request_delete_all(site);
     }
 }
 
@@ -119,6 +114,16 @@ static void tidy_up(struct site *site)
     }
 }
 
+/* As a script does after a failure or a kill. It also kills some of its runs. */
+static void repeat_removal(struct site *site)
+{
+    if (site->removal.is_open && is_idle(site) && request_is_taken(site)) {
+        command_repeat_removal(site);
+    } else if (site->removal.is_open && !site->command.decide && sim_dice(site->sim, 3) == 0) {
+        kill_raftctl(site);
+    }
+}
+
 /* ---- Changes, which this host is asked for ---- */
 
 /* 0: no host has this role. */
@@ -139,9 +144,20 @@ static raft_id pick(struct sim *s, enum raft_role role)
 static void change(struct site *site, struct peer_change want, enum raft_role role)
 {
     struct sim *s = site->sim;
+    const bool takes_out =
+        want.replaces || want.kind == PEER_CHANGE_REMOVE || want.kind == PEER_CHANGE_DEMOTE;
 
     want.id = pick(s, role);
-    if (want.id && takes_requests(site) && is_member(site)) {
+    if (!want.id || !request_is_taken(site) || !is_member(site)) {
+        return;
+    }
+    if (takes_out && is_idle(site) && sim_dice(s, 2)) {
+        command_take_out(site,
+                         (struct removal){.step = want.kind == PEER_CHANGE_DEMOTE ? PLANNED_DEMOTE
+                                                                                  : PLANNED_REMOVE,
+                                          .member = want.replaces ? want.replaces : want.id,
+                                          .successor = want.replaces ? want.id : 0});
+    } else if (want.id != want.replaces) {
         s->stats.changes++;
         operator_ask(s, site->host, want, 2 * request_patience(s));
     }
@@ -178,11 +194,13 @@ static void add(struct site *site)
     change(site, (struct peer_change){.kind = PEER_CHANGE_ADD, .learner = learner}, 0);
 }
 
+/* Sometimes the address is that of a voter, by mistake. */
 static void replace(struct site *site)
 {
     const raft_id old = pick(site->sim, RAFT_VOTER);
 
-    change(site, (struct peer_change){.kind = PEER_CHANGE_ADD, .replaces = old}, 0);
+    change(site, (struct peer_change){.kind = PEER_CHANGE_ADD, .replaces = old},
+           sim_dice(site->sim, 6) ? 0 : RAFT_VOTER);
 }
 
 static void transfer(struct site *site)
@@ -209,6 +227,9 @@ static void take_step(struct sim *s, struct site *sites, uint64_t muted)
     struct site *site = &sites[sim_dice(s, s->knobs.hosts)];
     tidy_up(site);
     reset(site);
+    for (site = sites; site < sites + s->knobs.hosts; site++) {
+        repeat_removal(site);
+    }
 }
 
 /* The commands see their answers only now and then, as processes do. */

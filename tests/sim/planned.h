@@ -1,20 +1,20 @@
 /* planned.h - a simulation of its own, in which an operator does planned work beside faults that
  * stand still: invariant 35.
  *
- * Each `raftctl maintain` decides with raftctl/maintain/rules/maintenance.c and raftctl/maintain/rules/quorum.c, on
- * what its node knows. No member has a lock. So no service delays a step or warns of one, and the
- * permit alone keeps two stops apart. */
+ * Each command decides with raftctl/maintain/rules, on what its node knows. No member has a lock.
+ * So no service delays a maintenance, and the permit alone keeps two stops apart. */
 #ifndef RAFTD_TESTS_SIM_PLANNED_H
 #define RAFTD_TESTS_SIM_PLANNED_H
 
 #include "client/cluster_view.h"
 #include "raftctl/maintain/rules/maintenance.h"
+#include "raftctl/maintain/rules/removal.h"
 #include "sim.h"
 
 struct site;
 typedef void site_fn(struct site *site);
 
-struct planned_command { /* the process of `maintain` or `undrain` */
+struct planned_command { /* a process of raftctl */
     site_fn *next;       /* NULL: there is none */
     sim_us wakes_at;
     uint64_t op;     /* it also waits for the answer to this one; SIM_NEVER: none */
@@ -25,6 +25,16 @@ struct planned_command { /* the process of `maintain` or `undrain` */
     uint64_t revision; /* of its key; 0: that is absent */
     raft_index trial;
     sim_us doubt_ends, moves_end, late_at, signal_at;
+};
+
+struct planned_removal { /* the last command that has taken a voter out */
+    bool is_open;        /* it has not finished, so a script repeats it */
+    struct removal m;
+    struct removal_facts facts;
+    struct cluster_view view, first; /* the last one, and the first one of its first run */
+    uint32_t acts;                   /* since its last pause */
+    bool is_asked;                   /* a holder with units on that member, to stop */
+    sim_us stops_at;                 /* that holder */
 };
 
 enum work_phase { WORK_NONE, WORK_AHEAD, WORK_STOPPING, WORK_DOWN, WORK_PHASES };
@@ -44,6 +54,7 @@ struct site { /* what a host has beside its node */
         struct maintenance m;
     } record;
     struct planned_command command;
+    struct planned_removal removal;
 };
 
 /* ---- planned.c ---- */
@@ -69,16 +80,26 @@ void work_check_quorum(struct sim *s); /* it has to */
 void command_maintain(struct site *site);
 void command_undrain(struct site *site);
 void command_go_on(struct site *site);
+void command_await(struct site *site, uint64_t op, site_fn *next);
+/* These two are about the operation that the command has awaited. */
+bool command_has_succeeded(const struct site *site);
+bool command_is_still_up(const struct site *site);
+
+/* ---- planned_removals.c ---- */
+
+void command_take_out(struct site *site, struct removal m); /* set its step and its members */
+void command_repeat_removal(struct site *site);
 
 /* ---- planned_requests.c. The node is up. Those with a number return that of their operation ---- */
 
 sim_us request_patience(const struct sim *s);
+bool request_is_taken(const struct site *site); /* the node is up, and does not stop */
 uint64_t request_read(struct site *site);
 uint64_t request_status(struct site *site);
 /* These two need the revision of the command's last look. */
 uint64_t request_permit(struct site *site);
 uint64_t request_return(struct site *site);
-void request_delete_all(struct site *site);
+uint64_t request_delete_all(struct site *site);
 void request_drained(struct site *site, bool is_drained);
 /* What raftctl decodes of `status`, as far as the quorum depends on it. */
 void request_view(const struct site *site, struct cluster_view *out);

@@ -5,13 +5,13 @@
 
 #include "raftctl/maintain/rules/quorum.h"
 
-static void await(struct site *site, uint64_t op, site_fn *next)
+void command_await(struct site *site, uint64_t op, site_fn *next)
 {
     site->command.op = op;
     site->command.next = next;
 }
 
-static bool has_succeeded(const struct site *site)
+bool command_has_succeeded(const struct site *site)
 {
     const struct sim_op *op = &site->sim->ops[site->command.op];
 
@@ -20,7 +20,7 @@ static bool has_succeeded(const struct site *site)
 
 /* ---- A look: first the permit, and then the status ---- */
 
-static bool is_still_up(const struct site *site)
+bool command_is_still_up(const struct site *site)
 {
     return host_is_up(site->host) && site->sim->ops[site->command.op].life == site->host->life;
 }
@@ -54,7 +54,7 @@ static void take_status(struct site *site)
     struct maintenance_facts *f = &c->facts;
     struct cluster_view v;
 
-    if (!is_still_up(site)) {
+    if (!command_is_still_up(site)) {
         find_down(site);
         return;
     }
@@ -78,16 +78,16 @@ static void take_permit(struct site *site)
     struct planned_command *c = &site->command;
     struct state_kv kv;
 
-    if (!is_still_up(site)) {
+    if (!command_is_still_up(site)) {
         find_down(site);
         return;
     }
     const struct state *state = node_state(site->host->node);
-    c->facts.is_current = has_succeeded(site);
+    c->facts.is_current = command_has_succeeded(site);
     c->permit = (struct permit){0};
     (void)permit_find(state, &c->permit);
     c->revision = state_get(state, PERMIT_KEY, sizeof PERMIT_KEY - 1, &kv) ? kv.mod_revision : 0;
-    await(site, request_status(site), take_status);
+    command_await(site, request_status(site), take_status);
 }
 
 static void look(struct site *site)
@@ -95,7 +95,7 @@ static void look(struct site *site)
     if (site->command.m.phase == MAINTENANCE_WORKING) {
         site->command.decide(site);
     } else if (host_is_up(site->host)) {
-        await(site, request_read(site), take_permit);
+        command_await(site, request_read(site), take_permit);
     } else {
         find_down(site);
     }
@@ -112,7 +112,7 @@ static void take_answer(struct site *site)
 {
     struct planned_command *c = &site->command;
 
-    c->facts.succeeded = has_succeeded(site);
+    c->facts.succeeded = command_has_succeeded(site);
     if (c->facts.succeeded && c->m.last == MAINTENANCE_CONFIRM) {
         c->trial = site->sim->ops[c->op].applied_at;
     }
@@ -135,18 +135,18 @@ static void take(struct site *site)
 {
     store(site);
     site->command.trial = 0;
-    await(site, request_permit(site), take_answer);
+    command_await(site, request_permit(site), take_answer);
 }
 
 static void confirm(struct site *site)
 {
     site->command.doubt_ends = 0;
-    await(site, request_permit(site), take_answer);
+    command_await(site, request_permit(site), take_answer);
 }
 
 static void give_back(struct site *site)
 {
-    await(site, request_return(site), take_answer);
+    command_await(site, request_return(site), take_answer);
 }
 
 static void drain(struct site *site)
@@ -164,7 +164,7 @@ static void hand_over(struct site *site)
 {
     struct sim *s = site->sim;
 
-    await(site, s->ops_count, take_answer);
+    command_await(site, s->ops_count, take_answer);
     operator_ask(s, site->host, (struct peer_change){.kind = PEER_CHANGE_TRANSFER},
                  request_patience(s));
 }
@@ -327,7 +327,7 @@ void command_maintain(struct site *site)
 
 static void forget_if_returned(struct site *site)
 {
-    site->record.exists &= !has_succeeded(site);
+    site->record.exists &= !command_has_succeeded(site);
 }
 
 static void end_own(struct site *site)
@@ -335,7 +335,7 @@ static void end_own(struct site *site)
     const struct maintenance_facts *f = &site->command.facts;
 
     if (f->is_current && f->permit == MAINTENANCE_OWN) {
-        await(site, request_return(site), forget_if_returned);
+        command_await(site, request_return(site), forget_if_returned);
     } else if (f->is_current) {
         forget(site);
     }

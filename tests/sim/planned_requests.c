@@ -11,6 +11,11 @@ sim_us request_patience(const struct sim *s)
     return sim_timeouts(s, 4);
 }
 
+bool request_is_taken(const struct site *site)
+{
+    return host_is_up(site->host) && !site->host->retiring;
+}
+
 /* ---- Reads ---- */
 
 static struct sim_op *open_op(struct site *site, enum sim_op_kind kind)
@@ -92,7 +97,7 @@ uint64_t request_return(struct site *site)
 }
 
 /* As `etcdctl del "" --from-key`. */
-void request_delete_all(struct site *site)
+uint64_t request_delete_all(struct site *site)
 {
     static uint8_t zero[1];
     struct pool pool = {0};
@@ -110,8 +115,9 @@ void request_delete_all(struct site *site)
     request.success = &ops;
     rd_assert(compile_txn(&request, &setting, &(struct compiled){0}) == ETCD_OK);
     sim_trace(site->sim, site->host, "is asked to delete all keys");
-    (void)transact(site, &txn);
+    const uint64_t number = transact(site, &txn);
     pool_done(&pool);
+    return number;
 }
 
 void request_drained(struct site *site, bool is_drained)
@@ -131,7 +137,8 @@ static const struct raft_membership *shown(const struct site *site)
 static struct member_view member_of(const struct node *n, const struct node_health *health,
                                     const struct raft_member *m)
 {
-    struct member_view view = {.id = m->id, .is_voter = m->role == RAFT_VOTER, .can_write = true};
+    struct member_view view = {
+        .id = m->id, .is_voter = m->role == RAFT_VOTER, .can_write = true, .added_at = m->session};
     struct raft_peer_view peer;
 
     view.match = node_member_progress(n, m->id, &peer) ? peer.match : 0;
@@ -159,6 +166,8 @@ void request_view(const struct site *site, struct cluster_view *out)
                                  .leader = public.leader,
                                  .is_voter = public.role == RAFT_VOTER,
                                  .is_learner = public.role == RAFT_LEARNER,
+                                 .can_drain_others = true,
+                                 .in_maintenance = node_in_maintenance(n, &(struct permit){0}),
                                  .is_settled = health.by && !links.is_unsettled,
                                  .voters = membership_voters(m),
                                  .count = m->members_count};

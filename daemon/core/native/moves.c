@@ -561,15 +561,14 @@ static void name_member(struct call *call)
 
     r->member_id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
     if (r->text[0] && !r->member_id) {
-        node_name_refusal(node, r->text, call->why);
+        call_fail(call, node_name_refusal(node, r->text, call->why), call->why);
     } else if (r->member_id && !is_member(call, r->member_id)) {
         (void)snprintf(call->why, sizeof call->why, "node %" PRIu32 " is not a member",
                        r->member_id);
+        call_fail(call, -RD_ENOT_FOUND, call->why);
     } else {
         look(call);
-        return;
     }
-    call_fail(call, -RD_ENOT_FOUND, call->why);
 }
 
 /* ---- A member that is removed ---- */

@@ -184,17 +184,31 @@ static uint32_t members_named(const struct node *n, const char *name, raft_id *i
     return count;
 }
 
+static uint32_t members_meant(const struct node *n, const char *word, raft_id *ids)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const uint32_t named = members_named(n, word, ids);
+    uint32_t count = named;
+
+    for (uint32_t i = 0; i < m->members_count && !named; i++) {
+        if (units_is_spelling_of(word, m->members[i].address)) {
+            ids[count++] = m->members[i].id;
+        }
+    }
+    return count;
+}
+
 raft_id node_member_named(const struct node *n, const char *name)
 {
     raft_id ids[RAFT_MEMBERS_MAX];
 
-    return members_named(n, name, ids) == 1 ? ids[0] : 0;
+    return members_meant(n, name, ids) == 1 ? ids[0] : 0;
 }
 
-void node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE])
+int node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE])
 {
     raft_id ids[RAFT_MEMBERS_MAX];
-    uint32_t count = members_named(n, name, ids);
+    uint32_t count = members_meant(n, name, ids);
 
     if (count > 1) {
         (void)snprintf(why, NODE_MESSAGE_SIZE,
@@ -210,7 +224,9 @@ void node_name_refusal(const struct node *n, const char *name, char why[NODE_MES
         (void)snprintf(why, NODE_MESSAGE_SIZE,
                        "no member has the name '%s': raftctl members shows the names and ids",
                        name);
+        return -RD_ENOT_FOUND;
     }
+    return -RD_EINVALID;
 }
 
 /* ---- The name of an invitation ---- */

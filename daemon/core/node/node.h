@@ -413,10 +413,11 @@ struct peer_host node_member_host(const struct node *n, raft_id id); /* as it ha
 enum application_state node_application_state(const struct node *n); /* as the leader has told */
 /* The advertised address, or else the one in the membership; "": it has neither. Borrowed. */
 const char *node_address(const struct node *n);
-/* The member with this name; 0: there is none, or more than one. */
+/* The member with this name, or else at this address; 0: there is none, or more than one. */
 raft_id node_member_named(const struct node *n, const char *name);
-/* The sentence for a name for which node_member_named() has returned 0. */
-void node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE]);
+/* The sentence for a name for which node_member_named() has returned 0. Its code is
+ * -RD_ENOT_FOUND only if no member can have that name. */
+int node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE]);
 /* The names of the members, for the next process. Save them when their edits have changed. Restore
  * them before the first turn; false: the bytes are corrupt, or of another cluster. Other bytes may
  * follow them. */

@@ -50,6 +50,7 @@ const struct schema node_schemas[] = {
         FIELD("auto_promote", F_BOOLEAN, "True for a learner that becomes a voter when it has caught up.")
         FIELD("invited", F_BOOLEAN, "True for an invitation with which no host has joined yet.")
         FIELD("store_id", STRING_OR_NULL, "The UUID of its data directory.")
+        FIELD("added_index", INTEGER_OR_NULL, "The entry that has made it a member.")
         FIELD("match_index", INTEGER_OR_NULL, "The last entry that it has stored. The leader reports it to the others.")
         FIELD("lag", INTEGER_OR_NULL, "The number of entries that it lacks. The leader reports it to the others.")
         FIELD("contact_ms", INTEGER_OR_NULL, "The time since its last answer. The leader reports it to the others.")

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/human.h"
-#include "base/minmax.h"
 #include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
@@ -15,6 +14,8 @@
 #include "client/terminal.h"
 #include "client/wait.h"
 #include "raftctl/cluster/endpoint.h"
+#include "raftctl/cluster/invite_line.h"
+#include "raftctl/cluster/member_word.h"
 
 _Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
                "what was checked fits");
@@ -114,8 +115,9 @@ int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_erro
     memcpy(ask.address, req->address, sizeof ask.address);
     json_t *answer = command_ask_json(ctl, &identify, &ask, e);
     if (!answer) {
-        return ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
-                        e->message, advice_on(e));
+        (void)ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
+                       e->message, advice_on(e));
+        return invite_line_advise(ctl, req, e);
     }
     req->member_id = (uint32_t)answer_number(answer, "id", 0);
     json_decref(answer);
@@ -129,6 +131,33 @@ int changes_add(struct ctl *ctl, const struct invocation *inv, struct buf *answe
     int code = inv->command->fill(inv, &req, e);
 
     code = code ? code : changes_identify(ctl, &req, e);
+    if (code == 0 && command_ask(ctl, inv->command, &req, answer, e)) {
+        return invite_line_advise(ctl, &req, e);
+    }
+    return code;
+}
+
+/* Finds the member at the new address, for a repeat of set-address that names it by its old one.
+ * If there is none, the error stays. */
+static int find_moved(struct ctl *ctl, const struct command *command, struct admin_request *req)
+{
+    if (!strpbrk(req->text, ".:") || !req->address[0] || strlen(req->address) >= sizeof req->text) {
+        return -RD_ENOT_FOUND;
+    }
+    memcpy(req->text, req->address, strlen(req->address) + 1);
+    return member_word_resolve(ctl, command, req, &req->member_id, &(struct ctl_error){0})
+               ? -RD_ENOT_FOUND
+               : 0;
+}
+
+int changes_ask(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = inv->command->fill(inv, &req, e);
+
+    code = code ? code : member_word_resolve(ctl, inv->command, &req, &req.member_id, e);
+    code = code == -RD_ENOT_FOUND ? find_moved(ctl, inv->command, &req) : code;
     return code ? code : command_ask(ctl, inv->command, &req, answer, e);
 }
 
@@ -142,7 +171,7 @@ int fill_set_address(const struct invocation *inv, struct admin_request *req, st
 int fill_member(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     fill_options(inv, req);
-    return fill_id_or_name("ID", inv->args[0], &req->member_id, req, e);
+    return fill_id_or_name("MEMBER", inv->args[0], &req->member_id, req, e);
 }
 
 int fill_replace_server(const struct invocation *inv, struct admin_request *req,
@@ -308,92 +337,4 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
                  "address with raftctl set-address; raftctl status shows the cause",
                  id, inv->args[inv->args_count - 1]);
     }
-}
-
-/* ---- Members that the next leader would not reach ---- */
-
-static bool cannot_reach(const json_t *from, const json_t *to)
-{
-    ANSWER_FOREACH (id, json_object_get(from, "cannot_reach")) {
-        if (json_equal(id, json_object_get(to, "id"))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void warn_of_pair(const char *command, const json_t *successor, const json_t *member)
-{
-    const bool is_outward = cannot_reach(successor, member);
-    struct buf pair = BUF_INIT;
-
-    put_node(is_outward ? successor : member, "id", "name", &pair);
-    buf_put_str(&pair, " cannot reach ");
-    put_node(is_outward ? member : successor, "id", "name", &pair);
-    ctl_warn(command,
-             "%s: while node %s leads, node %s has no leader, and its locks stop. Repair that link",
-             buf_str(&pair), answer_digits(successor, "id").text, answer_digits(member, "id").text);
-    buf_done(&pair);
-}
-
-static bool is_cut(const json_t *one, const json_t *other)
-{
-    return cannot_reach(one, other) || cannot_reach(other, one);
-}
-
-static bool strands(const json_t *status, const json_t *successor)
-{
-    ANSWER_FOREACH (m, json_object_get(status, "members")) {
-        if (is_cut(successor, m)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool may_succeed(const json_t *status, const struct admin_request *req, const json_t *m)
-{
-    const uint64_t id = answer_number(m, "id", 0);
-    const bool is_meant =
-        req->text[0] ? answer_is(m, "name", req->text) : !req->member_id || req->member_id == id;
-
-    return is_meant && id != answer_number(json_object_get(status, "leader"), "id", 0) &&
-           answer_is(m, "role", "voter") &&
-           (answer_is(m, "ability", "sound") || answer_is(m, "ability", "low"));
-}
-
-static bool lacks_a_link(struct ctl *ctl, struct admin_request ask)
-{
-    json_t *answer = command_query(ctl, "members", ask, &(struct ctl_error){0});
-    bool lacks = false;
-
-    ANSWER_FOREACH (m, json_object_get(answer, "members")) {
-        lacks |= json_array_size(json_object_get(m, "cannot_reach")) > 0;
-    }
-    json_decref(answer);
-    return lacks;
-}
-
-/* The leader prefers a successor that strands no member. It asks for `status` only if it must,
- * because that answer has the leader's claim, for whose end the hand-over then waits. */
-void warn_if_stranding(struct ctl *ctl, const struct invocation *inv,
-                       const struct admin_request *req)
-{
-    const struct admin_request ask = {.timeout_ms = min_u32(req->timeout_ms, SILENT_ASK_MS)};
-    struct ctl_error ignored = {0};
-    json_t *status = lacks_a_link(ctl, ask) ? command_query(ctl, "status", ask, &ignored) : NULL;
-    const json_t *members = json_object_get(status, "members");
-    bool has_choice = false;
-
-    ANSWER_FOREACH (m, members) {
-        has_choice |= may_succeed(status, req, m) && !strands(status, m);
-    }
-    ANSWER_FOREACH (successor, has_choice ? NULL : members) {
-        ANSWER_FOREACH (m, members) {
-            if (may_succeed(status, req, successor) && is_cut(successor, m)) {
-                warn_of_pair(inv->command->name, successor, m);
-            }
-        }
-    }
-    json_decref(status);
 }

@@ -41,16 +41,69 @@ bool endpoint_is_loopback(const struct host_port *a)
     return units_is_loopback(text);
 }
 
-/* ---- This host ---- */
+/* ---- Names ---- */
+
+/* 0, or an error of getaddrinfo(). */
+static int look_up(const struct host_port *a, struct addrinfo **list)
+{
+    *list = NULL;
+    return getaddrinfo(a->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, list);
+}
 
 /* NULL: the name is unknown. */
 static struct addrinfo *resolve(const struct host_port *a)
 {
-    struct addrinfo *list = NULL;
+    struct addrinfo *list;
 
-    return getaddrinfo(a->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list) ? NULL
-                                                                                             : list;
+    return look_up(a, &list) ? NULL : list;
 }
+
+bool endpoint_is_numeric(const char *text)
+{
+    struct host_port a;
+    struct in_addr ignored;
+
+    return endpoint_parse(text, ENDPOINT_PORT, &a) == 0 &&
+           (is_ipv6(&a) || inet_pton(AF_INET, a.host, &ignored) == 1);
+}
+
+static enum endpoint_match compare_lists(const struct addrinfo *ours, const struct host_port *other)
+{
+    struct addrinfo *theirs = resolve(other);
+    bool shares = false;
+
+    if (!theirs) {
+        return ENDPOINT_UNKNOWN;
+    }
+    for (const struct addrinfo *a = ours; a; a = a->ai_next) {
+        for (const struct addrinfo *b = theirs; b; b = b->ai_next) {
+            shares |= a->ai_addrlen == b->ai_addrlen &&
+                      memcmp(a->ai_addr, b->ai_addr, a->ai_addrlen) == 0;
+        }
+    }
+    freeaddrinfo(theirs);
+    return shares ? ENDPOINT_SAME : ENDPOINT_OTHER;
+}
+
+enum endpoint_match endpoint_resolves_to(const char *word, const char *address)
+{
+    struct host_port given, member;
+    struct addrinfo *list;
+
+    if (units_parse_host_port(address, &member) || endpoint_parse(word, member.port, &given) ||
+        given.port != member.port) {
+        return ENDPOINT_OTHER;
+    }
+    const int code = look_up(&given, &list);
+    if (code) {
+        return code == EAI_AGAIN ? ENDPOINT_UNKNOWN : ENDPOINT_OTHER;
+    }
+    const enum endpoint_match match = compare_lists(list, &member);
+    freeaddrinfo(list);
+    return match;
+}
+
+/* ---- This host ---- */
 
 /* The interface has 127.0.0.1, but the host has all of 127/8. Debian gives its name 127.0.1.1. */
 static bool is_address_of(const struct sockaddr *address, const struct sockaddr *own)

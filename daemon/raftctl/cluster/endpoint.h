@@ -11,6 +11,13 @@ int endpoint_parse(const char *text, uint16_t port, struct host_port *out);
 void endpoint_text(const struct host_port *a, char text[UNITS_ADDRESS_SIZE]);
 bool endpoint_is_loopback(const struct host_port *a);
 
+bool endpoint_is_numeric(const char *text); /* HOST[:PORT] with an IP address */
+
+enum endpoint_match { ENDPOINT_OTHER, ENDPOINT_SAME, ENDPOINT_UNKNOWN };
+/* Does HOST[:PORT] lead to HOST:PORT, if both hosts are resolved? A word that does not resolve leads
+ * nowhere, but only if a name server says so. */
+enum endpoint_match endpoint_resolves_to(const char *word, const char *address);
+
 /* Is it an address or a name of this host? */
 bool endpoint_is_here(const struct host_port *a);
 

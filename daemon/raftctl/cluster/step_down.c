@@ -15,6 +15,7 @@
 #include "client/wait.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/holders.h"
+#include "raftctl/cluster/member_word.h"
 
 enum { LOOK_MS_MAX = 50 }; /* between two looks at the holder; the first ones come sooner */
 
@@ -302,7 +303,6 @@ static int move_leadership(struct ctl *ctl, const struct invocation *inv, struct
             return 0;
         }
     }
-    warn_if_stranding(ctl, inv, req);
     return command_ask(ctl, inv->command, req, answer, e);
 }
 
@@ -316,12 +316,12 @@ int hand_over_role(struct ctl *ctl, const struct invocation *inv, struct buf *an
         code = ctl_fail(e, -RD_EUSAGE,
                         "--if-leader and --unless-exec are about the leadership, so they cannot be "
                         "used with --lock");
-    } else if (code == 0 && inv->set[OPT_LOCK]) {
-        code = move_lock(ctl, inv, &req, answer, e);
-    } else if (code == 0 && inv->set[OPT_FENCE]) {
+    } else if (code == 0 && inv->set[OPT_FENCE] && !inv->set[OPT_LOCK]) {
         code = ctl_fail(e, -RD_EUSAGE, "--fence names the holder of a lock, so it needs --lock");
-    } else if (code == 0) {
-        code = move_leadership(ctl, inv, &req, answer, e);
+    }
+    code = code ? code : member_word_resolve(ctl, inv->command, &req, &req.member_id, e);
+    if (code == 0) {
+        code = (inv->set[OPT_LOCK] ? move_lock : move_leadership)(ctl, inv, &req, answer, e);
     }
     admin_request_done(&req);
     return code;

@@ -9,8 +9,8 @@ call_fn drain_member, undrain_member;
 int judge_drain(const json_t *answer, struct ctl_error *e);
 render_fn render_drain, render_undrain;
 
-call_fn removal_remove, removal_replace, removal_demote; /* removal.c */
-extern const char removal_details[];
+call_fn take_out_remove, take_out_demote; /* take_out.c. The first also replaces */
+extern const char take_out_details[];
 
 run_fn maintain_run; /* maintain.c */
 run_fn preview_run;  /* preview.c: --dry-run of all these */

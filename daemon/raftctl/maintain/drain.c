@@ -100,6 +100,11 @@ struct drain_row *drain_row_of(struct drain *d, const char *label)
     return &d->rows[place];
 }
 
+bool drain_row_is_awaited(const struct drain_row *row)
+{
+    return row->is_shown && drain_meanings[row->state].outlook == MAINTENANCE_MOVING;
+}
+
 json_t *drain_row_json(const struct drain_row *row)
 {
     return json_pack("{s:s,s:s}", "state", drain_meanings[row->state].name, "message",
@@ -358,6 +363,7 @@ static void examine(struct drain *d, struct drain_row *row)
     if (is_news && d->is_set && d->step != PLANNED_REMOVE && meaning->status) {
         ctl_note(d->ctl, "%s: %s ...", row->label, buf_str(&message));
     }
+    row->is_told &= !is_news;
     row->is_shown = d->is_set || (meaning->obstacle && row->state != DEPARTURE_JOB);
     mem_free(row->message);
     row->message = mem_strdup(buf_str(&message));

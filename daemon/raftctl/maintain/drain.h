@@ -1,5 +1,5 @@
 /* drain.h - takes the locks from a member: for `drain` and `maintain` from this one, and before a
- * removal from any. raftctl/maintain/rules/departure.h decides. Threads: one. */
+ * removal from any. rules/departure.h decides. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 #define RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 
@@ -28,6 +28,7 @@ struct drain_row { /* a lock in which the member has taken part */
     enum departure_state state;
     uint64_t recalled; /* the fence of the last holder that was asked to give the lock back */
     bool is_shown;     /* before the member is drained, only the locks that cannot move are */
+    bool is_told;      /* the caller sets it, and a new message clears it */
 };
 
 struct drain { /* set the first three, and zero the others */
@@ -87,6 +88,7 @@ bool drain_misses(const struct drain *d, const struct drain_row *row);
 void drain_reclaim(struct drain *d); /* asks raftd to move each such lock to the member */
 
 struct drain_row *drain_row_of(struct drain *d, const char *label); /* adds it if it is new */
-json_t *drain_row_json(const struct drain_row *row);                /* the caller owns it */
+bool drain_row_is_awaited(const struct drain_row *row);
+json_t *drain_row_json(const struct drain_row *row); /* the caller owns it */
 
 #endif

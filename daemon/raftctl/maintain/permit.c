@@ -1,12 +1,13 @@
 #include "raftctl/maintain/permit.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
+#include "raftctl/cluster/member_word.h"
 #include "raftctl/maintain/record.h"
 
 static json_t *ask_about_key(struct ctl *ctl, const char *command, struct admin_request req,
@@ -100,28 +101,33 @@ void permit_put_holder(const struct permit_view *v, struct buf *out)
 
 /* ---- --release ---- */
 
-/* By its id, or else by its name. */
-static const struct member_view *find_member(const struct cluster_view *v, const char *word)
+/* A number is an id if a member has it, and else a name. */
+static int find_member(struct ctl *ctl, const struct invocation *inv, const struct cluster_view *v,
+                       uint32_t *id, struct ctl_error *e)
 {
-    const bool is_number = word[strspn(word, "0123456789")] == 0;
-    const struct member_view *found =
-        is_number ? cluster_view_find(v, strtoull(word, NULL, 10)) : NULL;
+    const char *word = inv->text[OPT_RELEASE];
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    uint64_t number = 0;
 
-    return found ? found : cluster_view_named(v, word);
-}
-
-static int check_release(const struct permit_view *v, const char *word, struct ctl_error *e)
-{
-    const struct member_view *member = find_member(&v->cluster, word);
-    struct buf holder = BUF_INIT;
-
-    if (!member) {
+    (void)units_parse_number(word, 1, UINT32_MAX, &number);
+    (void)snprintf(req.text, sizeof req.text, "%s", word);
+    *id = cluster_view_find(v, number) ? (uint32_t)number : 0;
+    const int code = member_word_resolve(ctl, inv->command, &req, id, e);
+    if (code == -RD_ENOT_FOUND || (code == 0 && !*id)) {
         return ctl_fail(e, -RD_ENOT_FOUND,
                         "--release: '%s' is no member: see raftctl members. The permit of a "
                         "removed member needs no release",
                         word);
     }
-    if (v->whose == MAINTENANCE_FREE || v->permit.member == member->id) {
+    return code;
+}
+
+static int check_release(const struct permit_view *v, uint32_t member, const char *word,
+                         struct ctl_error *e)
+{
+    struct buf holder = BUF_INIT;
+
+    if (v->whose == MAINTENANCE_FREE || v->permit.member == member) {
         return 0;
     }
     permit_put_holder(v, &holder);
@@ -134,9 +140,11 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 {
     const char *word = inv->text[OPT_RELEASE];
     struct permit_view v = {0};
+    uint32_t member = 0;
     int code = permit_read(ctl, (struct admin_request){0}, &v, e);
 
-    code = code ? code : check_release(&v, word, e);
+    code = code ? code : find_member(ctl, inv, &v.cluster, &member, e);
+    code = code ? code : check_release(&v, member, word, e);
     code = code || !v.revision ? code : permit_delete(ctl, &v, e);
     const struct member_view *holder =
         v.whose == MAINTENANCE_FREE ? NULL : cluster_view_find(&v.cluster, v.permit.member);

@@ -6,7 +6,7 @@
 #include "client/answer.h"
 #include "client/output.h"
 #include "raftctl/maintain/record.h"
-#include "raftctl/maintain/removal.h"
+#include "raftctl/maintain/take_out.h"
 
 static const char *const reactions[] = {
     [REACTION_WARN] = "warn", [REACTION_WAIT] = "wait", [REACTION_REFUSE] = "refuse"};
@@ -148,7 +148,7 @@ int preview_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     json_t *warnings = json_array();
     uint32_t set = 0;
     int code = l.drain.step < PLANNED_REMOVE ? look_here(&l, &set, e)
-                                             : removal_preview(&l, &set, warnings, e);
+                                             : take_out_preview(&l, &set, warnings, e);
 
     add_ended_holders(&l.drain, warnings);
     code = code ? code : print(&l, set, warnings, e);

@@ -31,6 +31,7 @@ struct invite {
     struct roster roster;
     /* this invitation from an earlier run, or the member that it has become; NULL: it is new */
     const struct roster_member *open;
+    bool is_overtaken;               /* the leader knows a member that the roster lacks */
     bool is_old_dead;                /* it was watched already */
     const struct roster_member *old; /* the member to remove; NULL: none */
     struct invitation in;
@@ -214,7 +215,7 @@ static int find_renewed(struct invite *v, struct ctl_error *e)
     }
     if (!m) {
         return ctl_fail(e, -RD_ENOT_FOUND,
-                        "no member has the name or id '%s'; raftctl members lists them",
+                        "no member has the name, id or address '%s'; raftctl members lists them",
                         v->inv->args[0]);
     }
     if (m->is_invited) {
@@ -255,19 +256,27 @@ static bool has_joined(const struct invite *v)
     return v->open && !v->open->is_invited;
 }
 
+/* Is the old member called by the name or the address that the new one has, too? */
+static bool is_namesake(const struct invite *v, const char *old)
+{
+    return strcmp(old, v->in.name) == 0 || units_is_spelling_of(old, v->in.address);
+}
+
 /* An interrupted run may have removed it. While another member is dead, a typo is more likely. */
 static int judge_missing_old(const struct invite *v, const char *old, struct ctl_error *e)
 {
-    for (uint32_t i = 0; !v->open && strcmp(old, v->in.name) != 0 && i < v->roster.count; i++) {
+    for (uint32_t i = 0; !v->open && !is_namesake(v, old) && i < v->roster.count; i++) {
         const struct roster_member *m = &v->roster.members[i];
         if (m->is_silent && !m->is_invited) {
-            return ctl_fail(e, -RD_ENOT_FOUND,
-                            "--replace: no member has the name or id '%s'. Did you mean %s, which "
-                            "does not answer? If '%s' is removed already, leave out --replace",
-                            old, roster_label(m).text, old);
+            return ctl_fail(
+                e, -RD_ENOT_FOUND,
+                "--replace: no member has the name, id or address '%s'. Did you mean %s, which "
+                "does not answer? If '%s' is removed already, leave out --replace",
+                old, roster_label(m).text, old);
         }
     }
-    ctl_note(v->ctl, "no member has the name or id '%s' any more, so none is removed", old);
+    ctl_note(v->ctl, "no member has the name, id or address '%s' any more, so none is removed",
+             old);
     return 0;
 }
 
@@ -302,7 +311,7 @@ static int find_old(struct invite *v, struct ctl_error *e)
                         "status shows which members do not answer",
                         roster_label(v->old).text);
     }
-    if (v->old == v->open && strcmp(old, v->in.name) == 0) {
+    if (v->old == v->open && is_namesake(v, old)) {
         if (has_joined(v)) {
             return judge_namesake(v, e);
         }
@@ -511,6 +520,7 @@ static int remove_old(struct invite *v, struct ctl_error *e)
     const struct invocation removal = {.command = command_find(v->ctl->commands, "remove-server"),
                                        .args_count = 1,
                                        .args = {id},
+                                       .set[OPT_REPLACE] = true,
                                        .set[OPT_FORCE] = v->inv->set[OPT_FORCE]};
     struct buf answer = BUF_INIT;
 
@@ -532,7 +542,9 @@ static int add_invitation(struct invite *v, struct ctl_error *e)
     _Static_assert(sizeof req.text == sizeof v->in.name, "a name fits");
     memcpy(req.address, v->in.address, sizeof req.address);
     memcpy(req.text, v->in.name, sizeof req.text);
-    return has_joined(v) ? 0 : command_ask(v->ctl, v->inv->command, &req, NULL, e);
+    const int code = has_joined(v) ? 0 : command_ask(v->ctl, v->inv->command, &req, NULL, e);
+    v->is_overtaken = code == -RD_EALREADY_MEMBER || code == -RD_EINVALID;
+    return code;
 }
 
 /* ---- Output ---- */
@@ -647,7 +659,8 @@ static step_fn *const renewing[] = {take_renewal_arguments,
                                     explain,
                                     NULL};
 
-int invite_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int run_steps(struct ctl *ctl, const struct invocation *inv, bool *is_overtaken,
+                     struct ctl_error *e)
 {
     struct invite *v = mem_zalloc(sizeof *v);
     const char *socket = ctl->socket;
@@ -663,6 +676,16 @@ int invite_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     authority_free(v->authority);
     invitation_done(&v->in);
     secret_done(&v->line);
+    *is_overtaken = v->is_overtaken;
     mem_free(v);
     return code;
+}
+
+/* The request of an interrupted run may be committed after this one has read the members. */
+int invite_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    bool is_overtaken;
+    const int code = run_steps(ctl, inv, &is_overtaken, e);
+
+    return is_overtaken ? run_steps(ctl, inv, &is_overtaken, e) : code;
 }

@@ -109,12 +109,14 @@ int roster_find(const struct roster *r, const char *text, const struct roster_me
         return 0;
     }
     for (uint32_t i = 0; text[0] && i < r->count; i++) {
-        if (strcmp(r->members[i].name, text) != 0) {
+        if (strcmp(r->members[i].name, text) != 0 &&
+            !units_is_spelling_of(text, r->members[i].address)) {
             continue;
         }
         if (*out) {
             return ctl_fail(e, -RD_EINVALID,
-                            "nodes %" PRIu32 " and %" PRIu32 " both have the name %s: give the id",
+                            "nodes %" PRIu32 " and %" PRIu32
+                            " both have the name or address %s: give the id",
                             (*out)->id, r->members[i].id, text);
         }
         *out = &r->members[i];

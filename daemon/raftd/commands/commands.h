@@ -29,6 +29,7 @@ struct slot_change { /* of the membership or the leader, with what was known whe
     char leaving[PEER_NAME_SIZE]; /* the name of the member that it removes */
     raft_id leader;
     struct peer_host host; /* show_application_host() */
+    struct mesh links;     /* a new leader has no reports of them yet */
 };
 
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several

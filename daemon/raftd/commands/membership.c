@@ -1,8 +1,10 @@
 /* The commands that change the membership or the leader. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
+#include "base/human.h"
 #include "raftd/commands/commands.h"
 #include "raftd/commands/requests.h"
 
@@ -48,6 +50,34 @@ static raft_id successor_of(const struct server *s, const struct slot_change *c,
     return names_leader && view.leader != c->leader ? view.leader : 0;
 }
 
+static void put_node(const struct server *s, raft_id id, struct buf *out)
+{
+    human_node(out, id, node_member_name(s->node, id));
+}
+
+/* Appends what speaks against this leader: its application, and a member without a link to it. */
+static void warn_of_successor(const struct server *s, const struct slot_change *c, raft_id leader,
+                              struct buf *out)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+
+    show_warn_of_successor(s, leader, c->host, out);
+    for (const struct raft_member *o = m->members; o < m->members + m->members_count; o++) {
+        const bool is_outward = mesh_lacks(&c->links, MESH_LASTING, leader, o->id);
+
+        if (is_outward || mesh_lacks(&c->links, MESH_LASTING, o->id, leader)) {
+            buf_put_str(out, out->size ? ". " : "");
+            put_node(s, is_outward ? leader : o->id, out);
+            buf_put_str(out, " cannot reach ");
+            put_node(s, is_outward ? o->id : leader, out);
+            buf_printf(out,
+                       ": while node %" PRIu32 " leads, node %" PRIu32
+                       " has no leader, and its locks stop. Repair that link",
+                       leader, o->id);
+        }
+    }
+}
+
 static void put_result(struct server *s, const struct slot_change *c,
                        const struct peer_change_reply *done)
 {
@@ -61,7 +91,7 @@ static void put_result(struct server *s, const struct slot_change *c,
     } else if (c->asked.kind == PEER_CHANGE_REMOVE) {
         words.name = c->leaving;
     }
-    show_warn_of_successor(s, successor_of(s, c, done), c->host, &warning);
+    warn_of_successor(s, c, successor_of(s, c, done), &warning);
     words.warning = buf_str(&warning);
     report_change(&s->json, &c->asked, done, &words);
     buf_done(&warning);
@@ -86,7 +116,7 @@ static void warn_of_target(struct server *s, struct admin_call *call, const stru
     struct buf warning = BUF_INIT;
 
     if (c->asked.id != c->leader) {
-        show_warn_of_successor(s, c->asked.id, c->host, &warning);
+        warn_of_successor(s, c, c->asked.id, &warning);
     }
     if (warning.size) {
         commands_text_reset(&s->json);
@@ -98,6 +128,16 @@ static void warn_of_target(struct server *s, struct admin_call *call, const stru
     buf_done(&warning);
 }
 
+static struct mesh missing_links(const struct server *s)
+{
+    struct node_health health;
+    struct node_links links;
+
+    node_health_get(s->node, s->now, &health);
+    node_links_get(s->node, &health, &links);
+    return links.mesh;
+}
+
 static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
                 const struct peer_change *change)
 {
@@ -107,7 +147,8 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
     *c = (struct slot_change){
         .asked = {.kind = change->kind, .id = change->id, .replaces = change->replaces},
         .leader = s->known_leader,
-        .host = show_application_host(s)};
+        .host = show_application_host(s),
+        .links = missing_links(s)};
     memcpy(c->asked.address, change->address, sizeof c->asked.address);
     (void)snprintf(c->leaving, sizeof c->leaving, "%s",
                    node_member_name(s->node, change->replaces ? change->replaces : change->id));
@@ -125,8 +166,7 @@ static void ask_named(struct server *s, struct admin_call *call, const struct ad
 
     *id = *id ? *id : node_member_named(s->node, r->text);
     if (!*id) {
-        node_name_refusal(s->node, r->text, why);
-        admin_answer(call, -RD_ENOT_FOUND, 0, why, NULL, 0);
+        admin_answer(call, node_name_refusal(s->node, r->text, why), 0, why, NULL, 0);
     } else if (change->id == change->replaces) {
         admin_answer(call, -RD_EINVALID, 0, request_replaces_itself, NULL, 0);
     } else {

@@ -117,6 +117,7 @@ static void put_member(struct jw *j, const struct report_member *m)
     jw_bool(j, "auto_promote", m->auto_promote);
     jw_bool(j, "invited", m->invited);
     put_uuid(j, "store_id", &m->store);
+    put_nonzero(j, "added_index", m->added_index);
     put_known(j, "match_index", m->match_index);
     put_known(j, "lag", m->lag);
     put_known(j, "contact_ms", m->contact_ms);

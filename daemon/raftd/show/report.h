@@ -33,6 +33,7 @@ struct report_member {
     const char *name, *address, *uri, *version; /* "": unknown or none */
     uint16_t protocol;                          /* spoken with this member; 0: not known */
     struct uuid store;
+    raft_index added_index;
     uint64_t match_index, lag, contact_ms; /* or REPORT_UNKNOWN */
     enum report_answer answers;            /* the leader; without a leader, this node */
     uint64_t silent_ms;                    /* how long it has not answered; 0: it answers */

@@ -94,6 +94,7 @@ static void view_member(const struct server *s, const struct raft_member *member
     *out = (struct report_member){.id = member->id,
                                   .role = member->role,
                                   .auto_promote = member->auto_promote,
+                                  .added_index = member->session,
                                   .name = node_member_name(s->node, member->id),
                                   .address = member->address,
                                   .uri = words.uri,

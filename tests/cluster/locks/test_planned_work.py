@@ -476,7 +476,7 @@ def test_a_dry_run_changes_nothing(trio, start):
         answer = json.loads(Command(one, *words, "--dry-run", "--json").ends(status).text)
         assert answer["moves"] == ["m"] and answer["goes"] == (status == 0)
         assert ("lock", reaction) in [(each["name"], each["reaction"]) for each in answer["obstacles"]]
-    Command(one, "demote", "n9", "--dry-run").ends(7, "'n9' is not")
+    Command(one, "demote", "n9", "--dry-run").ends(7, "no member has the name 'n9'")
     assert b"not possible in a batch" in one.run("batch", stdin=b"remove-server 3 --dry-run\n").stdout
     assert fences(one) == before and is_untouched(one) and members(one) == {1, 2, 3}
 

@@ -66,7 +66,8 @@ def test_the_locks_move_first_and_the_lines_are_left(three, start, removed, aske
     waiting(start(b, name="other"))
     states, said = remove(three[asked], f"n{old.id}")
     assert lines(a) == {"m": [a.id, b.id], "other": [a.id, b.id]}
-    assert states == {"m": "moved", "other": "left"} and f"m: moved to n{a.id}\n" in said and "raftctl:" not in said
+    assert states == {"m": "moved", "other": "left"} and f"m: moved to n{a.id}\n" in said
+    assert said.count("raftctl:") == 1 and "2 voters are left, and no failure is tolerated" in said
     assert standby.commands() and holder.wait() == LOST
 
 
@@ -78,7 +79,7 @@ def test_it_warns_before_it_acts(three, start):
         holding(start(first, name=name))
         waiting(start(second, name=name))
     warnings = remove(a, c.id)[1].partition("taking the locks")[0]
-    assert [line.split(": ")[2:4] for line in warnings.replace(". ", ": ").splitlines()] == \
+    assert [line.split(": ")[2:4] for line in warnings.replace(". ", ": ").splitlines()[1:]] == \
         [["alone", "cannot move"], ["moves", "loses its last standby"], ["stays", "loses its last standby"]]
     assert alone.wait() == LOST and lines(a) == {"apart": [a.id, b.id], "moves": [a.id], "stays": [b.id]}
 

@@ -226,8 +226,9 @@ def test_a_successor_that_strands_a_member_gives_way(make_cluster):
             term = hub.status()["term"]
             done = hub.run(*words)
             assert done.returncode == 0, done
-            assert f"while node {first.id} leads, node {second.id} has no leader".encode() in done.stderr
-            assert (f"while node {second.id} leads".encode() in done.stderr) == (words == ["step-down"])
+            chosen, stranded = (first, second) if f"to node {first.id} ".encode() in done.stdout else (second, first)
+            assert f"while node {chosen.id} leads, node {stranded.id} has no leader".encode() in done.stderr
+            assert done.stderr.count(b"while node") == 1
             wait_until(lambda term=term: (s := hub.status())["state"] == "leader" and s["term"] > term, 30,
                        "the voter with all links leads again")
             for node in (first, second):

@@ -1,7 +1,8 @@
-"""Changes of the membership at the same time, and of a machine that was installed again."""
+"""Changes of the membership that are repeated or run at the same time, and the words for a member."""
 import concurrent.futures
 
 import pytest
+from harness import CALM, free_address, wait_until
 
 
 @pytest.mark.smoke
@@ -50,3 +51,83 @@ def test_members_by_name(trio):
     assert leader.ok("promote", f"n{other.id}")["role"] == "voter"
     answer = leader.ctl("transfer", "n99")
     assert answer.code == 7 and "no member has the name 'n99'" in answer.message
+
+
+def added(cluster, host=None, known_as=None, name=None):
+    """A new voter, which listens on this host."""
+    node = cluster.add_node(start=False)
+    port = node.address.rpartition(":")[2]
+    node.address = f"{host or free_address()}:{port}"
+    node.options |= {"node.name": name or f"n{node.id}", "node.advertise": f"{known_as or node.address.split(':')[0]}:{port}"}
+    cluster[1].ok("add-server", node.start().options["node.advertise"], timeout="30s")
+    return node
+
+
+def test_members_by_address(trio):
+    first, new = trio[1], added(trio)
+    host = new.address.partition(":")[0]
+    assert first.ok("demote", host)["role"] == "learner"
+    assert first.ok("promote", new.address, timeout="30s")["role"] == "voter"
+    assert first.ok("transfer", host, timeout="30s")["to"] == new.id
+    assert first.ok("set-address", host, new.address)["id"] == new.id
+    assert first.ok("remove-server", host, "--dry-run")["goes"]
+    assert first.ok("maintain", "--release", host) == {"released": False}
+    assert first.ok("remove-server", host, timeout="30s")["id"] == new.id
+    assert first.ctl("remove-server", host).code == 7
+
+
+@pytest.mark.parametrize(("known_as", "given"), [("localhost", "127.0.0.1"), ("127.0.0.1", "localhost")])
+def test_an_address_is_resolved(trio, known_as, given):
+    new = added(trio, host="127.0.0.1", known_as=known_as)
+    assert trio[1].ok("remove-server", new.address.replace("127.0.0.1", given), timeout="30s")["id"] == new.id
+
+
+def test_not_found_means_that_the_member_is_gone(brisk):
+    first = brisk[1]
+    twin = added(brisk, name="n2")
+    for word in ("n2", brisk.address):
+        answer = first.ctl("remove-server", word)
+        assert answer.code == 1 and "give an id instead" in answer.message
+    first.ok("remove-server", twin.id, timeout="30s")
+    wait_until(lambda: twin.status()["state"] == "removed", 30, "it knows of its removal")
+    added(brisk, name="later")
+    assert twin.ctl("remove-server", "later").error == "removed"
+    empty = brisk.add_node()
+    assert empty.ctl("remove-server", "later").error == "unconfigured"
+    first.stop()
+    newest = brisk.add_node()
+    brisk[2].ok("add-server", newest.address, "--learner", timeout="30s")
+    for node in brisk.running():
+        node.kill()
+    assert first.start().ctl("remove-server", f"n{newest.id}", timeout="500ms").code not in (0, 7)
+
+
+def test_a_removal_is_repeated_on_the_removed_host(trio):
+    new = added(trio)
+    new.ok("wait", "--for", "voter")
+    done = new.ok("remove-server", f"n{new.id}", timeout="30s")
+    assert new.ok("remove-server", new.id)["index"] == done["index"]
+    assert {new.ctl("remove-server", word).code for word in (f"n{new.id}", new.address)} <= {0, 7}
+
+
+@pytest.mark.parametrize("name", ["n3", "n4"])
+def test_a_replacement_is_finished_when_the_new_node_votes_already(make_cluster, name):
+    """As after a timeout during the catch-up. The new host may have the name of the old one."""
+    cluster = make_cluster(3, options=CALM).formed()
+    cluster[1].ok("transfer", 1, timeout="30s")
+    cluster[3].kill()
+    new = added(cluster, name=name)
+    assert cluster[1].ok("replace-server", "n3", new.address, "--dry-run")["goes"]
+    assert cluster[1].ctl("replace-server", 3, cluster[2].address).error == "already_member"
+    assert cluster[1].ok("replace-server", "n3", new.address, timeout="30s")["removed"] == 3
+    assert cluster.roles(cluster[1]) == {1: "voter", 2: "voter", 4: "voter"}
+
+
+def test_it_says_when_no_failure_is_tolerated_any_more(trio):
+    new = added(trio)
+    assert "warnings" not in trio[1].ok("remove-server", new.id, timeout="30s")
+    words = "2 voters are left, and no failure is tolerated"
+    assert words in trio[1].ok("remove-server", 3, "--dry-run")["warnings"][0]
+    assert words in trio[1].run("demote", 3, timeout="30s", text=True).stderr
+    assert "warnings" not in trio[1].ok("remove-server", 3, timeout="30s")
+    assert "one voter is left" in trio[1].run("remove-server", 2, timeout="30s", text=True).stderr

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 from admin_socket import AdminSocket
 from harness import SLOWDOWN, wait_until
+from new_hosts import found
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
 EC = "ec -pkeyopt ec_paramgen_curve:P-256"
@@ -274,3 +275,18 @@ def test_own_authorities(first):
     node.restart().ok("put", "k", "v")
     sh("cp ed.crt ca.crt", first.tls)
     assert "members would refuse" in refused(first, *renew, first.tls / "both.pem")
+
+
+@pytest.mark.slow
+def test_add_server_prints_the_line_that_invites_the_host(make_cluster):
+    first = found(make_cluster(0))
+    node = first.cluster.add_node(start=False)
+    rest = f"{node.address} | ssh {node.address.rpartition(':')[0]} 'raftctl join && systemctl enable --now raftd'"
+    for _ in ("stopped", "running"):
+        for words in ([node.address], [node.id, node.address]):
+            answer = first.ctl("add-server", *words, timeout="5s")
+            assert answer.code and answer.message.endswith(f"raftctl invite NAME {rest}"), answer
+            assert "set [tls]" not in answer.message
+        if not node.is_running():
+            node.start()
+    assert f"{node.address} --learner | ssh" in first.ctl("add-server", node.address, "--learner").message

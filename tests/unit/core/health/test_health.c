@@ -250,8 +250,9 @@ static void a_setting_differs_only_between_members_that_tell_it(void **state)
     assert_int_equal(text.size, 0);
     members[5].values[HEALTH_ELECTION_TIMEOUT] = 2000;
     health_put_difference(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
-    assert_string_equal(buf_str(&text), "raft.election_timeout has to be the same on all members, but "
-                                        "is 500ms on b, c, d and 1 more, and 2s on node 6");
+    assert_string_equal(buf_str(&text),
+                        "raft.election_timeout has to be the same on all members, but "
+                        "is 500ms on b, c, d and 1 more, and 2s on node 6");
     buf_done(&text);
 }
 

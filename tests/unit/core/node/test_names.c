@@ -388,7 +388,8 @@ static void assert_refusal(const struct node *n, const char *name, const char *e
     char why[NODE_MESSAGE_SIZE];
 
     assert_int_equal(node_member_named(n, name), 0);
-    node_name_refusal(n, name, why);
+    assert_int_equal(node_name_refusal(n, name, why),
+                     strstr(expected, "give an id") ? -RD_EINVALID : -RD_ENOT_FOUND);
     assert_string_equal(why, expected);
 }
 
@@ -400,6 +401,9 @@ static void a_refusal_says_what_is_wrong_with_the_name(void **state)
     grow(&g, 3, 3);
     assert_refusal(g.nodes[1], "n9",
                    "no member has the name 'n9': raftctl members shows the names and ids");
+    assert_int_equal(node_member_named(g.nodes[1], "h2"), 2);
+    assert_int_equal(node_member_named(g.nodes[1], "h3:7400"), 3);
+    assert_int_equal(node_member_named(g.nodes[1], "h3:7401"), 0);
     rename_node(&g, 3, "n2");
     assert_refusal(g.nodes[1], "n2",
                    "2 members have the name 'n2', nodes 2 and 3: give an id instead");

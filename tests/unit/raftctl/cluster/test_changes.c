@@ -22,7 +22,7 @@ static void each_command_prints_its_result(void **state)
     expect("promote 4", 0, "node 4 is a voter (index 12)\n", NULL);
     expect("demote 4", 0, "node 4 is a learner (index 12)\n", NULL);
     expect("remove-server 4294967295", 0, "node 4294967295 removed (index 12)\n", NULL);
-    expect("replace-server 3 5 n5:7400", 0, "node 5 replaces node 3 (index 20)\n", NULL);
+    expect("replace-server 6 5 n5:7400", 0, "node 5 replaces node 6 (index 20)\n", NULL);
     expect("step-down", 0, "node 1 handed over to node 2, term 8, writes waited 4ms\n", NULL);
     expect("step-down --no-wait", 0, "node 1 is handing over to node 2\n", NULL);
     expect("transfer 3", 0, "node 1 handed over to node 3, term 8, writes waited 4ms\n", NULL);
@@ -46,8 +46,8 @@ static void the_answer_passes_unchanged_as_json(void **state)
            "{\"id\":4,\"role\":\"learner\",\"index\":12,\"asked\":\" force\"}\n", NULL);
     expect("remove-server 4 --force --json", 0, "{\"id\":4,\"index\":12,\"asked\":\" force\"}\n",
            NULL);
-    expect("replace-server 3 5 n5:7400 --json", 0,
-           "{\"added\":5,\"removed\":3,\"index\":20,\"asked\":\"n5:7400\"}\n", NULL);
+    expect("replace-server 6 5 n5:7400 --json", 0,
+           "{\"added\":5,\"removed\":6,\"index\":20,\"asked\":\"n5:7400\"}\n", NULL);
     expect("step-down --json", 0, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"asked\":\"\"}\n",
            NULL);
     expect("transfer 3 --no-wait --json", 0,
@@ -73,9 +73,9 @@ static const char *const mistakes[][2] = {
     {"add-server 4 ''", "raftctl: add-server: ''" NO_ADDRESS},
     {"add-server 4 0.0.0.0:7400", "raftctl: add-server: '0.0.0.0:7400'" TO_LISTEN},
     {"add-server 4 [::]:7400", "raftctl: add-server: '[::]:7400'" TO_LISTEN},
-    {"demote 1.5", "raftctl: demote: ID: '1.5'" NO_ID},
-    {"remove-server 0", "raftctl: remove-server: ID: '0'" NO_ID},
-    {"transfer 0", "raftctl: transfer: ID: '0'" NO_ID},
+    {"demote 1.5", "raftctl: demote: MEMBER: '1.5'" NO_ID},
+    {"remove-server 0", "raftctl: remove-server: MEMBER: '0'" NO_ID},
+    {"transfer 0", "raftctl: transfer: MEMBER: '0'" NO_ID},
     {"replace-server 0 5 a:1", "raftctl: replace-server: OLD: '0'" NO_ID},
     {"replace-server 3 x a:1", "raftctl: replace-server: NEW: 'x'" NO_ID},
     {"replace-server 3 3 a:1", "raftctl: replace-server: node 3 cannot replace itself: give "
@@ -100,7 +100,8 @@ static void bad_arguments_exit_2(void **state)
         assert_int_equal(r.err.size, 0);
         run_done(&r);
     }
-    expect("promote 0", 2, "", "Usage: raftctl promote ID [--force]\nMore: raftctl help promote\n");
+    expect("promote 0", 2, "",
+           "Usage: raftctl promote MEMBER [--force]\nMore: raftctl help promote\n");
 }
 
 /* The port may have any number of zeros before it, which the frame has no room for. */
@@ -213,7 +214,7 @@ static void a_shown_step_is_not_repeated(void **state)
 {
     (void)state;
     fake_start("leader");
-    expect_progress("replace-server 3 44 a:1", "node 44 replaces node 3 (index 20)\n",
+    expect_progress("replace-server 6 44 a:1", "node 44 replaces node 6 (index 20)\n",
                     "catching up 10% (100 of 1000) ...\ncatching up 50% (500 of 1000) ...\n");
 }
 
@@ -283,13 +284,13 @@ static void in_a_batch(void **state)
     (void)state;
     fake_start("leader");
     expect_batch("add-server 43 a:1 --learner\npromote 4\ndemote 4\nremove-server 4 --force\n"
-                 "replace-server 3 5 a:1\nstep-down\ntransfer 2\npromote 1011\n"
+                 "replace-server 6 5 a:1\nstep-down\ntransfer 2\npromote 1011\n"
                  "replace-server 3 3 a:1\n",
                  "{\"id\":43,\"role\":\"learner\",\"index\":12,\"asked\":\"a:1 learner\"}\n"
                  "{\"id\":4,\"role\":\"voter\",\"index\":12,\"asked\":\"\"}\n"
                  "{\"id\":4,\"role\":\"learner\",\"index\":12,\"asked\":\"\"}\n"
                  "{\"id\":4,\"index\":12,\"asked\":\" force\"}\n"
-                 "{\"added\":5,\"removed\":3,\"index\":20,\"asked\":\"a:1\"}\n"
+                 "{\"added\":5,\"removed\":6,\"index\":20,\"asked\":\"a:1\"}\n"
                  "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"asked\":\"\"}\n"
                  "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"asked\":\"\"}\n"
                  "{\"error\":{\"code\":\"would_lose_quorum\",\"message\":\"as asked\","

@@ -1,0 +1,167 @@
+#include "raftctl/cluster/member_word.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/cluster_view.h"
+#include "raftctl/cluster/endpoint.h"
+
+struct search {
+    struct ctl *ctl;
+    const struct command *command;
+    const struct admin_request *req;
+    struct cluster_view view;
+    const struct member_view *found[CLUSTER_VIEW_MEMBERS_MAX];
+    uint32_t count;
+    const struct member_view *unknown; /* it may be the one, but that cannot be checked */
+};
+
+/* ---- Comparing ---- */
+
+typedef enum endpoint_match matcher(const char *word, const struct member_view *m);
+
+static enum endpoint_match by_name(const char *word, const struct member_view *m)
+{
+    if (!m->name) {
+        return endpoint_is_numeric(word) ? ENDPOINT_OTHER : ENDPOINT_UNKNOWN;
+    }
+    return strcmp(m->name, word) == 0 ? ENDPOINT_SAME : ENDPOINT_OTHER;
+}
+
+static enum endpoint_match by_address(const char *word, const struct member_view *m)
+{
+    return m->address && units_is_spelling_of(word, m->address) ? ENDPOINT_SAME : ENDPOINT_OTHER;
+}
+
+/* A plain word is not resolved. It is the name of a member, which may have gone, and its name in
+ * DNS may belong to the successor by now. */
+static enum endpoint_match by_resolver(const char *word, const struct member_view *m)
+{
+    return m->address && strpbrk(word, ".:") ? endpoint_resolves_to(word, m->address)
+                                             : ENDPOINT_OTHER;
+}
+
+/* Adds the members that match, unless there are some already. */
+static void collect(struct search *s, matcher *matches)
+{
+    const uint32_t count = s->count ? 0 : s->view.count;
+
+    for (const struct member_view *m = s->view.members; m < s->view.members + count; m++) {
+        const enum endpoint_match match = matches(s->req->text, m);
+
+        if (match == ENDPOINT_SAME) {
+            s->found[s->count++] = m;
+        } else if (match == ENDPOINT_UNKNOWN) {
+            s->unknown = m;
+        }
+    }
+}
+
+/* Leaves out the member at the new address of the request, if another one fits. The new host of a
+ * replacement often has the name of the old one. */
+static void pass_newcomer(struct search *s, const char *address)
+{
+    for (uint32_t i = 0; i < s->count && s->count > 1; i++) {
+        if (by_address(address, s->found[i]) == ENDPOINT_SAME) {
+            s->found[i] = s->found[--s->count];
+        }
+    }
+}
+
+/* ---- Asking ---- */
+
+static json_t *ask(const struct search *s, struct admin_request req, struct ctl_error *e)
+{
+    req.timeout_ms = s->req->timeout_ms;
+    return command_ask_json(s->ctl, s->command, &req, e);
+}
+
+/* `status` has the leader's claim, for whose end a hand-over would wait. So it comes second. */
+static int look(struct search *s, struct admin_request req, struct ctl_error *e)
+{
+    cluster_view_take(&s->view, ask(s, req, e));
+    s->unknown = NULL;
+    collect(s, by_name);
+    collect(s, by_address);
+    return s->view.status ? 0 : e->code;
+}
+
+static bool means_self(const struct search *s)
+{
+    const json_t *node = json_object_get(s->view.status, "node");
+
+    return answer_is(node, "name", s->req->text) ||
+           units_is_spelling_of(s->req->text, answer_or_dash(node, "address"));
+}
+
+/* Looks again after a linearizable read, because this node may not know of a new member yet. A
+ * removed node can only say that it is gone itself. */
+static int look_closely(struct search *s, struct ctl_error *e)
+{
+    struct ctl_error unread = {0};
+
+    json_decref(
+        ask(s, (struct admin_request){.command = "list", .limit = 1, .keys_only = true}, &unread));
+    if (look(s, (struct admin_request){.command = "status"}, e)) {
+        return e->code;
+    }
+    if (s->view.is_removed && means_self(s)) {
+        s->unknown = NULL;
+        return 0;
+    }
+    collect(s, by_resolver);
+    if (s->count || !unread.code) {
+        return 0;
+    }
+    *e = unread;
+    return ctl_fail(e, e->code, "cannot tell whether '%s' is a member: %s", s->req->text,
+                    e->message);
+}
+
+static int refuse(const struct search *s, struct ctl_error *e)
+{
+    const char *word = s->req->text;
+
+    if (s->count) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "'%s' fits %" PRIu32 " members, %snodes %" PRIu32 " and %" PRIu32
+                        ": give an id instead",
+                        word, s->count, s->count > 2 ? "among them " : "", s->found[0]->id,
+                        s->found[1]->id);
+    }
+    if (s->unknown) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "cannot tell whether '%s' is node %" PRIu32
+                        " at %s, because %s. Give an id instead: see raftctl members",
+                        word, s->unknown->id, s->unknown->address ? s->unknown->address : "-",
+                        s->unknown->name ? "a host name cannot be resolved"
+                                         : "the name of that node is not known here");
+    }
+    return ctl_fail(e, -RD_ENOT_FOUND,
+                    "no member has the name '%s', or that address: see raftctl members", word);
+}
+
+int member_word_resolve(struct ctl *ctl, const struct command *command, struct admin_request *req,
+                        uint32_t *id, struct ctl_error *e)
+{
+    struct search s = {.ctl = ctl, .command = command, .req = req};
+
+    if (*id || !req->text[0]) {
+        return 0;
+    }
+    int code = look(&s, (struct admin_request){.command = "members"}, e);
+    code = code || s.count ? code : look_closely(&s, e);
+    if (id == &req->replaces) {
+        pass_newcomer(&s, req->address);
+    }
+    if (code == 0 && s.count == 1) {
+        *id = s.found[0]->id;
+        req->text[0] = 0;
+    } else if (code == 0) {
+        code = refuse(&s, e);
+    }
+    cluster_view_take(&s.view, NULL);
+    return code;
+}

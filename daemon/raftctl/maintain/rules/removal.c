@@ -1,0 +1,356 @@
+#include "raftctl/maintain/rules/removal.h"
+
+#include "base/minmax.h"
+#include "raftctl/maintain/rules/quorum.h"
+
+/* ---- The cluster ---- */
+
+static bool is_silent(const struct removal *m, const struct cluster_view *v)
+{
+    const struct member_view *member = cluster_view_find(v, m->member);
+
+    return member && member->is_silent;
+}
+
+static bool is_voter(const struct cluster_view *v, uint32_t id)
+{
+    const struct member_view *member = cluster_view_find(v, id);
+
+    return member && member->is_voter;
+}
+
+static struct quorum quorum_after(const struct removal *m, const struct cluster_view *v,
+                                  uint64_t index)
+{
+    return quorum_in(v, (struct quorum_case){.removed = m->member, .index = index});
+}
+
+/* Would the leader accept this removal? Even --force needs another voter that can write. */
+static bool looks_acceptable(const struct removal *m, const struct cluster_view *v)
+{
+    return quorum_after(m, v, 0).able &&
+           !obstacle_first(quorum_obstacles(v, m->member), m->step, m->force);
+}
+
+/* Do the members look as an earlier run leaves them? Its successor is the newest voter, and the
+ * removal takes out no more than a voter that adds nothing to the tolerance. */
+static bool is_half_done(const struct removal *m, const struct cluster_view *v)
+{
+    const uint64_t added_at = cluster_view_find(v, m->successor)->added_at;
+
+    for (const struct member_view *o = v->members; o < v->members + v->count; o++) {
+        if (o->id != m->successor && (o->is_voter || o->id == m->member) &&
+            o->added_at >= added_at) {
+            return false;
+        }
+    }
+    return !is_voter(v, m->member) || v->voters % 2 == 0;
+}
+
+bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v)
+{
+    return m->successor == m->member ||
+           (m->is_identified && is_voter(v, m->successor) && !is_half_done(m, v));
+}
+
+bool removal_can_ask(const struct removal *m, const struct cluster_view *v)
+{
+    return !is_silent(m, v) && v->can_drain_others;
+}
+
+uint32_t removal_outlook(const struct removal *m, const struct cluster_view *v)
+{
+    const struct quorum next = quorum_after(m, v, 0);
+    const bool shrinks = is_voter(v, m->member) && !m->successor && !m->is_replaced;
+
+    if (!next.writes) {
+        return 0;
+    }
+    return (uint32_t)(shrinks && next.with_all_links == 0) << REMOVAL_LOSES_TOLERANCE |
+           (uint32_t)(next.tolerates < next.with_all_links) << REMOVAL_LACKS_LINK;
+}
+
+/* ---- Steps of all phases ---- */
+
+static enum removal_act enter(struct removal *m, const struct removal_facts *f,
+                              enum removal_phase phase)
+{
+    m->phase = phase;
+    m->since = f->now;
+    m->last = REMOVAL_GO_ON;
+    return REMOVAL_GO_ON;
+}
+
+static enum removal_act after_a_pause(struct removal *m, enum removal_act act)
+{
+    m->waits = true;
+    return act;
+}
+
+static bool is_within(const struct removal *m, const struct removal_facts *f, uint64_t limit_ms)
+{
+    return f->now < m->since + limit_ms;
+}
+
+static bool may_repeat(const struct removal *m, const struct removal_facts *f)
+{
+    return f->outcome == REMOVAL_UNHEARD && is_within(m, f, m->timeout_ms);
+}
+
+static void notice(struct removal *m, enum removal_notice what)
+{
+    m->noticed |= 1U << what;
+}
+
+/* Does the command end at this obstacle? With --force it only warns. */
+static bool refuses(struct removal *m, enum obstacle obstacle, enum removal_notice warning)
+{
+    if (obstacle_reaction(obstacle, m->step, m->force) == REACTION_REFUSE) {
+        return true;
+    }
+    notice(m, warning);
+    return false;
+}
+
+/* ---- The successor ---- */
+
+/* The leader answers for a node that is no member here, because it may have been removed. */
+static enum removal_act begin(struct removal *m, const struct removal_facts *f)
+{
+    if (!cluster_view_find(f->view, m->member)) {
+        return enter(m, f, REMOVAL_ORDERING);
+    }
+    if (m->successor && removal_mistakes_newcomer(m, f->view)) {
+        return REMOVAL_REFUSE_NEWCOMER;
+    }
+    return enter(m, f, m->successor ? REMOVAL_ADDING : REMOVAL_CHECKING);
+}
+
+/* No lock moves before the successor votes, because that may fail or take long. If there is no
+ * place for it, the leader has better advice for the whole replacement. */
+static enum removal_act add(struct removal *m, const struct removal_facts *f)
+{
+    if (m->last != REMOVAL_ADD) {
+        return REMOVAL_ADD;
+    }
+    if (f->outcome == REMOVAL_NO_PLACE) {
+        return enter(m, f, REMOVAL_ORDERING);
+    }
+    return f->outcome ? REMOVAL_FAIL : enter(m, f, REMOVAL_WELCOMING);
+}
+
+/* A service that would stop is worth a longer wait than one that would lose its last standby. */
+static enum removal_act welcome(struct removal *m, const struct removal_facts *f)
+{
+    const uint64_t limit_ms = f->ends_service         ? m->timeout_ms
+                              : f->takes_last_standby ? m->notice_ms
+                                                      : 0;
+
+    if (m->last == REMOVAL_LOOK) {
+        return f->outcome ? REMOVAL_FAIL : enter(m, f, REMOVAL_CHECKING);
+    }
+    if (m->last != REMOVAL_LIST) {
+        return REMOVAL_LIST;
+    }
+    if (!is_within(m, f, limit_ms)) {
+        return REMOVAL_LOOK;
+    }
+    notice(m, REMOVAL_AWAITS_STANDBYS);
+    return after_a_pause(m, REMOVAL_LIST);
+}
+
+/* ---- A member in maintenance ---- */
+
+/* A leader before 0.6.0 does not know M11. The maintenance may just have ended, so a refusal needs
+ * a current view. */
+static enum removal_act check_absent(struct removal *m, const struct removal_facts *f,
+                                     enum removal_phase next)
+{
+    if (m->last == REMOVAL_CATCH_UP && f->outcome) {
+        return REMOVAL_FAIL;
+    }
+    if (!obstacle_is_in(quorum_obstacles(f->view, m->member), OBSTACLE_NEEDS_ABSENT)) {
+        return enter(m, f, next);
+    }
+    if (!m->force && m->last != REMOVAL_CATCH_UP) {
+        return REMOVAL_CATCH_UP;
+    }
+    return refuses(m, OBSTACLE_NEEDS_ABSENT, REMOVAL_FORCES_ABSENT) ? REMOVAL_REFUSE_ABSENT
+                                                                    : enter(m, f, next);
+}
+
+static enum removal_act check(struct removal *m, const struct removal_facts *f)
+{
+    const enum removal_act act =
+        check_absent(m, f, m->step == PLANNED_DEMOTE ? REMOVAL_SPARING : REMOVAL_SURVEYING);
+
+    if (act == REMOVAL_GO_ON && looks_acceptable(m, f->view)) {
+        m->noticed |= removal_outlook(m, f->view);
+    }
+    return act;
+}
+
+static enum removal_act recheck(struct removal *m, const struct removal_facts *f)
+{
+    return check_absent(m, f, REMOVAL_SPARING);
+}
+
+/* ---- The trial ---- */
+
+/* Returns the next act of the trial, or REMOVAL_GO_ON with its result.
+ *
+ * A voter that has just failed still looks able. So, as in the leader's trial, a majority of the
+ * remaining voters has to store an entry: that of the lease. A link that has just gone down is not
+ * shown yet either, so the trial also waits for that verdict, but only until its deadline. */
+static enum removal_act run_trial(struct removal *m, const struct removal_facts *f, bool *passes)
+{
+    *passes = false;
+    if (m->last == REMOVAL_GO_ON) {
+        m->has_probed = true;
+        return REMOVAL_PROBE;
+    }
+    if (f->outcome) {
+        return may_repeat(m, f) ? after_a_pause(m, m->last) : REMOVAL_GO_ON;
+    }
+    if (!looks_acceptable(m, f->view)) {
+        return REMOVAL_GO_ON;
+    }
+    m->trial = m->trial ? m->trial : quorum_in(f->view, (struct quorum_case){0}).last;
+    *passes = m->force || quorum_after(m, f->view, m->trial).writes;
+    if (m->force || (*passes && f->view->is_settled) || !is_within(m, f, m->timeout_ms)) {
+        return REMOVAL_GO_ON;
+    }
+    return after_a_pause(m, *passes ? REMOVAL_PROBE : REMOVAL_LOOK);
+}
+
+static enum removal_act try_quorum(struct removal *m, const struct removal_facts *f)
+{
+    bool passes;
+    const enum removal_act act = run_trial(m, f, &passes);
+
+    return act ? act : enter(m, f, passes ? REMOVAL_MOVING : REMOVAL_STAYING);
+}
+
+/* A leader hands over before its successor makes the trial. After this one, the leader knows of a
+ * voter that has just failed, and refuses by itself. */
+static enum removal_act spare(struct removal *m, const struct removal_facts *f)
+{
+    const bool is_due = m->member == f->view->leader && !m->successor && !m->force &&
+                        !m->has_probed && looks_acceptable(m, f->view);
+    bool passes;
+
+    if (m->last == REMOVAL_UNDRAIN || (m->last == REMOVAL_GO_ON && !is_due)) {
+        return enter(m, f, REMOVAL_ORDERING);
+    }
+    const enum removal_act act = run_trial(m, f, &passes);
+    return act ? act : REMOVAL_UNDRAIN;
+}
+
+/* ---- The locks ---- */
+
+/* The end of a lease kills a program, but it does not free a mount that is in use. The lease of a
+ * silent member ends anyway. */
+static bool refuses_stuck(struct removal *m, const struct removal_facts *f, bool is_stuck)
+{
+    return is_stuck && !is_silent(m, f->view) && refuses(m, OBSTACLE_STUCK, REMOVAL_FORCES_STUCK);
+}
+
+/* It repeats the survey through an election, so that an error does not count as no locks. */
+static enum removal_act survey(struct removal *m, const struct removal_facts *f)
+{
+    if (m->last != REMOVAL_SURVEY) {
+        return looks_acceptable(m, f->view) ? REMOVAL_SURVEY : enter(m, f, REMOVAL_STAYING);
+    }
+    if (may_repeat(m, f)) {
+        return after_a_pause(m, REMOVAL_SURVEY);
+    }
+    if (f->outcome) {
+        notice(m, REMOVAL_UNLISTED);
+        return enter(m, f, REMOVAL_STAYING);
+    }
+    if (!f->takes_part) {
+        return enter(m, f, REMOVAL_RECHECKING);
+    }
+    if (refuses_stuck(m, f, f->is_stuck)) {
+        return REMOVAL_REFUSE_STUCK;
+    }
+    return enter(m, f, removal_can_ask(m, f->view) ? REMOVAL_TRYING : REMOVAL_MOVING);
+}
+
+static uint64_t move_limit_ms(const struct removal *m, const struct removal_facts *f)
+{
+    if (f->outcome > REMOVAL_UNHEARD) {
+        return 0;
+    }
+    return f->moves == REMOVAL_ONE_STOPPING ? max_u64(m->stop_ms, m->timeout_ms)
+           : f->moves || f->outcome         ? m->timeout_ms
+                                            : 0;
+}
+
+static enum removal_act move(struct removal *m, const struct removal_facts *f)
+{
+    if (m->last != REMOVAL_MOVE) {
+        notice(m, REMOVAL_PLAN);
+        return removal_can_ask(m, f->view) ? REMOVAL_MOVE : enter(m, f, REMOVAL_RECHECKING);
+    }
+    if (is_within(m, f, move_limit_ms(m, f))) {
+        return after_a_pause(m, REMOVAL_MOVE);
+    }
+    if (refuses_stuck(m, f, f->is_stuck || f->holds_units)) {
+        return REMOVAL_REFUSE_STUCK;
+    }
+    notice(m, REMOVAL_UNFINISHED);
+    return enter(m, f, REMOVAL_RECHECKING);
+}
+
+/* The leader may accept a removal although no lock has moved. Units could then get stuck when it is
+ * too late. */
+static enum removal_act stay(struct removal *m, const struct removal_facts *f)
+{
+    if (is_silent(m, f->view) || f->view->voters == 1) {
+        return enter(m, f, REMOVAL_RECHECKING);
+    }
+    if (m->last != REMOVAL_LIST) {
+        return REMOVAL_LIST;
+    }
+    if (f->outcome == REMOVAL_UNHEARD) {
+        return REMOVAL_FAIL;
+    }
+    return f->holds_units && refuses(m, OBSTACLE_STUCK, REMOVAL_FORCES_UNMOVED)
+               ? REMOVAL_REFUSE_UNMOVED
+               : enter(m, f, REMOVAL_RECHECKING);
+}
+
+/* ---- The change ---- */
+
+/* Contestants still wait if their member was dead, or if it does not know the mark and has let them
+ * enter again. */
+static enum removal_act order(struct removal *m, const struct removal_facts *f)
+{
+    if (m->last == REMOVAL_GO_ON) {
+        return REMOVAL_ORDER;
+    }
+    if (m->last == REMOVAL_ORDER && f->outcome) {
+        return REMOVAL_FAIL;
+    }
+    return m->last == REMOVAL_ORDER && m->step == PLANNED_REMOVE ? REMOVAL_CLEAR_LINES
+                                                                 : REMOVAL_FINISH;
+}
+
+enum removal_act removal_next(struct removal *m, const struct removal_facts *f)
+{
+    static enum removal_act (*const phases[REMOVAL_PHASES])(struct removal *,
+                                                            const struct removal_facts *) = {
+        [REMOVAL_BEGINNING] = begin, [REMOVAL_ADDING] = add,       [REMOVAL_WELCOMING] = welcome,
+        [REMOVAL_CHECKING] = check,  [REMOVAL_SURVEYING] = survey, [REMOVAL_TRYING] = try_quorum,
+        [REMOVAL_MOVING] = move,     [REMOVAL_STAYING] = stay,     [REMOVAL_RECHECKING] = recheck,
+        [REMOVAL_SPARING] = spare,   [REMOVAL_ORDERING] = order};
+    enum removal_act act;
+
+    m->waits = false;
+    do {
+        act = phases[m->phase](m, f);
+    } while (act == REMOVAL_GO_ON);
+    m->last = act;
+    return act;
+}

@@ -1,0 +1,303 @@
+/* Carries out the acts that rules/removal.c decides on, and collects its facts. */
+#include "raftctl/maintain/take_out.h"
+
+#include <signal.h>
+#include <string.h>
+
+#include "client/call.h"
+#include "client/interruption.h"
+#include "client/output.h"
+#include "client/wait.h"
+#include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/invite_line.h"
+#include "raftctl/cluster/member_word.h"
+#include "raftctl/maintain/commands.h"
+
+enum { STOP_MS = 120000 }; /* without --timeout. systemd gives a unit 90 s to stop */
+
+/* ---- The facts ---- */
+
+static int look(struct take_out *t)
+{
+    json_t *status = drain_ask(t->drain, (struct admin_request){.command = "status"}, &t->error);
+
+    if (!status) {
+        return t->error.code;
+    }
+    cluster_view_take(t->cluster, status);
+    return 0;
+}
+
+static void read_list(struct take_out *t)
+{
+    const struct locks_view *list = &t->drain->list;
+    struct removal_facts *f = &t->facts;
+
+    f->holds_units = f->ends_service = f->takes_last_standby = false;
+    for (const struct listed_lock *l = list->locks; l && l < list->locks + list->count; l++) {
+        f->holds_units |= l->holder == t->machine.member && l->has_units;
+        f->ends_service |= listed_copies_without(l, t->machine.member) == 0;
+        f->takes_last_standby |= listed_copies_without(l, t->machine.member) == 1;
+    }
+}
+
+static void read_rows(struct take_out *t)
+{
+    struct removal_facts *f = &t->facts;
+
+    f->takes_part = t->drain->count;
+    f->is_stuck = false;
+    f->moves = REMOVAL_NONE_AWAITED;
+    DRAIN_FOREACH (row, t->drain) {
+        f->is_stuck |= row->state == DEPARTURE_STUCK;
+        if (drain_row_is_awaited(row) && f->moves != REMOVAL_ONE_STOPPING) {
+            f->moves =
+                row->state == DEPARTURE_STOPPING ? REMOVAL_ONE_STOPPING : REMOVAL_ONE_AWAITED;
+        }
+    }
+}
+
+static enum removal_outcome outcome_of(int code)
+{
+    return code == 0                ? REMOVAL_SUCCEEDED
+           : ctl_may_pass(code)     ? REMOVAL_UNHEARD
+           : code == -RD_ETOO_LARGE ? REMOVAL_NO_PLACE
+                                    : REMOVAL_REFUSED;
+}
+
+/* ---- The acts. Each returns 0, or the code of `error` ---- */
+
+static int catch_up(struct take_out *t)
+{
+    return drain_catch_up(t->drain, &t->error) ? t->error.code : look(t);
+}
+
+static int list(struct take_out *t)
+{
+    if (drain_list(t->drain, &t->error)) {
+        return t->error.code;
+    }
+    read_list(t);
+    return 0;
+}
+
+static int add(struct take_out *t)
+{
+    struct admin_request req = {.command = "add-server", .member_id = t->req.member_id};
+
+    memcpy(req.address, t->req.address, sizeof req.address);
+    return drain_order(t->drain, req, &t->error)
+               ? invite_line_advise(t->drain->ctl, &t->req, &t->error)
+               : 0;
+}
+
+static const char *why_unasked(const struct take_out *t)
+{
+    if (removal_can_ask(&t->machine, t->cluster)) {
+        return NULL;
+    }
+    return t->cluster->can_drain_others
+               ? "its member does not answer. The lock is free when its lease expires"
+               : "raftd is older than raftctl. The lock is free when its lease expires";
+}
+
+int take_out_survey(struct take_out *t)
+{
+    t->drain->why_unasked = why_unasked(t);
+    t->unlisted = drain_look(t->drain, &t->error);
+    if (t->unlisted == 0) {
+        read_list(t);
+        read_rows(t);
+    }
+    return t->unlisted;
+}
+
+static int probe(struct take_out *t)
+{
+    return drain_keep_lease(t->drain, &t->error) ? t->error.code : look(t);
+}
+
+/* The lease is renewed also while no holder is asked, so that the member stays drained. */
+static int move(struct take_out *t)
+{
+    int code = t->drain->is_set ? look(t) : 0;
+
+    t->drain->is_set = true;
+    code = code || why_unasked(t) ? code : drain_keep_lease(t->drain, &t->error);
+    code = code ? code : take_out_survey(t);
+    if (code == 0) {
+        take_out_tell_locks(t);
+    }
+    return code;
+}
+
+/* If this fails, the lease expires. */
+static int undrain(struct take_out *t)
+{
+    struct drain *d = t->drain;
+    const struct admin_request req = {.command = "remove-lease", .lease = d->lease};
+
+    d->lease = d->renew_at = 0;
+    return req.lease ? drain_order(d, req, &(struct ctl_error){0}) : 0;
+}
+
+static int order(struct take_out *t)
+{
+    const struct drain *d = t->drain;
+
+    t->answer = command_ask_json(d->ctl, d->inv->command, &t->req, &t->error);
+    if (t->error.code == -RD_EWOULD_LOSE_QUORUM &&
+        !t->answer) { /* for the names of silent voters */
+        (void)drain_status(t->drain, t->cluster, &(struct ctl_error){0});
+    }
+    advise_of_warnings(d->ctl, d->inv, t->answer);
+    (void)json_array_extend(t->warnings, json_object_get(t->answer, "warnings"));
+    return t->answer ? 0 : t->error.code;
+}
+
+/* A removed node can only read its own list. */
+static int clear_lines(struct take_out *t)
+{
+    struct drain *d = t->drain;
+
+    d->is_set = t->cluster->can_drain_others && t->cluster->self != d->member;
+    d->why_unasked = "its member is removed. The lock is free when its lease expires";
+    drain_forget(d);
+    const int code = drain_look(d, &t->error);
+    take_out_tell_leftovers(t);
+    return code;
+}
+
+/* A signal during the moves leaves the member as it was. At other times the lease just expires. */
+static void mind_signals(struct take_out *t, enum removal_act act)
+{
+    interruption_catch(act == REMOVAL_MOVE && !interruption_signal());
+    if (interruption_signal()) {
+        interruption_catch(false);
+        (void)undrain(t);
+        take_out_warn_of_interruption(t);
+        (void)raise(interruption_signal());
+    }
+}
+
+/* Returns the end. */
+static enum removal_act run(struct take_out *t)
+{
+    static int (*const acts[REMOVAL_ACTS])(struct take_out *) = {[REMOVAL_LOOK] = look,
+                                                                 [REMOVAL_CATCH_UP] = catch_up,
+                                                                 [REMOVAL_LIST] = list,
+                                                                 [REMOVAL_ADD] = add,
+                                                                 [REMOVAL_SURVEY] = take_out_survey,
+                                                                 [REMOVAL_PROBE] = probe,
+                                                                 [REMOVAL_MOVE] = move,
+                                                                 [REMOVAL_UNDRAIN] = undrain,
+                                                                 [REMOVAL_ORDER] = order,
+                                                                 [REMOVAL_CLEAR_LINES] =
+                                                                     clear_lines};
+
+    for (;;) {
+        const uint32_t told = t->machine.noticed;
+
+        t->facts.now = mono_now_ms();
+        const enum removal_act act = removal_next(&t->machine, &t->facts);
+        if (t->machine.waits) {
+            (void)wait_again(UINT64_MAX, DRAIN_LOOK_MS);
+        }
+        mind_signals(t, act);
+        take_out_tell(t, t->machine.noticed & ~told);
+        if (!acts[act]) {
+            return act;
+        }
+        t->facts.outcome = outcome_of(acts[act](t));
+    }
+}
+
+/* ---- The commands ---- */
+
+/* It fails for the view only if raftd may answer later. Otherwise the leader gives the reason. */
+int take_out_open(struct take_out *t, struct ctl_error *e)
+{
+    struct drain *d = &t->look->drain;
+    const struct command *command = d->inv->command;
+    const uint32_t timeout_ms = command_timeout(d->ctl, d->inv);
+    uint32_t *member = command->fill == fill_replace_server ? &t->req.replaces : &t->req.member_id;
+
+    t->drain = d;
+    t->cluster = &t->look->view.cluster;
+    t->facts.view = t->cluster;
+    t->warnings = json_array();
+    t->locks = json_object();
+    t->req.timeout_ms = timeout_ms;
+    if (command->fill(d->inv, &t->req, e) ||
+        member_word_resolve(d->ctl, command, &t->req, member, e)) {
+        return e->code;
+    }
+    d->member = *member;
+    t->machine = (struct removal){.step = d->step,
+                                  .member = *member,
+                                  .successor = t->req.replaces ? t->req.member_id : 0,
+                                  .force = d->inv->set[OPT_FORCE],
+                                  .is_identified = !t->req.member_id,
+                                  .is_replaced = d->inv->set[OPT_REPLACE],
+                                  .timeout_ms = timeout_ms,
+                                  .stop_ms = d->inv->set[OPT_TIMEOUT] ? 0 : STOP_MS,
+                                  .notice_ms = DRAIN_NOTICE_MS};
+    if (ctl_may_pass(look(t))) {
+        *e = t->error;
+        return e->code;
+    }
+    return 0;
+}
+
+void take_out_close(struct take_out *t)
+{
+    json_decref(t->warnings);
+    json_decref(t->locks);
+}
+
+static void put_answer(struct take_out *t, struct buf *out)
+{
+    if (json_array_size(t->warnings)) {
+        (void)json_object_set(t->answer, "warnings", t->warnings);
+    }
+    if (json_object_size(t->locks)) {
+        (void)json_object_set(t->answer, "locks", t->locks);
+    }
+    ctl_put_new_json(t->answer, out);
+}
+
+static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
+{
+    struct look l = {.drain = drain};
+    struct take_out t = {.look = &l};
+    int code = take_out_open(&t, e);
+
+    if (code == 0 && t.machine.is_identified) {
+        code = changes_identify(drain.ctl, &t.req, e);
+        t.machine.successor = t.req.member_id;
+    }
+    if (code == 0) {
+        take_out_warn_of_authority(&t);
+        const enum removal_act end = run(&t);
+
+        code = end == REMOVAL_FINISH ? 0 : take_out_explain(&t, end);
+        (void)undrain(&t);
+        *e = code ? t.error : *e;
+    }
+    put_answer(&t, answer);
+    take_out_close(&t);
+    look_done(&l);
+    return code;
+}
+
+int take_out_remove(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                    struct ctl_error *e)
+{
+    return take_out((struct drain){.ctl = ctl, .inv = inv, .step = PLANNED_REMOVE}, answer, e);
+}
+
+int take_out_demote(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                    struct ctl_error *e)
+{
+    return take_out((struct drain){.ctl = ctl, .inv = inv, .step = PLANNED_DEMOTE}, answer, e);
+}

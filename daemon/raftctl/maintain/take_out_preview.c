@@ -1,0 +1,107 @@
+/* --dry-run of the commands that take a voter out. */
+#include <inttypes.h>
+
+#include "base/units.h"
+#include "raftctl/maintain/rules/quorum.h"
+#include "raftctl/maintain/take_out.h"
+
+static const struct member_view *member_at(const struct cluster_view *v, const char *address)
+{
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->address && units_same_address(m->address, address)) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+/* The successor of replace-server counts as a sound voter. */
+static uint32_t obstacles_of_quorum(const struct take_out *t)
+{
+    struct cluster_view v = *t->cluster;
+    const struct member_view *successor = cluster_view_find(&v, t->machine.successor);
+
+    if (t->req.replaces && !(successor && successor->is_voter) &&
+        v.count < CLUSTER_VIEW_MEMBERS_MAX) {
+        v.members[v.count++] =
+            (struct member_view){.id = UINT32_MAX, .is_voter = true, .can_write = true};
+    }
+    return quorum_obstacles(&v, t->machine.member);
+}
+
+/* Checks what the members alone say about the new node, which a dry run does not ask. */
+static int check_newcomer(struct take_out *t)
+{
+    struct removal *m = &t->machine;
+    const struct member_view *owner = member_at(t->cluster, t->req.address);
+
+    if (m->is_identified && owner && !owner->is_silent) {
+        m->successor = owner->id;
+    }
+    const struct member_view *namesake = cluster_view_find(t->cluster, m->successor);
+    if (removal_mistakes_newcomer(m, t->cluster)) {
+        return take_out_explain(t, REMOVAL_REFUSE_NEWCOMER);
+    }
+    if (namesake && namesake != owner) {
+        return ctl_fail(&t->error, -RD_EALREADY_MEMBER,
+                        "node %" PRIu32 " is a member already, at another address: use another id",
+                        m->successor);
+    }
+    if (owner && owner != namesake) {
+        return ctl_fail(&t->error, -RD_EINVALID,
+                        "node %" PRIu32
+                        " has the address %s: check the address, or remove that member first",
+                        owner->id, t->req.address);
+    }
+    return 0;
+}
+
+/* 0, or the code of `error`. */
+static int check_members(struct take_out *t)
+{
+    const uint32_t member = t->machine.member;
+
+    if (!cluster_view_find(t->cluster, member)) {
+        return ctl_fail(&t->error, -RD_ENOT_FOUND,
+                        "no member has the id %" PRIu32 ": see raftctl members", member);
+    }
+    if (t->req.replaces) {
+        return check_newcomer(t);
+    }
+    if (!quorum_in(t->cluster, (struct quorum_case){.removed = member}).able) {
+        return ctl_fail(
+            &t->error, t->cluster->voters == 1 ? -RD_ELAST_VOTER : -RD_EWOULD_LOSE_QUORUM,
+            "no other voter could lead, so not even --force would help: add a voter first");
+    }
+    return 0;
+}
+
+static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
+{
+    if (check_members(t) || (t->machine.step == PLANNED_REMOVE && take_out_survey(t))) {
+        *e = t->error;
+        return e->code;
+    }
+    const bool is_silent = cluster_view_find(t->cluster, t->machine.member)->is_silent;
+
+    take_out_warn_of_authority(t);
+    take_out_tell(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
+    take_out_warn_of_last_standbys(t);
+    *obstacles =
+        obstacles_of_quorum(t) | (t->drain->obstacles & ~obstacle_if(is_silent, OBSTACLE_STUCK));
+    return 0;
+}
+
+/* A bad command line is reported before a cluster that cannot read. */
+int take_out_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
+{
+    struct take_out t = {.look = l};
+    int code = take_out_open(&t, e);
+
+    code = code ? code : drain_catch_up(t.drain, e);
+    code = code ? code : drain_status(t.drain, t.cluster, e);
+    code = code ? code : preview(&t, obstacles, e);
+    (void)json_array_extend(warnings, t.warnings);
+    take_out_close(&t);
+    return code;
+}

@@ -1,0 +1,115 @@
+/* Runs the traces of `remove-server`, `replace-server` and `demote`. With --write, it writes their
+ * right sides anew.
+ *
+ *   remove|demote [member=3] [successor=N [given]] [force] [replaced] [voters=3]
+ *                                       a command begins. Node 1 leads, and the voters have joined
+ *                                       in the order of their ids
+ *   FACTS [at=MS] -> [NOTICES] ACT      one step. `later` marks an act after a pause
+ *
+ * A step names only the facts that differ from a healthy cluster without locks, in which the last
+ * act has succeeded. `well` says that there are none. --timeout is 10 s. */
+#include "raftctl/maintain/rules/removal.h"
+#include "trace_files.h"
+
+#define NAME(name) [REMOVAL_##name] = #name
+
+static const char *const act_names[REMOVAL_ACTS] = {
+    NAME(LOOK),         NAME(CATCH_UP),        NAME(LIST),
+    NAME(ADD),          NAME(SURVEY),          NAME(PROBE),
+    NAME(MOVE),         NAME(UNDRAIN),         NAME(ORDER),
+    NAME(CLEAR_LINES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
+    NAME(REFUSE_STUCK), NAME(REFUSE_UNMOVED),  NAME(FAIL),
+    NAME(FINISH)};
+static const char *const notice_names[REMOVAL_NOTICES] = {
+    NAME(AWAITS_STANDBYS), NAME(LOSES_TOLERANCE), NAME(LACKS_LINK), NAME(UNLISTED),
+    NAME(FORCES_STUCK),    NAME(FORCES_UNMOVED),  NAME(PLAN),       NAME(UNFINISHED),
+    NAME(FORCES_ABSENT)};
+
+static struct removal machine;
+static uint64_t voters, now;
+
+/* dead=N is known to be dead. lags=N looks able, but lacks the last entry. cut=N cannot reach
+ * node 2. */
+static struct cluster_view view_in(const char *line)
+{
+    struct cluster_view v = {.leader = 1,
+                             .in_maintenance = (uint32_t)number(line, "absent=", 0),
+                             .can_drain_others = !has(line, "old-raftd"),
+                             .is_settled = !has(line, "unsettled"),
+                             .count = (uint32_t)number(line, "voters=", voters)};
+
+    for (uint32_t id = 1; id <= v.count; id++) {
+        const bool is_dead = id == number(line, "dead=", 0);
+
+        v.members[id - 1] =
+            (struct member_view){.id = id,
+                                 .is_voter = id != number(line, "learner=", 0),
+                                 .is_silent = is_dead,
+                                 .can_write = !is_dead,
+                                 .match = id == number(line, "lags=", 0) ? 9 : 10,
+                                 .added_at = has(line, "old-raftd") ? 0 : id,
+                                 .lacks = id == number(line, "cut=", 0) ? 1U << 1 : 0};
+        v.voters += v.members[id - 1].is_voter;
+    }
+    return v;
+}
+
+static struct removal_facts facts_in(const char *line)
+{
+    return (struct removal_facts){.now = now = number(line, "at=", now),
+                                  .outcome = has(line, "unheard")    ? REMOVAL_UNHEARD
+                                             : has(line, "no-place") ? REMOVAL_NO_PLACE
+                                             : has(line, "refused")  ? REMOVAL_REFUSED
+                                                                     : REMOVAL_SUCCEEDED,
+                                  .takes_part = has(line, "holds") || has(line, "units") ||
+                                                has(line, "stuck"),
+                                  .holds_units = has(line, "units"),
+                                  .is_stuck = has(line, "stuck"),
+                                  .ends_service = has(line, "alone"),
+                                  .takes_last_standby = has(line, "last-standby"),
+                                  .moves = has(line, "stopping")   ? REMOVAL_ONE_STOPPING
+                                           : has(line, "starting") ? REMOVAL_ONE_AWAITED
+                                                                   : REMOVAL_NONE_AWAITED};
+}
+
+static void begin(const char *line)
+{
+    now = 0;
+    voters = number(line, "voters=", 3);
+    machine = (struct removal){.step = has(line, "demote") ? PLANNED_DEMOTE : PLANNED_REMOVE,
+                               .member = (uint32_t)number(line, "member=", 3),
+                               .successor = (uint32_t)number(line, "successor=", 0),
+                               .force = has(line, "force"),
+                               .is_identified = !has(line, "given"),
+                               .is_replaced = has(line, "replaced"),
+                               .timeout_ms = 10000,
+                               .stop_ms = 120000,
+                               .notice_ms = 3000};
+}
+
+static void run_line(const char *line, const char *text, struct buf *right)
+{
+    (void)text;
+    if (has(line, "remove") || has(line, "demote")) {
+        begin(line);
+        return;
+    }
+    const struct cluster_view view = view_in(line);
+    const uint32_t told = machine.noticed;
+    struct removal_facts facts = facts_in(line);
+
+    facts.view = &view;
+    const enum removal_act act = removal_next(&machine, &facts);
+    buf_put_str(right, " ->");
+    for (enum removal_notice n = 0; n < REMOVAL_NOTICES; n++) {
+        if ((machine.noticed & ~told) >> n & 1) {
+            buf_printf(right, " %s,", notice_names[n]);
+        }
+    }
+    buf_printf(right, " %s%s", act_names[act], machine.waits ? " later" : "");
+}
+
+int main(int argc, char **argv)
+{
+    return trace_files_run(TRACES "/removal/*.txt", argc, argv, run_line);
+}
