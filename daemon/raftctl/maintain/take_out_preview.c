@@ -82,7 +82,8 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
         *e = t->error;
         return e->code;
     }
-    const bool is_silent = cluster_view_find(t->cluster, t->machine.member)->is_silent;
+    const struct member_view *member = cluster_view_find(t->cluster, t->machine.member);
+    const bool is_silent = member && member->is_silent;
 
     take_out_warn_of_authority(t);
     take_out_tell(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));

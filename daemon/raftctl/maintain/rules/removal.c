@@ -36,7 +36,8 @@ static bool looks_acceptable(const struct removal *m, const struct cluster_view 
  * removal takes out no more than a voter that adds nothing to the tolerance. */
 static bool is_half_done(const struct removal *m, const struct cluster_view *v)
 {
-    const uint64_t added_at = cluster_view_find(v, m->successor)->added_at;
+    const struct member_view *successor = cluster_view_find(v, m->successor);
+    const uint64_t added_at = successor ? successor->added_at : 0;
 
     for (const struct member_view *o = v->members; o < v->members + v->count; o++) {
         if (o->id != m->successor && (o->is_voter || o->id == m->member) &&
