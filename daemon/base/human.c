@@ -61,10 +61,19 @@ struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms)
     return out;
 }
 
+struct human_label human_node_text(uint64_t id, const char *name)
+{
+    struct human_label out;
+
+    if (name && name[0]) {
+        (void)snprintf(out.text, sizeof out.text, "%.64s (node %" PRIu64 ")", name, id);
+    } else {
+        (void)snprintf(out.text, sizeof out.text, "node %" PRIu64, id);
+    }
+    return out;
+}
+
 void human_node(struct buf *out, uint64_t id, const char *name)
 {
-    buf_printf(out, "node %" PRIu64, id);
-    if (name && name[0]) {
-        buf_printf(out, " (%s)", name);
-    }
+    buf_put_str(out, human_node_text(id, name).text);
 }

@@ -15,7 +15,11 @@ struct human_text human_duration_text(uint64_t ms);
 struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms);
 /* "512 B", "1.5 MiB" */
 void human_size(struct buf *out, uint64_t bytes);
-/* "node 3 (web3)", or "node 3" if the name is NULL or empty. */
+/* "web3 (node 3)", or "node 3" if the name is NULL or empty. */
+struct human_label {
+    char text[96];
+};
+struct human_label human_node_text(uint64_t id, const char *name);
 void human_node(struct buf *out, uint64_t id, const char *name);
 
 #endif

@@ -118,6 +118,10 @@ void systemd_status(struct systemd *s, const char *status)
     }
     (void)snprintf(s->status_last, sizeof s->status_last, "%s", status);
     (void)snprintf(text, sizeof text, "STATUS=%s", s->status_last);
+    /* The status has words of other nodes, and a new line would begin another assignment. */
+    for (char *end = text; (end = strchr(end, '\n')) != NULL;) {
+        *end = ' ';
+    }
     if (notify(s, text)) {
         s->status_last[0] = 0; /* send the next one, even if it is the same */
     }

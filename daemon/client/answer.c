@@ -89,3 +89,21 @@ void answer_duration_cell(struct table *t, const json_t *object, const char *key
 
     table_cell(t, "%s", ms == UINT64_MAX ? "-" : duration.text);
 }
+
+struct human_label answer_node(const json_t *member)
+{
+    return human_node_text(answer_number(member, "id", 0), answer_text(member, "name"));
+}
+
+struct human_label answer_member(const json_t *status, uint64_t id)
+{
+    const json_t *leader = json_object_get(status, "leader");
+
+    ANSWER_FOREACH (member, json_object_get(status, "members")) {
+        if (answer_number(member, "id", 0) == id) {
+            return answer_node(member);
+        }
+    }
+    /* a node that joins knows its leader before the members */
+    return answer_number(leader, "id", 0) == id ? answer_node(leader) : human_node_text(id, NULL);
+}

@@ -81,6 +81,13 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
     }
 }
 
+struct human_label cluster_view_label(const struct cluster_view *v, uint32_t id)
+{
+    const struct member_view *m = cluster_view_find(v, id);
+
+    return human_node_text(id, m ? m->name : NULL);
+}
+
 void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out)
 {
     const struct member_view *m = cluster_view_find(v, id);

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/human.h"
 
 struct json_t; /* only by name, so that pure code can read a view */
 
@@ -56,6 +57,8 @@ static inline const struct member_view *cluster_view_find(const struct cluster_v
     return NULL;
 }
 
+/* "web1 (node 1)", or "node 1". */
+struct human_label cluster_view_label(const struct cluster_view *v, uint32_t id);
 /* "web1", or "node 1". */
 void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out);
 

@@ -182,7 +182,7 @@ const struct command command_table[] = {
      .help = "this node and the cluster as it sees them",
      .details =
          "Works without a leader. The first lines say whether the cluster is healthy, and why "
-         "not. Below is a table of the members, with a * beside the node that answers. If a "
+         "not. Below are the members by name, with a * beside the node that answers. If a "
          "member is not connected to this node, the reason follows, if it is known.",
      .examples = "  raftctl status\n",
      .call = verdict_ask_started,

@@ -241,7 +241,7 @@ static int check_sockets(const struct server *s, const struct config *fresh, str
 static void put_failed_trial(const struct server *s, raft_id id, const char *why, struct buf *out)
 {
     buf_put_str(out, why ? "this node cannot connect again to " : "");
-    human_node(out, id, node_member_name(s->node, id));
+    buf_put_str(out, node_label(s->node, id).text);
     if (why) {
         buf_printf(out, ": %s", why);
     } else {

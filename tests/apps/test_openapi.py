@@ -335,6 +335,8 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     assert api.ask("getLock", name="kept")["since_bound"]
     api.ask("grantLease", 507, ttl="1h")
     http.ask("getOverview")
+    node.ok("remove-server", other.id, timeout="30s")
+    assert http.ask("getOverview")["former_names"] == http.ask("getHistory", lock="kept")["former_names"] == {"2": "n2"}
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
     a_node_that_has_just_started(http, make_cluster(2, options=CALM))
     out_of_reach = a_sidecar_on_another_host(http, make_cluster)

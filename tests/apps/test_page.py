@@ -36,7 +36,7 @@ def test_it_follows_the_cluster(browser, brisk):
         browser.shows("#verdict", "Healthy")
         contend(own, "mail", "host-a")
         wait_until(lambda: own.ctl("step-down").code == 0, 30, "a hand-over")
-        browser.shows("#changes", r"Node \d handed over")
+        browser.shows("#changes", r"n\d \(node \d\) handed over")
         wait_until(lambda: f"n{brisk.leader().id}" in browser.text("#leader"), 30, "it names the leader")
         brisk[2].kill()
         browser.shows("#members tr:nth-child(2)", "silent for")
@@ -48,6 +48,22 @@ def test_it_follows_the_cluster(browser, brisk):
         assert browser.run("return document.querySelectorAll('#lanes .bad').length")
 
 
+def test_members_are_sorted_by_name_and_a_removed_one_keeps_its_name(browser, make_cluster):
+    cluster = make_cluster(3)
+    for node, name in zip(cluster, ("web10", "web2", "db")):
+        node.options["node.name"] = name
+    own = cluster.formed()[1]
+    rows = "return [...document.querySelectorAll('#members tr')].map(row => row.cells[0].textContent)"
+    with browser.visit(f"http://{own.http}/"):
+        wait_until(lambda: own.ctl("transfer", "db").code == 0, 30, "db leads")
+        browser.shows("#members tr:nth-child(1)", "leader")
+        assert browser.run(rows) == ["db", "web2", "web10"]
+        own.ok("remove-server", "db", timeout="30s")
+        wait_until(lambda: browser.run(rows) == ["web2", "web10"], 30, "db is gone")
+        browser.shows("#lanes", r"(?s)db \(node 3\).*web2 \(node 2\).*web10 \(node 1\)")
+        browser.shows("#changes", r"db \(node 3\) handed over")
+
+
 @pytest.mark.parametrize("watchers, link", [(1024, "live"), (0, "polling")])
 def test_it_loses_and_finds_its_node(browser, make_cluster, watchers, link):
     node = make_cluster(1, founding=False, options={"http.max_watchers": watchers}).start()[1]
@@ -57,7 +73,7 @@ def test_it_loses_and_finds_its_node(browser, make_cluster, watchers, link):
         browser.shows("#leader", "n1")
         for lose, find in ((node.pause, node.resume), (node.kill, node.start)):
             lose()
-            browser.shows("#lost", r"n1 \(1\) (does not answer|cannot be reached)")
+            browser.shows("#lost", r"n1 \(node 1\) (does not answer|cannot be reached)")
             browser.shows(".stale #leader", "n1")
             find()
             browser.shows("body:has(#lost[hidden]):not(:has(.stale)) #link", link)

@@ -1,8 +1,8 @@
 #include "core/node/leader_history.h"
 
 #include "base/crc.h"
+#include "base/human.h"
 #include "base/minmax.h"
-#include "core/raft/raft.h"
 
 enum {
     FORMAT = 1,
@@ -21,24 +21,24 @@ static const struct {
     [LEADER_HISTORY_STOPPED] = {"stopped", "this node stopped"},
     [LEADER_HISTORY_PAUSED] = {"paused", "this node was paused"},
     [LEADER_HISTORY_REMOVED] = {"removed", "this node was removed"},
-    [LEADER_HISTORY_LOST] = {"leader_lost", "the connection to node # was lost"},
-    [LEADER_HISTORY_SILENT] = {"leader_silent", "no more heartbeats came from node #"},
-    [LEADER_HISTORY_EXPIRED] = {"lease_expired", "no majority answered node # in time"},
-    [LEADER_HISTORY_STALLED] = {"disk_stalled", "the disk of node # stalled"},
-    [LEADER_HISTORY_ELECTING] = {"electing", "the leadership of node # ended"},
+    [LEADER_HISTORY_LOST] = {"leader_lost", "the connection to # was lost"},
+    [LEADER_HISTORY_SILENT] = {"leader_silent", "no more heartbeats came from #"},
+    [LEADER_HISTORY_EXPIRED] = {"lease_expired", "no majority answered # in time"},
+    [LEADER_HISTORY_STALLED] = {"disk_stalled", "the disk of # stalled"},
+    [LEADER_HISTORY_ELECTING] = {"electing", "the leadership of # ended"},
     [LEADER_HISTORY_NO_QUORUM] = {"no_quorum", "this node reached no majority"},
     [LEADER_HISTORY_FORMED] = {"formation", "the cluster was formed"},
     [LEADER_HISTORY_FOUND] = {"leader_found", "this node found the leader"},
-    [LEADER_HISTORY_RESUMED] = {"same_leader", "node # was still the leader"},
+    [LEADER_HISTORY_RESUMED] = {"same_leader", "# was still the leader"},
     [LEADER_HISTORY_ELECTED] = {"election", "the voters elected a leader"},
     [LEADER_HISTORY_REPLACED] = {"election", "elected; this node did not see why"},
-    [LEADER_HISTORY_HANDED] = {"hand_over", "node # handed over"},
-    [LEADER_HISTORY_HANDED_TO_STOP] = {"hand_over", "node # handed over before it stopped"},
-    [LEADER_HISTORY_HANDED_AND_LEFT] = {"hand_over", "node # handed over and disconnected"},
-    [LEADER_HISTORY_HANDED_LOW] = {"hand_over", "node # handed over; its disk space was low"},
-    [LEADER_HISTORY_HANDED_STALLED] = {"hand_over", "node # handed over; its disk was stalled"},
-    [LEADER_HISTORY_NOT_HANDED] = {"hand_over_failed", "a hand-over by node # failed"},
-    [LEADER_HISTORY_GONE] = {"leader_lost", "node # disconnected, and could not be dialled"},
+    [LEADER_HISTORY_HANDED] = {"hand_over", "# handed over"},
+    [LEADER_HISTORY_HANDED_TO_STOP] = {"hand_over", "# handed over before it stopped"},
+    [LEADER_HISTORY_HANDED_AND_LEFT] = {"hand_over", "# handed over and disconnected"},
+    [LEADER_HISTORY_HANDED_LOW] = {"hand_over", "# handed over; its disk space was low"},
+    [LEADER_HISTORY_HANDED_STALLED] = {"hand_over", "# handed over; its disk was stalled"},
+    [LEADER_HISTORY_NOT_HANDED] = {"hand_over_failed", "a hand-over by # failed"},
+    [LEADER_HISTORY_GONE] = {"leader_lost", "# disconnected, and could not be dialled"},
 };
 
 const char *leader_history_word(const struct leader_history_change *change)
@@ -46,14 +46,21 @@ const char *leader_history_word(const struct leader_history_change *change)
     return causes[change->cause].word;
 }
 
-void leader_history_put_reason(const struct leader_history_change *change, struct buf *out)
+void leader_history_put_reason(const struct leader_history_change *change, const char *name,
+                               struct buf *out)
 {
     static const char *const motives[MOTIVES] = {[MOTIVE_LINKS] = "; it lacked a link",
                                                  [MOTIVE_ABSENT] = "; it had no application",
                                                  [MOTIVE_STOPPED] = "; its application stopped",
                                                  [MOTIVE_FAILED] = "; its application failed"};
 
-    raft_reason_put(&(struct raft_reason){causes[change->cause].reason, {change->previous}}, out);
+    for (const char *c = causes[change->cause].reason; *c; c++) {
+        if (*c == '#') {
+            human_node(out, change->previous, name);
+        } else {
+            buf_put_u8(out, (uint8_t)*c);
+        }
+    }
     buf_put_str(out, motives[change->motive] ? motives[change->motive] : "");
 }
 

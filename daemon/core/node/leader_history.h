@@ -106,7 +106,9 @@ void leader_history_stop(struct leader_history *c, uint64_t wall_ms); /* after t
 const struct leader_history_change *leader_history_get(const struct leader_history *c,
                                                        uint32_t number);
 const char *leader_history_word(const struct leader_history_change *change); /* for programs */
-void leader_history_put_reason(const struct leader_history_change *change, struct buf *out);
+/* `name` is that of the previous leader; "": not known. */
+void leader_history_put_reason(const struct leader_history_change *change, const char *name,
+                               struct buf *out);
 
 void leader_history_encode(const struct leader_history *c, const struct uuid *cluster,
                            struct buf *out);

@@ -34,9 +34,52 @@ static const struct peer_name *name_of(const struct names *t, const struct raft_
     return at < t->count ? &t->rows[at].name : NULL;
 }
 
-static void enter(struct names *t, const struct raft_member *member, uint64_t incarnation,
+static bool is_of_member(const struct node *n, const struct member_name *row)
+{
+    return belongs_to(row, membership_find(raft_membership(n->raft), row->id)) ||
+           belongs_to(row, membership_find(raft_membership_committed(n->raft), row->id));
+}
+
+/* The index of the entry that removed the member of this row. 0: there is none, or its id has been
+ * used again since. */
+static raft_index removed_at(const struct node *n, const struct member_name *row)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_tombstone *gone = membership_tombstone(m, row->id, NULL);
+
+    return gone && uuid_equal(&gone->store, &row->store) && !membership_find(m, row->id)
+               ? gone->index
+               : 0;
+}
+
+static void forget(struct names *t, struct member_name *row)
+{
+    *row = t->rows[--t->count];
+    t->edits++;
+}
+
+static void forget_earliest_removed(struct node *n)
+{
+    struct member_name *earliest = NULL;
+
+    for (struct member_name *row = n->names.rows; row < n->names.rows + n->names.count; row++) {
+        if (removed_at(n, row) && (!earliest || removed_at(n, row) < removed_at(n, earliest))) {
+            earliest = row;
+        }
+    }
+    if (earliest) {
+        forget(&n->names, earliest);
+    }
+}
+
+static void enter(struct node *n, const struct raft_member *member, uint64_t incarnation,
                   const char *text)
 {
+    struct names *t = &n->names;
+
+    if (text[0] && place_of(t, member) == NAMES_MAX) {
+        forget_earliest_removed(n);
+    }
     uint32_t at = place_of(t, member);
     struct member_name *row = &t->rows[at];
 
@@ -53,17 +96,16 @@ static void enter(struct names *t, const struct raft_member *member, uint64_t in
     t->edits++;
 }
 
-static void forget_former_members(struct node *n)
+/* Drops the rows of nodes that are no members, and whose removal is not on record. */
+static void forget_strangers(struct node *n)
 {
     struct names *t = &n->names;
 
     for (uint32_t i = t->count; i > 0; i--) {
         struct member_name *row = &t->rows[i - 1];
 
-        if (!belongs_to(row, membership_find(raft_membership(n->raft), row->id)) &&
-            !belongs_to(row, membership_find(raft_membership_committed(n->raft), row->id))) {
-            *row = t->rows[--t->count];
-            t->edits++;
+        if (!is_of_member(n, row) && !removed_at(n, row)) {
+            forget(t, row);
         }
     }
 }
@@ -95,7 +137,7 @@ static void learn_from_others(struct node *n, const struct raft_member *member,
         if (b && uuid_equal(&hello->cluster, cluster) && trust_peer(n, hello->id) &&
             belongs_to(&(struct member_name){b->id, b->store, b->name}, member) &&
             is_newer(&n->names, member, b->name.incarnation)) {
-            enter(&n->names, member, b->name.incarnation, b->name.text);
+            enter(n, member, b->name.incarnation, b->name.text);
         }
     }
 }
@@ -105,7 +147,7 @@ static void learn(struct node *n, const struct raft_member *member, const struct
     const struct node_peer *peer = peer_of(n, member);
 
     if (peer && (peer->up || is_newer(&n->names, member, peer->hello.incarnation))) {
-        enter(&n->names, member, peer->hello.incarnation, peer->hello.name);
+        enter(n, member, peer->hello.incarnation, peer->hello.name);
     }
     if (!peer || !peer->up) {
         learn_from_others(n, member, cluster);
@@ -123,7 +165,7 @@ void names_turn(struct node *n)
         return;
     }
     n->names.reviewed = mark;
-    forget_former_members(n);
+    forget_strangers(n);
     const struct raft_view view = view_of(n);
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].id != n->config.raft.id) {
@@ -138,7 +180,7 @@ void names_note_change(struct node *n, const struct peer_change *change)
 
     if (change->kind == PEER_CHANGE_INVITE && member && membership_is_invitation(&member->store) &&
         units_same_address(member->address, change->address) && !name_of(&n->names, member)) {
-        enter(&n->names, member, 0, change->name);
+        enter(n, member, 0, change->name);
         n->out.hello_first = true;
     }
 }
@@ -154,6 +196,16 @@ void names_tell(const struct node *n, const struct raft_member *member, struct p
 
 /* ---- Looking up ---- */
 
+static const char *former_name(const struct node *n, raft_id id)
+{
+    for (uint32_t i = 0; i < n->names.count; i++) {
+        if (n->names.rows[i].id == id && removed_at(n, &n->names.rows[i])) {
+            return n->names.rows[i].name.text;
+        }
+    }
+    return "";
+}
+
 const char *node_member_name(const struct node *n, raft_id id)
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), id);
@@ -168,7 +220,27 @@ const char *node_member_name(const struct node *n, raft_id id)
     }
     /* a founder before the formation, a removed node, or a hello of this turn */
     const struct node_peer *peer = member ? peer_of(n, member) : known_find(n, id);
-    return peer ? peer->hello.name : "";
+    return peer ? peer->hello.name : former_name(n, id);
+}
+
+struct human_label node_label(const struct node *n, raft_id id)
+{
+    return human_node_text(id, node_member_name(n, id));
+}
+
+void node_former_members(const struct node *n, struct node_formers *out)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    out->count = 0;
+    for (const struct raft_tombstone *t = m->tombstones; t < m->tombstones + m->tombstones_count;
+         t++) {
+        const char *name = node_member_name(n, t->id);
+
+        if (name[0] && !membership_find(m, t->id) && membership_tombstone(m, t->id, NULL) == t) {
+            out->rows[out->count++] = (struct node_former){t->id, name};
+        }
+    }
 }
 
 static uint32_t members_named(const struct node *n, const char *name, raft_id *ids)
@@ -227,6 +299,51 @@ int node_name_refusal(const struct node *n, const char *name, char why[NODE_MESS
         return -RD_ENOT_FOUND;
     }
     return -RD_EINVALID;
+}
+
+/* ---- Sentences ---- */
+
+static const char node_word[] = "node ";
+
+/* The id if "node 3" begins at `at` as words of their own, and then their `size`. 0: it does not. */
+static raft_id id_at(const char *text, const char *at, size_t *size)
+{
+    if ((at > text && at[-1] != ' ') || strncmp(at, node_word, strlen(node_word)) != 0) {
+        return 0;
+    }
+    const char *number = at + strlen(node_word);
+    const size_t digits = strspn(number, "0123456789");
+    uint64_t id = 0;
+
+    for (size_t i = 0; i < digits && id <= UINT32_MAX; i++) {
+        id = id * 10 + (uint64_t)(number[i] - '0');
+    }
+    *size = strlen(node_word) + digits;
+    return id <= UINT32_MAX && strchr(" ,:;.", number[digits]) ? (raft_id)id : 0;
+}
+
+void node_add_names(const struct node *n, char *text, size_t size)
+{
+    struct buf named = BUF_INIT;
+
+    if (!strstr(text, node_word)) {
+        return;
+    }
+    for (const char *at = text; *at;) {
+        size_t used = 0;
+        const raft_id id = id_at(text, at, &used);
+
+        if (id && !strstr(buf_str(&named), node_label(n, id).text)) {
+            buf_put_str(&named, node_label(n, id).text);
+            at += used;
+        } else {
+            buf_put_u8(&named, (uint8_t)*at++);
+        }
+    }
+    if (named.size < size) {
+        memcpy(text, buf_str(&named), named.size + 1);
+    }
+    buf_done(&named);
 }
 
 /* ---- The name of an invitation ---- */

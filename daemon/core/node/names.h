@@ -1,4 +1,4 @@
-/* names.h - the names of the members, also of those that are down or only invited.
+/* names.h - the names of the members, also of those that are down, invited or removed.
  *
  * A name is no part of the membership or of the state. A node learns it from the member's hello,
  * from an invitation, or from the hellos of other members, and the caller keeps the table in a
@@ -6,7 +6,10 @@
  *
  * Only a restart renames a member. So of two names, the one of the higher incarnation is the newer
  * one, and an old name cannot replace it. While our link to a member is up, only its own hello
- * counts. */
+ * counts.
+ *
+ * The histories mention removed members. So such a row stays as long as the membership has its
+ * tombstone, and no member needs its place. */
 #ifndef RAFTD_CORE_NODE_NAMES_H
 #define RAFTD_CORE_NODE_NAMES_H
 

@@ -13,6 +13,7 @@
 #ifndef RAFTD_CORE_NODE_NODE_H
 #define RAFTD_CORE_NODE_NODE_H
 
+#include "base/human.h"
 #include "core/node/leader_history.h"
 #include "core/node/types.h"
 #include "core/raft/raft.h"
@@ -407,7 +408,21 @@ extern const char node_cut_off_text[];
 void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
-const char *node_member_name(const struct node *n, raft_id id);      /* "": not known. Borrowed */
+/* The name of a member, also after its removal. "": not known. Borrowed. */
+const char *node_member_name(const struct node *n, raft_id id);
+struct human_label node_label(const struct node *n, raft_id id); /* "web3 (node 3)" */
+/* Puts the name before the first "node 3" of each member in a sentence, if all names fit into `size`.
+ * Sentences are made with ids, because the consensus core has no names, and other members send
+ * theirs in a field of limited size. */
+void node_add_names(const struct node *n, char *text, size_t size);
+struct node_formers { /* the removed members whose names are known, and whose ids are not in use */
+    uint32_t count;
+    struct node_former {
+        raft_id id;
+        const char *name; /* borrowed */
+    } rows[RAFT_TOMBSTONES_MAX];
+};
+void node_former_members(const struct node *n, struct node_formers *out);
 struct peer_tls node_member_tls(const struct node *n, raft_id id);   /* as it has told last */
 struct peer_host node_member_host(const struct node *n, raft_id id); /* as it has told last */
 enum application_state node_application_state(const struct node *n); /* as the leader has told */

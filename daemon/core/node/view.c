@@ -238,6 +238,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     if (out->role) {
         refusals_append_conflict(n, now, out->reason, sizeof out->reason);
     }
+    node_add_names(n, out->reason, sizeof out->reason);
 }
 
 void node_public_for_holder(const struct node *n, mono_ms now, struct node_public *out)

@@ -3,6 +3,9 @@
 
 #define INTEGER_OR_NULL (F_INTEGER | F_NULL)
 #define STRING_OR_NULL (F_STRING | F_NULL)
+#define FORMER_NAMES                                                                               \
+    FIELD("former_names", F_NAMES | F_ABSENT,                                                      \
+          "The names of removed members, by id, if the node remembers any.")
 #define NOW FIELD("now_ms", F_INTEGER, "The node's wall clock, in milliseconds since 1970.")
 #define OLDEST                                                                                     \
     FIELD("since_ms", F_INTEGER, "The time of the oldest change, or now_ms if there is none.")
@@ -203,6 +206,7 @@ const struct schema node_schemas[] = {
         FIELD("free_locks_count", INTEGER_OR_NULL, "The number of such locks.")
         FIELD("leases", F_OBJECT | F_LIST | F_NULL, "Always null over HTTP.")
         FIELD("leases_count", F_INTEGER, "The number of key leases.")
+        FORMER_NAMES
         FIELD_OF("jobs", F_OBJECT | F_LIST, "Run", "The last runs of up to 20 jobs of `raftctl once`, the failed ones first. Empty if show_locks is no.")
         FIELD("jobs_count", F_INTEGER, "The number of jobs.")
         FIELD("jobs_failed", F_INTEGER, "The number of jobs whose last finished run did not succeed.")
@@ -275,7 +279,7 @@ const struct schema node_schemas[] = {
         FIELD("at_ms", F_INTEGER, "Its time on the node's wall clock.")
         FIELD("term", F_INTEGER, "The node's term.")
         FIELD("leader", INTEGER_OR_NULL, "The id of the leader from then on, or null if the node knew none.")
-        FIELD("leader_name", STRING_OR_NULL, "The name of the member with that id, or null if there is none now.")
+        FIELD("leader_name", STRING_OR_NULL, "The name of the member with that id, also after its removal, or null if the node does not know it.")
         FIELD("previous", INTEGER_OR_NULL, "The last leader that it knew before.")
         FIELD("cause", F_STRING, "A stable word, such as `hand_over`. raftd-http(7) lists them, under CAUSES.")
         REASON
@@ -287,6 +291,7 @@ const struct schema node_schemas[] = {
         FLAG("down", "if the lock is paused without `--stop`, and its service is known not to run.")
         ALL_OF("Flaps", 0)
         FIELD("member_names", F_NAMES, "The names of the members, by id.")
+        FORMER_NAMES
         FIELD_OF("changes", F_OBJECT | F_LIST, "LockChange", "Up to 128 changes, the oldest first.")
         CUT)},
     {"BriefLockChange", "A change of a lock's holder, in the overview.", FIELDS(

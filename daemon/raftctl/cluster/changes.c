@@ -204,12 +204,10 @@ int fill_step_down(const struct invocation *inv, struct admin_request *req, stru
 static void put_node(const json_t *object, const char *id_key, const char *name_key,
                      struct buf *out)
 {
-    const char *name = answer_text(object, name_key);
+    const uint64_t id = answer_number(object, id_key, NONE);
 
-    buf_printf(out, "node %s", answer_digits(object, id_key).text);
-    if (name && name[0]) {
-        terminal_printf(out, " (%s)", name);
-    }
+    terminal_safe(out,
+                  id == NONE ? "node -" : human_node_text(id, answer_text(object, name_key)).text);
 }
 
 static void end_change(const json_t *answer, const char *more, struct buf *out)
@@ -333,8 +331,8 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
     }
     if (silent) {
         ctl_note(ctl,
-                 "node %" PRIu64 " does not answer at %s: start raftd there, or correct the "
+                 "%s does not answer at %s: start raftd there, or correct the "
                  "address with raftctl set-address; raftctl status shows the cause",
-                 id, inv->args[inv->args_count - 1]);
+                 answer_node(answer).text, inv->args[inv->args_count - 1]);
     }
 }

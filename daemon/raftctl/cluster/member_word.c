@@ -133,9 +133,10 @@ static int refuse(const struct search *s, struct ctl_error *e)
     }
     if (s->unknown) {
         return ctl_fail(e, -RD_EINVALID,
-                        "cannot tell whether '%s' is node %" PRIu32
-                        " at %s, because %s. Give an id instead: see raftctl members",
-                        word, s->unknown->id, s->unknown->address ? s->unknown->address : "-",
+                        "cannot tell whether '%s' is %s at %s, because %s. Give an id instead: see "
+                        "raftctl members",
+                        word, human_node_text(s->unknown->id, s->unknown->name).text,
+                        s->unknown->address ? s->unknown->address : "-",
                         s->unknown->name ? "a host name cannot be resolved"
                                          : "the name of that node is not known here");
     }

@@ -70,8 +70,8 @@ void status_put_node(const json_t *status, struct buf *out)
     const char *role = answer_text(status, "role");
     const char *state = answer_or_dash(status, "state");
 
-    terminal_printf(out, "node      %" PRIu64 " %s  %s  ", answer_number(node, "id", 0),
-                    answer_or_dash(node, "name"), answer_or_dash(node, "address"));
+    terminal_printf(out, "node      %s  %s  ", answer_node(node).text,
+                    answer_or_dash(node, "address"));
     state_put_words(out, state);
     if (role && strcmp(role, state) != 0) {
         buf_put_str(out, ", ");
@@ -98,7 +98,8 @@ void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
         buf_printf(out, "leader    none  term %" PRIu64 "\n", answer_number(status, "term", 0));
         return;
     }
-    terminal_printf(out, "leader    %" PRIu64 "  %s  term %" PRIu64, answer_number(leader, "id", 0),
+    terminal_printf(out, "leader    %s  %s  term %" PRIu64,
+                    answer_member(status, answer_number(leader, "id", 0)).text,
                     answer_or_dash(leader, "address"), answer_number(status, "term", 0));
     if (lease_ms) {
         buf_printf(out, ", lease %s", human_duration_text(lease_ms).text);
@@ -350,9 +351,32 @@ static void version_cell(struct table *t, const json_t *member, uint64_t ours)
     }
 }
 
+static bool is_before(const json_t *a, const json_t *b)
+{
+    const char *first = answer_text(a, "name"), *second = answer_text(b, "name");
+    const int order = first && second ? strverscmp(first, second) : !first - !second;
+
+    return order ? order < 0 : answer_number(a, "id", 0) < answer_number(b, "id", 0);
+}
+
+json_t *status_sort_members(const json_t *members)
+{
+    json_t *sorted = json_array();
+
+    ANSWER_FOREACH (m, members) {
+        size_t at = json_array_size(sorted);
+
+        while (at > 0 && is_before(m, json_array_get(sorted, at - 1))) {
+            at--;
+        }
+        (void)json_array_insert(sorted, at, m);
+    }
+    return sorted;
+}
+
 void status_members(const json_t *status, const json_t *members, struct table *t)
 {
-    static const char *const heads[] = {"",        "ID",      "NAME", "ROLE",    "ADDRESS", "LAG",
+    static const char *const heads[] = {"",        "NAME",    "ID",   "ROLE",    "ADDRESS", "LAG",
                                         "CONTACT", "ANSWERS", "DISK", "VERSION", NULL};
     const json_t *node = json_object_get(status, "node");
     uint64_t self = answer_number(node, "id", 0);
@@ -364,8 +388,8 @@ void status_members(const json_t *status, const json_t *members, struct table *t
         const json_t *m = json_array_get(members, i);
         bool is_self = answer_number(m, "id", 0) == self;
         table_cell(t, "%s", is_self ? "*" : "");
-        answer_number_cell(t, m, "id");
         table_cell(t, "%s", answer_or_dash(m, "name"));
+        answer_number_cell(t, m, "id");
         table_cell(t, "%s", answer_number(m, "id", 0) == leader ? "leader" : role_of(m));
         table_cell(t, "%s", answer_or_dash(m, "address"));
         answer_number_cell(t, m, "lag");
@@ -384,14 +408,13 @@ void status_put_troubles(const json_t *members, struct buf *out)
         uint64_t id = answer_number(m, "id", 0);
         if (json_is_true(json_object_get(m, "invited"))) {
             terminal_printf(out,
-                            "node %" PRIu64
-                            " has not joined: run raftctl join there, start raftd, and "
+                            "%s has not joined: run raftctl join there, start raftd, and "
                             "let the firewall pass %s; or withdraw the invitation with raftctl "
                             "remove-server %" PRIu64 "\n",
-                            id, answer_or_dash(m, "address"), id);
+                            answer_node(m).text, answer_or_dash(m, "address"), id);
         }
         if (trouble) {
-            terminal_printf(out, "node %" PRIu64 ": %s\n", id, trouble);
+            terminal_printf(out, "%s: %s\n", answer_node(m).text, trouble);
         }
     }
 }
@@ -426,9 +449,8 @@ static void put_unreported_links(const json_t *members, struct buf *out)
         const char *version = answer_text(m, "version");
 
         if (json_array_size(members) > 2 && version && strverscmp(version, "0.5.0") < 0) {
-            buf_printf(out, "%snode %" PRIu64,
-                       out->size > begin ? ", " : "links     not reported by ",
-                       answer_number(m, "id", 0));
+            terminal_printf(out, "%s%s", out->size > begin ? ", " : "links     not reported by ",
+                            answer_node(m).text);
         }
     }
     buf_put_str(out, out->size > begin ? " (before 0.5.0): run raftctl health on each host\n" : "");
@@ -441,9 +463,10 @@ static void put_several_authorities(const json_t *members, struct buf *out)
 
     ANSWER_FOREACH (m, members) {
         if (json_array_size(json_object_get(m, "trusts")) > 1) {
-            buf_printf(out, "%snode %" PRIu64,
-                       out->size > begin ? ", " : "          several authorities are trusted by ",
-                       answer_number(m, "id", 0));
+            terminal_printf(out, "%s%s",
+                            out->size > begin ? ", "
+                                              : "          several authorities are trusted by ",
+                            answer_node(m).text);
         }
     }
     buf_put_str(out, out->size > begin ? "\n" : "");
@@ -452,7 +475,7 @@ static void put_several_authorities(const json_t *members, struct buf *out)
 void render_status(const struct result *r, struct buf *out)
 {
     bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
-    const json_t *members = json_object_get(r->answer, "members");
+    json_t *members = status_sort_members(json_object_get(r->answer, "members"));
     size_t begin = out->size;
 
     put_cluster(r->answer, out);
@@ -481,6 +504,7 @@ void render_status(const struct result *r, struct buf *out)
         status_put_troubles(members, out);
         terminal_wrap(out, begin, 2, terminal_columns());
     }
+    json_decref(members);
 }
 
 /* ---- Members ---- */

@@ -21,13 +21,16 @@ void status_put_node(const json_t *status, struct buf *out);
 void status_put_leader(const json_t *status, uint64_t lease_ms /* 0: unknown */, struct buf *out);
 void status_put_disk(const json_t *disk, struct buf *out);
 
+/* A new array with these members by name, web2 before web10. Those without one follow, by id. */
+json_t *status_sort_members(const json_t *members);
+
 /* Why members are not connected. These sentences are too long for the table. */
 void status_put_troubles(const json_t *members, struct buf *out);
 
 /* Fill an empty table with these members. The caller decides which columns it may lose. */
 enum {
-    MEMBER_ID = 1,
-    MEMBER_NAME,
+    MEMBER_NAME = 1,
+    MEMBER_ID,
     MEMBER_ROLE,
     MEMBER_ADDRESS,
     MEMBER_LAG,

@@ -115,7 +115,8 @@ static void count_links(const json_t *status, struct health_member *members, str
     f->unlinked = f->reachable > f->need + tolerates ? f->reachable - f->need - tolerates : 0;
     f->is_cut_off = mesh_lacks(&mesh, MESH_NOW, (raft_id)f->self, leader);
     if (f->is_cut_off) {
-        buf_printf(reason, "node %" PRIu64 " cannot reach node %" PRIu32, f->self, leader);
+        buf_printf(reason, "%s cannot reach %s", answer_member(status, f->self).text,
+                   answer_member(status, leader).text);
         f->reason = buf_str(reason);
     }
 }

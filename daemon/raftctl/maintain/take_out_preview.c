@@ -44,14 +44,13 @@ static int check_newcomer(struct take_out *t)
     }
     if (namesake && namesake != owner) {
         return ctl_fail(&t->error, -RD_EALREADY_MEMBER,
-                        "node %" PRIu32 " is a member already, at another address: use another id",
-                        m->successor);
+                        "%s is a member already, at another address: use another id",
+                        human_node_text(namesake->id, namesake->name).text);
     }
     if (owner && owner != namesake) {
         return ctl_fail(&t->error, -RD_EINVALID,
-                        "node %" PRIu32
-                        " has the address %s: check the address, or remove that member first",
-                        owner->id, t->req.address);
+                        "%s has the address %s: check the address, or remove that member first",
+                        human_node_text(owner->id, owner->name).text, t->req.address);
     }
     return 0;
 }

@@ -22,6 +22,11 @@ const char take_out_details[] =
     "10s for jobs and next holders. --timeout replaces both times, and then applies again to "
     "the removal.";
 
+static struct human_label leaver(const struct take_out *t)
+{
+    return cluster_view_label(t->cluster, t->machine.member);
+}
+
 /* Takes the text. */
 static void warn(struct take_out *t, json_t *text)
 {
@@ -189,8 +194,8 @@ static void warn_of_links(struct take_out *t)
 
 static void warn_of_unlisted(struct take_out *t)
 {
-    warn(t, json_sprintf("cannot move the locks of node %" PRIu32 " first: %s", t->machine.member,
-                         t->error.message));
+    warn(t,
+         json_sprintf("cannot move the locks of %s first: %s", leaver(t).text, t->error.message));
 }
 
 static void tell_plan(struct take_out *t)
@@ -198,7 +203,7 @@ static void tell_plan(struct take_out *t)
     take_out_tell_locks(t);
     take_out_warn_of_last_standbys(t);
     if (t->machine.last == REMOVAL_MOVE) {
-        ctl_note(t->drain->ctl, "taking the locks from node %" PRIu32 " ...", t->machine.member);
+        ctl_note(t->drain->ctl, "taking the locks from %s ...", leaver(t).text);
     }
 }
 
@@ -255,8 +260,7 @@ void take_out_warn_of_authority(struct take_out *t)
 
 void take_out_warn_of_interruption(struct take_out *t)
 {
-    warn(t, json_sprintf("interrupted: node %" PRIu32 " stays a member, and takes locks again",
-                         t->machine.member));
+    warn(t, json_sprintf("interrupted: %s stays a member, and takes locks again", leaver(t).text));
 }
 
 /* ---- The other ends ---- */

@@ -324,7 +324,7 @@ static int find_old(struct invite *v, struct ctl_error *e)
 
 static int refuse_taken(const struct invite *v, const struct roster_member *m, struct ctl_error *e)
 {
-    const struct roster_label label = roster_label(m);
+    const struct human_label label = roster_label(m);
 
     if (m->is_invited) {
         return ctl_fail(

@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "base/jw.h"
+#include "base/typed.h"
 #include "client/output.h"
 #include "raftctl/data/service.h"
 
@@ -96,10 +98,13 @@ static void put_steps(const struct site *s, const struct next_step *n, struct bu
 static void put_text(const struct site *s, const struct next_step *n, struct buf *out)
 {
     const bool is_member = !n->is_changed && s->data.kind == DATA_MEMBER;
+    const struct setting written = plan_get(&s->plan, "node", "name", TYPED_TEXT);
+    const char *name = n->is_changed ? s->plan.config.node_name : written.value;
 
-    buf_printf(out, "This host is %s%snode %" PRIu32 " of the %scluster %s, at %s.",
-               n->is_changed ? "" : "already ", is_member ? "" : "prepared as ", n->node->id,
-               n->ca_key && !is_member ? "new " : "", n->node->cluster, n->node->address);
+    buf_printf(out, "This host is %s%s%s of the %scluster %s, at %s.",
+               n->is_changed ? "" : "already ", is_member ? "" : "prepared as ",
+               human_node_text(n->node->id, name).text, n->ca_key && !is_member ? "new " : "",
+               n->node->cluster, n->node->address);
     if (!n->is_changed) {
         buf_printf(out, " Nothing was changed.%s",
                    s->data.is_running && !is_member

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "base/human.h"
 #include "base/jw.h"
 #include "base/mem.h"
 #include "base/typed.h"
@@ -398,8 +399,7 @@ static int run(struct ctl *ctl, const struct invocation *inv, const struct invit
     r->in = in;
     r->force = inv->set[OPT_FORCE];
     r->path = node_config_path(inv);
-    (void)snprintf(r->who, sizeof r->who, in->name[0] ? "%s (node %" PRIu32 ")" : "%snode %" PRIu32,
-                   in->name, in->id);
+    (void)snprintf(r->who, sizeof r->who, "%s", human_node_text(in->id, in->name).text);
     int code = apply(r, e);
     code = code || !prints ? code : print(r, e);
     ctl->socket = socket; /* it may point into the configuration */

@@ -124,19 +124,15 @@ int roster_find(const struct roster *r, const char *text, const struct roster_me
     return 0;
 }
 
-struct roster_label roster_label(const struct roster_member *m)
+struct human_label roster_label(const struct roster_member *m)
 {
-    struct roster_label label;
-
-    (void)snprintf(label.text, sizeof label.text,
-                   m->name[0] ? "%s (node %" PRIu32 ")" : "%snode %" PRIu32, m->name, m->id);
-    return label;
+    return human_node_text(m->id, m->name);
 }
 
-struct roster_label roster_word(const struct roster_member *m)
+struct human_label roster_word(const struct roster_member *m)
 {
     static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
-    struct roster_label word;
+    struct human_label word;
 
     if (m->name[0] && !m->name[strspn(m->name, safe)]) {
         (void)snprintf(word.text, sizeof word.text, "%s", m->name);

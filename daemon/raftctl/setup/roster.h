@@ -3,6 +3,7 @@
 #ifndef RAFTD_RAFTCTL_SETUP_ROSTER_H
 #define RAFTD_RAFTCTL_SETUP_ROSTER_H
 
+#include "base/human.h"
 #include "client/ctl.h"
 #include "client/error.h"
 #include "core/node/types.h"
@@ -43,11 +44,8 @@ const struct roster_member *roster_by_id(const struct roster *r, uint32_t id); /
 int roster_find(const struct roster *r, const char *text, const struct roster_member **out,
                 struct ctl_error *e);
 
-struct roster_label {
-    char text[INVITATION_NAME_SIZE + 24]; /* "web2 (node 7)" or "node 7" */
-};
-struct roster_label roster_label(const struct roster_member *m);
-struct roster_label roster_word(const struct roster_member *m); /* for a command: "web2" or "7" */
+struct human_label roster_label(const struct roster_member *m); /* "web2 (node 7)" or "node 7" */
+struct human_label roster_word(const struct roster_member *m);  /* for a command: "web2" or "7" */
 /* Sets the id, the name and the address. */
 void roster_address(const struct roster_member *m, struct invitation *to);
 

@@ -20,24 +20,28 @@ static bool was_away(const json_t *change)
            answer_is(change, "cause", "paused") || answer_is(change, "cause", "removed");
 }
 
-static void leader_cell(struct table *t, const json_t *overview, const json_t *change)
+/* A raftd before 0.6.0 has the name only among the members. */
+static void leader_cell(struct table *t, const json_t *overview, const json_t *change,
+                        bool for_scripts)
 {
-    const json_t *members = list_rows(&lists[LIST_MEMBERS], overview);
-    const char *name =
-        answer_text(cell_find_row(members, "id", json_object_get(change, "leader")), "name");
+    const char *name = answer_text(change, "leader_name");
     uint64_t id = answer_number(change, "leader", 0);
 
-    if (id) {
-        table_cell(t, "%" PRIu64 " %s", id, name ? name : "");
-    } else {
+    if (!id) {
         table_cell(t, was_away(change) ? "unknown" : "none");
+    } else if (for_scripts) {
+        table_cell(t, "%" PRIu64, id);
+    } else {
+        table_cell(t, "%s",
+                   name ? human_node_text(id, name).text
+                        : answer_member(json_object_get(overview, "status"), id).text);
     }
 }
 
-/* Scripts read the columns of `history`, which has no overview. So there the name comes last. */
-static void reason_cell(struct table *t, const json_t *overview, const json_t *change)
+/* For scripts the leader's column has only the id, so the name comes last. */
+static void reason_cell(struct table *t, const json_t *change, bool for_scripts)
 {
-    const char *name = overview ? NULL : answer_text(change, "leader_name");
+    const char *name = for_scripts ? answer_text(change, "leader_name") : NULL;
 
     if (name) {
         table_cell(t, "%s; %s leads", answer_or_dash(change, "reason"), name);
@@ -73,7 +77,8 @@ static void fill_leases(const json_t *overview, const json_t *rows, struct table
 
 enum { CHANGE_TIME, CHANGE_TERM, CHANGE_LEADER, CHANGE_GAP, CHANGE_REASON };
 
-static void fill_changes(const json_t *overview, const json_t *rows, struct table *t)
+static void fill_history(const json_t *overview, const json_t *rows, bool for_scripts,
+                         struct table *t)
 {
     static const char *const heads[] = {"TIME", "TERM", "LEADER", "GAP", "REASON", NULL};
     uint64_t now_ms = answer_number(overview, "now_ms", 0);
@@ -82,10 +87,15 @@ static void fill_changes(const json_t *overview, const json_t *rows, struct tabl
     ANSWER_FOREACH (change, rows) {
         table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         answer_number_cell(t, change, "term");
-        leader_cell(t, overview, change);
+        leader_cell(t, overview, change, for_scripts);
         answer_duration_cell(t, change, "gap_ms");
-        reason_cell(t, overview, change);
+        reason_cell(t, change, for_scripts);
     }
+}
+
+static void fill_changes(const json_t *overview, const json_t *rows, struct table *t)
+{
+    fill_history(overview, rows, false, t);
 }
 
 #define ORDERS(...) ((const struct list_order[]){__VA_ARGS__, {0}})
@@ -93,7 +103,7 @@ static void fill_changes(const json_t *overview, const json_t *rows, struct tabl
 const struct list lists[LIST_COUNT] = {
     [LIST_MEMBERS] = {.title = "Members",
                       .field = "members",
-                      .orders = ORDERS({"id", "id", false}, {"name", "name", false},
+                      .orders = ORDERS({"name", NULL, false}, {"id", "id", false},
                                        {"lag", "lag", true}, {"contact", "contact_ms", true}),
                       .table = {.cut_to = {[MEMBER_NAME] = 20},
                                 .spare = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
@@ -124,7 +134,7 @@ const struct list lists[LIST_COUNT] = {
                       .field = "history",
                       .orders = ORDERS({"time", NULL, true}),
                       .table = {.right = {[CHANGE_TERM] = true, [CHANGE_GAP] = true},
-                                .cut_to = {[CHANGE_LEADER] = 8, [CHANGE_REASON] = 45},
+                                .cut_to = {[CHANGE_LEADER] = 22, [CHANGE_REASON] = 45},
                                 .spare = {CHANGE_GAP, CHANGE_TERM}},
                       .fill = fill_changes},
 };
@@ -136,20 +146,28 @@ const json_t *list_rows(const struct list *l, const json_t *overview)
     return json_object_get(in_status ? json_object_get(overview, "status") : overview, l->field);
 }
 
-json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed,
-                     bool is_short)
+static json_t *locks_by_name(const json_t *overview, bool is_short)
 {
-    if (l != &lists[LIST_LOCKS]) {
-        return list_sorted(list_rows(l, overview), list_order(l, order), reversed);
-    }
     json_t *rows = locks_rows(overview);
+
     if (is_short) {
         locks_yield_to_held(rows);
     }
-    json_t *by_name = list_sorted(rows, list_order(l, LIST_LOCKS_BY_NAME), false);
+    json_t *by_name = list_sorted(rows, list_order(&lists[LIST_LOCKS], LIST_LOCKS_BY_NAME), false);
+    json_decref(rows);
+    return by_name;
+}
+
+json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed,
+                     bool is_short)
+{
+    if (l != &lists[LIST_LOCKS] && l != &lists[LIST_MEMBERS]) {
+        return list_sorted(list_rows(l, overview), list_order(l, order), reversed);
+    }
+    json_t *by_name = l == &lists[LIST_LOCKS] ? locks_by_name(overview, is_short)
+                                              : status_sort_members(list_rows(l, overview));
     json_t *sorted = list_sorted(by_name, list_order(l, order), reversed);
 
-    json_decref(rows);
     json_decref(by_name);
     return sorted;
 }
@@ -178,6 +196,14 @@ void list_put(const struct list *l, const json_t *overview, const json_t *rows, 
 
     t.width_max = columns;
     l->fill(overview, rows, &t);
+    table_end(&t, out);
+}
+
+void list_put_history(const json_t *changes, bool for_scripts, struct buf *out)
+{
+    struct table t = lists[LIST_HISTORY].table;
+
+    fill_history(NULL, changes, for_scripts, &t);
     table_end(&t, out);
 }
 

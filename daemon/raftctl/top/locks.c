@@ -192,6 +192,7 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 
     (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(id));
     name = name ? name : answer_text(json_object_get(answer, "member_names"), number);
+    name = name ? name : answer_text(json_object_get(answer, "former_names"), number);
     terminal_safe(out, !json_is_integer(id) ? "?" : name && name[0] ? name : number);
 }
 

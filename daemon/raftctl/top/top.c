@@ -252,7 +252,7 @@ void render_history(const struct result *r, struct buf *out)
     if (r->inv->set[OPT_LOCK]) {
         render_lock_history(r, changes, out);
     } else if (json_array_size(changes)) {
-        list_put(&lists[LIST_HISTORY], NULL, changes, 0, out);
+        list_put_history(changes, terminal_columns() == 0, out);
     } else {
         ctl_note(r->ctl, "no change of leader since %s",
                  human_time_text(answer_number(r->answer, "since_ms", 0), 0).text);

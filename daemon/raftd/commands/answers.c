@@ -56,8 +56,9 @@ static void answer_one(struct server *s, const struct node_answer *a)
         return; /* cancelled while the answer was on its way */
     }
     if (a->code && !slot->is_view) {
-        char why[sizeof a->message];
+        char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
+        node_add_names(s->node, why, sizeof why);
         refuse(s, slot, a->code, a->leader, why);
         return;
     }

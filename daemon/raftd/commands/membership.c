@@ -50,11 +50,6 @@ static raft_id successor_of(const struct server *s, const struct slot_change *c,
     return names_leader && view.leader != c->leader ? view.leader : 0;
 }
 
-static void put_node(const struct server *s, raft_id id, struct buf *out)
-{
-    human_node(out, id, node_member_name(s->node, id));
-}
-
 /* Appends what speaks against this leader: its application, and a member without a link to it. */
 static void warn_of_successor(const struct server *s, const struct slot_change *c, raft_id leader,
                               struct buf *out)
@@ -66,14 +61,15 @@ static void warn_of_successor(const struct server *s, const struct slot_change *
         const bool is_outward = mesh_lacks(&c->links, MESH_LASTING, leader, o->id);
 
         if (is_outward || mesh_lacks(&c->links, MESH_LASTING, o->id, leader)) {
-            buf_put_str(out, out->size ? ". " : "");
-            put_node(s, is_outward ? leader : o->id, out);
-            buf_put_str(out, " cannot reach ");
-            put_node(s, is_outward ? o->id : leader, out);
-            buf_printf(out,
-                       ": while node %" PRIu32 " leads, node %" PRIu32
-                       " has no leader, and its locks stop. Repair that link",
-                       leader, o->id);
+            const struct human_label leads = node_label(s->node, leader),
+                                     other = node_label(s->node, o->id);
+
+            buf_printf(
+                out,
+                "%s%s cannot reach %s: while %s leads, %s has no leader, and its locks stop. "
+                "Repair that link",
+                out->size ? ". " : "", is_outward ? leads.text : other.text,
+                is_outward ? other.text : leads.text, leads.text, other.text);
         }
     }
 }

@@ -124,7 +124,7 @@ static void note_silences(struct server *s, const struct node_health *now)
 
 /* ---- The quorum ---- */
 
-/* "2 (n2) for 5.0s, 3 (n3) for 1m20s" */
+/* "n2 (node 2) for 5.0s, n3 (node 3) for 1m20s" */
 static void put_missing(const struct server *s, const struct node_health *now, struct buf *out)
 {
     for (uint32_t i = 0; i < now->count; i++) {
@@ -132,10 +132,7 @@ static void put_missing(const struct server *s, const struct node_health *now, s
         if (raft_can_write(row->ability) || row->role != RAFT_VOTER) {
             continue;
         }
-        buf_printf(out, "%s%" PRIu32, out->size ? ", " : "", row->id);
-        if (node_member_name(s->node, row->id)[0]) {
-            buf_printf(out, " (%s)", node_member_name(s->node, row->id));
-        }
+        buf_printf(out, "%s%s", out->size ? ", " : "", node_label(s->node, row->id).text);
         if (row->answers) {
             buf_put_str(out, row->ability == RAFT_STALLED ? " with a stalled disk" : " far behind");
         } else {

@@ -110,10 +110,10 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
     if (is_known && peer_host_count(before, APPLICATION_RANKS) &&
         !peer_host_count(host, APPLICATION_RANKS)) {
         buf_printf(out, "no %s waits on ", before.has_exec ? "raftctl exec" : "sidecar");
-        human_node(out, id, node_member_name(s->node, id));
+        buf_put_str(out, node_label(s->node, id).text);
         buf_put_str(out, ", so its program runs nowhere while that node leads. Start it there");
     } else if (host.is_drained) {
-        human_node(out, id, node_member_name(s->node, id));
+        buf_put_str(out, node_label(s->node, id).text);
         buf_put_str(out,
                     " is drained, but the applications of the leader run there while it leads. "
                     "Hand over again before you work on that host");

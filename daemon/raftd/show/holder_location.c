@@ -60,7 +60,7 @@ static struct holder_view holder_view_of(const struct server *s, const struct bl
         buf_put_str(&out.why,
                     "the holder's member is not known: it entered through an earlier raftd");
     } else if (m->member != s->config->node_id) {
-        buf_printf(&out.why, "held through node %" PRIu32 "%s%s", m->member,
+        buf_printf(&out.why, "held through %s%s%s", node_label(s->node, m->member).text,
                    phase ? ", and the holder is " : "", phase ? phase : "");
     } else if (m->is_evicted || m->is_stopping || m->is_stuck) {
         buf_printf(&out.why, "held through this node, but the holder is %s", phase);

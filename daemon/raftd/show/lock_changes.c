@@ -12,21 +12,40 @@ void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
     jw_u64_or_null(j, key, member != 0, member);
 }
 
+static void put_name(struct jw *j, raft_id id, const char *name)
+{
+    char key[16];
+
+    if (name[0]) {
+        (void)snprintf(key, sizeof key, "%" PRIu32, id);
+        jw_str(j, key, name);
+    }
+}
+
+void lock_changes_put_former_names(struct jw *j, const struct node_formers *former)
+{
+    if (former->count == 0) {
+        return;
+    }
+    jw_object(j, "former_names");
+    for (uint32_t i = 0; i < former->count; i++) {
+        put_name(j, former->rows[i].id, former->rows[i].name);
+    }
+    jw_object_end(j);
+}
+
 void lock_changes_put_names(struct jw *j, const struct node *node)
 {
     const struct raft_membership *m = raft_membership(node_raft(node));
+    struct node_formers former;
 
     jw_object(j, "member_names");
     for (uint32_t i = 0; i < m->members_count; i++) {
-        const char *name = node_member_name(node, m->members[i].id);
-        char id[16];
-
-        if (name[0]) {
-            (void)snprintf(id, sizeof id, "%" PRIu32, m->members[i].id);
-            jw_str(j, id, name);
-        }
+        put_name(j, m->members[i].id, node_member_name(node, m->members[i].id));
     }
     jw_object_end(j);
+    node_former_members(node, &former);
+    lock_changes_put_former_names(j, &former);
 }
 
 /* A record without a log still knows its last change, which goes to `memory`. */

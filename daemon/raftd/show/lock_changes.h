@@ -9,7 +9,9 @@
 #include "core/node/node.h"
 
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member); /* 0: null */
-void lock_changes_put_names(struct jw *j, const struct node *node);          /* of the members */
+/* `member_names`, and `former_names` for the removed members. */
+void lock_changes_put_names(struct jw *j, const struct node *node);
+void lock_changes_put_former_names(struct jw *j, const struct node_formers *former);
 /* Fields for a row of a list: whether the lock flaps, and the last `most` changes in short. `r` may
  * be NULL. */
 void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,

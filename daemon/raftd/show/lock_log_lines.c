@@ -49,10 +49,10 @@ static void log_change(void *server, const struct lock_record *r, const struct l
     log_write(is_bad ? LOG_WARNING : LOG_NOTICE, "raftd",
               c->fence ? "a lock has a new holder" : "a lock has no holder",
               LOG_STR("lock", text_of(r->name, r->name_size, &name)),
-              number_if("member", c->member), number_if("fence", c->fence),
-              LOG_STR("cause", lock_verdict_word(c)), LOG_STR("why", buf_str(&why)),
-              LOG_STR("gap", gap), LOG_STR("gap_max", gap_max), LOG_STR("ago", ago),
-              number_if("suppressed", left_out), LOG_END);
+              number_if("member", c->member), LOG_STR("name", node_member_name(s->node, c->member)),
+              number_if("fence", c->fence), LOG_STR("cause", lock_verdict_word(c)),
+              LOG_STR("why", buf_str(&why)), LOG_STR("gap", gap), LOG_STR("gap_max", gap_max),
+              LOG_STR("ago", ago), number_if("suppressed", left_out), LOG_END);
     buf_done(&name);
     buf_done(&why);
 }

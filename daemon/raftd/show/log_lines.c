@@ -18,12 +18,23 @@ static void remember(struct server *s)
 void show_status_line(struct server *s)
 {
     const struct node_public *p = &s->seen;
-    char text[NODE_REASON_SIZE + 80];
+    struct buf text = BUF_INIT;
 
-    (void)snprintf(text, sizeof text, "%s, term %llu, leader %u%s%s%s", node_state_text(p->state),
-                   (unsigned long long)p->term, p->leader, s->calls.is_drained ? ", drained" : "",
-                   p->reason[0] ? ": " : "", p->reason);
-    systemd_status(s->systemd, text);
+    buf_printf(&text, "%s: %s, term %llu", node_label(s->node, s->config->node_id).text,
+               node_state_text(p->state), (unsigned long long)p->term);
+    if (p->leader && p->leader != s->config->node_id) {
+        buf_printf(&text, ", %s leads", node_label(s->node, p->leader).text);
+    }
+    buf_printf(&text, "%s%s%s", s->calls.is_drained ? ", drained" : "", p->reason[0] ? ": " : "",
+               p->reason);
+    systemd_status(s->systemd, buf_str(&text));
+    buf_done(&text);
+}
+
+/* The field with the name of a member. The log leaves it out if the name is not known. */
+static struct log_field name_field(const struct server *s, const char *key, raft_id id)
+{
+    return LOG_STR(key, node_member_name(s->node, id));
 }
 
 void show_log_lines_begin(struct server *s)
@@ -36,6 +47,7 @@ void show_log_lines_begin(struct server *s)
 static void log_public(struct server *s, const struct node_out *out)
 {
     struct node_public p;
+    char why[NODE_REASON_SIZE];
 
     node_public_get(s->node, s->now, &p);
     if (p.state == s->seen.state && p.term == s->seen.term && p.leader == s->seen.leader &&
@@ -43,11 +55,14 @@ static void log_public(struct server *s, const struct node_out *out)
         return;
     }
     if (p.state != s->seen.state || p.leader != s->seen.leader) {
+        (void)snprintf(why, sizeof why, "%s", out->reason);
+        node_add_names(s->node, why, sizeof why);
         log_notice("raft", p.state != s->seen.state ? "role changed" : "leader changed",
                    LOG_STR("state", node_state_text(p.state)),
                    LOG_STR("was", node_state_text(s->seen.state)), LOG_U64("term", p.term),
-                   LOG_U64("leader", p.leader), LOG_U64("last_index", s->seen_view.last),
-                   LOG_U64("commit_index", s->seen_view.commit), LOG_STR("why", out->reason),
+                   LOG_U64("leader", p.leader), name_field(s, "leader_name", p.leader),
+                   LOG_U64("last_index", s->seen_view.last),
+                   LOG_U64("commit_index", s->seen_view.commit), LOG_STR("why", why),
                    LOG_STR("now", p.reason));
     }
     s->counts.leaderships += p.state == NODE_LEADER && s->seen.state != NODE_LEADER &&
@@ -66,7 +81,7 @@ static void log_successor(const struct server *s, const struct node_out *out)
     struct buf warning = BUF_INIT;
 
     log_notice("raft", "handed over", LOG_U64("to", out->handover.to),
-               LOG_U64("term", out->handover.term));
+               name_field(s, "to_name", out->handover.to), LOG_U64("term", out->handover.term));
     show_warn_of_successor(s, out->handover.to, out->handover.host, &warning);
     if (warning.size) {
         log_warning("raft", "the new leader does not suit the application",
@@ -78,8 +93,12 @@ static void log_successor(const struct server *s, const struct node_out *out)
 static void log_handover(struct server *s, const struct node_out *out)
 {
     if (out->handover.code) {
+        char why[NODE_REASON_SIZE];
+
+        (void)snprintf(why, sizeof why, "%s", out->handover.why);
+        node_add_names(s->node, why, sizeof why);
         s->counts.handovers_failed++;
-        log_warning("raft", "the hand-over failed", LOG_STR("why", out->handover.why),
+        log_warning("raft", "the hand-over failed", LOG_STR("why", why),
                     LOG_ERR(out->handover.code));
     } else {
         s->counts.handovers++;
@@ -92,7 +111,7 @@ static void log_handover(struct server *s, const struct node_out *out)
 }
 
 /* A low disk has a line of its own. */
-static void log_motive(const struct node_out *out)
+static void log_motive(const struct server *s, const struct node_out *out)
 {
     static const char *const texts[MOTIVES] = {
         [MOTIVE_ABSENT] = "this leader has no application: handing over to a voter that has one",
@@ -101,13 +120,15 @@ static void log_motive(const struct node_out *out)
 
     if (out->began.motive == MOTIVE_LINKS) {
         log_warning("raft", "no link to a member: handing over to a voter that reaches it",
-                    LOG_U64("member", out->began.member), LOG_U64("to", out->began.to));
+                    LOG_U64("member", out->began.member), name_field(s, "name", out->began.member),
+                    LOG_U64("to", out->began.to), name_field(s, "to_name", out->began.to));
     } else if (texts[out->began.motive]) {
-        log_notice("raft", texts[out->began.motive], LOG_U64("to", out->began.to));
+        log_notice("raft", texts[out->began.motive], LOG_U64("to", out->began.to),
+                   name_field(s, "to_name", out->began.to));
     }
 }
 
-static void log_snapshot(const struct node_out *out)
+static void log_snapshot(const struct server *s, const struct node_out *out)
 {
     static const struct {
         enum log_level level;
@@ -125,8 +146,9 @@ static void log_snapshot(const struct node_out *out)
     };
 
     log_write(ends[out->snapshot.how].level, "raftd", ends[out->snapshot.how].text,
-              LOG_U64("to", out->snapshot.to), LOG_U64("index", out->snapshot.index),
-              LOG_U64("bytes", out->snapshot.bytes), LOG_U64("took_ms", out->snapshot.took_ms),
+              LOG_U64("to", out->snapshot.to), name_field(s, "to_name", out->snapshot.to),
+              LOG_U64("index", out->snapshot.index), LOG_U64("bytes", out->snapshot.bytes),
+              LOG_U64("took_ms", out->snapshot.took_ms),
               LOG_STR("do", ends[out->snapshot.how].advice), LOG_END);
 }
 
@@ -149,7 +171,7 @@ static void log_address(const struct server *s, const struct raft_membership *m)
 static void log_membership(struct server *s)
 {
     const struct raft_membership *m = raft_membership_committed(node_raft(s->node));
-    struct buf text = BUF_INIT;
+    struct buf text = BUF_INIT, names = BUF_INIT;
 
     if (m->index == s->seen_membership) {
         return;
@@ -159,10 +181,15 @@ static void log_membership(struct server *s)
                    membership_is_invitation(&m->members[i].store)
                        ? "invited"
                        : report_role_text(m->members[i].role));
+        if (node_member_name(s->node, m->members[i].id)[0]) {
+            buf_printf(&names, "%s%s", names.size ? ", " : "",
+                       node_label(s->node, m->members[i].id).text);
+        }
     }
     log_notice("raft", "membership committed", LOG_U64("index", m->index),
-               LOG_STR("members", buf_str(&text)));
+               LOG_STR("members", buf_str(&text)), LOG_STR("names", buf_str(&names)));
     buf_done(&text);
+    buf_done(&names);
     s->seen_membership = m->index;
     log_address(s, m);
     server_address_review(s);
@@ -173,13 +200,13 @@ void show_log_lines_turn(struct server *s, const struct node_out *out)
     remember(s);
     (void)show_is_starting(s); /* so that a later fault is not taken for the start */
     log_membership(s);
-    log_motive(out);
+    log_motive(s, out);
     if (out->handover.over) {
         log_handover(s, out);
     }
     if (out->snapshot.how) {
         s->counts.snapshots_sent += out->snapshot.how == NODE_SNAPSHOT_INSTALLED;
-        log_snapshot(out);
+        log_snapshot(s, out);
     }
     if (out->changed) {
         log_public(s, out);

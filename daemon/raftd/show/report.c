@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/jw.h"
+#include "raftd/show/lock_changes.h"
 
 static void put_known(struct jw *j, const char *key, uint64_t v)
 {
@@ -387,6 +388,11 @@ static const char *name_in(const struct report_members *m, raft_id id)
             return m->rows[i].name;
         }
     }
+    for (uint32_t i = 0; i < m->former.count; i++) {
+        if (m->former.rows[i].id == id) {
+            return m->former.rows[i].name;
+        }
+    }
     return "";
 }
 
@@ -400,7 +406,7 @@ static void put_changes(struct jw *j, const char *key, const struct leader_histo
         const struct leader_history_change *change = leader_history_get(c, i);
 
         reason.size = 0;
-        leader_history_put_reason(change, &reason);
+        leader_history_put_reason(change, name_in(m, change->previous), &reason);
         jw_object(j, NULL);
         jw_u64(j, "at_ms", change->at_ms);
         jw_u64(j, "term", change->term);
@@ -442,6 +448,7 @@ void report_overview(struct buf *out, const struct report_overview *o)
     buf_put_u8(out, ',');
     buf_put(out, o->lock_list->data, o->lock_list->size);
     put_changes(&j, "history", o->leader_history, &o->status->members, REPORT_RECENT_CHANGES);
+    lock_changes_put_former_names(&j, &o->status->members.former);
     jw_object_end(&j);
 }
 

@@ -51,6 +51,7 @@ struct report_members {
     bool pending;     /* a later change is not committed yet */
     uint32_t count;
     struct report_member rows[RAFT_MEMBERS_MAX];
+    struct node_formers former;
 };
 
 struct report_leader {

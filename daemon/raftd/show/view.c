@@ -134,6 +134,7 @@ void show_members(const struct server *s, struct report_members *out)
     out->index = m->index;
     out->pending = raft_membership(node_raft(s->node))->index > m->index;
     out->count = m->members_count;
+    node_former_members(s->node, &out->former);
     for (uint32_t i = 0; i < m->members_count; i++) {
         view_member(s, &m->members[i], &health, &out->rows[i]);
         view_links(&links.mesh, &out->rows[i]);

@@ -161,7 +161,7 @@ static void put_health(void *server, bool claim, struct buf *out)
         buf_printf(out, ", fence %" PRIu64 ", may act for %" PRIu32 " ms", p.fence,
                    p.lease_remaining_ms);
     } else if (p.leader && p.leader != s->config->node_id) {
-        buf_printf(out, ", node %" PRIu32 " leads", p.leader);
+        buf_printf(out, ", %s leads", node_label(s->node, p.leader).text);
     }
     buf_printf(out, "%s%s\n", p.reason[0] ? ": " : "", p.reason);
 }

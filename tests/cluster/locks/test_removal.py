@@ -105,7 +105,8 @@ def test_the_member_is_drained_for_as_long_as_the_command_runs(three, start, tmp
             wait_until(lambda: age_ms(a, mark) > 1000, 30, "the lease of the mark gets older")
             wait_until(lambda: age_ms(a, mark) < 1000, 30, "it is renewed")
             command.terminate()
-            assert f"node {c.id} stays a member" in command.stderr.read() and command.wait() == -signal.SIGTERM
+            assert f"n{c.id} (node {c.id}) stays a member" in command.stderr.read()
+            assert command.wait() == -signal.SIGTERM
             assert mark not in leases(a)
         finally:
             command.kill()

@@ -205,5 +205,5 @@ def test_a_change_names_a_member_that_does_not_answer(trio):
         for asked in (leader, other):
             done = asked.run(command, gone.id, address, text=True)
             assert done.returncode == 0 and "reached" not in done.stdout, done
-            assert f"node {gone.id} does not answer at {address}: start raftd there" in done.stderr, done
+            assert f"n{gone.id} (node {gone.id}) does not answer at {address}: start raftd there" in done.stderr, done
         assert "does not answer" not in leader.run(command, other.id, other.address, text=True).stderr

@@ -73,7 +73,8 @@ def test_a_program_that_ends_runs_on_another_host(trio, run_exec, how):
     new.running(seconds=20)
     assert not old.commands()
     for node in trio:
-        wait_until(lambda: reason(node) == f"node {leader.id} handed over; its application {word}", 10, "the reason")
+        wait_until(lambda: reason(node) == f"n{leader.id} (node {leader.id}) handed over; its application {word}",
+                   10, "the reason")
     healthy(trio)
 
 
@@ -98,7 +99,7 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     old.signal(signal.SIGTERM)
     assert missing.wait() == 127
     all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application runs nowhere: it failed")
-    assert f"It waits on node {sound.id} (n{sound.id}), which is drained" in leader.run("health", text=True).stdout
+    assert f"It waits on n{sound.id} (node {sound.id}), which is drained" in leader.run("health", text=True).stdout
     sound.ok("undrain")
     new.running()
 
@@ -154,7 +155,7 @@ def test_a_step_down_avoids_a_new_voter_without_the_sidecar(trio, stack):
     for _ in range(7):
         done = leader_of(trio).ok("step-down")
         assert done["to"] != new.id and "warnings" not in done
-    assert "no sidecar waits on node" in new.ok("transfer", new.id)["warnings"][0]
+    assert "no sidecar waits on n4 (node 4)" in new.ok("transfer", new.id)["warnings"][0]
 
 
 @pytest.mark.slow
@@ -189,8 +190,8 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     assert waiting.status()["application"] == {"state": "none", "summary": None}
     waiting.ok("transfer", named.id)
     job = run_exec(waiting)
-    words = (f"runs nowhere: it is missing on the leader, node {named.id} (n{named.id}). "
-             f"It waits on node {waiting.id} (n{waiting.id})")
+    words = (f"runs nowhere: it is missing on the leader, n{named.id} (node {named.id}). "
+             f"It waits on n{waiting.id} (node {waiting.id})")
     all_say(trio, 1, f"degraded: 3 voters, tolerates 1 failure; the application {words}")
     for node in trio:
         assert f"app       {words}" in node.run("status", text=True).stdout
@@ -200,7 +201,7 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     named.ok("step-down")
     job.running(seconds=30)
     healthy(trio)
-    assert f"app       runs on node {waiting.id} (n{waiting.id})\n" in named.run("status", text=True).stdout
+    assert f"app       runs on n{waiting.id} (node {waiting.id})\n" in named.run("status", text=True).stdout
     assert metrics(named)["raftd_application_down"] == 0
 
 
@@ -208,7 +209,7 @@ def test_the_views_show_a_program_that_keeps_failing(node, run_exec):
     for _ in range(2):
         assert run_exec(node, "false").wait() == 1
     run_exec(node).running()
-    assert "the application keeps failing on node 1" in node.run("health", text=True).stdout
+    assert "the application keeps failing on n1 (node 1)" in node.run("health", text=True).stdout
 
 
 # ---- The program finishes ----

@@ -197,7 +197,7 @@ def test_sigterm_hands_over(make_cluster):
         count = load.count()
         wait_until(lambda: load.count() > count + 20, 10, "writes continue")
     load.check(cluster.running())
-    assert "hands over to node" in leader.log_text() and "raft: handed over" in leader.log_text()
+    assert "hands over to n" in leader.log_text() and "raft: handed over" in leader.log_text()
     leader.start()
 
 
@@ -226,9 +226,10 @@ def test_a_successor_that_strands_a_member_gives_way(make_cluster):
             term = hub.status()["term"]
             done = hub.run(*words)
             assert done.returncode == 0, done
-            chosen, stranded = (first, second) if f"to node {first.id} ".encode() in done.stdout else (second, first)
-            assert f"while node {chosen.id} leads, node {stranded.id} has no leader".encode() in done.stderr
-            assert done.stderr.count(b"while node") == 1
+            chosen, stranded = (first, second) if f"to n{first.id} ".encode() in done.stdout else (second, first)
+            warning = f"while n{chosen.id} (node {chosen.id}) leads, n{stranded.id} (node {stranded.id}) has no leader"
+            assert warning.encode() in done.stderr
+            assert done.stderr.count(b": while n") == 1
             wait_until(lambda term=term: (s := hub.status())["state"] == "leader" and s["term"] > term, 30,
                        "the voter with all links leads again")
             for node in (first, second):

@@ -30,7 +30,7 @@ def test_every_node_reports_a_frozen_member(brisk, role):
     frozen.pause()
     others = brisk.others(frozen)
     lines = all_say(others, 1, "degraded: 2 of 3 voters reachable, tolerates no failure; ")
-    assert all(f"node {frozen.id} (n{frozen.id}) has not answered for " in line for line in lines), lines
+    assert all(f"n{frozen.id} (node {frozen.id}) has not answered for " in line for line in lines), lines
     now = brisk.leader(among=others)
     for node in others:
         # If the leader's report is late, `status` comes without it.
@@ -40,9 +40,9 @@ def test_every_node_reports_a_frozen_member(brisk, role):
         assert state["quorum"]["reachable"] == 2
         row = next(m for m in state["members"] if m["id"] == frozen.id)
         assert row["answers"] is False and row["silent_ms"] >= 1000 * T
-        for word in ("status", "members"):
-            wait_until(lambda n=node, w=word: re.search(rf"\b{frozen.id}  n{frozen.id} .* NO, for \d",
-                                                        n.run(w, text=True).stdout), 10, f"{word} shows it")
+        for word, cells in (("status", "n{0} +{0}"), ("members", "{0}  n{0}")):
+            line = rf"\b{cells.format(frozen.id)} .* NO, for \d"
+            wait_until(lambda n=node, w=word, p=line: re.search(p, n.run(w, text=True).stdout), 10, f"{word} shows it")
     wait_until(lambda: logged(now, "a member does not answer"), 5, "the leader logs it")
     frozen.resume()
     healthy(brisk)
@@ -58,7 +58,7 @@ def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
     for node in missing:
         node.pause()
     line = all_say([leader], 1, "NO QUORUM: 1 of 3 voters reachable, 2 needed; ", 15)[0]
-    assert all(f"node {n.id} (n{n.id}) has not answered for " in line for n in missing), line
+    assert all(f"n{n.id} (node {n.id}) has not answered for " in line for n in missing), line
     wait_until(lambda: "man raftd-recovery" in verdict(leader)[1], 5, "the verdict names the manual")
     assert leader.status()["health"]["status"] == "no_quorum"
     refused = leader.ctl("put", "k", "v", timeout="300ms")
@@ -67,7 +67,7 @@ def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
     assert web.status == 503 and web.obj["reason"] == "no_quorum" and "man raftd-recovery" in web.obj["message"]
     lost = wait_until(lambda: logged(leader, "quorum is lost"), 10, "the loss is logged")
     assert re.search(r" error +raft: ", lost[0]) and "man raftd-recovery" in lost[0]
-    assert all(re.search(rf"{n.id} \(n{n.id}\) for \d", lost[0]) for n in missing), lost
+    assert all(re.search(rf"n{n.id} \(node {n.id}\) for \d", lost[0]) for n in missing), lost
     for node in missing:
         node.resume()
     healthy(brisk)

@@ -15,14 +15,14 @@ def test_an_address_is_enough(make_cluster, tmp_path, tls):
     cluster.start().leader([first])
     for node in (first, first, second):
         assert node.run("add-server", second.address, timeout="60s", text=True).stdout.startswith(
-            "node 686055 (n686055) is a voter")
+            "n686055 (node 686055) is a voter")
     assert first.run("replace-server", "n686055", third.address, timeout="60s", text=True).stdout.startswith(
-        "node 4294967295 (n4294967295) replaces node 686055 (n686055)")
+        "n4294967295 (node 4294967295) replaces n686055 (node 686055)")
     assert first.ctl("add-server", second.address).error == "not_empty"
     second.stop()
     refused = first.ctl("add-server", second.address)
     assert refused.error == "unreachable" and f"connection refused by {second.address}" in refused.message
-    assert first.run("remove-server", third.id, text=True).stdout.startswith("node 4294967295 (n4294967295) removed")
+    assert first.run("remove-server", third.id, text=True).stdout.startswith("n4294967295 (node 4294967295) removed")
 
 
 def test_a_wrong_address_costs_no_voter(make_cluster):

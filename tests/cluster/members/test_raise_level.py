@@ -57,7 +57,7 @@ def test_it_names_the_members_that_are_down(make_cluster):
     for node in (leader, follower):
         assert refusal(node) == (
             1, "not_ready", "level 3 needs all members to be up and to run 0.4.0 or later, but "
-            f"node {away.id} (n{away.id}) does not answer. Start, upgrade or remove each such member")
+            f"n{away.id} (node {away.id}) does not answer. Start, upgrade or remove each such member")
     assert raise_level(follower, 2) == raised(2, 2) and levels(cluster) == {2}
     away.start()
     cluster.linked()
@@ -82,7 +82,7 @@ def test_an_old_member_prevents_level_3(make_cluster, old):
     for leader in (3, 1):
         cluster[1].ok("transfer", leader, timeout="30s")
         status, code, message = refusal(cluster[2])
-        assert (status, code) == (1, "not_ready") and "but node 3 (n3) runs a raftd before 0.4.0. Start," in message
+        assert (status, code) == (1, "not_ready") and "but n3 (node 3) runs a raftd before 0.4.0. Start," in message
     assert "the raftd on this host is older" in refusal(cluster[3])[2] and levels(cluster) == {2}
     change_to(cluster[3], BUILD)
     assert raise_level(cluster[3]) == raised(2, 3) and levels(cluster) == {3}
@@ -95,7 +95,7 @@ def test_from_level_1_to_level_3(make_cluster, old):
     cluster.formed()
     assert "0.2.0 or later, but the raftd on this host is older" in refusal(cluster[1], 2)[2]
     change_to(cluster[1], BUILD)
-    assert "but node 2 (n2) runs a raftd before 0.2.0" in refusal(cluster[1], 2)[2]
+    assert "but n2 (node 2) runs a raftd before 0.2.0" in refusal(cluster[1], 2)[2]
     change_to(cluster[2], BUILD)
     assert raise_level(cluster[1], 1) == raised(1, 1)
     assert raise_level(cluster[1]) == raised(1, 3) and levels(cluster) == {3}

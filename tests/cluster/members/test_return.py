@@ -47,8 +47,8 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
 
     for offset, words in (("-2d", "its certificate is not valid yet"), ("+100d", "its clock refuses the certificate")):
         set_clock(three, offset)
-        assert health_says(one, f"node 3 (n3) cannot make a new connection: {words}") == 1
-    stays(one, "cannot connect again to node 3")
+        assert health_says(one, f"n3 (node 3) cannot make a new connection: {words}") == 1
+    stays(one, "cannot connect again to n3 (node 3)")
 
     for node in cluster:
         set_clock(node, "+500d")
@@ -58,7 +58,7 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
 
     certs.make("1,2,3", "--days", "900")
     one.ok("reload")
-    assert health_says(one, "failure; node 2 (n2) cannot make a new connection") == 1
+    assert health_says(one, "failure; n2 (node 2) cannot make a new connection") == 1
     three.ok("put", "k", "v")
     assert "dialled again" not in one.log_text(), "the links that are left must stay"
     for node in cluster:
@@ -99,7 +99,7 @@ def test_a_firewall_that_keeps_only_the_old_connections(make_cluster, own_networ
     subprocess.run(["nft", "table ip wall { chain input { type filter hook input priority 0; "
                     f"tcp dport {cluster[1].address.split(':')[1]} tcp flags == syn reject with tcp reset; }}; }}"],
                    check=True)
-    stays(cluster[2], "cannot connect again to node 1 (n1): connection refused")
+    stays(cluster[2], "cannot connect again to n1 (node 1): connection refused")
     stays(cluster[1], "cannot connect again to this node")
     assert "a link works, but could not be made again" in cluster[3].log_text()
 

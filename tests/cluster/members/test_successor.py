@@ -80,13 +80,13 @@ def test_the_leadership_avoids_a_drained_member(trio):
     drained.ok("drain")
     until_known(drained, "drained", True)
     done = leader.run("step-down", text=True)
-    assert done.stdout.startswith(f"node {leader.id} (n{leader.id}) handed over to node {other.id} (n{other.id}), ")
+    assert done.stdout.startswith(f"n{leader.id} (node {leader.id}) handed over to n{other.id} (node {other.id}), ")
     assert "drained" not in done.stderr
     assert leader_of(trio) is other and leader.get("/v1/leader").obj["leader"]["name"] == f"n{other.id}"
     assert leader.run("leader", text=True).stdout.split()[::5] == ["leader", f"n{other.id}"]
     assert f"; n{other.id} leads\n" in leader.run("history", text=True).stdout
     done = leader.run("transfer", drained.id, text=True)
-    assert done.returncode == 0 and f"node {drained.id} (n{drained.id}) is drained" in done.stderr
+    assert done.returncode == 0 and f"n{drained.id} (node {drained.id}) is drained" in done.stderr
 
 
 @pytest.mark.parametrize("how", HAND_OVERS)
@@ -94,7 +94,7 @@ def test_a_hand_over_warns_if_no_other_exec_waits(trio, run_exec, how):
     leader = leader_of(trio)
     run_exec(leader).running(seconds=30)
     answer = HAND_OVERS[how](leader)
-    assert "no raftctl exec waits on node" in (answer["warnings"][0] if answer else leader.log_text())
+    assert "no raftctl exec waits on n" in (" ".join(answer["warnings"]) if answer else leader.log_text())
 
 
 def test_a_transfer_warns_once_and_before_it_acts(trio, run_exec):
@@ -103,9 +103,9 @@ def test_a_transfer_warns_once_and_before_it_acts(trio, run_exec):
     run_exec(leader).running(seconds=30)
     dead.kill()
     refused = leader.run("transfer", dead.id, text=True)
-    assert refused.returncode and refused.stderr.startswith("raftctl: transfer: no raftctl exec waits on node")
+    assert refused.returncode and refused.stderr.startswith("raftctl: transfer: no raftctl exec waits on n")
     done = leader.run("transfer", target.id, text=True)
-    assert done.returncode == 0 and done.stderr.count("no raftctl exec waits on node") == 1
+    assert done.returncode == 0 and done.stderr.count("no raftctl exec waits on n") == 1
 
 
 def test_a_step_down_avoids_the_member_that_asks(trio):

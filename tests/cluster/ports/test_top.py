@@ -56,7 +56,7 @@ def test_a_hand_over_and_a_loss_of_quorum(brisk, terminal, size):
     lease = hold(node, {"mailer": "host-a"})
     terminal.resize(*size)
     terminal.enter(top(node))
-    terminal.shows(r"^health +healthy: 3 voters", r"^\* +1 +n1 ", "LAG +CONTACT +ANSWERS +DISK +VERSION",
+    terminal.shows(r"^health +healthy: 3 voters", r"^\* +n1 +1 ", "LAG +CONTACT +ANSWERS +DISK +VERSION",
                    r"^mailer +held +\S+ +host-a ", rf"^{lease} +10m00s +1 +mailer +host-a",
                    rf"^-- Locks.{{{size[0] - 9}}}-$")
 
@@ -64,11 +64,10 @@ def test_a_hand_over_and_a_loss_of_quorum(brisk, terminal, size):
         target = brisk.others(brisk.leader())[0]
         return node.ctl("transfer", target.id).code == 0 and target
     new = wait_until(handed_over, 60, "a hand-over").id
-    change = rf"\d\d:\d\d:\d\d +\d+ +{new} .*hand"
-    terminal.shows(change)
-    assert re.search(change, node.run("history", text=True).stdout)
-    wait_until(lambda: re.search(r"leader +{0} .* {0} +n{0} +leader ".format(brisk.leader().id), terminal.text(), re.S),
-               30, "the screen names the leader")
+    terminal.shows(rf"\d\d:\d\d:\d\d +\d+ +n{new} \(node {new}\) .*hand")
+    assert re.search(rf"\d\d:\d\d:\d\d +\d+ +{new} .*hand", node.run("history", text=True).stdout)
+    wait_until(lambda: re.search(r"leader +n{0} .* n{0} +{0} +leader ".format(brisk.leader().id), terminal.text(),
+                                 re.S), 30, "the screen names the leader")
 
     brisk[2].kill()
     terminal.shows("^health +degraded", r" n2 .* NO, for ")

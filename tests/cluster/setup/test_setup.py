@@ -51,7 +51,7 @@ def test_three_nodes_and_a_renewal(first):
 
 
 def test_init_can_be_repeated(first):
-    same = {"says": r"already node \d+ of the cluster prod.*Nothing was changed.\n\n", "status": 0}
+    same = {"says": r"already \S+ \(node \d+\) of the cluster prod.*Nothing was changed.\n\n", "status": 0}
     unchanged(first, *init_words(first), **same)
     grow(first)
     unchanged(first, *init_words(first), "--host", "LocalHost., ::1", **same)

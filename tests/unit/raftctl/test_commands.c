@@ -170,7 +170,7 @@ static void health(void **state)
     fake_start("degraded");
     expect(
         "health", 1,
-        "degraded: 2 of 3 voters reachable, tolerates no failure; node 3 (n3) has not answered for "
+        "degraded: 2 of 3 voters reachable, tolerates no failure; n3 (node 3) has not answered for "
         "1m05s\n",
         NULL);
     expect("health --tolerates 0", 0, NULL, NULL);

@@ -87,12 +87,12 @@ static void status_is_one_screen(void **state)
     expect(
         render_status, status_json,
         "cluster   prod  00112233445566778899aabbccddeeff\n"
-        "health    degraded: 2 voters, tolerates no failure; node 11 (evil?[2J) has not answered "
-        "for 9.0s; node 10 (gr\xc3\xbcn): disk stalled\n"
-        "links     not reported by node 2, node 10 (before 0.5.0): run raftctl health on each "
-        "host\n"
-        "node      2 n2  10.0.0.2:7400  follower, voter, up 1d01h\n"
-        "leader    10  10.0.0.10:7400  term 7, heard 41ms ago\n"
+        "health    degraded: 2 voters, tolerates no failure; evil?[2J (node 11) has not answered "
+        "for 9.0s; gr\xc3\xbcn (node 10): disk stalled\n"
+        "links     not reported by gr\xc3\xbcn (node 10), n2 (node 2) (before 0.5.0): run raftctl "
+        "health on each host\n"
+        "node      n2 (node 2)  10.0.0.2:7400  follower, voter, up 1d01h\n"
+        "leader    gr\xc3\xbcn (node 10)  10.0.0.10:7400  term 7, heard 41ms ago\n"
         "log       committed 18231, applied 18230, holds 8231..18232, revision 9120\n"
         "disk      ok, commit p50 0.4ms, p99 1.4ms, free 5.0 GiB, reserved 1.5 MiB\n"
         "data      3.0 KiB of 2.0 MiB, log 512 B, state 3.0 GiB\n"
@@ -102,12 +102,12 @@ static void status_is_one_screen(void **state)
         "dns       127.0.0.1:53\n"
         "change    a membership change is not committed yet\n"
         "\n"
-        "   ID  NAME      ROLE     ADDRESS         LAG  CONTACT  ANSWERS       DISK     VERSION\n"
-        "*   2  n2        voter    10.0.0.2:7400     -        -  yes           ok       0.1.0\n"
-        "   10  gr\xc3\xbcn      leader   10.0.0.10:7400    0     41ms  yes           stalled  "
+        "   NAME      ID  ROLE     ADDRESS         LAG  CONTACT  ANSWERS       DISK     VERSION\n"
+        "   evil?[2J  11  learner  10.0.0.11:7400  512     9.0s  NO, for 9.0s  -        -\n"
+        "   gr\xc3\xbcn      10  leader   10.0.0.10:7400    0     41ms  yes           stalled  "
         "0.1.0\n"
-        "   11  evil?[2J  learner  10.0.0.11:7400  512     9.0s  NO, for 9.0s  -        -\n"
-        "node 11: refused: it ?[2J has another store, 4 tries\n");
+        "*  n2         2  voter    10.0.0.2:7400     -        -  yes           ok       0.1.0\n"
+        "evil?[2J (node 11): refused: it ?[2J has another store, 4 tries\n");
 }
 
 static void lines_fit_a_terminal(void **state)
@@ -142,7 +142,7 @@ static void status_of_a_node_in_no_cluster(void **state)
         "\"10.0.0.1:7400\"},\"state\":\"unconfigured\",\"role\":null,\"leader\":null,\"term\":0}",
         "cluster   none\n"
         "health    unconfigured: this node is in no cluster yet\n"
-        "node      1 n1  10.0.0.1:7400  unconfigured\n"
+        "node      n1 (node 1)  10.0.0.1:7400  unconfigured\n"
         "leader    none  term 0\n"
         "log       committed 0, applied 0, holds 0..0, revision 0\n");
 }
@@ -159,7 +159,7 @@ static void status_of_a_removed_node(void **state)
            "\"first_index\":1,\"last_index\":41,\"revision\":9,\"members\":[]}",
            "cluster   00112233445566778899aabbccddeeff\n"
            "health    removed from the cluster: stop it, or reset and add it again\n"
-           "node      3 n3  10.0.0.3:7400  removed\n"
+           "node      n3 (node 3)  10.0.0.3:7400  removed\n"
            "leader    none  term 7\n"
            "log       committed 40, applied 40, holds 1..41, revision 9\n");
 }
@@ -178,15 +178,33 @@ static void status_while_leadership_moves(void **state)
            "{\"id\":4,\"address\":\"d:1\",\"role\":\"voter\",\"auto_promote\":true}]}",
            "cluster   prod  c\n"
            "health    2 voters, tolerates no failure\n"
-           "node      1 n1  a:1  handing over, voter\n"
-           "leader    1  a:1  term 7\n"
+           "node      n1 (node 1)  a:1  handing over, voter\n"
+           "leader    node 1  a:1  term 7\n"
            "log       committed 0, applied 0, holds 0..0, revision 0\n"
            "\n"
-           "   ID  NAME  ROLE             ADDRESS  LAG  CONTACT  ANSWERS  DISK  VERSION\n"
-           "*   1  -     leader           a:1        -        -  -        -     -\n"
-           "    2  -     learner (joins)  b:1        -        -  -        -     -\n"
-           "    3  -     learner          c:1        -        -  -        -     -\n"
-           "    4  -     voter            d:1        -        -  -        -     -\n");
+           "   NAME  ID  ROLE             ADDRESS  LAG  CONTACT  ANSWERS  DISK  VERSION\n"
+           "*  -      1  leader           a:1        -        -  -        -     -\n"
+           "   -      2  learner (joins)  b:1        -        -  -        -     -\n"
+           "   -      3  learner          c:1        -        -  -        -     -\n"
+           "   -      4  voter            d:1        -        -  -        -     -\n");
+}
+
+static void members_are_sorted_by_name_and_then_by_id(void **state)
+{
+    static const uint64_t ids[] = {5, 4, 6, 2, 1, 3};
+    json_t *members = parse("[{\"id\":3,\"name\":null},{\"id\":2,\"name\":\"web10\"},{\"id\":1},"
+                            "{\"id\":6,\"name\":\"web2\"},{\"id\":4,\"name\":\"web2\"},"
+                            "{\"id\":5,\"name\":\"db\"}]");
+    json_t *sorted = status_sort_members(members);
+
+    (void)state;
+    assert_int_equal(json_array_size(sorted), sizeof ids / sizeof *ids);
+    for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
+        assert_int_equal(json_integer_value(json_object_get(json_array_get(sorted, i), "id")),
+                         ids[i]);
+    }
+    json_decref(sorted);
+    json_decref(members);
 }
 
 static void status_survives_nonsense(void **state)
@@ -254,7 +272,7 @@ static void health_of_an_older_raftd(void **state)
                                               "\"contact_ms\":0},{\"id\":2,\"role\":\"voter\"},"
                                               "{\"id\":3,\"role\":\"voter\",\"name\":\"c\","
                                               "\"contact_ms\":65000}]}",
-                  "health    degraded: 2 of 3 voters reachable, tolerates no failure; node 3 (c) "
+                  "health    degraded: 2 of 3 voters reachable, tolerates no failure; c (node 3) "
                   "has not answered for 1m05s");
     expect_health("{" LED "," QUORUM(3, 2, 1) "}",
                   "health    NO QUORUM: 1 of 3 voters reachable, 2 needed");
@@ -509,8 +527,10 @@ static void the_member_table_fits_a_terminal(void **state)
     assert_int_equal(close(saved) | close(ends[0]) | close(ends[1]), 0);
     assert_non_null(
         strstr(buf_str(&out),
-               "\n  ID NAME     ROLE    ADDRESS               LAG ANSWERS      DISK    VERSION\n"
-               "*  2 n2       voter   192.168.100.101:17400   - yes          ok      0.1.0\n"));
+               "\n  NAME     ID ROLE    ADDRESS               LAG ANSWERS      DISK    VERSION\n"));
+    assert_non_null(
+        strstr(buf_str(&out),
+               "\n* n2        2 voter   192.168.100.101:17400   - yes          ok      0.1.0\n"));
     json_decref(value);
     buf_done(&out);
 }
@@ -525,6 +545,7 @@ int main(void)
         cmocka_unit_test(status_of_a_node_in_no_cluster),
         cmocka_unit_test(status_of_a_removed_node),
         cmocka_unit_test(status_while_leadership_moves),
+        cmocka_unit_test(members_are_sorted_by_name_and_then_by_id),
         cmocka_unit_test(status_survives_nonsense),
         cmocka_unit_test(health_of_an_older_raftd),
         cmocka_unit_test(the_links_of_an_older_raftd_count),

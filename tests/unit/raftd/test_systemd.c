@@ -102,6 +102,8 @@ static void test_status_is_sent_when_it_changes(void **state)
     expect_nothing();
     systemd_status(&s, "leader, term 8");
     expect("STATUS=leader, term 8");
+    systemd_status(&s, "a\nSTOPPING=1 (node 2) leads");
+    expect("STATUS=a STOPPING=1 (node 2) leads");
     memset(longer, 'x', sizeof longer - 1);
     longer[sizeof longer - 1] = 0;
     systemd_status(&s, longer);

@@ -67,7 +67,8 @@ let changes = [];
 
 const number = n => n?.toLocaleString("en") ?? "";
 const plural = (n, word) => `${number(n)} ${word}${n === 1 ? "" : "s"}`;
-const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
+// The name of a member keeps its case.
+const capital = text => /^\S+ \(node \d/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 const printable = text => text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "\ufffd");
 const short = text => text.replace(/^(.{60}).+/u, "$1…");
 
@@ -89,8 +90,11 @@ function clock(ms, withSeconds = true) {
   return day === new Date().toDateString() ? time : day.slice(4, 11) + time;
 }
 
-const nameOf = id => overview.status.members.find(member => member.id === id)?.name;
-const label = (id, name = nameOf(id)) => name ? `${name} (${id})` : `node ${id}`;
+const nameOf = id => overview.status.members.find(member => member.id === id)?.name ?? overview.former_names?.[id];
+const label = (id, name = nameOf(id)) => name ? `${name} (node ${id})` : `node ${id}`;
+const byName = new Intl.Collator("en", {numeric: true}).compare;
+// Compares two ids: web2 comes before web10, and members without a name come last.
+const byMember = (a, b) => !nameOf(a) - !nameOf(b) || byName(nameOf(a) ?? "", nameOf(b) ?? "") || a - b;
 
 // ---- Elements. Only what differs is changed, so selection and focus stay ----
 
@@ -196,8 +200,8 @@ function memberState(member) {
 function drawMembers({status: {members, leader, health, membership}}) {
   const source = health.told_by ? `Reported by ${label(health.told_by)}` : "By this node's own connections";
   put($("members-note"), members.length ? source + (membership.pending ? "; a change is pending" : "") : "None yet");
-  table("members", members, member => member.id, member => [
-    [label(member.id), "strong long"],
+  table("members", [...members].sort((a, b) => byMember(a.id, b.id)), member => member.id, member => [
+    [member.name ?? "–", "strong long"],
     memberState(member),
     member.id === leader?.id ? ["leader", "lead"] : [member.role],
     [number(member.lag), "", "Entries behind the leader"],
@@ -205,6 +209,7 @@ function drawMembers({status: {members, leader, health, membership}}) {
     [member.disk, member.disk === "ok" ? "" : "warn strong"],
     [member.version],
     [member.address, "muted long"],
+    [String(member.id), "muted"],
   ]);
 }
 
@@ -280,7 +285,7 @@ function drawTrack(parent, spans) {
 // `usual` has the lanes that are drawn also if they are empty, as [key, text].
 function drawLanes(id, usual, spans) {
   const lanes = [...new Map([...usual, ...spans.map(span => [span.key, span.text])])];
-  lanes.sort(([a], [b]) => isNaN(a) - isNaN(b) || a - b);
+  lanes.sort(([a], [b]) => isNaN(a) - isNaN(b) || byMember(a, b));
   list($(id), "div", lanes, (row, [key, text]) => {
     put(row.firstChild ?? row.appendChild(make("span")), text);
     drawTrack(row, spans.filter(span => span.key === key));
@@ -350,7 +355,6 @@ const lockName = lock => printable(lock.name_base64 ? new TextDecoder().decode(b
 const lockRank = lock => LOCK_STATES.findIndex(([flag]) => lock[flag]);
 const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
 const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
-const byName = new Intl.Collator("en", {numeric: true}).compare;
 
 // A lock may never have had a holder. After a downgrade, or behind a proxy, an earlier raftd may send no changes.
 function allLocks() {

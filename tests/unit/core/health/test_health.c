@@ -88,7 +88,7 @@ static void a_silent_member_is_named_with_its_time(void **state)
     silence(&s, 3, 125000);
     s.members[2].name = "c";
     expect(&s, HEALTH_DEGRADED, 0,
-           "degraded: 2 of 3 voters reachable, tolerates no failure; node 3 (c) has not answered "
+           "degraded: 2 of 3 voters reachable, tolerates no failure; c (node 3) has not answered "
            "for 2m05s");
     silence(&five, 2, HEALTH_UNKNOWN);
     expect(&five, HEALTH_DEGRADED, 1,
@@ -146,7 +146,7 @@ static void a_missing_link_is_named(void **state)
     s.members[1].lacks = 4;
     s.facts.unlinked = 1;
     expect(&s, HEALTH_DEGRADED, 0,
-           "degraded: 3 voters, tolerates no failure; node 2 cannot reach node 3 (web3)");
+           "degraded: 3 voters, tolerates no failure; node 2 cannot reach web3 (node 3)");
     s = well(5);
     s.members[1].lacks = 4 | 8 | 16;
     s.members[2].lacks = 2 | 8 | 16;

@@ -246,7 +246,7 @@ static void all_voters_learn_why(void **state)
         leader_history_encode(&histories[id], &cluster_id, &text);
         assert_true(leader_history_decode(&loaded, &cluster_id, text.data, text.size));
         text.size = 0;
-        leader_history_put_reason(leader_history_get(&loaded, loaded.count - 1), &text);
+        leader_history_put_reason(leader_history_get(&loaded, loaded.count - 1), "", &text);
         assert_string_equal(buf_str(&text), "node 1 handed over; its application failed");
     }
     buf_done(&text);

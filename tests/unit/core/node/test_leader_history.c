@@ -256,7 +256,7 @@ static void test_each_cause_has_words(void **state)
          change.cause++) {
         struct buf reason = BUF_INIT;
 
-        leader_history_put_reason(&change, &reason);
+        leader_history_put_reason(&change, "", &reason);
         assert_in_range(reason.size, 1, 45);
         assert_non_null(leader_history_word(&change));
         buf_done(&reason);

@@ -168,6 +168,11 @@ static void what_others_tell_has_to_fit_and_the_member_wins(void **state)
     rig_done(&g);
 }
 
+static void remove_member(struct rig *g, raft_id id)
+{
+    assert_code(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = id}), 0);
+}
+
 static void an_id_that_is_used_again_inherits_no_name(void **state)
 {
     (void)state;
@@ -178,7 +183,7 @@ static void an_id_that_is_used_again_inherits_no_name(void **state)
     grow(&g, 4, 4);
     rename_node(&g, 2, "old"); /* its incarnation is above that of its successor */
     rig_cut(&g, 3, true);
-    assert_code(rig_do(&g, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 2}), 0);
+    remove_member(&g, 2);
     names[2] = "new";
     rig_empty(&g, 2);
     assert_code(rig_do(&g, 1, &add), 0);
@@ -192,6 +197,52 @@ static void an_id_that_is_used_again_inherits_no_name(void **state)
     assert_true(node_restore_names(g.nodes[3], saved.data, saved.size));
     assert_name(&g, 3, 2, "");
     buf_done(&saved);
+    rig_done(&g);
+}
+
+static void a_removed_member_keeps_its_name_but_is_not_found_by_it(void **state)
+{
+    (void)state;
+    struct node_formers former;
+    struct rig g;
+
+    grow(&g, 4, 4);
+    rig_kill(&g, 2);
+    remove_member(&g, 2);
+    rig_run(&g, 500);
+    restart_with_names(&g, 3);
+    rig_run(&g, 2000);
+    assert_name(&g, 3, 2, "n2");
+    assert_int_equal(node_member_named(g.nodes[3], "n2"), 0);
+    node_former_members(g.nodes[3], &former);
+    assert_int_equal(former.count, 1);
+    assert_int_equal(former.rows[0].id, 2);
+    assert_string_equal(former.rows[0].name, "n2");
+    rig_done(&g);
+}
+
+static void sentences_get_the_names_of_their_members(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"node 2 cannot reach node 3; node 2 leads",
+         "n2 (node 2) cannot reach n3 (node 3); node 2 leads"},
+        {"ask node 1", "ask n1 (node 1)"},
+        {"n2 (node 2) leads", NULL},
+        {"node 9, node 23 and node 4294967298", NULL},
+        {"node 2's data, inode 2, this node has 2, node ", NULL},
+        {"node 1, node 2 and node 3 make this sentence too long", NULL},
+    };
+    struct rig g;
+
+    grow(&g, 3, 3);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char text[64];
+
+        (void)snprintf(text, sizeof text, "%s", cases[i][0]);
+        node_add_names(g.nodes[1], text, sizeof text);
+        assert_string_equal(text, cases[i][cases[i][1] != NULL]);
+    }
     rig_done(&g);
 }
 
@@ -423,6 +474,8 @@ int main(void)
         cmocka_unit_test(a_member_may_take_its_first_name_again),
         cmocka_unit_test(what_others_tell_has_to_fit_and_the_member_wins),
         cmocka_unit_test(an_id_that_is_used_again_inherits_no_name),
+        cmocka_unit_test(a_removed_member_keeps_its_name_but_is_not_found_by_it),
+        cmocka_unit_test(sentences_get_the_names_of_their_members),
         cmocka_unit_test(an_invitation_has_a_name_until_the_node_brings_its_own),
         cmocka_unit_test(the_answer_waits_until_the_asked_node_knows_the_change),
         cmocka_unit_test(of_two_invitations_with_one_name_one_is_refused),

@@ -125,14 +125,14 @@ static void the_usual_window(void **state)
         after(""),
         "cluster   prod                                                          02:00:00\n"
         "health    healthy: all is well\n"
-        "leader    1  10.0.0.1:7400  term 7, lease 380ms\n"
-        "node      1 db1  10.0.0.1:7400  leader\n"
+        "leader    db1 (node 1)  10.0.0.1:7400  term 7, lease 380ms\n"
+        "node      db1 (node 1)  10.0.0.1:7400  leader\n"
         "load      - writes/s, - reads/s on this node; keys 9, leases 1\n"
-        "-- Members: 3, by id -----------------------------------------------------------\n"
-        "   ID  NAME  ROLE    ADDRESS        LAG  CONTACT  ANSWERS  DISK  VERSION\n"
-        "*   1  db1   leader  10.0.0.1:7400    0     20ms  yes      ok    0.1.0\n"
-        "    2  db2   voter   10.0.0.2:7400    1     20ms  yes      ok    0.1.0\n"
-        "    3  db3   voter   10.0.0.3:7400    2     20ms  yes      ok    0.1.0\n"
+        "-- Members: 3, by name ---------------------------------------------------------\n"
+        "   NAME  ID  ROLE    ADDRESS        LAG  CONTACT  ANSWERS  DISK  VERSION\n"
+        "*  db1    1  leader  10.0.0.1:7400    0     20ms  yes      ok    0.1.0\n"
+        "   db2    2  voter   10.0.0.2:7400    1     20ms  yes      ok    0.1.0\n"
+        "   db3    3  voter   10.0.0.3:7400    2     20ms  yes      ok    0.1.0\n"
         "-- Locks: 2, by state ----------------------------------------------------------\n"
         "LOCK  STATE  MEMBER  HOLDER  SINCE     WAITING  NEXT   FENCE    TTL  LEASE\n"
         "job1  held   db1     db      01:59:00        2  db2,?      1  10.0s  a1\n"
@@ -141,9 +141,9 @@ static void the_usual_window(void **state)
         "LEASE    TTL  KEYS  LOCK  HOLDER\n"
         "a1     10.0s     1  job1  db\n"
         "-- History: 2, by time ---------------------------------------------------------\n"
-        "TIME                 TERM  LEADER    GAP  REASON\n"
-        "01:59:59                7  1 db1   600ms  elected\n"
-        "1970-01-02 01:00:00     6  none        -  no quorum\n"
+        "TIME                 TERM  LEADER          GAP  REASON\n"
+        "01:59:59                7  db1 (node 1)  600ms  elected\n"
+        "1970-01-02 01:00:00     6  none              -  no quorum\n"
         "\n\n"
         "q quit  ? help  Enter details   [0 all] 1 members  2 locks  3 leases  4 history \n");
 }
@@ -234,7 +234,7 @@ static void keys_sort_and_scroll(void **state)
     expect("\0332ssssss", "LEASE\njob50 ");
     expect("r", "LEASE\njob1 ");
     expect("ss", "LEASE\njob1 ");
-    expect("<r", "VERSION\n    3 ");
+    expect("<r", "VERSION\n   db3 ");
     expect("<<", "[4 history]");
     expect("?", "-- Help: lines 1-20 of ");
     expect("G", "  GAP ");
