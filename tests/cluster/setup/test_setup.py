@@ -1,6 +1,5 @@
 """raftctl init and join: the whole path, each wrong step, and interruptions."""
 import fcntl
-import itertools
 import json
 import os
 import pty
@@ -14,7 +13,7 @@ import time
 
 import pytest
 from harness import RAFTCTL, RAFTD, ROOT, SLOWDOWN, wait_until
-from inject import strace_works
+from inject import kills_at_each, strace_works, was_killed
 from new_hosts import SECONDS, TIMING, found, grow, host, init_words, invite, run, tree, unchanged, works
 from timers import clock_at
 
@@ -348,20 +347,17 @@ STEPS = os.environ.get("RAFTD_SETUP_CALLS", "fsync").split(",")
 
 
 def interrupted(node, *words, undo, **options):
-    """Yields after each run that was killed, each time one step later. strace counts for each
-    process, so the children, which make the store, are killed too."""
+    """Yields after each run that was killed, each time one step later."""
     if not strace_works():
         pytest.skip("needs strace")
-    for call in STEPS:
-        for step in itertools.count(1):
-            undo()
-            trace = node.cluster.dir / "trace"
-            run(node, *words, prefix=["strace", "-f", "-o", trace, "-e", f"trace={call}",
-                                      "-e", f"inject={call}:signal=KILL:when={step}"], **options)
-            if "killed by SIGKILL" not in trace.read_text():
-                assert step > 3 or call != "fsync"
-                break
+    trace, syncs = node.cluster.dir / "trace", 0
+    for prefix in kills_at_each(STEPS, trace):
+        undo()
+        run(node, *words, prefix=prefix, **options)
+        if was_killed(trace):
+            syncs += "trace=fsync" in prefix
             yield
+    assert syncs >= 3
 
 
 def clear(node, text):
