@@ -155,20 +155,22 @@ static uint64_t age_of(const json_t *row, uint64_t now_ms)
 static void add_lock(struct locks_view *v, json_t *row)
 {
     const json_t *pause = json_object_get(row, "paused");
-    struct listed_lock lock = {.row = row,
-                               .fence = answer_number(row, "fence", 0),
-                               .holder = (uint32_t)answer_number(row, "member", 0),
-                               .why = answer_or_dash(row, "why"),
-                               .is_service = answer_says(row, "service"),
-                               .has_units = json_object_get(row, "units"),
-                               .units = json_object_get(row, "units"),
-                               .has_differing = json_object_get(row, "differing"),
-                               .is_paused = pause,
-                               .age_ms = age_of(row, answer_number(v->answer, "now_ms", 0)),
-                               .is_stopping = answer_says(row, "stopping"),
-                               .is_starting = answer_says(row, "starting"),
-                               .is_stuck = answer_says(row, "stuck"),
-                               .paused_on = (uint32_t)answer_number(pause, "member", 0)};
+    struct listed_lock lock = {
+        .row = row,
+        .fence = answer_number(row, "fence", 0),
+        .holder = (uint32_t)answer_number(row, "member", 0),
+        .why = answer_or_dash(row, "why"),
+        .is_service = answer_says(row, "service"),
+        .has_units = json_object_get(row, "units"),
+        .units = json_object_get(row, "units"),
+        .has_differing = json_object_get(row, "differing"),
+        .is_paused = pause,
+        .age_ms = age_of(row, answer_number(v->answer, "now_ms", 0)),
+        .is_stopping = answer_says(row, "stopping"),
+        .is_starting = answer_says(row, "starting"),
+        .is_stuck = answer_says(row, "stuck"),
+        .paused_on = (uint32_t)answer_number(pause, "member", 0),
+        .last_on = (uint32_t)answer_number(json_object_get(pause, "last"), "member", 0)};
 
     read_name(&lock, row);
     read_hosts(&lock, row);

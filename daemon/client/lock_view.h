@@ -26,7 +26,7 @@ struct listed_lock {
     bool has_differing;  /* a host in the queue has other addresses or units than the holder */
     const json_t *units; /* their names; may be NULL */
     uint64_t age_ms;     /* of the holder. UINT64_MAX: not known */
-    uint32_t paused_on;
+    uint32_t paused_on, last_on; /* the second: its last holder, if `pause --stop` keeps it free */
     uint64_t standbys;
     bool is_cut; /* more contestants wait than `waiting` names */
     uint32_t waiting[LISTED_HOSTS_MAX], waiting_count;

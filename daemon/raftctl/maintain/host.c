@@ -266,7 +266,7 @@ bool host_has_checks(void)
     "org.freedesktop.login1.Manager "
 
 /* `output` may be NULL. systemd also signals the processes that appear while it stops a unit. */
-static bool ask(const char *script, struct buf *output)
+static struct runner_end run_question(const char *script, struct buf *output)
 {
     struct runner_task task = task_of((const char *[]){"sh", "-c", script, NULL}, ASK_MS);
     struct runner r;
@@ -275,7 +275,25 @@ static bool ask(const char *script, struct buf *output)
     task.output = RUNNER_ONE_PIPE;
     task.text = output;
     runner_run(&r, &task);
-    return r.end.status == 0;
+    return r.end;
+}
+
+static bool ask(const char *script, struct buf *output)
+{
+    return run_question(script, output).status == 0;
+}
+
+/* Asks for an obstacle to a reboot. Silence is one, too, and is appended to `why`. */
+static bool ask_before_reboot(const char *program, const char *script, struct buf *output,
+                              struct buf *why)
+{
+    const struct runner_end end = run_question(script, output);
+
+    if (end.is_late) {
+        buf_printf(why, "%s has not said within %s whether this host can reboot", program,
+                   human_duration_text(ASK_MS).text);
+    }
+    return !end.is_late && end.status == 0;
 }
 
 /* A package manager that has started this process does not count, because it would wait for this
@@ -286,37 +304,34 @@ static bool installs_packages(struct buf *why)
         "for _ in 1 2; do lslocks --raw --notruncate -o PID,COMMAND,PATH; done 2>/dev/null | "
         "grep -E '/(dpkg/lock|lock-frontend|[.]rpm[.]lock)$'";
     struct buf text = BUF_INIT;
-    bool is_found = false;
+    const char *line = ask_before_reboot("lslocks", script, &text, why) ? buf_str(&text) : "";
 
-    for (const char *line = ask(script, &text) ? buf_str(&text) : ""; *line && !is_found;) {
+    while (*line && !why->size) {
         char *rest;
         const pid_t pid = (pid_t)strtol(line, &rest, 10);
         const char *name = rest + strspn(rest, " "), *end = strchrnul(name, '\n');
 
-        is_found = !family_has_ancestor(pid);
-        if (is_found) {
+        if (!family_has_ancestor(pid)) {
             buf_printf(why, "a reboot would interrupt the package manager: %.*s, process %d",
                        (int)strcspn(name, " \n"), name, pid);
         }
         line = end + (*end != 0);
     }
     buf_done(&text);
-    return is_found;
+    return why->size;
 }
 
 bool host_is_busy(struct buf *why)
 {
-    if (installs_packages(why)) {
-        return true;
+    if (!installs_packages(why) &&
+        ask_before_reboot("busctl", ASK_LOGIND "BlockInhibited | grep -q shutdown", NULL, why)) {
+        buf_put_str(why, "a program blocks the shutdown: systemd-inhibit --list names it");
     }
-    const bool is_inhibited = ask(ASK_LOGIND "BlockInhibited | grep -q shutdown", NULL);
-    buf_put_str(why, is_inhibited ? "a program blocks the shutdown: systemd-inhibit --list names it"
-                                  : "");
-    return is_inhibited;
+    return why->size;
 }
 
 /* A socket counts only if it is enabled. One that was merely started is gone after the boot. */
-bool host_leaves_raftd_down(void)
+void host_put_if_raftd_stays_down(struct buf *why)
 {
     static const char script[] =
         "unit=$(systemctl show -p ActiveState,UnitFileState,WantedBy,RequiredBy,UpheldBy "
@@ -325,7 +340,10 @@ bool host_leaves_raftd_down(void)
         "! { has '(Wanted|Required|Upheld)By=.+' || "
         "systemctl show -p UnitFileState raftd-api.socket | grep -qx UnitFileState=enabled; }; }";
 
-    return ask(script, NULL);
+    if (ask_before_reboot("systemctl", script, NULL, why)) {
+        buf_put_str(why, "raftd.service is not enabled, so this member would stay down after the "
+                         "boot. Run: systemctl enable raftd");
+    }
 }
 
 uint64_t host_soft_reboots(uint64_t unknown)

@@ -20,9 +20,11 @@ bool host_passes_checks(struct drain *d, const char *argument, struct buf *why);
 bool host_has_checks(void);
 const char *host_checks_directory(void);
 
-bool host_is_busy(struct buf *why); /* with work that a reboot would interrupt */
-bool host_leaves_raftd_down(void);  /* its unit runs, but nothing would start it in a boot */
-bool host_shuts_down(void);         /* or is about to */
+/* These two write an obstacle to a reboot into the empty `why`: work that it would interrupt, or a
+ * unit of raftd that nothing would start. If the system does not answer, that is an obstacle, too. */
+bool host_is_busy(struct buf *why);
+void host_put_if_raftd_stays_down(struct buf *why);
+bool host_shuts_down(void); /* or is about to */
 /* Since the boot of the kernel. 0 if systemd does not count them, as before its version 256.
  * `unknown` if it does not answer. */
 uint64_t host_soft_reboots(uint64_t unknown);

@@ -128,6 +128,25 @@ void look_warn_of_pauses(const struct look *l)
     }
 }
 
+/* Is a lock paused whose data may be under repair on this member? A holder makes the member wait
+ * anyway, but here it may have ended. If the lock had none at its pause, that can be any member. */
+static bool finds_repair(const struct look *l, struct buf *why)
+{
+    for (uint32_t i = 0; i < l->drain.list.count; i++) {
+        const struct listed_lock *lock = &l->drain.list.locks[i];
+        const uint32_t place = lock->paused_on ? lock->paused_on : lock->last_on;
+
+        if (lock->is_paused && !lock->fence && (!place || place == l->drain.member)) {
+            buf_printf(why,
+                       "%s is paused, so a reboot could interrupt its repair. raftctl resume %s "
+                       "ends that",
+                       lock->label, lock->label);
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t look_finds_drained(const struct look *l)
 {
     const uint32_t permitted = l->view.whose == MAINTENANCE_TAKEN ? l->view.permit.member : 0;
@@ -344,9 +363,8 @@ static bool finds_no_return(struct look *l, bool reboots)
                     "this member could not return after a restart: its certificate has expired");
     } else if (answer_says(answer, "pending")) {
         buf_put_str(&l->no_return, "the check of the links was interrupted");
-    } else if (reboots && host_leaves_raftd_down()) {
-        buf_put_str(&l->no_return, "raftd.service is not enabled, so this member would stay down "
-                                   "after the boot. Run: systemctl enable raftd");
+    } else if (reboots) {
+        host_put_if_raftd_stays_down(&l->no_return);
     }
     json_decref(answer);
     return l->no_return.size;
@@ -359,7 +377,8 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
 
     l->busy.size = l->check.size = 0;
     if (m->reboots && !returns) {
-        f->obstacles |= obstacle_if(host_is_busy(&l->busy), OBSTACLE_BUSY);
+        f->obstacles |=
+            obstacle_if(finds_repair(l, &l->busy) || host_is_busy(&l->busy), OBSTACLE_BUSY);
     }
     if (!returns) {
         f->obstacles |= obstacle_if(finds_no_return(l, m->reboots), OBSTACLE_NO_RETURN);

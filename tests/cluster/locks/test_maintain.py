@@ -62,6 +62,19 @@ def test_it_waits_for_the_end_of_a_pause(trio, serve):
     waits.ends(0, "db: moved to n")
 
 
+def test_a_reboot_waits_for_the_repair_of_a_stopped_service(trio, serve):
+    one, two, _ = trio
+    serve(one, two)
+    two.ok("pause", "db", "--stop")
+    maintain(one, "--reboot", "--dry-run").ends(1, "db is paused")
+    maintain(two, "--reboot", "--dry-run").ends(0)
+    maintain(one, "--", "true").ends(0, "this member is back after")  # that may be the repair
+    waits = maintain(one, "--reboot").says("db is paused, so a reboot could interrupt its repair")
+    assert is_untouched(one)
+    two.run("resume", "db")
+    waits.ends(0, "after the boot")
+
+
 @pytest.mark.parametrize("words", [(), ("--stop",)])
 def test_a_pause_that_begins_meanwhile_does_not_keep_the_permit(trio, serve, words):
     one, two, _ = trio

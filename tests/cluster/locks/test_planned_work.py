@@ -270,6 +270,16 @@ def test_a_reboot_waits_for_an_inhibitor(trio):
     maintain(trio[1], "--", "true").ends()
 
 
+@pytest.mark.slow
+def test_a_reboot_waits_if_the_system_does_not_answer(trio):
+    asked = dict(zip(trio, ("lslocks", "busctl", "systemctl")))
+    for node, program in asked.items():
+        environment(node)
+        (node.dir / "fakes" / program).write_text("#!/bin/sh\nexec sleep 1d\n")
+    for command, program in [(maintain(node, "--reboot", "--dry-run"), asked[node]) for node in trio]:
+        command.ends(1, f"{program} has not said within 30.0s")
+
+
 @pytest.mark.parametrize("mistake, words", [("[frob]\nx = 1", "frob"), ("[api]\nusers = /missing", "/missing")])
 def test_maintain_waits_while_raftd_would_not_start(api_trio, tmp_path, mistake, words):
     one, good = api_trio[1], tmp_path / "good"
