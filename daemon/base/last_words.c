@@ -14,7 +14,13 @@ ssize_t last_words_put_plain(const void *text, size_t size)
 static struct {
     bool journal, json;
     last_words_put *put;
-} state = {.put = last_words_put_plain};
+    const char *program;
+} state = {.put = last_words_put_plain, .program = "raftd"};
+
+void last_words_name(const char *program)
+{
+    state.program = program;
+}
 
 void last_words_init(bool journal, bool json, last_words_put *put)
 {
@@ -65,7 +71,8 @@ void last_words_say(const char *words)
         put_last_escaped(&l, words);
         put_last(&l, "\"}\n");
     } else {
-        put_last(&l, "raftd: ");
+        put_last(&l, state.program);
+        put_last(&l, ": ");
         put_last(&l, words);
         put_last(&l, "\n");
     }

@@ -611,9 +611,11 @@ const struct command command_table[] = {
      .details =
          "One line for each key: the key, a tab, the value. Control characters, backslashes and "
          "bytes that are not UTF-8 are shown as \\n, \\t, \\\\ or \\xHH. If --limit leaves out "
-         "keys, a note says how to continue (`more` and `next` with --json).",
+         "keys, a note says how to continue (`more` and `next` with --json). A list above 7 MiB is "
+         "read in parts, so it may show changes that came after its revision.",
      .examples = "  raftctl list app/\n",
      .fill = fill_list,
+     .call = keys_list,
      .render = render_list},
     {.name = "watch-key",
      .args = "KEY",

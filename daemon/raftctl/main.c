@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "base/last_words.h"
 #include "base/mem.h"
 #include "client/call.h"
 #include "client/client.h"
@@ -70,6 +71,7 @@ int main(int argc, char **argv)
     if (stdfd_ensure()) {
         return 1; /* there is no stderr to report it to */
     }
+    last_words_name("raftctl");
     end_as_any_process();
     modules_exclude();
     json_set_alloc_funcs(mem_alloc, mem_free);

@@ -14,6 +14,7 @@ run_fn watch_key_run;
 
 /* many_keys.c: these send many requests. Other clients may write between them. */
 run_fn export_run;
+call_fn keys_list;   /* one request, unless the list is too large for one reply */
 call_fn keys_delete; /* del --prefix; its answer is like that of `del` */
 
 #endif

@@ -31,11 +31,14 @@ const char import_details[] =
     "Nothing is imported if a part of the file cannot be read. The same holds, unless --force is "
     "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
     "list of etcd "
-    "has a value, or the keys exceed the quota.";
+    "has a value, or the keys exceed the quota.\n\n"
+    "The input may have 64 MiB, or four times storage.state_max_bytes if that is more.";
 
 enum {
-    ROUNDS_MAX = 100, /* of reading and writing, for keys that another client changes */
-    TELL_EVERY = 500, /* answers */
+    ROUNDS_MAX = 100,      /* of reading and writing, for keys that another client changes */
+    TELL_EVERY = 500,      /* answers */
+    SMALL_SIZE = 64 << 20, /* of an input that may be read without a look at the quota */
+    TEXT_TIMES = 4,        /* \xHH makes a text so much larger than its keys and values */
 };
 
 struct import {
@@ -137,40 +140,91 @@ static int read_lines(const char *at, size_t size, struct key_list *out, struct 
 }
 
 /* 0, or -errno. The file takes the place of standard input. */
-static int read_all(const char *path, struct buf *out)
+static int open_as_input(const char *path)
 {
-    if (path) {
-        const int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0 || dup2(fd, STDIN_FILENO) < 0) {
-            return -errno;
-        }
-        (void)close(fd);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0 || dup2(fd, STDIN_FILENO) < 0) {
+        return -errno;
     }
-    return ctl_read(out, SIZE_MAX);
+    (void)close(fd);
+    return 0;
 }
 
-/* `path` is NULL for standard input. */
-static int read_file(const char *path, struct key_list *out, struct ctl_error *e)
+static int fail_reading(const char *name, int code, struct ctl_error *e)
 {
-    const char *name = path ? path : "standard input";
-    struct buf in = BUF_INIT;
-    int code = read_all(path, &in);
-    const char *text = buf_str(&in);
+    return ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot read %s: %s", name,
+                    err_text(code));
+}
 
-    if (code) {
-        code = ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot read %s: %s",
-                        name, err_text(code));
-    } else if (memchr(text, 0, in.size)) {
-        code = ctl_fail(e, -RD_EINVALID,
+/* Reads on until the input has more than `size` bytes. 1: it has; 0: it has ended; or an error. */
+static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl_error *e)
+{
+    const int code = ctl_read(in, size + 1);
+
+    if (code < 0) {
+        return fail_reading(name, code, e);
+    }
+    if (memchr(buf_str(in), 0, in->size)) {
+        return ctl_fail(e, -RD_EINVALID,
                         "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
                         "needs raftctl restore, and a snapshot of etcd cannot be read",
                         name);
-    } else if (path && in.size == 0 && !out->force) {
+    }
+    return code;
+}
+
+struct quota {
+    uint64_t max, used; /* an older raftd does not report them: UINT64_MAX and 0 */
+};
+
+static int ask_quota(struct ctl *ctl, struct quota *out, struct ctl_error *e)
+{
+    json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
+    const json_t *disk = json_object_get(status, "disk");
+    const int code = status ? 0 : e->code;
+
+    *out = (struct quota){answer_number(disk, "state_max_bytes", UINT64_MAX),
+                          answer_number(disk, "state_used_bytes", 0)};
+    json_decref(status);
+    return code;
+}
+
+/* Reads the rest of a large input, but no more than the quota could take: it may be endless. */
+static int read_rest(struct ctl *ctl, const char *name, struct buf *in, struct ctl_error *e)
+{
+    struct quota quota;
+
+    if (ask_quota(ctl, &quota, e)) {
+        return e->code;
+    }
+    const uint64_t limit = max_u64(SMALL_SIZE, TEXT_TIMES * min_u64(quota.max, SIZE_MAX / 8));
+    const int code = read_text(name, limit, in, e);
+    return code <= 0 ? code
+                     : ctl_fail(e, -RD_ETOO_LARGE,
+                                "%s has more than %" PRIu64
+                                " MiB, the limit for this storage.state_max_bytes; "
+                                "nothing was imported. Check that the command which writes it "
+                                "ends, or raise that quota on all nodes",
+                                name, limit >> 20);
+}
+
+/* `path` is NULL for standard input. */
+static int read_file(struct import *i, const char *path, struct ctl_error *e)
+{
+    const char *name = path ? path : "standard input";
+    struct buf in = BUF_INIT;
+    int code = path ? open_as_input(path) : 0;
+
+    code = code ? fail_reading(name, code, e) : read_text(name, SMALL_SIZE, &in, e);
+    code = code > 0 ? read_rest(i->ctl, name, &in, e) : code;
+    const char *text = buf_str(&in);
+    if (code == 0 && path && in.size == 0 && !i->list.force) {
         code = ctl_fail(e, -RD_EINVALID,
                         "%s is empty: check that the command that wrote it has succeeded", path);
-    } else {
-        code = key_json_is(text, in.size) ? key_json_read(text, in.size, out, e)
-                                          : read_lines(text, in.size, out, e);
+    } else if (code == 0) {
+        code = key_json_is(text, in.size) ? key_json_read(text, in.size, &i->list, e)
+                                          : read_lines(text, in.size, &i->list, e);
     }
     buf_done(&in);
     return code;
@@ -288,25 +342,20 @@ static int pass(struct import *i, bool writes, struct ctl_error *e)
     return code;
 }
 
-/* An older raftd does not report its quota. */
 static int check_quota(const struct import *i, struct ctl_error *e)
 {
-    json_t *status = command_query(i->ctl, "status", (struct admin_request){0}, e);
+    struct quota quota;
 
-    if (!status) {
+    if (ask_quota(i->ctl, &quota, e)) {
         return e->code;
     }
-    const json_t *disk = json_object_get(status, "disk");
-    const uint64_t quota = answer_number(disk, "state_max_bytes", UINT64_MAX);
-    const uint64_t needed = answer_number(disk, "state_used_bytes", 0) + (uint64_t)i->growth;
-
-    json_decref(status);
-    return needed <= quota ? 0
-                           : ctl_fail(e, -RD_ENO_SPACE,
-                                      "the state would have %" PRIu64
-                                      " bytes, and storage.state_max_bytes is %" PRIu64
-                                      "; nothing was imported. Raise the quota on all nodes",
-                                      needed, quota);
+    const uint64_t needed = quota.used + (uint64_t)i->growth;
+    return needed <= quota.max ? 0
+                               : ctl_fail(e, -RD_ENO_SPACE,
+                                          "the state would have %" PRIu64
+                                          " bytes, and storage.state_max_bytes is %" PRIu64
+                                          "; nothing was imported. Raise the quota on all nodes",
+                                          needed, quota.max);
 }
 
 static void begin_with_a_long_key(struct key_list *list)
@@ -380,7 +429,7 @@ int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (!path && isatty(STDIN_FILENO)) {
         ctl_note(ctl, "type lines of KEY, a tab, VALUE, and then ^D");
     }
-    int code = read_file(path, &i.list, e);
+    int code = read_file(&i, path, e);
     progress_begin(&i.progress, command_style(ctl, inv->command), mono_now_ms());
     code = code ? code : write_all(&i, e);
     code = code ? code : print_result(&i, e);

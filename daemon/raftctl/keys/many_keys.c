@@ -18,14 +18,14 @@
 /* ---- Reading all keys, a part at a time ---- */
 
 /* Takes an answer of `list`. 0, or a negative code and the error. */
-typedef int page_fn(void *arg, const json_t *page, struct ctl_error *e);
+typedef int page_fn(void *arg, json_t *page, struct ctl_error *e);
 
 /* Ask for the next part. With large values the limit is lowered until the answer fits. */
 static json_t *ask(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
 {
-    for (;; req->limit /= 4) {
+    for (;; req->limit = (req->limit + 3) / 4) {
         json_t *page = command_query(ctl, "list", *req, e);
-        if (page || e->code != -RD_ETOO_LARGE || req->limit < 4) {
+        if (page || e->code != -RD_ETOO_LARGE || req->limit == 1) {
             return page;
         }
     }
@@ -47,10 +47,39 @@ static int go_on(const json_t *page, struct blob **from, struct ctl_error *e)
     return 0;
 }
 
-/* Deleting it would let a second member go, and importing it later would block all. */
-static void leave_out_permit(json_t *pairs)
+/* Begins at req->from, which is not NULL afterwards if the limit of the request has left out keys. */
+static int each_page(struct ctl *ctl, struct admin_request *req, page_fn *take, void *arg,
+                     struct ctl_error *e)
 {
-    for (size_t i = 0; i < json_array_size(pairs); i++) {
+    enum { KEYS_MAX = 1000 };
+    uint64_t left = req->limit ? req->limit : UINT64_MAX;
+    int code;
+
+    req->limit = KEYS_MAX;
+    do {
+        req->limit = min_u64(req->limit, left);
+        json_t *page = ask(ctl, req, e);
+        left -= json_array_size(json_object_get(page, "kvs"));
+        code = page ? go_on(page, &req->from, e) : e->code;
+        code = code ? code : take(arg, page, e);
+        json_decref(page);
+    } while (code == 0 && req->from && left);
+    return code;
+}
+
+struct taker {
+    page_fn *take;
+    void *arg;
+    bool wants_permit;
+};
+
+/* Deleting the permit would let a second member go, and importing it later would block all. */
+static int take_without_permit(void *taker, json_t *page, struct ctl_error *e)
+{
+    const struct taker *t = taker;
+    json_t *pairs = json_object_get(page, "kvs");
+
+    for (size_t i = 0; !t->wants_permit && i < json_array_size(pairs); i++) {
         const json_t *pair = json_array_get(pairs, i);
 
         if (answer_is(pair, "key", PERMIT_KEY) &&
@@ -58,26 +87,55 @@ static void leave_out_permit(json_t *pairs)
             (void)json_array_remove(pairs, i);
         }
     }
+    return t->take(t->arg, page, e);
 }
 
-static int each_page(struct ctl *ctl, const char *prefix, bool keys_only, page_fn *take, void *arg,
-                     struct ctl_error *e)
+static int each_page_under(struct ctl *ctl, const char *prefix, bool keys_only, page_fn *take,
+                           void *arg, struct ctl_error *e)
 {
-    enum { KEYS_MAX = 1000 };
     struct admin_request req = {.key = *prefix ? blob_copy(prefix, strlen(prefix)) : NULL,
-                                .limit = KEYS_MAX,
                                 .keys_only = keys_only};
-    int code;
+    struct taker taker = {take, arg, strcmp(prefix, PERMIT_KEY) == 0};
+    const int code = each_page(ctl, &req, take_without_permit, &taker, e);
 
-    do {
-        json_t *page = ask(ctl, &req, e);
-        code = page ? go_on(page, &req.from, e) : e->code;
-        if (strcmp(prefix, PERMIT_KEY) != 0) {
-            leave_out_permit(json_object_get(page, "kvs"));
-        }
-        code = code ? code : take(arg, page, e);
-        json_decref(page);
-    } while (code == 0 && req.from);
+    admin_request_done(&req);
+    return code;
+}
+
+/* ---- list ---- */
+
+/* The last page says what follows. The revision stays that of the first one, so that a watch after
+ * it misses no change. */
+static int join_page(void *list, json_t *page, struct ctl_error *e)
+{
+    json_t *pairs = json_object_get(list, "kvs");
+
+    (void)e;
+    if (pairs) {
+        (void)json_array_extend(pairs, json_object_get(page, "kvs"));
+        (void)json_object_del(page, "kvs");
+        (void)json_object_del(page, "revision");
+    }
+    (void)json_object_del(list, "next");
+    (void)json_object_del(list, "next_base64");
+    (void)json_object_update(list, page);
+    return 0;
+}
+
+int keys_list(struct ctl *ctl, const struct invocation *inv, struct buf *out, struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = command_ask_plain(ctl, inv, out, e);
+
+    if (code != -RD_ETOO_LARGE) {
+        return code;
+    }
+    json_t *list = json_object();
+    code = inv->command->fill(inv, &req, e);
+    code = code ? code : each_page(ctl, &req, join_page, list, e);
+    out->size = 0;
+    ctl_put_json(list, out);
+    json_decref(list);
     admin_request_done(&req);
     return code;
 }
@@ -105,7 +163,7 @@ static void put_pair(const json_t *pair, struct buf *out)
 
 /* With --json each key is an object on its own line. The comments come with the first page, so an
  * error of raftd leaves no file with only comments. */
-static int print_page(void *arg, const json_t *page, struct ctl_error *e)
+static int print_page(void *arg, json_t *page, struct ctl_error *e)
 {
     struct exported *x = arg;
     struct buf out = BUF_INIT;
@@ -128,7 +186,7 @@ static int print_page(void *arg, const json_t *page, struct ctl_error *e)
 int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct exported x = {.json = ctl->json, .with_leased = inv->set[OPT_LEASED]};
-    int code = each_page(ctl, inv->args_count ? inv->args[0] : "", false, print_page, &x, e);
+    int code = each_page_under(ctl, inv->args_count ? inv->args[0] : "", false, print_page, &x, e);
 
     if (code == 0 && x.left_out) {
         ctl_note(ctl, "left out %" PRIu64 " key%s with a lease; --leased includes such keys",
@@ -176,7 +234,7 @@ static void put_tally(const struct tally *t, struct buf *out)
     jw_object_end(&j);
 }
 
-static int delete_page(void *arg, const json_t *page, struct ctl_error *e)
+static int delete_page(void *arg, json_t *page, struct ctl_error *e)
 {
     struct tally *t = arg;
     const json_t *pairs = json_object_get(page, "kvs");
@@ -210,7 +268,7 @@ int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, 
                                   : "the prefix is empty: that would delete every key");
     }
     struct tally tally = {.pipeline = pipeline_new(ctl, take_answer, &tally)};
-    int code = each_page(ctl, prefix, true, delete_page, &tally, e);
+    int code = each_page_under(ctl, prefix, true, delete_page, &tally, e);
     pipeline_free(tally.pipeline);
     put_tally(&tally, out);
     buf_done(&tally.released);

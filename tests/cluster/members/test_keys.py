@@ -102,6 +102,28 @@ def test_import_of_what_does_not_fit(make_cluster):
     assert node.ok("import", stdin=b"b\t" + b"w" * 5001)["imported"] == 1, "a value that is replaced frees its space"
 
 
+@pytest.mark.parametrize("source, words", [("yes 'a\t1'", "more than 80 MiB, the limit"), ("cat /dev/zero", "NUL byte")])
+def test_import_refuses_an_endless_input(make_cluster, source, words):
+    node = make_cluster(1, options={"storage.state_max_bytes": "20M"}).formed()[1]
+    script = f'{source} | head -c 200M | "$@"; echo "${{PIPESTATUS[@]}}"'  # `head` protects the machine
+    done = node.run("import", prefix=("bash", "-c", script, "bash"), text=True)
+    assert done.stderr.startswith("raftctl: import: ") and words in done.stderr
+    assert done.stdout.split()[1:] == ["141", "1"] and node.ok("list")["kvs"] == []
+
+
+def test_a_list_above_the_size_of_a_reply(single):
+    """JSON writes each of these bytes as six, so two of the large values exceed a reply."""
+    node = single[1]
+    values = {**{f"a/{i:04}": "v" for i in range(1500)}, **{f"b/{i}": "\1" * (VALUE_MAX * 2 // 3) for i in range(3)}}
+    node.ok("import", stdin="".join(f"{key}\t{value}\n" for key, value in values.items()).encode())
+    listed = node.ok("list")
+    assert [(kv["key"], kv["value"]) for kv in listed["kvs"]] == list(values.items())
+    assert list(listed) == ["revision", "kvs", "more"] and not listed["more"]
+    part = node.ok("list", "--from", "a/0100", "--limit", "1402")
+    assert [kv["key"] for kv in part["kvs"]] == list(values)[100:-1] and (part["more"], part["next"]) == (True, "b/2")
+    assert node.run("list", "b/").stdout.count(b"\n") == node.run("--json", "export", "b/").stdout.count(b"\n") == 3
+
+
 def test_del_prefix(single):
     node = single[1]
     lines = b"put a/1 x\nput a/2 x\nput b x\ndel --prefix a/\ndel a/ --prefix\ndel --prefix ''\nlist\n"
