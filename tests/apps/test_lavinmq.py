@@ -3,14 +3,15 @@ import contextlib
 import hashlib
 import signal
 import socket
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import lavinmq
-from harness import Cluster, wait_until
+from harness import RAFTCTL, ROOT, Cluster, wait_until
 from lavinmq_rounds import SCENARIOS, Brokers, describe, run_rounds
-from maintenance import boot, maintain
+from maintenance import add_check, boot, maintain
 from proxy import behind_proxies, isolated
 
 OK = b"HTTP/1.1 200 OK\r\n"
@@ -106,9 +107,42 @@ def test_nodes_with_all_endpoints_go_on(make_cluster, how):
 
 # ---- Planned work ----
 
+def install_check(node, life):
+    (node.dir / ".clustering_id").write_text(lavinmq.base36(int(life.arguments[0])))
+    return add_check(node, f"PATH={RAFTCTL.parent}:$PATH RAFTCTL_SOCKET={node.sock} LAVINMQ_DATADIR={node.dir} "
+                           f"{ROOT}/conf/examples/lavinmq-check.sh $1")
+
+
+def test_the_only_node_in_sync_does_not_go(make_cluster):
+    def passes(life, when):
+        return subprocess.run([checks[life], when], capture_output=True, check=False).returncode == 0
+
+    cluster = make_cluster(3, api=True)
+    with serving(cluster, is_local=True) as brokers:
+        checks = {life: install_check(node, life) for node, life in zip(cluster, brokers.current)}
+        leader = brokers.leader()
+        node, followers = cluster.nodes[brokers.current.index(leader)], [x for x in checks if x is not leader]
+        assert all(passes(life, when) for life in checks for when in ("before", "after"))
+        listed = node.ok("get", lavinmq.IN_SYNC)["value"]
+        node.ok("put", lavinmq.IN_SYNC, listed.rpartition(",")[2])  # the followers have fallen behind
+        maintain(node, "--reboot", "--dry-run").ends(1, "is the only one that runs and is in sync")
+        assert all(passes(life, "before") and not passes(life, "after") for life in followers)
+
+        for life in followers:
+            life.halt(signal.SIGTERM)
+            life.process.wait(60)
+        brokers.until(lambda: leader.events["confirms"][-1].detail["followers"] == 0, "the leader is alone")
+        node.ok("put", lavinmq.IN_SYNC, listed)  # as an idle leader leaves it
+        assert not passes(leader, "before") and not passes(followers[0], "after")
+        brokers.restart(followers[0])
+        brokers.until(lambda: passes(leader, "before"), "a follower could lead")
+
+
 def test_the_hosts_take_turns_to_reboot(make_cluster):
     cluster = make_cluster(3, api=True)
     with serving(cluster, is_local=True) as brokers:
+        for node, life in zip(cluster, brokers.current):
+            install_check(node, life)
         commands = {node: maintain(node, "--reboot") for node in cluster}
         while commands:
             (node,) = wait_until(lambda: [x for x in commands if commands[x].process.poll() == 0], 60, "a host's turn")

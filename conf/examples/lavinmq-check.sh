@@ -1,0 +1,37 @@
+#!/bin/bash
+# lavinmq-check.sh before|after - a standing check of `raftctl maintain`, for each host with LavinMQ. See etcd.md.
+#
+# before  A node that is in sync may go if another one could lead.
+# after   The host is back if its node could lead.
+#
+# A node could lead if it is in sync and in the election. Neither is enough alone: a follower stays in the election when it
+# falls behind, and an idle leader keeps a dead one in its list.
+set -u
+
+data_dir=${LAVINMQ_DATADIR:-/var/lib/lavinmq}     # data_dir in lavinmq.ini
+prefix=${LAVINMQ_CLUSTERING_ETCD_PREFIX:-lavinmq} # etcd_prefix there
+
+fail() {
+    echo "$*" >&2
+    exit 1
+}
+
+is_in_sync() { [[ ,$in_sync, == *,"$1",* ]]; }
+
+# The id is a number in base 36. It is also the id of the node's lease, which ends its key in the election.
+could_lead() { is_in_sync "$1" && grep -qx "$prefix/leader/$(printf %x "$((36#$1))")" <<<"$election"; }
+
+[[ $* == before || $* == after ]] || fail "usage: $0 before|after"
+own=$(cat "$data_dir/.clustering_id") || fail "cannot read LavinMQ's id. Correct data_dir in $0"
+in_sync=$(raftctl get "$prefix/isr") || fail "cannot read $prefix/isr. If LavinMQ has run, correct prefix in $0"
+election=$(raftctl -q list --keys-only "$prefix/leader/") || fail "cannot read LavinMQ's election"
+election=$(cut -f 1 <<<"$election")
+
+if [ "$1" = after ]; then
+    could_lead "$own" || fail "LavinMQ's node $own does not run, or is not in sync yet"
+elif is_in_sync "$own"; then
+    for node in ${in_sync//,/ }; do
+        [ "$node" != "$own" ] && could_lead "$node" && exit 0
+    done
+    fail "LavinMQ's node $own is the only one that runs and is in sync"
+fi
