@@ -45,7 +45,7 @@ static const struct {
               [LOG_DEBUG] = {"debug", 7}};
 
 /* systemd passes the device and inode of its journal stream (systemd.exec(5), JOURNAL_STREAM). */
-static bool stderr_is_journal(void)
+bool log_stderr_is_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM"); /* NOLINT(concurrency-mt-unsafe): at start */
     unsigned long long device;
@@ -77,7 +77,7 @@ void log_init(enum log_level level, enum log_format format)
 {
     log_state.level = level;
     log_state.format = format;
-    log_state.journal = stderr_is_journal();
+    log_state.journal = log_stderr_is_journal();
     find_way_out();
     last_words_init(log_state.journal, format == LOG_FORMAT_JSON, log_state.put);
 }

@@ -41,6 +41,7 @@ struct log_field {
 #define LOG_ERR(code) LOG_STR("error", err_text(code)) /* needs base/err.h */
 #define LOG_END ((struct log_field){LOG_KIND_END, 0, 0, 0})
 
+bool log_stderr_is_journal(void);
 /* Finds out whether stderr is the journal, a pipe, a socket or a terminal. */
 void log_init(enum log_level level, enum log_format format);
 void log_set_level(enum log_level level);

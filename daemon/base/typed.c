@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <dirent.h>
+#include <fnmatch.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -169,18 +170,43 @@ static void put_quoted(const char *value, size_t size, struct buf *out)
     buf_printf(out, "%s%.*s%s", q->open ? q->open : "", (int)size, value, q->open ? q->close : "");
 }
 
-static void doubt_reading(const char *text, const struct reading *r, struct buf *doubt)
+static void doubt_reading(const char *text, unsigned how, const struct reading *r,
+                          struct buf *doubt)
 {
     const bool has_quote = r->value == text && quotes_at(text);
 
     if (!r->unclear && !has_quote) {
         return;
     }
-    buf_put_str(doubt, "is read as ");
-    put_quoted(r->value, r->size, doubt);
-    buf_put_str(doubt, "; put these quotes around it");
+    if (how & TYPED_SECRET) {
+        buf_printf(doubt, "is read with its %s; put one pair of %s around all of it",
+                   has_quote ? "quotes" : "comment sign", has_quote ? "other quotes" : "quotes");
+    } else {
+        buf_put_str(doubt, "is read as ");
+        put_quoted(r->value, r->size, doubt);
+        buf_put_str(doubt, "; put these quotes around it");
+    }
     if (r->unclear) {
         buf_printf(doubt, ", or a blank after the %c if it begins a comment", *r->unclear);
+    }
+}
+
+void typed_doubt_placeholder(const char *value, struct buf *doubt)
+{
+    static const struct {
+        const char *pattern, *shown;
+    } kinds[] = {{"*{{*}}*", "{{...}}"},   {"*${*}*", "${...}"},   {"*$(*)*", "$(...)"},
+                 {"*%{*}*", "%{...}"},     {"*<%*%>*", "<%...%>"}, {"$[A-Z]*", "$NAME"},
+                 {"*[/@]$[A-Z]*", "$NAME"}};
+
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (fnmatch(kinds[i].pattern, value, 0) == 0) {
+            buf_printf(doubt,
+                       "has a placeholder, %s, which is not replaced; write the text that it "
+                       "stands for",
+                       kinds[i].shown);
+            return;
+        }
     }
 }
 
@@ -239,7 +265,7 @@ char *typed_read(char *text, unsigned how, struct buf *doubt)
         return text;
     }
     if (doubt && how & TYPED_TEXT) {
-        doubt_reading(text, &r, doubt);
+        doubt_reading(text, how, &r, doubt);
     }
     char *value = text + (r.value - text);
     value[r.size] = 0;

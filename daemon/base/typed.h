@@ -28,11 +28,16 @@ enum {
      * quotes. */
     TYPED_PATH = 2,
     TYPED_ARGUMENT = 4, /* an option of raftctl, where " ;x" is not a comment */
+    TYPED_SECRET = 8,   /* it may contain a password, so no doubt repeats it */
 };
 
 /* Changes `text` and returns the value. Appends a doubt for the user to `doubt`, which may be
  * NULL. Usually there is none. */
 char *typed_read(char *text, unsigned how, struct buf *doubt);
+
+/* Appends a doubt if the value has a placeholder that a shell or a template should have filled in.
+ * It does not repeat the value. */
+void typed_doubt_placeholder(const char *value, struct buf *doubt);
 
 /* Appends the value so that typed_read() returns it, with quotes if needed. */
 void typed_write(const char *value, struct buf *out);

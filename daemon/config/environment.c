@@ -52,7 +52,8 @@ static void warn_of_quotes(struct load *l, const struct option *o, const char *v
     struct buf why = BUF_INIT;
 
     if (o->kind == OPTION_TEXT && size > 1 && strchr("\"'", *value) && value[size - 1] == *value) {
-        buf_printf(&why, "the quotes of %.300s are part of the value; remove them", value);
+        buf_printf(&why, "the quotes of %.300s are part of the value; remove them",
+                   o->flags & OPTION_SECRET ? "the variable" : value);
     }
     load_warning(l, o, (struct place){.variable = o}, &why);
     buf_done(&why);

@@ -10,13 +10,24 @@
 #include "base/typed.h"
 #include "base/utf8.h"
 
+/* The length of an argument of -o that a message may repeat: without a value that could have a
+ * password. The key may be misspelt, so the value decides. */
+static int shown_size(const char *argument)
+{
+    const size_t key_size = strcspn(argument, "=");
+    const char *value = argument + key_size + (argument[key_size] != 0);
+    const bool is_secret = strstr(value, "://") || strchr(value, '=');
+
+    return (int)(is_secret ? key_size : strlen(argument));
+}
+
 void load_put_place(const char *path, struct place place, struct buf *out)
 {
     if (place.variable) {
         const struct config_option_info info = option_info(place.variable);
         buf_printf(out, "%s: ", info.variable);
     } else if (place.text) {
-        buf_printf(out, "-o %s: ", place.text);
+        buf_printf(out, "-o %.*s: ", shown_size(place.text), place.text);
     } else {
         buf_printf(out, "%s:%d: ", path, place.line);
     }
@@ -72,7 +83,8 @@ static unsigned typed_how(const struct option *o, const char *typed)
     if (o->kind != OPTION_TEXT && !is_socket) {
         return TYPED_WORD;
     }
-    return TYPED_TEXT | (o->flags & OPTION_FILE ? TYPED_PATH : 0);
+    return TYPED_TEXT | (o->flags & OPTION_FILE ? TYPED_PATH : 0) |
+           (o->flags & OPTION_SECRET ? TYPED_SECRET : 0);
 }
 
 char *load_trim(char *text, const char *blanks)
@@ -112,6 +124,9 @@ static int set_typed(struct load *l, const struct option *o, char *typed, struct
     struct buf doubt = BUF_INIT;
     char *value = place.variable ? typed : typed_read(typed, typed_how(o, typed), &doubt);
 
+    load_warning(l, o, place, &doubt);
+    doubt.size = 0;
+    typed_doubt_placeholder(value, &doubt);
     load_warning(l, o, place, &doubt);
     buf_done(&doubt);
     if (option_set(o, value, &l->config, why)) {

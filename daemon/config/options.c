@@ -39,7 +39,7 @@ const struct option option_table[OPTIONS] = {
     {"node", "uri", "",
      "While this node leads, local applications get this text as the address of the leader, for "
      "example amqp://10.0.0.1:5672. raftd does not interpret it.",
-     0, 0, FIELD(uri), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE},
+     0, 0, FIELD(uri), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_SECRET},
 
     {"cluster", "name", "",
      "Protects against mixing up clusters: if it is set, raftd refuses nodes whose cluster has "

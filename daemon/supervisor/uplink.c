@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "base/minmax.h"
 #include "base/units.h"
 #include "client/answer.h"
@@ -136,10 +137,11 @@ static void mind_preferred(struct uplink *l, const json_t *json)
     }
 }
 
-/* A value that this contestant has too, such as a floating address, identifies no holder. */
+/* A value that this contestant has too, such as a floating address, identifies no holder. The
+ * journal gets no value, which may have a password: more people read it than may see the lock. */
 static const char *name_holder(const struct uplink *l, const json_t *json, struct buf *out)
 {
-    const char *value = answer_text(json, "value");
+    const char *value = log_stderr_is_journal() ? NULL : answer_text(json, "value");
     const struct blob *own = l->lock.value;
     const bool has_member = holder_put_member(json, out);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/typed.h"
 #include "base/units.h"
 #include "client/answer.h"
 #include "client/call.h"
@@ -35,16 +36,25 @@ static void warn_of_old_gates(struct invocation *inv)
     buf_done(&warning);
 }
 
+/* Only scripts go through a shell, so the file's other values are taken as they are. */
+static void doubt_option(const struct invocation *inv, enum option_id id, bool is_for_systemd,
+                         struct buf *warning)
+{
+    const struct script_use use = {ctl_options[id].script == SCRIPT_WITH_ARGUMENTS, is_for_systemd};
+
+    if (ctl_options[id].script && inv->set[id]) {
+        script_warning(inv->text[id], &use, warning);
+    } else if (inv->line[id] && inv->text[id]) {
+        typed_doubt_placeholder(inv->text[id], warning);
+    }
+}
+
 void warnings_find(struct invocation *inv, bool is_for_systemd)
 {
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
-        const struct script_use use = {ctl_options[id].script == SCRIPT_WITH_ARGUMENTS,
-                                       is_for_systemd};
         struct buf warning = BUF_INIT;
 
-        if (ctl_options[id].script && inv->set[id]) {
-            script_warning(inv->text[id], &use, &warning);
-        }
+        doubt_option(inv, id, is_for_systemd, &warning);
         if (warning.size) {
             lock_file_warn(inv, id, inv->line[id], buf_str(&warning));
         }

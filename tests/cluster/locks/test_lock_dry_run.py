@@ -42,6 +42,7 @@ DOUBTFUL = {
     "notify = if true; then @/c.sh; fi": "cannot be appended",
     'value = "10.0.0.1:80': "put these quotes around it",
     "prefer = web1, web2": "Name one member",
+    "value = http://{{ host }}:80": "has a placeholder",
     "attach = @/c.sh move": "gets two such words",
     "wait-timeout = 2s": "a standby exits",
 }

@@ -197,12 +197,50 @@ static void ambiguous_values_are_kept_with_a_warning(void **state)
         l.warnings,
         "F:3: warning: node.name: is read as \"node #1\"; put these quotes around it, or a blank "
         "after the # if it begins a comment\n"
-        "F:4: warning: node.uri: is read as '\"u\" v'; put these quotes around it\n"
+        "F:4: warning: node.uri: is read with its quotes; put one pair of other quotes around all "
+        "of it\n"
         "F:6: warning: http.listen: is read as \"unix:/h #1\"; put these quotes around it, or a "
         "blank after the # if it begins a comment\n");
     assert_string_equal(l.config.node_name, "node #1");
     assert_string_equal(l.config.uri, "\"u\" v");
     assert_string_equal(l.config.http_listen.items[0], "unix:/h #1");
+    loaded_done(&l);
+}
+
+static void a_placeholder_gets_a_warning(void **state)
+{
+    static const char *const rows[][2] = {
+        {"name = {{ host }}", "{{...}}"},       {"uri = amqp://${IP}:5672", "${...}"},
+        {"name = $(hostname)", "$(...)"},       {"name = $HOSTNAME", "$NAME"},
+        {"uri = amqp://$IP:5672", "$NAME"},     {"data_dir = /srv/<%= @name %>", "<%...%>"},
+        {"uri = amqp://u:pa$SS@h/{a}%2f", NULL}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char text[128];
+
+        (void)snprintf(text, sizeof text, "[node]\nid = 1\n%s\n", rows[i][0]);
+        struct loaded l = load_text(text);
+        assert_string_equal(l.errors, "");
+        assert_true(rows[i][1] ? strstr(l.warnings, rows[i][1]) != NULL : !l.warnings[0]);
+        loaded_done(&l);
+    }
+}
+
+static void no_message_repeats_a_password(void **state)
+{
+    static const char *const overrides[] = {"node.uri=\"amqp://u:hunter2@h\" x",
+                                            "node.uri=password=hunter2 #x",
+                                            "node.url=amqp://u:hunter2@h", NULL};
+    static const char text[] = "[node]\nid = 1\nuri = 'amqp://u:hunter2@${IP}\n";
+    struct loaded l = load_bytes(text, strlen(text), overrides);
+
+    (void)state;
+    assert_non_null(strstr(l.errors, "-o node.url: unknown key"));
+    assert_non_null(strstr(l.warnings, "F:3: warning: node.uri: is read with its quotes"));
+    assert_non_null(strstr(l.warnings, "-o node.uri: warning: node.uri: is read with its comment"));
+    assert_null(strstr(l.errors, "hunter2"));
+    assert_null(strstr(l.warnings, "hunter2"));
     loaded_done(&l);
 }
 
@@ -449,6 +487,8 @@ int main(void)
         cmocka_unit_test(keys_of_several_words),
         cmocka_unit_test(values_keep_their_meaning),
         cmocka_unit_test(ambiguous_values_are_kept_with_a_warning),
+        cmocka_unit_test(a_placeholder_gets_a_warning),
+        cmocka_unit_test(no_message_repeats_a_password),
         cmocka_unit_test(one_mistake_causes_one_error),
         cmocka_unit_test(duplicates_name_both_lines),
         cmocka_unit_test(long_lines),
