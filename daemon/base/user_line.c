@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/typed.h"
+
 #define HASH_TAG "sha256:"
 
 static bool begins_comment(const char *word)
@@ -78,6 +80,25 @@ const char *user_line_read(char *line, struct user *out)
         return "the line is not NAME sha256:HEX [PREFIX]; raftctl new-user prints such a line";
     }
     return wrong;
+}
+
+void user_line_doubt(const struct user *user, struct buf *doubt)
+{
+    const size_t plain = strcspn(user->prefix, "*");
+    struct buf why = BUF_INIT;
+
+    if (user->prefix[plain] && plain) {
+        buf_printf(&why, "is no pattern, so its * matches only a *; write %.*s", (int)plain,
+                   user->prefix);
+    } else if (user->prefix[plain]) {
+        buf_put_str(&why, "is no pattern, so its * matches only a *; for all keys, leave it out");
+    } else {
+        typed_doubt_placeholder(user->prefix, &why);
+    }
+    if (why.size) {
+        buf_printf(doubt, "the prefix %s of %s %s", user->prefix, user->name, buf_str(&why));
+    }
+    buf_done(&why);
 }
 
 void user_line_write(const struct user *user, struct buf *out)

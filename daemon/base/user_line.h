@@ -17,6 +17,8 @@ struct user { /* the texts are filled up with zeros */
  * secret. A line with only blanks or a comment gives a user without a name. */
 const char *user_line_init(struct user *out, const char *name, const char *prefix);
 const char *user_line_read(char *line, struct user *out); /* changes the line */
+/* Appends a sentence if the prefix will hardly match the keys that were meant. */
+void user_line_doubt(const struct user *user, struct buf *doubt);
 void user_line_write(const struct user *user, struct buf *out);
 
 #endif

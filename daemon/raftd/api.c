@@ -5,6 +5,7 @@
 #include "net/modules.h"
 #include "ports/openapi/documents.h"
 #include "raftd/internal.h"
+#include "raftd/show/show.h"
 
 enum { SOCKET_MODE = 0660 };
 
@@ -32,6 +33,27 @@ int raftd_access_load(const struct config *files, const struct config *config, c
         raftd_access_done(out);
     }
     return code;
+}
+
+void raftd_users_advise(const struct config *config, struct buf *out)
+{
+    struct buf ignored = BUF_INIT, doubt = BUF_INIT;
+    struct users *users = NULL;
+    uint32_t count = 0;
+    const bool is_loaded = config->api_users[0] && modules_can_hash(&ignored) &&
+                           users_load(config->api_users, &ignored, &users) == 0;
+    const struct user *all = is_loaded ? users_all(users, &count) : NULL;
+
+    for (uint32_t i = 0; i < count; i++) {
+        doubt.size = 0;
+        user_line_doubt(&all[i], &doubt);
+        if (doubt.size) {
+            buf_printf(out, "%s: warning: %s\n", config->api_users, buf_str(&doubt));
+        }
+    }
+    users_free(users);
+    buf_done(&ignored);
+    buf_done(&doubt);
 }
 
 /* Tells the other members a hash of the users, in which the order of the lines does not count. */
@@ -85,6 +107,7 @@ int raftd_api_open(struct server *s)
     const struct config *c = s->config;
     struct api_config config = {.owners = s->owners,
                                 .document = openapi_document_api,
+                                .probes = {s, show_ready, show_metrics},
                                 .is_open = config_api_may_be_remote(c),
                                 .streams_max = (uint32_t)c->api_max_streams,
                                 .descriptors = server_descriptors()};

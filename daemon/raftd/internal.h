@@ -64,6 +64,8 @@ int raftd_access_load(const struct config *files, const struct config *config, c
 /* Puts it in force, and empties it. True: the users have changed. */
 bool raftd_access_take(struct server *s, struct raftd_access *access);
 void raftd_access_done(struct raftd_access *access);
+/* Appends a warning for each user whose prefix looks like a mistake. */
+void raftd_users_advise(const struct config *config, struct buf *out);
 /* After the admin socket. 0, -RD_ENO_ADDRESS or -RD_ECONFIG. */
 int raftd_api_open(struct server *s);
 

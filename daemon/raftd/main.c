@@ -228,6 +228,7 @@ static int run(struct options *o)
     }
     const char *name = o->source.is_missing ? "environment" : o->source.path;
     raftd_certs_advise(&config, name, &warnings);
+    raftd_users_advise(&config, &warnings);
     if (o->check) {
         raftd_locks_advise(&config, name, &warnings);
         server_address_advise(&config, name, &warnings);

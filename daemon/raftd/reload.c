@@ -148,6 +148,7 @@ int raftd_reload(struct server *s, struct buf *said)
 
     if (code == 0) {
         raftd_certs_advise(fresh, s->source->path, &warnings);
+        raftd_users_advise(fresh, &warnings);
     }
     raftd_config_warn(&warnings);
 

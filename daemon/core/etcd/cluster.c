@@ -130,6 +130,17 @@ void etcd_move_leader(struct call *call)
     }
 }
 
+void etcd_auth_status(struct call *call)
+{
+    const struct etcd_context *context = call->entrance->context;
+    Etcd__AuthStatusResponse answer;
+
+    etcd__auth_status_response__init(&answer);
+    answer.header = etcd_header_now(call);
+    answer.enabled = context->has_users;
+    etcd_reply(call, &answer.base);
+}
+
 void etcd_authenticate(struct call *call)
 {
     const Etcd__AuthenticateRequest *request = call_request(call);

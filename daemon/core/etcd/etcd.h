@@ -33,6 +33,7 @@ const struct etcd_method *etcd_find_rpc(const char *path, size_t size);
 struct etcd_context {  /* the `context` of the entrance */
     int64_t compacted; /* the revision of the last compaction; -1: none */
     bool is_healthy;   /* in the last turn */
+    bool has_users;    /* clients need credentials */
     /* Appends the token of this user. */
     enum etcd_failure (*log_in)(void *arg, const struct call *call, const char *name,
                                 const char *secret, struct buf *token);

@@ -29,7 +29,8 @@ call_step etcd_renew;      /* of the call's `lease`. Its answer is a uint64_t: t
 call_step etcd_keep_alive; /* keepalive.c */
 call_step etcd_campaign, etcd_proclaim, etcd_resign, etcd_leader, etcd_observe; /* election.c */
 call_step etcd_lock, etcd_unlock;
-call_step etcd_members, etcd_status, etcd_nothing, etcd_authenticate; /* cluster.c */
+call_step etcd_members, etcd_status, etcd_nothing, etcd_auth_status,
+    etcd_authenticate; /* cluster.c */
 call_step etcd_move_leader;
 call_step etcd_check_health, etcd_watch_health; /* health.c */
 

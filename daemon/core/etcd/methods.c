@@ -66,6 +66,8 @@ const struct etcd_method etcd_methods[] = {
      "Does nothing: raftd uses free pages again."},
     {"auth/authenticate", SERVER "Auth/Authenticate", TAKES(authenticate_request), LOCAL(etcd_authenticate), ETCD_PUBLIC,
      "A token for the header Authorization."},
+    {"auth/status", SERVER "Auth/AuthStatus", TAKES(empty), LOCAL(etcd_auth_status), 0,
+     "Says whether this port needs a user. Its revision is always 0."},
 
     LEFT_OUT("cluster/member/add", SERVER "Cluster/MemberAdd", "use raftctl add-server"),
     LEFT_OUT("cluster/member/remove", SERVER "Cluster/MemberRemove", "use raftctl remove-server"),

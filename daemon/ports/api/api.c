@@ -109,6 +109,7 @@ bool api_set_users(struct api *a, struct users *users)
     calls_replace_users(a->shared.calls, find_same, users);
     users_free(a->shared.users);
     a->shared.users = users;
+    a->etcd.has_users = users;
     a->shared.entrance->users = users_all(users, &a->shared.entrance->users_count);
     return !is_same;
 }
@@ -251,15 +252,16 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
         .too_many = "too many streams are open: try again, or raise [api] max_streams",
         .context = &a->etcd};
 
-    *a =
-        (struct api){.shared = {.calls = calls,
-                                .entrance = calls_add_entrance(calls, &entrance),
-                                .users = config->users,
-                                .owners = config->owners,
-                                .stats = &a->stats,
-                                .document = config->document},
-                     .etcd = {.compacted = -1, .log_in = log_in, .arg = a},
-                     .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
+    *a = (struct api){
+        .shared = {.calls = calls,
+                   .entrance = calls_add_entrance(calls, &entrance),
+                   .users = config->users,
+                   .owners = config->owners,
+                   .stats = &a->stats,
+                   .document = config->document,
+                   .probes = config->probes},
+        .etcd = {.compacted = -1, .has_users = config->users, .log_in = log_in, .arg = a},
+        .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
     TAILQ_INIT(&a->shared.sending);
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&a->fresh[lane]);

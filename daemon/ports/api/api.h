@@ -15,6 +15,12 @@
 
 struct api;
 
+struct api_probes { /* what the daemon answers to /readyz and /metrics, as on the [http] port */
+    void *server;
+    bool (*put_ready)(void *server, bool verbose, struct buf *out); /* false: it is not ready */
+    void (*put_metrics)(void *server, bool with_names, struct buf *out);
+};
+
 struct api_config {
     struct http_listen listen; /* without addresses and sockets, the port is off */
     struct tls_context *tls;   /* NULL: plain HTTP. Counted */
@@ -24,6 +30,7 @@ struct api_config {
     uint32_t streams_max;
     uint64_t descriptors;   /* that the process may have */
     struct cursor document; /* the answer to /v1/openapi.json; borrowed */
+    struct api_probes probes;
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */

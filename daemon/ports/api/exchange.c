@@ -122,8 +122,9 @@ void exchange_reply(struct exchange *x)
         http_stream_put(x->request, x->body);
         http_stream_end(x->request);
     } else {
-        http_reply(x->request, x->status, x->is_raw ? "application/octet-stream" : HTTP_TYPE_JSON,
-                   x->body);
+        const char *usual = x->is_raw ? "application/octet-stream" : HTTP_TYPE_JSON;
+
+        http_reply(x->request, x->status, x->type ? x->type : usual, x->body);
     }
     exchange_free(x);
 }

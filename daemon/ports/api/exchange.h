@@ -24,7 +24,8 @@ struct exchange_shared { /* by all exchanges of the port */
     struct users *users; /* NULL: no credentials are needed */
     struct owners *owners;
     struct api_stats *stats;
-    struct cursor document;   /* /v1/openapi.json */
+    struct cursor document; /* /v1/openapi.json */
+    struct api_probes probes;
     struct mem_cache blocks;  /* of exchanges */
     struct buf body;          /* of the answer that is being built, or the next part of a stream */
     struct exchanges sending; /* those with a backlog */
@@ -42,6 +43,7 @@ struct exchange {
     bool has_etag;          /* the answer names a revision of one key */
     bool has_precondition;  /* its if_revision comes from a header */
     int status;
+    const char *type; /* of the body. NULL: JSON, unless it is raw */
     struct buf *body; /* the shared one. It is empty between the calls of a sink */
     /* Messages that are encoded as JSON only as fast as their client reads. A client sees no
      * difference: an answer has its Content-Length, and a message of a stream is one chunk. */
@@ -86,6 +88,14 @@ const char *v1_error_name(int code); /* as a client gets it */
  * conditions of `conditional`. If that is NULL, If-Match and `If-None-Match: *` are refused.
  * Returns 0, or -RD_EINVALID with the reason appended to `why`. */
 int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why);
+
+/* probes.c: the paths that etcd has for checks and scrapers. */
+struct probe {
+    const char *path;
+    bool is_public;                                           /* it needs no user */
+    void (*put)(struct exchange *x, const struct user *user); /* sets status, type and body */
+};
+const struct probe *probe_find(const struct http_request *r); /* NULL: the path is another one */
 
 /* gateway.c */
 enum lane gateway_route(struct exchange *x); /* sets its method */

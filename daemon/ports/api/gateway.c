@@ -60,8 +60,11 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
     if (verb == wanted || (wanted == HTTP_GET && !http_wants_body(x->request))) {
         return true;
     }
-    (void)exchange_put_error((struct etcd_status){CODE_UNIMPLEMENTED, "Method Not Allowed"},
-                             x->body);
+    const char *upgrade = http_header(x->request, "Upgrade");
+    const char *why = upgrade && strcasestr(upgrade, "websocket")
+                          ? "raftd has no WebSocket: send a POST, and read the answer as a stream"
+                          : "Method Not Allowed";
+    (void)exchange_put_error((struct etcd_status){CODE_UNIMPLEMENTED, why}, x->body);
     http_put_header(x->request, "Allow", wanted == HTTP_POST ? "POST" : "GET, HEAD, OPTIONS");
     x->status = 405;
     exchange_reply(x);
@@ -72,7 +75,9 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
  * sends neither header with a GET, so paths that read by GET also look at the client's name. */
 static bool is_from_browser(const struct http_request *r)
 {
-    bool reads_by_get = after(V2_KEYS, http_path(r)) || after(V1_PATHS, http_path(r));
+    const struct probe *probe = probe_find(r);
+    bool reads_by_get = after(V2_KEYS, http_path(r)) || after(V1_PATHS, http_path(r)) ||
+                        (probe && !probe->is_public);
 
     return http_header(r, "Origin") || http_header(r, "Sec-Fetch-Site") ||
            (reads_by_get && after("Mozilla/", http_header(r, "User-Agent")));
@@ -190,27 +195,29 @@ static void serve_etcd(struct exchange *x)
     }
 }
 
+static void send_probe(struct exchange *x, const struct probe *probe, const struct user *user)
+{
+    probe->put(x, user);
+    if (probe->is_public || exchange_fits(x, x->body->size)) {
+        exchange_reply(x);
+        return;
+    }
+    x->body->size = 0;
+    x->type = NULL;
+    refuse(x, &exchange_v1, ETCD_TOO_MANY);
+}
+
+/* A scraper understands the 401 of /v1/, while etcd's calls get a 400. */
 static void serve_probe(struct exchange *x)
 {
-    const char *path = http_path(x->request);
-    bool is_haproxy = http_method(x->request) == HTTP_OPTIONS && strcmp(path, "/") == 0;
-    bool is_health = is_haproxy || strcmp(path, "/health") == 0;
+    const struct probe *probe = probe_find(x->request);
+    const struct user *user = NULL;
 
-    if (!is_health && strcmp(path, "/version") != 0) {
+    if (!probe) {
         refuse(x, &exchange_v3, ETCD_NO_PATH);
-        return;
+    } else if (has_verb(x, HTTP_GET) && (probe->is_public || identify(x, &exchange_v1, &user))) {
+        send_probe(x, probe, user);
     }
-    if (!has_verb(x, HTTP_GET)) {
-        return;
-    }
-    if (is_health) {
-        x->status = etcd_is_healthy(x->shared->calls) ? 200 : 503;
-        buf_printf(x->body, "{\"health\":\"%s\"}", x->status == 200 ? "true" : "false");
-    } else {
-        buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
-                             "\",\"raftd\":\"" RAFTD_VERSION "\"}");
-    }
-    exchange_reply(x);
 }
 
 void gateway_serve(struct exchange *x)

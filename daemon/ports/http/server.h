@@ -50,6 +50,8 @@ enum {
     HTTP_LISTEN_MAX = 8,
 };
 
+#define HTTP_TYPE_TEXT "text/plain; charset=utf-8"
+#define HTTP_TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
 #define HTTP_TYPE_JSON "application/json"
 #define HTTP_TYPE_NDJSON "application/x-ndjson"
 #define HTTP_TYPE_EVENTS "text/event-stream"

@@ -8,9 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define TYPE_TEXT "text/plain; charset=utf-8"
 #define TYPE_HTML "text/html; charset=utf-8"
-#define TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
 #define LOCK_PATH "/health/lock"
 
 struct monitor_route {
@@ -63,31 +61,32 @@ static void run_index(struct monitor *m, struct monitor_call *call)
     }
     buf_put_str(&m->body, "raftd is running. Its paths:\n\n");
     put_paths(&m->body);
-    monitor_reply(call, 200, TYPE_TEXT, &m->body);
+    monitor_reply(call, 200, HTTP_TYPE_TEXT, &m->body);
 }
 
 static void run_livez(struct monitor *m, struct monitor_call *call)
 {
     buf_put_str(&m->body, "ok\n");
-    monitor_reply(call, 200, TYPE_TEXT, &m->body);
+    monitor_reply(call, 200, HTTP_TYPE_TEXT, &m->body);
 }
 
 static void run_readyz(struct monitor *m, struct monitor_call *call)
 {
     m->ops.put_ready(m->ops.server, has_flag(call, "verbose"), &m->body);
-    monitor_reply(call, m->state.is_ready ? 200 : 503, TYPE_TEXT, &m->body);
+    monitor_reply(call, m->state.is_ready ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
 }
 
 static void run_health_leader(struct monitor *m, struct monitor_call *call)
 {
     m->ops.put_health(m->ops.server, m->state.is_leader, &m->body);
-    monitor_reply(call, m->state.is_leader ? 200 : 503, TYPE_TEXT, &m->body);
+    monitor_reply(call, m->state.is_leader ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
 }
 
 static void run_health_follower(struct monitor *m, struct monitor_call *call)
 {
     m->ops.put_health(m->ops.server, false, &m->body);
-    monitor_reply(call, m->state.is_follower && m->state.is_ready ? 200 : 503, TYPE_TEXT, &m->body);
+    monitor_reply(call, m->state.is_follower && m->state.is_ready ? 200 : 503, HTTP_TYPE_TEXT,
+                  &m->body);
 }
 
 static void run_health_lock(struct monitor *m, struct monitor_call *call)
@@ -104,7 +103,7 @@ static void run_health_lock(struct monitor *m, struct monitor_call *call)
         m->body.size = 0;
         buf_printf(&m->body, "%d checks of locks wait on this node, the limit\n",
                    MONITOR_CHECKS_MAX);
-        monitor_reply(call, 503, TYPE_TEXT, &m->body);
+        monitor_reply(call, 503, HTTP_TYPE_TEXT, &m->body);
     } else {
         call->lock = blob_copy(m->body.data, m->body.size);
         m->checks++;
@@ -125,7 +124,7 @@ void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const cha
     TAILQ_REMOVE(&m->asked, call, link);
     m->body.size = 0;
     buf_printf(&m->body, "%s\n", line);
-    monitor_reply(call, is_held_here ? 200 : 503, TYPE_TEXT, &m->body);
+    monitor_reply(call, is_held_here ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
 }
 
 /* Does the text name the state with this etag? It may be W/"b24f..." (proxies that compress
@@ -290,7 +289,7 @@ void monitor_answer(struct monitor_call *call, const void *json, size_t json_siz
 static void run_metrics(struct monitor *m, struct monitor_call *call)
 {
     m->ops.put_metrics(m->ops.server, &m->body);
-    monitor_reply(call, 200, TYPE_METRICS, &m->body);
+    monitor_reply(call, 200, HTTP_TYPE_METRICS, &m->body);
 }
 
 static void run_document(struct monitor *m, struct monitor_call *call)

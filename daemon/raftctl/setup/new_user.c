@@ -35,6 +35,17 @@ static int print(const struct ctl *ctl, const struct user *user, const char *sec
     return code;
 }
 
+static void warn_of_prefix(const struct user *user)
+{
+    struct buf doubt = BUF_INIT;
+
+    user_line_doubt(user, &doubt);
+    if (doubt.size) {
+        ctl_warn("new-user", "%s", buf_str(&doubt));
+    }
+    buf_done(&doubt);
+}
+
 int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     uint8_t random[SECRET_BYTES];
@@ -48,6 +59,7 @@ int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
                         wrong ? wrong
                               : "the prefix is empty; for a user of all keys, leave it out");
     }
+    warn_of_prefix(&user);
     if (getentropy(random, sizeof random)) {
         return ctl_fail(e, -errno, "the system gives no random numbers: %s", err_text(-errno));
     }

@@ -58,5 +58,9 @@ void show_dns_query(void *server, struct dns_query *query);    /* dns_config.ask
 
 /* web.c: all but `status` and `members`, which are commands. */
 struct monitor_ops show_web_ops(struct server *s);
+/* Appends the text of /readyz. False: the node is not ready. */
+bool show_ready(void *server, bool verbose, struct buf *out);
+/* `with_names`: those of locks and jobs, if show_locks allows them. */
+void show_metrics(void *server, bool with_names, struct buf *out);
 
 #endif

@@ -37,7 +37,7 @@ static size_t check(const struct server *s, const struct node_public *p, const c
 }
 
 /* The first line says whether the node is ready, and if not, why. Then a line for each check. */
-static void put_ready(void *server, bool verbose, struct buf *out)
+bool show_ready(void *server, bool verbose, struct buf *out)
 {
     static const char *const names[CHECKS] = {"member", "leader", "disk", "running"};
     const struct server *s = server;
@@ -58,6 +58,12 @@ static void put_ready(void *server, bool verbose, struct buf *out)
             buf_printf(out, "[+] %s ok\n", names[i]);
         }
     }
+    return failed == CHECKS;
+}
+
+static void put_ready(void *server, bool verbose, struct buf *out)
+{
+    (void)show_ready(server, verbose, out);
 }
 
 /* ---- The leader ---- */
@@ -187,9 +193,10 @@ static double started_s(struct server *s)
     return (double)s->started_wall_ms / 1e3;
 }
 
-static void put_metrics(void *server, struct buf *out)
+void show_metrics(void *server, bool with_names, struct buf *out)
 {
     struct server *s = server;
+    const bool shows_locks = with_names && s->config->http_show_locks;
     struct rusage used;
 
     (void)getrusage(RUSAGE_SELF, &used);
@@ -204,13 +211,12 @@ static void put_metrics(void *server, struct buf *out)
         .holders = holders_alive(&s->holders, s->now),
         .group_leases = owners_leases(s->owners, NULL),
         .group_revocations = owners_revoked(s->owners),
-        .jobs = {.state = node_state(s->node),
-                 .limit = s->config->http_show_locks ? RUN_LIST_MAX : 0},
+        .jobs = {.state = node_state(s->node), .limit = shows_locks ? RUN_LIST_MAX : 0},
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
     run_list_fill(&view.jobs);
-    if (s->config->http_show_locks) {
+    if (shows_locks) {
         lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
     }
     show_status(s, &view.status);
@@ -218,6 +224,11 @@ static void put_metrics(void *server, struct buf *out)
     monitor_stats_get(s->monitor, &view.http);
     api_stats_get(s->api, &view.api);
     metrics_put(out, &view);
+}
+
+static void put_metrics(void *server, struct buf *out)
+{
+    show_metrics(server, true, out);
 }
 
 /* HTTP does not tell the user, so a sidecar has no rights. */

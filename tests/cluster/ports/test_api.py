@@ -50,13 +50,33 @@ def test_paths(api_node):
     assert list(client.ok("maintenance/alarm")) == list(client.ok("maintenance/defragment")) == ["header"]
     assert client.ok("/v3beta/kv/lease/leases") == client.ok("lease/leases")
     assert client.call("kv/range", method="GET").headers["Allow"] == "POST"
-    for path, status in {"/health": 405, "kv/range/": 404, "/": 404, "/metrics": 404, "auth/authenticate": 412}.items():
+    for path, status in {"/health": 405, "kv/range/": 404, "/": 404, "/metrics": 405, "auth/authenticate": 412}.items():
         assert client.call(path).status == status, path
     for path in ("cluster/member/add", "maintenance/snapshot", "auth/user/add"):
         status, text = failure(client.call(path))
         assert status == 501 and "use raftctl" in text
     seen = metrics(api_node)
     assert (seen["raftd_api_requests_total"], seen["raftd_api_connections"]) == (15, 1)
+
+
+def test_the_probes_of_etcd(make_cluster):
+    cluster = make_cluster(2, api=True).formed()
+    client = Client(cluster[1].api)
+    wait_until(lambda: client.call("/readyz?exclude=data_corruption", method="GET").text == "ok\n", 30, "it is ready")
+    assert "[+] leader ok" in client.call("/readyz?verbose", method="GET").text
+    scraped = client.call("/metrics", method="GET")
+    assert scraped.headers["Content-Type"] == cluster[1].get("/metrics").headers["Content-Type"]
+    assert "\nraftd_api_connections 1\n" in scraped.text
+    assert list(client.ok("auth/status")) == ["header"]  # JSON leaves out what is false
+    cluster[2].kill()
+    wait_until(lambda: client.call("/readyz", method="GET").status == 503, 30, "it is not ready")
+    assert client.call("/livez", method="GET").text == "ok\n"
+
+
+def test_there_is_no_websocket(api_node):
+    client = Client(api_node.api, {"Connection": "Upgrade", "Upgrade": "websocket"})
+    status, text = failure(client.call("watch", method="GET"))
+    assert status == 405 and "no WebSocket" in text
 
 
 def test_v2_reads_one_key(api_node):

@@ -6,13 +6,14 @@ import os
 import re
 import socket
 import stat
+import subprocess
 
 import pytest
 from api_port import grant, is_cut, stored, until_metric
 from api_users import line, log_in
 from certs import Certs
 from gateway import FAILURES, Client, b64, failure, named, watching
-from harness import CALM, EXIT_CONFIG, SLOWDOWN, UnixHTTPConnection, wait_until
+from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, UnixHTTPConnection, wait_until
 from service_manager import start_on
 from shaped import can_make_namespaces
 from views import metrics
@@ -37,11 +38,40 @@ def test_credentials(guarded):
         assert failure(stranger.call(path, named("k"))) == (400, "user name is empty"), path
     assert "user name is empty" in stranger.call("/v2/keys/k", method="GET").text
     assert stranger.ok("cluster/member/list")["members"]
-    assert {stranger.call(path, method="GET").status for path in ("/version", "/health")} == {200}
+    assert {stranger.call(path, method="GET").status for path in ("/version", "/health", "/livez")} == {200}
     for answer in (log_in(guarded, "root", "wrong").call("kv/put"), log_in(guarded, "other").call("kv/put"),
                    stranger.call("auth/authenticate", {"name": "root"})):
         assert failure(answer) == (400, "authentication failed, invalid user ID or password")
     assert metrics(guarded)["raftd_api_denied_total"] == len(paths) + 4
+
+
+def test_the_metrics_need_a_user(make_cluster, users):
+    def scrape(client):
+        return client.call("/metrics", method="GET")
+
+    node = make_cluster(1, api=True, options={"api.users": users, "http.show_locks": "yes"}).formed()[1]
+    node.run("once", "private", "--every", "1h", "--", "true")
+    assert scrape(Client(node.api)).status == scrape(log_in(node, "root", "wrong")).status == 401
+    assert 'name="private"' in scrape(log_in(node, "root")).text
+    confined = scrape(log_in(node, "app"))
+    assert "raftd_api_connections" in confined.text and "private" not in confined.text
+    browser = log_in(node, "root")
+    browser.headers["User-Agent"] = "Mozilla/5.0"
+    assert scrape(browser).status == 403
+    wait_until(lambda: Client(node.api).call("/readyz", method="GET").status == 200, 30, "a stranger sees it ready")
+    assert log_in(node, "app").ok("auth/status")["enabled"] is True
+
+
+@pytest.mark.parametrize("prefix, words", [("/service/*", "write /service/\n"), ("*", "leave it out"),
+                                           ("/{{scope}}/", "has a placeholder")])
+def test_a_prefix_that_is_a_pattern_gets_a_warning(guarded, users, prefix, words):
+    made = guarded.run("new-user", "patroni", prefix, text=True)
+    assert made.returncode == 0 and words in made.stderr
+    users.write_text(made.stdout)
+    checked = subprocess.run([RAFTD, "-c", guarded.conf, "--check-config"], capture_output=True, text=True, check=True)
+    assert f"{users}: warning: the prefix {prefix} of patroni" in checked.stderr and words in checked.stderr
+    guarded.ok("reload")
+    wait_until(lambda: f"the prefix {prefix} of patroni" in guarded.log_text(), 30, "the log has the warning")
 
 
 def test_a_wrong_secret_is_logged(guarded):

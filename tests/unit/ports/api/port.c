@@ -35,6 +35,19 @@ static int bound_socket(void)
     return fd;
 }
 
+static bool put_ready(void *server, bool verbose, struct buf *out)
+{
+    (void)server;
+    buf_put_str(out, verbose ? "ok\n[+] all ok\n" : "ok\n");
+    return true;
+}
+
+static void put_metrics(void *server, bool with_names, struct buf *out)
+{
+    (void)server;
+    buf_printf(out, "with_names %d\n", with_names);
+}
+
 void port_open(void **state, uint32_t voters, raft_id id)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -43,6 +56,7 @@ void port_open(void **state, uint32_t voters, raft_id id)
     owners = owners_open(NULL);
     const struct api_config config = {.listen = {.fds_count = 1, .fds = {bound_socket()}},
                                       .owners = owners,
+                                      .probes = {NULL, put_ready, put_metrics},
                                       .streams_max = DESK_HELD_MAX,
                                       .descriptors = 65536};
     assert_int_equal(api_open(base, &desk.calls, &config, &port), 0);

@@ -1,0 +1,67 @@
+/* The paths that etcd has for checks and scrapers. */
+#include <string.h>
+
+#include "core/call/calls.h"
+#include "ports/api/exchange.h"
+
+static void put_health(struct exchange *x, const struct user *user)
+{
+    (void)user;
+    x->status = etcd_is_healthy(x->shared->calls) ? 200 : 503;
+    buf_printf(x->body, "{\"health\":\"%s\"}", x->status == 200 ? "true" : "false");
+}
+
+static void put_version(struct exchange *x, const struct user *user)
+{
+    (void)user;
+    buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
+                         "\",\"raftd\":\"" RAFTD_VERSION "\"}");
+}
+
+static void put_live(struct exchange *x, const struct user *user)
+{
+    (void)user;
+    x->type = HTTP_TYPE_TEXT;
+    buf_put_str(x->body, "ok\n");
+}
+
+/* A ready node may still refuse etcd's calls, which need level 2. */
+static void put_ready(struct exchange *x, const struct user *user)
+{
+    const struct api_probes *p = &x->shared->probes;
+    const bool is_ready = p->put_ready(p->server, http_query_has(x->request, "verbose"), x->body);
+
+    (void)user;
+    x->type = HTTP_TYPE_TEXT;
+    x->status = is_ready && etcd_is_healthy(x->shared->calls) ? 200 : 503;
+    if (is_ready && x->status != 200) {
+        x->body->size = 0;
+        buf_put_str(x->body, "not ready: api: this node cannot serve all calls yet\n");
+    }
+}
+
+/* The names of locks and jobs may lie outside a user's prefix. */
+static void put_metrics(struct exchange *x, const struct user *user)
+{
+    const struct api_probes *p = &x->shared->probes;
+
+    x->type = HTTP_TYPE_METRICS;
+    p->put_metrics(p->server, !user || !user->prefix[0], x->body);
+}
+
+const struct probe *probe_find(const struct http_request *r)
+{
+    static const struct probe probes[] = {{"/health", true, put_health},
+                                          {"/version", true, put_version},
+                                          {"/livez", true, put_live},
+                                          {"/readyz", true, put_ready},
+                                          {"/metrics", false, put_metrics}};
+    const bool is_haproxy = http_method(r) == HTTP_OPTIONS && strcmp(http_path(r), "/") == 0;
+
+    for (size_t i = 0; i < sizeof probes / sizeof *probes; i++) {
+        if (strcmp(is_haproxy ? "/health" : http_path(r), probes[i].path) == 0) {
+            return &probes[i];
+        }
+    }
+    return NULL;
+}
