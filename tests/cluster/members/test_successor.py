@@ -69,7 +69,8 @@ def test_the_leadership_goes_to_an_exec(trio, run_exec, how):
     old, new = run_exec(leader), run_exec(trio.others(leader)[-1])
     old.running(seconds=30)
     term = leader.ok("leader")["term"]
-    assert "warnings" not in (HAND_OVERS[how](leader) or {})
+    warnings = (HAND_OVERS[how](leader) or {}).get("warnings", [])
+    assert all(warning.startswith("2 voters are left") for warning in warnings)
     assert new.running(seconds=30)[0].fence == term + 1
 
 

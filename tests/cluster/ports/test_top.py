@@ -88,9 +88,9 @@ def test_raftd_is_absent_unconfigured_restarts_and_hangs(make_cluster, terminal)
     node.start()
     terminal.shows("^health +unconfigured", "Members: 0")
     node.ok("bootstrap")
-    terminal.shows(r"^leader +1 .* lease \d")
+    terminal.shows(r"^leader +n1 \(node 1\) .* lease \d")
     node.kill()
-    terminal.shows("^OLD DATA", " n1 +leader", without="health ")
+    terminal.shows("^OLD DATA", " n1 +1 +leader", without="health ")
     node.start()
     terminal.shows(*LIVE, without="OLD DATA")
     node.pause()
@@ -122,7 +122,7 @@ def test_a_user_without_rights(make_cluster, terminal):
     program = shutil.copy(RAFTCTL, node.dir)
     hold(node, {"mailer": "host-a"})
     terminal.enter(f"{shlex.join(prefix)} {top(node, program)}")
-    terminal.shows(*LIVE, " n1 +leader", "Leases: this user may not see them")
+    terminal.shows(*LIVE, " n1 +1 +leader", "Leases: this user may not see them")
     assert "only to root" in node.run("locks", prefix=prefix, program=program, text=True).stderr
     assert node.run("history", prefix=prefix, program=program).returncode == 0
     assert node.run("history", "--lock", "mailer", prefix=prefix, program=program).returncode != 0

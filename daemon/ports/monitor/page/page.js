@@ -180,8 +180,9 @@ function drawHead({status}) {
 function drawLeader({status: {leader, term, quorum, leader_contact_ms, application}, lease_ms}) {
   const began = changes.find(change => change.leader && change.term === term);
   const since = leader && began && began.cause !== "leader_found" && began.cause !== "same_leader";
-  put($("leader"), leader ? label(leader.id) : "None", leader ? "figure" : "figure bad");
-  put($("term"), `Term ${term}` + (since ? `, since ${clock(began.at_ms, false)}` : ""));
+  put($("leader"), leader ? memberName(leader.id) : "None", leader ? "figure" : "figure bad");
+  put($("term"), (leader && nameOf(leader.id) ? `Node ${leader.id}, term ${term}` : `Term ${term}`) +
+                 (since ? `, since ${clock(began.at_ms, false)}` : ""));
   put($("lease"), lease_ms ? `Lease: ${duration(lease_ms)} left`
                            : leader ? `Heard ${duration(leader_contact_ms)} ago` : "");
   put($("application"), application.summary ? `The application ${application.summary}` : "",
