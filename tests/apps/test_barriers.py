@@ -28,8 +28,17 @@ case $* in
     [ $other = $key ] && echo $ME $own >reservation ;;
 *--reserve*) [ "${owner:-$ME}" = $ME ] && echo $ME $own >reservation ;;
 esac"""
-DRBDADM = """case $1 in
+# Linux reads the cache type of the disk when it is told to. The disk describes itself only to the host that has it.
+SG_MODES = r"""read -r owner key <reservation
+[ $owner = $ME ] || exit 24
+[ ! -s class/block/sda/device/rescan ] || [ -e overridden ] || echo write back >class/block/sda/queue/write_cache
+printf '08\n12\n%s\n00\n' ${CACHE:-14}"""
+LSBLK = """case $* in *TYPE*) echo ${KIND:-disk} ;; *--nodeps*) echo sda ;; *) echo sda sda1 $ABOVE ;; esac"""
+DRBDADM = """[ ! -e misspelt ] || exit 10
+case $1 in
+--version) echo DRBD_KERNEL_VERSION=${VERSION:-8.4.11} ;;
 dump) cat resource ;;
+--dry-run) cat resource common ;;
 dstate) if [ -e race ]; then mv race running; echo UpToDate/UpToDate; sh running || true; else cat dstate; fi ;;
 cstate) [ -e connected ] || echo StandAlone ;;
 connect) echo >connected ;;
@@ -38,6 +47,7 @@ primary) echo Primary/Unknown >role ;;
 secondary) echo Secondary/Unknown >role ;;
 esac"""
 RESOURCE = '  protocol C;\n  fencing resource-and-stonith;\n  fence-peer "/usr/share/raftd/drbd alone";\n'
+HOSTS = f"    on {HOST} {{\n    }}\n    on other {{\n    }}\n"
 
 
 class Bench:
@@ -104,9 +114,14 @@ def lose_the_lock(node):
 
 @pytest.fixture
 def disk(bench):
-    for name, script in {"sg_persist": SG_PERSIST, "sg_turs": "", "lsblk": "echo ${KIND:-disk}"}.items():
+    for name, script in {"sg_persist": SG_PERSIST, "sg_turs": "", "sg_modes": SG_MODES, "lsblk": LSBLK,
+                         "blockdev": "echo $1 $(cat reservation) >forgotten"}.items():
         bench.tool(name, script)
-    bench.env["RAFTD_FENCE"] = "20"
+    for name in ("sda/device", "sda/queue", "sda1", "dm-0/queue"):
+        (bench.dir / "class/block" / name).mkdir(parents=True)
+    for name in ("sda", "dm-0"):
+        bench.write(f"class/block/{name}/queue/write_cache", "write through\n")
+    bench.env.update(RAFTD_FENCE="20", SYSFS_PATH=str(bench.dir))
     return bench
 
 
@@ -132,6 +147,22 @@ def test_a_start_that_is_overtaken_fails(disk):
     assert disk.read("reservation") == "third 0x15"
 
 
+def test_a_host_that_has_booted_beside_the_reservation_sends_flushes(disk):
+    disk.write("reservation", "other 0x13\n")
+    assert disk.run(RESERVE, "/dev/sda")[0] == 0
+    assert disk.read("class/block/sda/queue/write_cache") == "write back"
+    assert disk.read("forgotten") == "--flushbufs me 0x14"
+
+
+def test_a_cache_that_gets_no_flushes_is_refused(disk):
+    disk.write("reservation", "other 0x13\n")
+    disk.write("overridden", "")
+    disk.fails("/dev/sda has a write cache, but Linux sends it no flushes", RESERVE, "/dev/sda")
+    assert disk.run(RESERVE, "/dev/sda", CACHE="10", ABOVE="dm-0")[0] == 0
+    (disk.dir / "overridden").unlink()
+    disk.fails("dm-0 is on /dev/sda, and sends no flushes", RESERVE, "/dev/sda", ABOVE="dm-0")
+
+
 def test_a_disk_that_cannot_be_reserved_is_named(disk):
     disk.write("plain", "")
     disk.fails("/dev/sda has no persistent reservations", RESERVE, "/dev/sda")
@@ -147,7 +178,8 @@ def test_a_disk_that_cannot_be_reserved_is_named(disk):
 def mirror(bench, node):
     bench.tool("drbdadm", DRBDADM)
     bench.tool("logger", "")
-    for name, text in {"resource": RESOURCE, "dstate": "UpToDate/DUnknown\n", "role": "Secondary/Unknown\n"}.items():
+    for name, text in {"resource": RESOURCE, "common": HOSTS, "dstate": "UpToDate/DUnknown\n",
+                       "role": "Secondary/Unknown\n"}.items():
         bench.write(name, text)
     bench.env["DRBD_RESOURCE"] = "r0"
     return bench
@@ -172,18 +204,96 @@ def test_an_unsafe_resource_is_refused(mirror, old, new, why):
     mirror.fails(why, DRBD, "start", "r0")
 
 
+@pytest.mark.parametrize("line, why", [("protocol A;", "protocol C"), ("allow-two-primaries yes;", "an old holder")])
+def test_an_unsafe_common_section_is_refused(mirror, line, why):
+    mirror.write("common", f"        {line}\n")
+    mirror.fails(why, DRBD, "ready", "r0")
+
+
+def test_drbd_9_is_refused_by_name_and_demoted(mirror):
+    for verb in ("ready", "start"):
+        mirror.fails("this host has DRBD 9.2.8, and this barrier works only with", DRBD, verb, "r0", VERSION="9.2.8")
+    mirror.write("role", "Primary\n")
+    assert mirror.run(DRBD, "stop", "r0", VERSION="9.2.8")[0] == 0 and mirror.read("role") == "Secondary/Unknown"
+
+
+def test_a_stop_fails_if_the_file_of_a_primary_is_broken(mirror):
+    mirror.write("misspelt", "")
+    mirror.tool("drbdsetup", "echo r0 role:$ROLE; echo '  peer role:Primary'")
+    mirror.fails("r0 is still the primary", DRBD, "stop", "r0", ROLE="Primary")
+    assert mirror.run(DRBD, "stop", "r0", ROLE="Secondary") == (0, "")
+
+
+@pytest.mark.parametrize("state, current", [
+    ("UpToDate/Diskless", HOST), ("UpToDate/Inconsistent", HOST), ("UpToDate/Outdated", HOST),
+    ("Diskless/UpToDate", "other"), ("Inconsistent/UpToDate", "other"), ("UpToDate/UpToDate\nUpToDate/Failed", HOST),
+    ("UpToDate/Diskless\nDiskless/UpToDate", "the pair of both hosts")])
+def test_each_state_with_one_current_copy_is_recorded(mirror, node, state, current):
+    mirror.write("dstate", "UpToDate/UpToDate\n")
+    assert mirror.run(DRBD, "start", "r0") == (0, "") and value(node, "raftd-drbd/r0") is None
+    mirror.write("dstate", state + "\n")
+    wait_until(lambda: value(node, "raftd-drbd/r0") == current, 15, "the key names the current copy")
+    mirror.write("dstate", "UpToDate/UpToDate\n")
+    wait_until(lambda: value(node, "raftd-drbd/r0") is None, 15, "the key is deleted")
+
+
+def test_a_peer_without_a_name_is_recorded(mirror, node):
+    mirror.write("common", "    floating ipv4 10.0.0.1:7789 {\n")
+    assert mirror.run(DRBD, "start", "r0")[0] == 0
+    mirror.write("dstate", "Diskless/UpToDate\n")
+    wait_until(lambda: value(node, "raftd-drbd/r0") == f"the peer of {HOST}", 15, "the key names the peer")
+    mirror.write("dstate", "Consistent/DUnknown\n")
+    mirror.fails(f"only the peer of {HOST} has", DRBD, "ready", "r0")
+    node.ok("put", "raftd-drbd/r0", "the peer of other")
+    assert mirror.run(DRBD, "ready", "r0") == (0, "")
+
+
+def test_a_start_beside_a_failed_disk_is_recorded_before_the_first_write(mirror, node):
+    mirror.write("dstate", "UpToDate/Diskless\n")
+    assert mirror.run(DRBD, "start", "r0")[0] == 0 and value(node, "raftd-drbd/r0") == HOST
+    lose_the_lock(node)
+    node.ok("del", "raftd-drbd/r0")
+    mirror.fails("raftd has not recorded which copy of r0 is current", DRBD, "start", "r0")
+
+
+def test_a_copy_that_was_away_needs_its_peer_or_the_key(mirror, node):
+    """Its disk has failed, and the holder has died before it could record that."""
+    mirror.write("dstate", "Consistent/DUnknown\n")
+    mirror.fails(f"waits for its peer. To use it anyway, run: raftctl put raftd-drbd/r0 {HOST}", DRBD, "start", "r0")
+    node.ok("put", "raftd-drbd/r0", HOST)
+    assert mirror.run(DRBD, "ready", "r0") == (0, "")
+
+
+@pytest.mark.parametrize("volumes", ["UpToDate/UpToDate\nDiskless/UpToDate", "Diskless/DUnknown\nConsistent/DUnknown"])
+def test_each_volume_has_to_be_current(mirror, volumes):
+    mirror.write("dstate", volumes + "\n")
+    mirror.fails("this copy of r0 is Diskless", DRBD, "ready", "r0")
+
+
+def test_a_copy_without_a_link_is_ready_only_for_a_fail_over(mirror):
+    assert mirror.run(DRBD, "ready", "r0") == (0, "")
+    mirror.fails("has no link to its peer", DRBD, "ready", "r0", RAFTD_PLANNED_MOVE="1")
+    mirror.write("dstate", "UpToDate/Diskless\n")
+    assert mirror.run(DRBD, "ready", "r0", RAFTD_PLANNED_MOVE="1") == (0, "")
+
+
 def test_only_the_holder_goes_on_alone(mirror, node):
     assert mirror.run(DRBD, "alone")[0] == 1
+    mirror.write("dstate", "UpToDate/UpToDate\n")
     assert mirror.run(DRBD, "start", "r0")[0] == 0 and mirror.read("role") == "Primary/Unknown"
+    mirror.write("dstate", "UpToDate/DUnknown\n")
     assert mirror.run(DRBD, "alone")[0] == 4 and value(node, "raftd-drbd/r0") == HOST
-    node.ok("del", "raftd-drbd/r0")
     lose_the_lock(node)
+    node.ok("del", "raftd-drbd/r0")
     assert mirror.run(DRBD, "alone")[0] == 1 and value(node, "raftd-drbd/r0") is None
     assert mirror.run(DRBD, "stop", "r0")[0] == 0 and mirror.read("role") == "Secondary/Unknown"
 
 
 def test_an_old_holder_does_not_connect(mirror, node):
+    mirror.write("dstate", "UpToDate/UpToDate\n")
     assert mirror.run(DRBD, "start", "r0")[0] == 0
+    lose_the_lock(node)
+    mirror.write("dstate", "UpToDate/DUnknown\n")
     node.ok("put", "raftd-drbd/r0", "other")
     (mirror.dir / "raftctl").unlink()
     mirror.tool("raftctl", f'echo >>asked; exec {RAFTCTL} "$@"')
