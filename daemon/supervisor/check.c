@@ -20,6 +20,7 @@ static int start_checker(struct check *c, const struct resource_context *context
     c->task.ctl = context->ctl;
     c->task.how = &context->how;
     c->started_at = mono_now_ms();
+    c->asked_at = 0;
     const int code = subprocess_start(&c->checker, checker_run, &c->task);
     if (code) {
         return ctl_fail(&c->resource.error, -RD_EINVALID, "cannot start the check: %s",
@@ -228,6 +229,25 @@ static void follow_drain(struct check *c, bool is_drained)
     c->was_drained = is_drained;
 }
 
+/* A10. The last result may be from before a fault, so a planned move waits for a new one. A checker
+ * that is replaced meanwhile is asked again. */
+static void follow_consultation(struct check *c, struct resource_context *context)
+{
+    const uint64_t wanted = context->supervisor->consultation;
+    const pid_t request = 1;
+
+    if (c->asked_at && c->last.move_began >= c->asked_at) {
+        c->consulted = c->asked;
+    }
+    if (c->consulted != wanted && (c->asked != wanted || !c->asked_at) && c->checker.pid &&
+        !c->is_outdated) {
+        c->asked = wanted;
+        c->asked_at = mono_now_ms();
+        subprocess_send(&c->checker, &request, sizeof request);
+    }
+    resource_limit_consulted(context, c->consulted);
+}
+
 /* After a reload, the last result counts until the new checker has one. */
 static struct fitness judge(struct resource *r, struct resource_context *context)
 {
@@ -246,6 +266,7 @@ static struct fitness judge(struct resource *r, struct resource_context *context
     const bool is_unknown = result.verdict == FITNESS_UNKNOWN;
 
     if (c->task.mode == CHECKER_OF_READINESS) {
+        follow_consultation(c, context);
         return result;
     }
     if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {

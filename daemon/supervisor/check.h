@@ -15,8 +15,11 @@ struct check {
     struct checker_report last; /* of a standby; `began` is 0 before the first */
     mono_ms started_at;         /* the checker, or the checks of a holder */
     uint64_t restarts;          /* of the context, when a checker was last told */
-    bool was_drained;           /* at the last verdict of a standby */
-    bool is_due;                /* a new checker has to start */
+    uint64_t asked,
+        consulted;    /* the last consultation that --ready was asked for, and has answered */
+    mono_ms asked_at; /* 0: the present checker was not asked */
+    bool was_drained; /* at the last verdict of a standby */
+    bool is_due;      /* a new checker has to start */
     bool is_outdated; /* the checker is from before a reload or an undrain, and is ending */
 };
 

@@ -306,9 +306,10 @@ static void tune(void *holding)
 
     facts->value = is_same ? old : value;
     blob_unref(is_same ? value : old);
+    h->plan.settings.consults = inv->set[OPT_ATTACH] || inv->set[OPT_READY];
     facts->note_flags =
         NOTE_ABILITIES | (is_service ? NOTE_SERVICE : 0U) |
-        (inv->set[OPT_ATTACH] ? NOTE_CONSULTS : 0U) |
+        (h->plan.settings.consults ? NOTE_CONSULTS : 0U) |
         (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? NOTE_STARTS : 0U);
     h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
     h->plan.settings.doubt_ms = doubt_ms_of(inv);
@@ -336,7 +337,7 @@ static int hold(struct holding *h, struct ctl_error *e)
     plan->reload = h->reload.service ? &h->reload : NULL;
     add_resources(h, plan);
     plan->settings.prefer_ms = PREFER_MS;
-    plan->settings.follows_start = plan->settings.consults = inv->set[OPT_ATTACH];
+    plan->settings.follows_start = inv->set[OPT_ATTACH];
     describe_setup(h, &plan->contestant);
     if (inv->set[OPT_CLEAN_UP]) {
         (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->left.lease);

@@ -152,7 +152,9 @@ static void look_at_fitness(struct loop *l)
     if (l->supervisor.phase > PHASE_WAITING) {
         return;
     }
-    *event = (struct supervisor_event){.type = EVENT_FITNESS, .fitness.verdict = FITNESS_FIT};
+    *event = (struct supervisor_event){.type = EVENT_FITNESS,
+                                       .fitness.verdict = FITNESS_FIT,
+                                       .consulted = l->supervisor.consultation};
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
 
@@ -194,6 +196,7 @@ static void apply_reload(struct loop *l)
     const struct loop_plan *next = l->callers;
     const struct new_settings settings = {.grace_ms = next->settings.grace_ms,
                                           .doubt_ms = next->settings.doubt_ms,
+                                          .consults = next->settings.consults,
                                           .has_new_value =
                                               next->contestant.value != l->link.lock.value};
 

@@ -150,7 +150,7 @@ static struct fitness judge(struct resource *resource, struct resource_context *
     struct route *r = resource->self;
     const enum attach_verdict verdict = advance(r, c);
 
-    c->fitness.consulted = r->attach.consulted;
+    resource_limit_consulted(c, r->attach.consulted);
     return resource_fitness(verdict == ATTACH_FIT, r->unheard);
 }
 

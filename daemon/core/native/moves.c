@@ -20,8 +20,9 @@ enum {
     LOOK_MS_MAX = 100, /* between two looks for a confirmation */
 };
 
-static const char unanswered[] = "still waits for an answer of its provider (a slow one needs a "
-                                 "longer --timeout)";
+static const char unanswered[] =
+    "still waits for an answer of its provider, or of --ready (a slow one needs a "
+    "longer --timeout)";
 
 struct move { /* the `memory` of the call */
     uint64_t leases[LOCK_WAITING_MAX];
@@ -82,7 +83,7 @@ static void look_later(struct call *call)
     call_sleep(call, now + min_u64(1 + (now - move_of(call)->chosen_at) / 8, LOOK_MS_MAX), look);
 }
 
-/* ---- Contestants that ask their provider before they confirm (A10) ---- */
+/* ---- Contestants that ask their provider, or --ready, before they confirm (A10) ---- */
 
 static struct note note_of(const struct call *call, uint64_t lease)
 {

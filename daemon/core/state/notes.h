@@ -22,7 +22,7 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                  NOTE_PAUSABLE = 1024, /* the client understands `paused` */
                  NOTE_PAUSED =
                      2048, /* a holder has paused. Outside, raftd sets it: the pause is why */
-                 NOTE_CONSULTS = 4096, /* it confirms a choice only after its provider's answer */
+                 NOTE_CONSULTS = 4096, /* it confirms a choice only after a new test of its host */
                  NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE, /* these alone make no note */
                  NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS,
 };

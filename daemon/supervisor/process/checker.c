@@ -33,9 +33,10 @@ struct checker {
     struct checker_task task;
     char *line; /* for the shell */
     struct check_plan plan;
-    int children;  /* a signalfd for SIGCHLD */
-    bool restarts; /* raftctl has said so since the last check began */
-    bool told;     /* a line on stderr says that the check does not pass */
+    int children;        /* a signalfd for SIGCHLD */
+    bool has_message;    /* from raftctl, since the last check began: see enum checker_mode */
+    uint64_t move_began; /* as in a report */
+    bool told;           /* a line on stderr says that the check does not pass */
     struct family family;
     struct runner shell;
     struct leftovers named;             /* by the last lines on stderr */
@@ -105,7 +106,7 @@ static bool doze(struct checker *c, mono_ms until)
 
     runner_wait(&c->shell, p, sizeof p / sizeof p[0], until);
     reap(c);
-    c->restarts |= p[0].revents != 0;
+    c->has_message |= p[0].revents != 0;
     return !p[0].revents || (recv(SUBPROCESS_SOCKET, &program, sizeof program, 0) > 0 && program);
 }
 
@@ -186,14 +187,19 @@ static void tell(struct checker *c, enum check_verdict verdict, const struct out
 
 /* ---- The process ---- */
 
+static bool is_move_waiting(const struct checker *c)
+{
+    return c->has_message && c->task.mode != CHECKER_OF_HOLDER;
+}
+
 static bool wait_for_next(struct checker *c)
 {
     uint64_t at = check_plan_next_at(&c->plan);
     bool goes_on;
 
     do {
-        goes_on = doze(c, at);
-    } while (goes_on && mono_now_ms() < at);
+        goes_on = doze(c, is_move_waiting(c) ? 0 : at);
+    } while (goes_on && !is_move_waiting(c) && mono_now_ms() < at);
     return goes_on;
 }
 
@@ -201,7 +207,8 @@ static void report_result(const struct checker *c, const struct outcome *o, bool
 {
     struct checker_report r = {.news = o->status ? CHECKER_AILS : CHECKER_PASSED,
                                .began = c->plan.last_at,
-                               .is_first = is_first};
+                               .is_first = is_first,
+                               .move_began = c->move_began};
 
     (void)snprintf(r.why, sizeof r.why, "%s fails: %s",
                    c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", o->why);
@@ -214,10 +221,10 @@ static void check_holder(struct checker *c)
     struct outcome o;
 
     while (wait_for_next(c) && run_check(c, &o)) {
-        if (c->restarts && c->plan.has_passed) {
+        if (c->has_message && c->plan.has_passed) {
             check_plan_init(&c->plan, &c->task.rules, mono_now_ms());
         }
-        c->restarts = false;
+        c->has_message = false;
         const bool had_passed = c->plan.has_passed;
         const enum check_verdict verdict = check_plan_judge(&c->plan, o.status == 0);
 
@@ -232,14 +239,31 @@ static void check_holder(struct checker *c)
     }
 }
 
+/* Tells the script whether a planned move waits for it. Returns as doze(). */
+static bool run_standby_check(struct checker *c, struct outcome *out)
+{
+    static const char name[] = "RAFTD_PLANNED_MOVE";
+
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    (void)(c->has_message ? setenv(name, "1", 1) : unsetenv(name));
+    c->move_began = c->has_message ? mono_now_ms() : c->move_began;
+    c->has_message = false;
+    return run_check(c, out);
+}
+
 /* A check may fail only because the lock is moving. So it is soon repeated, as during a start. */
 static void check_standby(struct checker *c)
 {
     struct outcome o;
 
     c->task.rules.start_ms = c->task.mode == CHECKER_OF_STANDBY ? UINT64_MAX : 0;
-    for (uint64_t runs = 0; (!runs || wait_for_next(c)) && run_check(c, &o); runs++) {
-        if (runs < 2 || c->plan.has_passed != (o.status == 0)) {
+    for (uint64_t runs = 0; !runs || wait_for_next(c); runs++) {
+        const bool is_for_move = c->has_message;
+
+        if (!run_standby_check(c, &o)) {
+            return;
+        }
+        if (runs < 2 || is_for_move || c->plan.has_passed != (o.status == 0)) {
             report_result(c, &o, runs == 0);
             check_plan_init(&c->plan, &c->task.rules, c->plan.last_at);
             c->plan.has_passed = o.status == 0;

@@ -16,7 +16,8 @@ enum checker_mode {
     /* The checks begin when a pid_t arrives. Each further one says that the program restarts. After
      * CHECKER_FAILED, and after a pid of 0, the checks rest until the next pid, and begin anew. */
     CHECKER_OF_HOLDER,
-    /* These two report the first two results, and each change. */
+    /* These two report the first two results, and each change. A pid_t other than 0 asks for one
+     * more check at once, for a planned move. Its result is always reported. */
     CHECKER_OF_STANDBY,
     CHECKER_OF_READINESS,
 };
@@ -37,9 +38,10 @@ enum checker_news { CHECKER_PASSED, CHECKER_AILS, CHECKER_FAILED };
 
 struct checker_report {
     enum checker_news news;
-    uint64_t began; /* the check */
-    bool is_first;  /* result of a standby's checker */
-    char why[512];  /* it has not passed, as part of a sentence */
+    uint64_t began;      /* the check */
+    uint64_t move_began; /* the last check for a planned move; 0: there was none */
+    bool is_first;       /* result of a standby's checker */
+    char why[512];       /* it has not passed, as part of a sentence */
 };
 
 void checker_run(void *task); /* for subprocess_start() */

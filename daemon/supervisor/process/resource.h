@@ -7,6 +7,7 @@
 #ifndef RAFTD_SUPERVISOR_PROCESS_RESOURCE_H
 #define RAFTD_SUPERVISOR_PROCESS_RESOURCE_H
 
+#include "base/minmax.h"
 #include "client/command.h"
 #include "supervisor/process/job.h"
 #include "supervisor/process/relay.h"
@@ -73,6 +74,12 @@ static inline struct fitness resource_fitness(bool is_fit, const char *why)
         return (struct fitness){.verdict = FITNESS_UNKNOWN};
     }
     return (struct fitness){FITNESS_UNFIT, why};
+}
+
+/* For `judge`: this resource has answered only the consultations up to that number (A10). */
+static inline void resource_limit_consulted(struct resource_context *c, uint64_t answered)
+{
+    c->fitness.consulted = min_u64(c->fitness.consulted, answered);
 }
 
 static inline struct supervisor_event *resource_report(struct resource *r, enum event_type type)

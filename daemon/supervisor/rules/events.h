@@ -93,6 +93,7 @@ struct fitness {
 
 struct new_settings {
     uint64_t grace_ms, doubt_ms; /* as in struct supervisor_settings */
+    bool consults;               /* the same */
     bool has_new_value;
 };
 

@@ -171,6 +171,7 @@ static void on_reload(const struct step *x)
 
     x->s->settings.grace_ms = next->grace_ms;
     x->s->settings.doubt_ms = next->doubt_ms;
+    x->s->settings.consults = next->consults;
     x->s->is_proven &= next->doubt_ms != 0;
     x->t->value = next->has_new_value && x->t->lease ? VALUE_IS_NEW : x->t->value;
     deadline_wake(&x->t->deadline);

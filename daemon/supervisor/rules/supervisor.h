@@ -54,7 +54,7 @@ struct supervisor_settings {
     bool tries_once;    /* the wait also ends when another client has the claim */
     bool stays;         /* instead of an exit with 75, it returns to the line */
     bool follows_start; /* a standby soon learns that the holder is no longer starting */
-    bool consults;      /* before a planned move, a standby asks its provider (A10) */
+    bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
     uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
     uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
     bool has_cpu_quota; /* raftctl's control group has, so the program can use up its time */

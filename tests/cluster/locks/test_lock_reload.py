@@ -164,6 +164,8 @@ def test_ready_takes_a_standby_out_and_back(hosts):
     apply(b, FILE + f"ready = echo yes >> {log}\ncheck-interval = 20ms\n")
     await_lines(log, ["yes"] * 3)
     assert places(a) == before
+    apply(b, FILE + 'ready = test -z "$RAFTD_PLANNED_MOVE"\ncheck-interval = 20ms\n')
+    assert "--ready fails" in a.node.run("step-down", "--lock", "m", text=True).stderr
     apply(b, FILE + "ready = false\n")
     wait_until(lambda: len(places(a)) == 1, 30, "the standby leaves the line")
     apply(b, FILE)

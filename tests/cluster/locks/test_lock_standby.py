@@ -140,6 +140,28 @@ def test_ready_has_no_last_resort_and_spares_the_holder(site):
     stays_true(lambda: site.owners() == ([1], 1), 0.3, "the holder stays")
 
 
+@pytest.mark.parametrize("words", [["step-down"], ["transfer", "n2"]])
+def test_a_planned_move_runs_ready_again(members, words):
+    """The standby has broken since its last run."""
+    members.enter(1, *ADDRESS)
+    members.enter(2, *ADDRESS, "--check-interval", "1h", "--ready", members.script(2))
+    members.until_on(1)
+    fence = members.node.ok("holder", "m")["fence"]
+    members.set_broken(2)
+    assert 'The one on n2 is outside the queue: --ready fails: exit status 1, "no web' in refusal(members, *words)
+    assert members.node.ok("holder", "m")["fence"] == fence and members.stays() == [1]
+
+
+def test_ready_learns_of_a_planned_move(site, tmp_path):
+    log = tmp_path / "runs"
+    site.enter(1, *ADDRESS)
+    site.enter(2, *ADDRESS, "--check-interval", "1h", "--ready", f"echo ${{RAFTD_PLANNED_MOVE-none}} >>{log}")
+    site.until_on(1)
+    site.node.ok("step-down", "--lock", "m")
+    site.until_on(2)
+    assert log.read_text().split() == ["none", "1"]
+
+
 def test_a_script_that_hangs_keeps_the_host_out_and_ends_with_raftctl(site):
     for number in (signal.SIGTERM, signal.SIGKILL):
         job = site.start(1, *ADDRESS, *QUICK, "--check-timeout", "100ms", "--ready", "setsid sleep 1d & sleep 1d")
