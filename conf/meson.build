@@ -16,8 +16,8 @@ places = {
 if is_service
   units = ['raftd-api.socket', 'raftd-backup.timer', 'raftd-reboot.timer']
   install_data(units, install_dir: unitdir)
-  foreach unit : ['raftd', 'raftd-backup', 'raftd-follow', 'raftd-lock@', 'raftd-maintain', 'raftd-reboot',
-      'raftd-step-down', 'raftd-wait-online', 'barriers/raftd-drbd@', 'barriers/raftd-reserve@']
+  foreach unit : ['raftd', 'raftd-backup', 'raftd-follow', 'raftd-leftover@', 'raftd-lock@', 'raftd-maintain',
+      'raftd-reboot', 'raftd-step-down', 'raftd-wait-online', 'barriers/raftd-drbd@', 'barriers/raftd-reserve@']
     name = fs.name(unit) + '.service'
     configure_file(input: unit + '.service.in', output: name, configuration: places, install_dir: unitdir)
     units += name

@@ -129,7 +129,9 @@ void service_follow(struct service *s, const struct resource_context *c)
     const bool has_resources = entered && v->tenure.started;
     char status[sizeof s->systemd.status_last];
 
-    if (s->dir && (entered != s->entered || has_resources != s->has_resources || s->is_outdated)) {
+    /* Outside the queue, the record is that of an earlier raftctl, whose units may be left. */
+    if (s->dir && (entered != s->entered || has_resources != s->has_resources ||
+                   (s->is_outdated && entered))) {
         s->is_outdated = false;
         s->entered = entered;
         s->has_resources = has_resources;

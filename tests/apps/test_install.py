@@ -40,7 +40,7 @@ def test_all_files_are_installed(installed):
     for path in ("sbin/raftd", "bin/raftctl", "lib/systemd/system/raftd.service",
                  "lib/systemd/system/raftd-wait-online.service", "lib/systemd/system/raftd-follow.service",
                  "lib/systemd/system/raftd-api.socket", "lib/systemd/system/raftd-lock@.service",
-                 "share/man/man7/raftd-api.7",
+                 "lib/systemd/system/raftd-leftover@.service", "share/man/man7/raftd-api.7",
                  "lib/systemd/system/raftd-backup.service", "lib/systemd/system/raftd-backup.timer",
                  "lib/systemd/system/raftd-reboot.service", "lib/systemd/system/raftd-reboot.timer",
                  "lib/systemd/system/raftd-maintain.service", "lib/systemd/system/raftd-step-down.service",
@@ -132,7 +132,7 @@ def test_the_configuration_below_a_prefix_names_its_own_paths(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["raftd", "raftd-backup", "raftd-follow", "raftd-lock@", "raftd-maintain",
-                                  "raftd-reboot", "raftd-step-down", "raftd-wait-online"])
+                                  "raftd-leftover@", "raftd-reboot", "raftd-step-down", "raftd-wait-online"])
 def test_units_name_what_is_installed(installed, name):
     text = (prefix_of(installed) / f"lib/systemd/system/{name}.service").read_text()
     program = re.search(r"^Exec(?:Start=|Stop=-)(\S+)", text, re.M).group(1)

@@ -44,6 +44,58 @@ def starts_by_hand(hosts: Hosts) -> str:
     return "in a pause, each unit has started only after the earlier ones"
 
 
+def stops_by_hand(hosts: Hosts) -> str:
+    """The service has no file open, so the mount is not busy. It writes once more when it is stopped."""
+    files = {**FILES, "app.service": service(more=f"ExecStopPost=touch '{WHERE}/last'")}
+    with story(hosts, FILE, files) as (holder, standby):
+        fence = holder_of(holder)["fence"]
+        holder.ctl("pause", NAME)
+        for unit in (MOUNT, "disk"):
+            before = holder.show("InvocationID", "app")
+            holder.run("systemctl", "restart", unit)
+            wait_until(lambda: holder.show("InvocationID", "app") != before, 30, f"the service restarts with {unit}")
+            await_run(holder, MOUNT, "app")
+            holder.run("systemctl", "stop", unit)
+            expect(not runs(holder, "app") and not runs(holder, MOUNT), f"a unit runs above {unit}")
+            holder.shell(f"systemctl start disk; systemctl start '{MOUNT}'; systemctl start app")
+        expect(not (holder.root / WHERE[1:] / "last").exists(), "the service has written below its mount")
+        holder.run("umount", WHERE)
+        wait_until(lambda: not runs(holder, "app"), 30, "the service stops after umount")
+        holder.ctl("resume", NAME)
+        expect(holder_of(holder)["fence"] == fence, "the lock has moved")
+        units.write_file(standby, NAME, FILE.replace("unit = app.service\n", ""))
+        said = standby.shell(stories.DRY_RUN)
+        expect("also run only on the holder" not in said, f"its old gate has made a unit a companion: {said}")
+    return "in a pause, the later units have stopped first"
+
+
+def busy_mount_after_a_stop(hosts: Hosts) -> str:
+    """systemd ends raftctl, and then its ExecStopPost=."""
+    def is_shown() -> bool:
+        return "LEFTOVER" in standby.shell("raftctl locks")
+
+    leftover, limit = f"raftd-leftover@{NAME}", {f"{LOCK}.service.d/limit.conf": "[Service]\nTimeoutStopSec=3s\n"}
+    with story(hosts, FILE + "ttl = 3s\n", {**FILES, **limit}) as (holder, standby):
+        holder.shell(f"systemd-run --unit=forgotten sh -c 'cd \"{WHERE}\"; touch used; exec sleep 1d'")
+        try:
+            wait_until(lambda: holder.run("ls", WHERE).count("used"), 30, "the mount is busy")
+            holder.run("systemctl", "--no-block", "stop", LOCK)
+            stories.await_status(holder, "is used by")
+            holder.shell(f"systemctl kill -s KILL {LOCK}; systemctl stop {LOCK}")
+            stories.await_move(holder, standby)
+            wait_until(lambda: "stuck: " in holder.journal(leftover) and is_shown(), 30, "LEFTOVER goes on")
+            holder.run("systemctl", "start", LOCK)
+            expect(holder.show("ActiveState", leftover) == "inactive", "two units look after the mount")
+            stories.await_status(holder, "is used by")
+            holder.shell(f"systemctl reload {LOCK}; systemctl stop {LOCK}")
+            await_run(holder, leftover, MOUNT)
+            wait_until(is_shown, 30, "LEFTOVER is back")
+        finally:
+            holder.run("systemctl", "stop", "forgotten")
+        wait_until(lambda: not (runs(holder, MOUNT) or runs(holder, leftover) or is_shown()), 30, "the mount is gone")
+    return "LEFTOVER has ended only with the mount"
+
+
 def two_crashes(hosts: Hosts) -> str:
     """The gate skips the restart of the second service, so raftctl has to start it."""
     files = {"db.service": service(more="Restart=always\nRestartSec=2"), "app.service": service(more="Restart=always")}
@@ -107,5 +159,5 @@ def freed_units(hosts: Hosts) -> str:
     return f"{said.count('can start')} units were freed, and only when no host had them"
 
 
-TESTS: list[Callable[[Hosts], str]] = [boot_of_a_holder, starts_by_hand, two_crashes, barrier_without_its_tool,
-                                       freed_units]
+TESTS: list[Callable[[Hosts], str]] = [boot_of_a_holder, starts_by_hand, stops_by_hand, busy_mount_after_a_stop,
+                                       two_crashes, barrier_without_its_tool, freed_units]

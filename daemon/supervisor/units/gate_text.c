@@ -82,6 +82,16 @@ static void put_conditions(const struct team *t, const struct slot *s, struct bu
     }
 }
 
+/* U17. PartOf= also follows a restart, and StopPropagatedFrom= also follows umount(8). */
+static void put_stops(const struct team *t, const struct slot *s, struct buf *out)
+{
+    NAMED_EACH (t, s->needs, other) {
+        if (needs_rests_on(t, s, other)) {
+            buf_printf(out, "PartOf=%s\nStopPropagatedFrom=%s\n", other->unit.id, other->unit.id);
+        }
+    }
+}
+
 /* systemd 257 does not test a condition before an automatic restart, but runs ExecCondition=. */
 static void put_commands(const struct team *t, const struct slot *s, const char *file,
                          struct buf *out)
@@ -120,6 +130,7 @@ void gate_text_put(const struct team *t, const struct slot *s, struct buf *out)
     put_comment(lock, team_is_named(t, s), out);
     buf_printf(out, "[Unit]\nConditionPathExists=" GATE_RUNTIME "%s/%s\n", lock, file);
     put_conditions(t, s, out);
+    put_stops(t, s, out);
     NAMED_EACH (t, s->after, other) {
         buf_printf(out, "After=%s\n", other->unit.id);
     }

@@ -150,6 +150,32 @@ def test_a_host_without_the_lock_reports_its_busy_mount(hosts, how):
     wait_until(lambda: sample(node, "leftover") == 0, 30, "the note has ended")
 
 
+def test_a_reload_keeps_the_record_of_a_mount_that_is_left(hosts):
+    """Without it, nothing would look after the mount when this raftctl has ended."""
+    a = hosts[0]
+    a.write("unit = data.mount\nunit = db.service\n")
+    first = a.serve()
+    a.until_it_runs()
+    (a.dir / "busy").touch()
+    a.own.kill()
+    first.wait()
+    a.own.wait_for("populated 0")
+    a.serve().said("data.mount is active", 30)
+    a.write("unit = data.mount\nunit = db.service\ngrace = 1m\n")
+    assert a.reload().returncode == 0
+    assert "--unit=data.mount" in (a.dir / "run/raftd-lock/m/record").read_text()
+    (a.dir / "busy").unlink()
+
+
+def test_the_gate_stops_a_service_before_its_mount(hosts):
+    a = hosts[0]
+    a.lock()
+    a.until_it_runs()
+    mount, service = ((a.dir / f"etc/system.attached/{unit}.d/zz-raftd-lock@m.conf").read_text()
+                      for unit in ("data.mount", "db.service"))
+    assert "\nPartOf=data.mount\nStopPropagatedFrom=data.mount\n" in service and "PartOf" not in mount
+
+
 @pytest.mark.parametrize("unit, companion", [("db.socket", ""), ("web.socket", "web.service"),
                                              ("job.timer", "job.service")])
 def test_a_dry_run_lists_the_service_that_a_unit_triggers(hosts, unit, companion):

@@ -1,5 +1,5 @@
 /* agenda.h - decides what the unit manager does with the units of a lock. docs/design/supervisor.md
- * has the rules U1 to U16.
+ * has the rules U1 to U17.
  *
  * The unit manager runs up to two commands at once: a *look*, which is `systemctl show`, and an
  * *action*. A new one replaces the one that still runs.

@@ -124,6 +124,15 @@ bool needs_may_idle(const struct team *t, const struct slot *s)
     return false;
 }
 
+bool needs_rests_on(const struct team *t, const struct slot *s, const struct slot *other)
+{
+    const bool is_storage =
+        unit_is_mount(&other->unit) || (unit_is_mount(&s->unit) && unit_is_set_up(&other->unit));
+
+    return is_storage && team_is_named(t, s) && s->needs & BIT(other - t->slots) &&
+           !needs_may_idle(t, other);
+}
+
 /* Only a daemon is restarted by systemd itself. */
 uint64_t needs_runs(const struct team *t, const struct slot *s)
 {

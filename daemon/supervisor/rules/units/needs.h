@@ -13,6 +13,9 @@
 void needs_plan(struct team *t);
 
 bool needs_is_needed(const struct team *t, const struct slot *s);
+/* U17. Must this named unit stop before the other one does? That holds for a unit above a mount, and
+ * for a mount above a unit that sets up its disk. */
+bool needs_rests_on(const struct team *t, const struct slot *s, const struct slot *other);
 /* A socket or the like starts it again, so it counts as up once it has started. */
 bool needs_may_idle(const struct team *t, const struct slot *s);
 

@@ -90,6 +90,18 @@ static bool is_connection(const struct team *t, const struct unit *u)
     return socket && unit_accepts(&socket->unit);
 }
 
+/* A unit that has left the file still has its gate, and so the dependencies of U17. They must not
+ * make it a companion. */
+static void relate(struct team *t, const struct slot *s, const struct slot *other,
+                   unsigned relations)
+{
+    const bool is_of_old_gate = relations == RELATION_ENDS_WITH && s->unit.has_gate &&
+                                !team_is_named(t, s) &&
+                                (unit_is_mount(&s->unit) || unit_is_mount(&other->unit));
+
+    IN(IN(t->relations, s), other) |= (uint8_t)(is_of_old_gate ? 0 : relations);
+}
+
 /* A question about the service of a connection that has ended loads it again from its template. */
 static void find_relations(struct team *t)
 {
@@ -107,8 +119,8 @@ static void find_relations(struct team *t)
             const struct slot *other = team_find(t, relation.other);
 
             if (other) {
-                IN(IN(t->relations, s), other) |= (uint8_t)relation.to;
-                IN(IN(t->relations, other), s) |= (uint8_t)relation.from;
+                relate(t, s, other, relation.to);
+                relate(t, other, s, relation.from);
             }
         }
     }
