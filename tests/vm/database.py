@@ -17,6 +17,7 @@ from recipe_page import recipe
 FILE = "/etc/raftd/locks/db.conf"
 MOUNT = "/var/lib/postgresql"
 PATIENCE_S = 400
+FLUSHES = 15  # the field of a disk's file `stat`
 
 # Emulation is slow. No line of the recipes is replaced by these.
 SLOW_RAFTD = "election_timeout = 2s\\nheartbeat_interval = 400ms"
@@ -146,6 +147,20 @@ class Database:
         lost = confirmed - {*rows}
         expect(not lost, f"{len(lost)} of {len(confirmed)} confirmed rows are lost")
 
+    # ---- Disks ----
+
+    def disk_of(self, guest: Guest) -> str:
+        return disks.in_sysfs(self.storage.disks[guest.number - 1])
+
+    def check_flushes(self, holder: Guest) -> None:
+        """The disk has a write cache, so a commit without a flush would not outlast a loss of its power."""
+        def count() -> int:
+            return int(holder.shell(f"cat {self.disk_of(holder)}/stat").split()[FLUSHES])
+
+        before = count()
+        self.await_writes(holder)
+        expect(count() > before, f"{holder} confirms rows, and sends no flushes")
+
     # ---- raftd's views ----
 
     def await_view(self, pattern: str, command: str = "raftctl locks") -> str:
@@ -161,6 +176,7 @@ class Database:
         self.await_view(r'^(?!.*"(starting|stopping)":true).*"standbys":1', "raftctl --json locks")
         holder = self.await_writes(*self.pair)
         self.check_rows(holder)
+        self.check_flushes(holder)
         return holder, next(guest for guest in self.pair if guest != holder)
 
     def check_disks(self, directory: pathlib.Path) -> None:

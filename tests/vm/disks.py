@@ -20,6 +20,11 @@ def name_of(disk: int) -> str:
     return f"wwn-0x60000000000000000e000000000{disk}0001"
 
 
+def in_sysfs(disk: int) -> str:
+    """For the shell of a guest."""
+    return f"/sys/class/block/$(basename $(readlink /dev/disk/by-id/{name_of(disk)}))"
+
+
 def portal_of(guest: int) -> str:
     return f"127.0.1.{guest}"
 

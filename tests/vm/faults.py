@@ -1,5 +1,6 @@
 """What happens to the holder. Each function gets the holder and the standby, and returns what it has seen."""
 import contextlib
+import re
 import signal
 import time
 from collections.abc import Callable, Iterator
@@ -124,21 +125,92 @@ def by_hand(db: Database, holder: Guest, standby: Guest) -> str:
     return "a late start and a mount by hand have failed"
 
 
+def booted_beside(db: Database, holder: Guest, standby: Guest) -> str:
+    """B5. The disk does not describe its cache to a host that it shuts out."""
+    standby.cut_power()
+    db.settle()
+    cache = f"cat {db.disk_of(standby)}/queue/write_cache"
+    before = standby.shell(cache).strip()
+    expect(before == "write through", f"the reservation has not misled {standby}, so this fault shows nothing")
+    holder.cut_power()
+    db.check_flushes(db.await_writes(standby))
+    return f"{standby} had '{before}', and has '{standby.shell(cache).strip()}'"
+
+
 def broken_link(db: Database, holder: Guest, standby: Guest) -> str:
-    """D1 to D3. The lock moves only when the standby has caught up."""
+    """D1 to D3, and D9. The lock moves only when the standby has caught up."""
     rules = "for side in sport dport; do ip rule {} ipproto tcp $side 7789 blackhole; done"
+    before = holder.shell("systemctl show -P InvocationID postgresql")
     with no_reset(holder, standby):
-        standby.shell(rules.format("add"))
-        wait_until(lambda: "DUnknown" in standby.attempt("sleep 1; drbdadm dstate db")[1], PATIENCE_S, "DRBD notices")
-        db.await_writes(holder)
-        refusal = holder.attempt("raftctl --timeout 5m step-down --lock db")[1]
+        refusal = standby.attempt(f"{rules.format('add')}; until drbdadm dstate db | grep -q DUnk; do sleep 1; done\n"
+                                  "raftctl --timeout 5m step-down --lock db")[1]
         db.check_rows(db.await_writes(holder, standby))
+        expect(holder.shell("systemctl show -P InvocationID postgresql") == before, f"{holder} has stopped: {refusal}")
         said = db.await_view(f"{standby} is out: .*only {holder} has the current data.*")
         standby.shell(rules.format("delete"))
         db.settle()
         holder.shell("raftctl --timeout 5m step-down --lock db")
         db.await_writes(standby)
     return f"'{said}'; '{refusal.strip()}'"
+
+
+def fail_disk(db: Database, guest: Guest, holder: Guest) -> None:
+    """Each request fails, until the next boot. The holder goes on with the other disk."""
+    guest.shell(f"echo offline >{db.disk_of(guest)}/device/state")
+    wait_until(lambda: "Diskless" in holder.shell("sleep 1; drbdadm dstate db"), PATIENCE_S, "DRBD detaches the disk")
+    db.await_writes(holder)
+
+
+def await_record(db: Database, current: Guest) -> None:
+    db.await_view(f"^{current}$", "raftctl get raftd-drbd/db")
+
+
+def stays_down(db: Database, old: Guest, current: Guest, why: str) -> str:
+    """The host with the current copy is away. It returns when the other one has refused the free lock."""
+    def has_refused() -> str:
+        expect(not db.sql(old, "select 1"), f"{old} runs PostgreSQL from its old copy")
+        view = db.voter.attempt("raftctl holder db &>/dev/null || raftctl locks")[1]
+        return "".join(re.findall(f"{old} is out: .*{why}.*", view)[:1])
+
+    said = wait_until(has_refused, PATIENCE_S, f"{old} refuses the lock")
+    current.set_link(True)
+    return f"'{said}'"
+
+
+def lose_the_holder(db: Database, holder: Guest, standby: Guest, why: str) -> str:
+    """The failed disk of the standby then works again, with its old data."""
+    holder.cut_power()
+    holder.set_link(False)
+    standby.shell(f"echo running >{db.disk_of(standby)}/device/state\n"
+                  "until drbdadm cstate db | grep -v Connected; do sleep 1; done; drbdadm attach db")
+    return stays_down(db, standby, holder, why)
+
+
+def standby_disk(db: Database, holder: Guest, standby: Guest) -> str:
+    """D6. The link has never broken. When the standby has caught up, it takes over."""
+    fail_disk(db, standby, holder)
+    await_record(db, holder)
+    said = lose_the_holder(db, holder, standby, f"only {holder} has the current data")
+    return f"{said}; {panic(db, *db.settle())}"
+
+
+def unrecorded_disk(db: Database, holder: Guest, standby: Guest) -> str:
+    """D7. The holder dies before it has recorded the failure."""
+    holder.shell("systemctl kill --signal=STOP raftd-drbd@db")
+    fail_disk(db, standby, holder)
+    return lose_the_holder(db, holder, standby, "may be old")
+
+
+def holder_disk(db: Database, holder: Guest, standby: Guest) -> str:
+    """D6. Both hosts then lose their power, and the one with the old copy is back first."""
+    fail_disk(db, holder, holder)
+    await_record(db, standby)
+    for guest in (holder, standby):
+        guest.cut_power()
+    standby.set_link(False)
+    said = stays_down(db, holder, standby, f"only {standby} has the current data")
+    db.await_writes(standby)
+    return f"{said}; {standby} has taken over"
 
 
 # ---- The rules of reset-after ----
@@ -188,5 +260,5 @@ def shutdown(db: Database, holder: Guest, standby: Guest) -> str:
 
 COMMON: list[Fault] = [move, paused, stopped, hung_disk, hung_and_cut, panic]
 FAULTS: dict[Storage, list[Fault]] = {
-    SCSI: [*COMMON, by_hand, lost_quorum, without_the_key, killed_raftctl, shutdown],
-    DRBD: [*COMMON, broken_link]}
+    SCSI: [*COMMON, by_hand, booted_beside, lost_quorum, without_the_key, killed_raftctl, shutdown],
+    DRBD: [*COMMON, broken_link, standby_disk, unrecorded_disk, holder_disk]}

@@ -186,6 +186,12 @@ class Guest:
             self.process.kill()
             self.firmware.join(1)
 
+    def cut_power(self) -> None:
+        """It boots again at once."""
+        resets = self.resets
+        self.process.kill()
+        wait_until(lambda: self.resets > resets, 60, f"{self} has lost its power")
+
     def attempt(self, commands: str, seconds: float = BOOT_S) -> tuple[int, str]:
         """The exit status and all output. The status is -1 if the guest does not answer."""
         script = ("env --default-signal PATH=/usr/sbin:/usr/bin HOME=/root "
