@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -194,6 +195,17 @@ class Host:
 
 
 Hosts = list[Host]
+
+
+def allow_ssh(hosts: Hosts) -> None:
+    """Root on each host may log in as root on the others."""
+    hosts[0].run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "/root/.ssh/id_ed25519")
+    own = hosts[0].root / "root/.ssh"
+    (own / "known_hosts").write_text("".join(
+        f"{host.name} {(host.root / 'etc/ssh/ssh_host_ed25519_key.pub').read_text()}" for host in hosts))
+    shutil.copy(own / "id_ed25519.pub", own / "authorized_keys")
+    for host in hosts[1:]:
+        shutil.copytree(own, host.root / "root/.ssh", dirs_exist_ok=True)
 
 
 @contextlib.contextmanager

@@ -5,21 +5,11 @@ import shutil
 import subprocess
 
 import pytest
-from harness import CALM, EXIT_DATA, RAFTCTL, ROOT, wait_until
+from harness import CALM, EXIT_DATA, RAFTCTL, wait_until
 from new_hosts import SECONDS, found, grow
 from offline import REBUILD_NODE, blank, data_of, write
+from recovery_page import ADD, INVITE, RESET, TEXT, blocks, exchanged, status_of, steps, with_ids
 from small_disk import disk_state, put_data_on
-
-PAGE = (ROOT / "docs/recovery.md").read_text()
-
-
-def blocks(title):
-    section = re.search(rf"^## {title}\n(.*?)(?=^## |\Z)", PAGE, re.S | re.M)
-    assert section, f"docs/recovery.md has no section {title}"
-    return re.findall(r"^```sh\n(.*?)^```", section.group(1), re.S | re.M)
-
-
-RESET, INVITE, ADD = blocks("Rebuilding a node")
 
 
 def run_command(node, command, line=""):
@@ -36,16 +26,14 @@ def run_command(node, command, line=""):
         elif command == "systemctl stop raftd-api.socket raftd" and node.is_running():
             node.stop(seconds=20)
         return ""
-    command = re.sub(r"(?<=--members )[\d,]+", lambda m: ",".join(id_of(cluster[int(n)]) for n in m[0].split(",")),
-                     command)
+    command = with_ids(command, lambda number: id_of(cluster[number]))
     command = re.sub(r"10\.0\.0\.(\d)(:7400)?", lambda m: cluster[int(m[1])].address, command)
     command = re.sub(r"raftctl (check$|restore|recover|reset|invite|join)", rf"\g<0> --config {node.conf}", command)
     command = command.replace("/var/lib/raftd", str(node.data)).replace("/var/backups", str(cluster.dir))
     env = {**os.environ, "RAFTCTL_SOCKET": str(node.sock), "PATH": f"{RAFTCTL.parent}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", "-o", "pipefail", "-c", command], env=env, input=line, check=False,
                           capture_output=True, text=True, timeout=SECONDS)
-    is_unforced = " recover " in command and "--force" not in command
-    assert done.returncode == (6 if is_unforced else 0), f"{command}: {done.stdout}{done.stderr}"
+    assert done.returncode == status_of(command), f"{command}: {done.stdout}{done.stderr}"
     return done.stdout
 
 
@@ -54,18 +42,8 @@ def id_of(node):
 
 
 def run(cluster, *texts):
-    """The first line of each block names its hosts. Returns the output of each command."""
-    outputs = []
-    for text in texts:
-        first, *commands = text.splitlines()
-        assert first.startswith("# on web"), first
-        for number in re.findall(r"\d", first):
-            outputs += [run_command(cluster[int(number)], command) for command in commands]
-    return outputs
-
-
-def for_host(number, text):
-    return text.replace("3", str(number))
+    """Returns the output of each command."""
+    return [run_command(cluster[number], command) for text in texts for number, command in steps(text)]
 
 
 def invited(make_cluster, size):
@@ -91,7 +69,7 @@ def test_quorum_lost(make_cluster):
         cluster[number].kill()
     run(cluster, *blocks("Quorum lost for good"))
     for number in (3, 4, 5):
-        run(cluster, for_host(number, RESET), for_host(number, INVITE))
+        run(cluster, exchanged(RESET, 3, number), exchanged(INVITE, 3, number))
     assert_whole(cluster, done)
 
 
@@ -102,9 +80,9 @@ def test_backup_and_restore(make_cluster, is_invited):
     done = write(cluster[1], 50, "a")
     run(cluster, *blocks("Making backups"))
     cluster[1].ok("put", "later", "lost")
-    run(cluster, *blocks("Restore from a backup"))
+    run(cluster, *blocks("Restore from a backup")[:-1])  # the last one is for new hosts
     for number in (2, 3):
-        run(cluster, for_host(number, INVITE if is_invited else ADD.replace("raftctl remove-server 3\n", "")))
+        run(cluster, exchanged(INVITE if is_invited else ADD.replace("raftctl remove-server 3\n", ""), 3, number))
     assert_whole(cluster, done)
     assert cluster[3].status()["revision"] > 1_000_000_000
 
@@ -174,5 +152,5 @@ def test_damaged_disk(make_cluster, is_invited):
 def test_the_page_names_what_exists():
     """Each raftctl command on the page exists."""
     known = subprocess.run([RAFTCTL, "help"], capture_output=True, text=True, check=True).stdout
-    for name in set(re.findall(r"raftctl ([a-z][a-z-]+)", PAGE)):
+    for name in set(re.findall(r"raftctl ([a-z][a-z-]+)", TEXT)):
         assert re.search(rf"^  {name}\b", known, re.M), name

@@ -11,7 +11,7 @@ import units
 from hosts import Host, Hosts, expect, wait_until
 from planned import steps, troubles
 from planned.cluster import Cluster, on_each
-from planned.rounds import Round
+from planned.rounds import Round, Story
 from planned.steps import ASKED, OF_THE_LEADER, STEPS, Step
 from planned.terminal import Act, Interruption
 
@@ -25,7 +25,11 @@ SIGNALS = (signal.SIGINT, signal.SIGHUP, signal.SIGKILL)
 class Case(NamedTuple):
     row: str
     column: str
-    prepare: Callable[[Cluster], Round]
+    prepare: Callable[[Cluster], Round | Story]
+
+
+def is_chosen(row: str, patterns: list[str]) -> bool:
+    return not patterns or any(fnmatch.fnmatchcase(row, pattern) for pattern in patterns)
 
 
 def on_all(step: Step, members: Hosts) -> list[Act]:
@@ -119,7 +123,7 @@ def matrix(rows: list[str]) -> list[Case]:
     """The last row is the removal of a holder that cannot stop."""
     cases = [*(cell(step, role) for step in STEPS for role in ROLES), *troubled(),
              cell(steps.REMOVAL, "holder", troubles.BUSY_MOUNT)]
-    return [case for case in cases if not rows or any(fnmatch.fnmatchcase(case.row, row) for row in rows)]
+    return [case for case in cases if is_chosen(case.row, rows)]
 
 
 def core() -> list[Case]:

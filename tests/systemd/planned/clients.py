@@ -142,3 +142,13 @@ def scraper(hosts: Hosts) -> Client:
                     pass
         time.sleep(1)
     return scrape
+
+
+def api_user(hosts: Hosts) -> Client:
+    """If raftd-api.socket is active, each of these connections starts raftd."""
+    def ask() -> None:
+        for host in hosts:
+            with contextlib.suppress(OSError), socket.create_connection((host.address, 2379), 0.2) as connection:
+                connection.sendall(b"GET /version HTTP/1.1\r\nHost: raftd\r\nConnection: close\r\n\r\n")
+                connection.recv(65536)
+    return ask

@@ -1,4 +1,4 @@
-"""Three members and a spare host, with their applications and clients. Only the set-up here relies on raftd's views."""
+"""Three members and spare hosts, with their applications and clients. Only the set-up here relies on raftd's views."""
 import concurrent.futures
 import contextlib
 import hashlib
@@ -41,18 +41,19 @@ def as_new_node(host: Host) -> str:
     return f"{host.id()} {host.address}:7400"
 
 
-def form(hosts: Hosts) -> None:
-    """Without TLS, because only then `add-server` and `replace-server` need no certificate from elsewhere."""
+def form_without_tls(hosts: Hosts) -> None:
+    """Only without TLS, `add-server` and `replace-server` need no certificate from elsewhere."""
     blocks = cluster_page.BLOCK.findall((ROOT / "docs/cluster.md").read_text())
     text = next(text for _, _, text in blocks if "raftctl bootstrap" in text)
-    for host in hosts:
+    for host in hosts[:3]:
         text = text.replace(f"add-server {host.address}", f"add-server {as_new_node(host)}")
     for number, command in re.findall(r"^web(\d)# (.*)$", text, re.M):
         hosts[int(number) - 1].shell(command)
 
 
 class Cluster:
-    def __init__(self, hosts: Hosts, kinds: list[Kind]) -> None:
+    def __init__(self, hosts: Hosts, kinds: list[Kind], form: Callable[[Hosts], None]) -> None:
+        self.form = form  # makes a cluster of the first three hosts
         self.hosts, self.members, self.spares = hosts, hosts[:3], hosts[3:]
         self.kinds = {kind.name: kind for kind in kinds}
         self.shared = hosts[0].shared
@@ -80,7 +81,7 @@ class Cluster:
         shutil.copy(pathlib.Path(__file__).with_name("server.py"), self.shared)
         sh("ip", "-n", self.hosts[0].namespace, "address", "replace", "10.0.0.254/24", "dev", "raftd-test")
         on_each(self.hosts, self.install)
-        form(self.members)
+        self.form(self.hosts)
         for host in self.spares:
             host.run("systemctl", "start", "raftd")
         on_each([x for x in self.members if self.units(x)],
@@ -108,7 +109,7 @@ class Cluster:
     def running(self) -> Iterator[None]:
         self.set_up()
         works = [client for kind in self.kinds.values() for client in kind.clients()]
-        works += [clients.scraper(self.hosts), *map(self.firmware, self.hosts)]
+        works += [clients.scraper(self.hosts), clients.api_user(self.members), *map(self.firmware, self.hosts)]
         network = f"/run/netns/{self.hosts[0].namespace}"
         threads = [threading.Thread(target=self.repeat, args=(work, network), daemon=True) for work in works]
         for thread in threads:

@@ -150,6 +150,7 @@ class Broker(Kind):
         arguments = f"{host.number} {host.address}:5679 lavinmq:{SECRET}@127.0.0.1:2379 {host.number}"
         host.edit(("#lease_cgroup = ", "lease_cgroup = "))
         write(host, {"raftd.service.d/lavinmq.conf": f"[Service]\nWatchdogSec={3 * SLOWDOWN:g}\n",
+                     "/var/lib/lavinmq/.clustering_id": str(host.number),
                      self.unit: f"[Unit]\n{order}\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
                                 f"ExecStart=/usr/bin/python3 /shared/lavinmq.py {arguments}\nStandardError=journal\n"
                                 f"ExecStop=sleep {self.CLOSE_S}\n"

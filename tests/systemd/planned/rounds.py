@@ -4,9 +4,10 @@ import contextlib
 import dataclasses
 import subprocess
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+import members
 from hosts import Host
 from planned import troubles, verdict
 from planned.cluster import Cluster
@@ -21,6 +22,15 @@ class Round(NamedTuple):
 
     def __str__(self) -> str:
         return " + ".join(map(str, self.acts)) + (f", with {self.trouble.name}" if self.trouble.name else "")
+
+
+class Story(NamedTuple):
+    """A loss, and the manual's way back. Nothing else repairs the cluster."""
+    title: str
+    tell: Callable[[Cluster], None]
+
+    def __str__(self) -> str:
+        return self.title
 
 
 @dataclasses.dataclass
@@ -49,7 +59,8 @@ class Result:
 
     def __str__(self) -> str:
         statuses = ",".join(str(outcome.status) for outcome in self.outcomes)
-        return "\n".join([f"{self.seconds:4.0f} s  {self.mark}  exit {statuses}; {', '.join(self.moves) or 'no move'}",
+        exits = f"exit {statuses}; " if statuses else ""
+        return "\n".join([f"{self.seconds:4.0f} s  {self.mark}  {exits}{', '.join(self.moves) or 'no move'}",
                           *(f"      said: {outcome}" for outcome in self.outcomes if outcome.status != 0),
                           *(f"      rule {rule}: {text}" for rule, text in self.violations)])
 
@@ -63,12 +74,16 @@ def perform_all(cluster: Cluster, round_: Round, result: Result) -> None:
                 result.add(3, verdict.ending(act, future.result(), round_.may_fail))
 
 
+def moves_of(cluster: Cluster) -> list[str]:
+    return [f"{name} {len(moves)}x {kind.record.gap_s:.1f} s" for name, kind in cluster.kinds.items()
+            if (moves := kind.record.moves())]
+
+
 def judge_moves(cluster: Cluster, round_: Round, places: dict[str, Host], result: Result) -> None:
     for name, kind in cluster.kinds.items():
         if name not in round_.trouble.restless:
             result.add(2, verdict.calm(kind, places[name], round_.acts))
-        if moves := len(kind.record.moves()):
-            result.moves.append(f"{name} {moves}x {kind.record.gap_s:.1f} s")
+    result.moves = moves_of(cluster)
 
 
 def disturb(cluster: Cluster, round_: Round, result: Result) -> None:
@@ -92,14 +107,37 @@ def disturb(cluster: Cluster, round_: Round, result: Result) -> None:
     result.add(4, verdict.views(cluster))
 
 
-def play(cluster: Cluster, round_: Round) -> Result:
-    result, began = Result(), time.monotonic()
+def play_round(cluster: Cluster, round_: Round, result: Result) -> None:
     with result.under(2):
         disturb(cluster, round_, result)
     with result.under(4):
         cluster.restore()
         result.is_restored = True
         result.add(1, verdict.losses(cluster))
+
+
+def play_story(cluster: Cluster, story: Story, result: Result) -> None:
+    for kind in cluster.kinds.values():
+        kind.record.begin()
+    with result.under(3):
+        story.tell(cluster)
+        with result.under(4):
+            cluster.await_service()
+            result.add(1, verdict.losses(cluster))
+            cluster.await_standbys()
+            members.await_voters(cluster.members)
+            result.add(4, verdict.views(cluster))
+            result.add(4, verdict.sockets(cluster))
+            result.is_restored = True
+    result.moves = moves_of(cluster)
+
+
+def play(cluster: Cluster, round_: Round | Story) -> Result:
+    result, began = Result(), time.monotonic()
+    if isinstance(round_, Story):
+        play_story(cluster, round_, result)
+    else:
+        play_round(cluster, round_, result)
     result.add(1, verdict.safety(cluster))
     result.seconds = time.monotonic() - began
     return result

@@ -59,9 +59,11 @@ def status_within(process: subprocess.Popen[bytes], seconds: float) -> int | Non
     return None
 
 
-def type_line(host: Host, line: str, seconds: float, interruption: Interruption | None) -> Outcome:
+def type_line(host: Host, line: str, seconds: float, interruption: Interruption | None = None,
+              shell: list[str] | None = None) -> Outcome:
+    """A `shell` gets the line as it is. Otherwise the line is one command, and raftctl gets more time."""
     patient = re.sub("^raftctl", f"raftctl {TIMEOUT}", line)
-    command = host.command("env", "--default-signal", "sh", "-c", f"exec {patient}")
+    command = host.command("env", "--default-signal", *([*shell, line] if shell else ["sh", "-c", f"exec {patient}"]))
     with tempfile.TemporaryFile("w+") as output, \
             subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output) as process:
         was_interrupted = False

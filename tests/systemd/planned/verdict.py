@@ -1,4 +1,4 @@
-"""The four rules of planned work. Each function returns the violations of one. Only the last one asks raftd."""
+"""The four rules of planned work. Each function returns the violations of one. Only the fourth asks raftd."""
 from collections.abc import Iterator
 
 from hosts import Host, wait_until
@@ -77,3 +77,10 @@ def views(cluster: Cluster) -> Iterator[str]:
             wait_until(lambda: not disagreements(cluster, host), 15, "the views agree")
         except AssertionError:
             yield from disagreements(cluster, host)
+
+
+def sockets(cluster: Cluster) -> Iterator[str]:
+    """The second half of rule 4: raftd-api.socket holds the port again, for the next restart."""
+    for host in cluster.members:
+        if (state := host.show("ActiveState", "raftd-api.socket")) != "active":
+            yield f"raftd-api.socket is {state} on {host}"
