@@ -4,6 +4,10 @@
 #define NEW_NUMBERS                                                                                \
     "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
     "they are above all earlier ones, also those of lost data. So no fence is used twice."
+#define OLD_KEYS                                                                                   \
+    "Keys with a lease come back, and may name an earlier leader. The command names the first "    \
+    "ten. "                                                                                        \
+    "Stop Patroni and LavinMQ first, and start them as raftd-recovery(7) says."
 
 const char backup_details[] =
     "The copy has all writes that were acknowledged before the command began. FILE gets its "
@@ -22,7 +26,7 @@ const char restore_details[] =
     "exist. The new cluster has a new id, and this node as its only voter. The node has the id and "
     "address of its configuration. With --data-dir alone, it has those of the node that made the "
     "backup. Start raftd, then add the other nodes with empty data, by invite or "
-    "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS;
+    "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS "\n\n" OLD_KEYS;
 
 const char check_details[] =
     "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
@@ -40,7 +44,7 @@ const char recover_details[] =
     "the members that are not listed are removed permanently. If a member has moved, list "
     "it with its new address, as in 3@10.0.1.3:7400. This also helps if all members have "
     "moved. Without --force nothing is changed, and the command prints what it would "
-    "do.\n\n" NEW_NUMBERS;
+    "do.\n\n" NEW_NUMBERS "\n\n" OLD_KEYS;
 
 const char reset_details[] =
     "Makes a new, empty store in the data directory, so that the node can join a cluster with "

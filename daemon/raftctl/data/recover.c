@@ -11,6 +11,7 @@
 #include "core/node/locks/eviction.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/data/child.h"
+#include "raftctl/data/leased.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
 #include "raftctl/data/target.h"
@@ -31,6 +32,7 @@ struct asked {
 struct plan { /* the answer of the child */
     struct look look;
     struct raft_membership after;
+    struct leased leased;
     struct ctl_error refused; /* code 0: it can be done */
 };
 
@@ -301,6 +303,7 @@ static int carry_out(struct store_offline *o, const struct asked *a, struct plan
     if (code == 0) {
         const struct numbers stored = {state_revision(r.state), p->look.found.term};
         code = numbers_check(&a->numbers, &stored, &p->refused);
+        leased_find(r.state, &p->leased);
     }
     if (code == 0 && a->force) {
         code = write_snapshot(o, a, p, &r);
@@ -384,17 +387,18 @@ static int print(const struct ctl *ctl, const struct numbers *n, const struct pl
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        return ctl_print_json(json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)n->term,
-                                        "members", ids_json(&p->after), "index",
-                                        (json_int_t)p->after.index, "revision",
-                                        (json_int_t)n->revision),
-                              e);
+        json_t *answer = json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)n->term, "members",
+                                   ids_json(&p->after), "index", (json_int_t)p->after.index,
+                                   "revision", (json_int_t)n->revision);
+        return ctl_print_json(leased_add_json(&p->leased, answer), e);
     }
     buf_printf(&out,
                "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
                p->after.index, n->term, n->revision);
     (void)put_members(&p->after, NULL, &out);
-    buf_printf(&out, NUMBERS_EVICTED "\nStart raftd on them%s.",
+    buf_put_str(&out, NUMBERS_EVICTED);
+    leased_put_advice(&p->leased, &out);
+    buf_printf(&out, "\nStart raftd on them%s.",
                p->after.members_count < p->look.membership.members_count
                    ? ", then add the others again, with empty data (raftctl invite and join; "
                      "add-server if they were set up by hand)"

@@ -15,6 +15,7 @@
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/callers.h"
 #include "raftctl/data/child.h"
+#include "raftctl/data/leased.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
 #include "raftctl/data/owner.h"
@@ -87,24 +88,29 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
     const struct look_founding *f = &p->new;
     const uint64_t revision = state_revision(f->state), keys = state_keys(f->state);
     const char *cluster = UUID_TEXT(&f->cluster);
+    struct buf out = BUF_INIT;
+    struct leased leased;
 
+    leased_find(f->state, &leased);
     if (ctl->json) {
-        return ctl_print_json(json_pack("{s:I, s:I, s:I, s:I, s:s, s:s, s:I}", "index",
-                                        (json_int_t)f->at.index, "revision", (json_int_t)revision,
-                                        "bytes", (json_int_t)p->backup.bytes, "id",
-                                        (json_int_t)f->self.id, "address", f->self.address,
-                                        "cluster_id", cluster, "term", (json_int_t)f->at.term),
-                              e);
+        json_t *answer =
+            json_pack("{s:I, s:I, s:I, s:I, s:s, s:s, s:I}", "index", (json_int_t)f->at.index,
+                      "revision", (json_int_t)revision, "bytes", (json_int_t)p->backup.bytes, "id",
+                      (json_int_t)f->self.id, "address", f->self.address, "cluster_id", cluster,
+                      "term", (json_int_t)f->at.term);
+        return ctl_print_json(leased_add_json(&leased, answer), e);
     }
-    return ctl_printf(e,
-                      "%s: %" PRIu64 " key%s from %s, as of entry %" PRIu64
-                      "\ncluster %s, new: node %" PRIu32
-                      " at %s is its only voter, and goes on with revision %" PRIu64
-                      ", term %" PRIu64 NUMBERS_EVICTED
-                      "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
-                      "(raftctl invite and join; add-server if they were set up by hand).\n",
-                      f->data_dir, keys, keys == 1 ? "" : "s", p->file, f->at.index, cluster,
-                      f->self.id, f->self.address, revision, f->at.term);
+    buf_printf(&out,
+               "%s: %" PRIu64 " key%s from %s, as of entry %" PRIu64
+               "\ncluster %s, new: node %" PRIu32
+               " at %s is its only voter, and goes on with revision %" PRIu64
+               ", term %" PRIu64 NUMBERS_EVICTED,
+               f->data_dir, keys, keys == 1 ? "" : "s", p->file, f->at.index, cluster, f->self.id,
+               f->self.address, revision, f->at.term);
+    leased_put_advice(&leased, &out);
+    buf_put_str(&out, "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
+                      "(raftctl invite and join; add-server if they were set up by hand).");
+    return ctl_print_line(&out, e);
 }
 
 /* Files that root makes in a new directory belong to root. */

@@ -1,9 +1,12 @@
 """raftctl check, recover and reset, offline."""
+import json
 import os
+import re
 import shutil
 import subprocess
 
 import pytest
+import recovery_page
 from harness import CALM, EXIT_CONFIG, EXIT_DATA, RAFTCTL, wait_until
 from journal_file import JOURNAL, at_syncs
 from key_watches import KeyWatch
@@ -185,6 +188,31 @@ def fence_of_a_lock(node):
     done = node.run("lock", "m", "--", "sh", "-c", "echo $RAFTD_FENCE", timeout="30s", text=True)
     assert done.returncode == 0, done
     return int(done.stdout)
+
+
+@pytest.mark.parametrize("command", ["restore", "recover"])
+def test_the_keys_with_a_lease_that_come_back_are_named(single, command):
+    node = single[1]
+
+    def run(*options):
+        if command == "restore":
+            words = [node.dir / "backup", "--data-dir", node.dir / f"restored{len(options)}"]
+        else:
+            words = ["--data-dir", node.data, "--members", node.id, "--force"]
+        return node.run(*options, command, *words).stdout.decode()
+
+    node.ok("put", "/plain", "v")
+    lease = node.ok("put", "/service/test/leader", "web1", "--ttl", "1h")["lease"]
+    for key in (f"/a-lock/{lease.lstrip('0')}", "/t\x1b[2J", "/u" + "x" * 400, *(f"/v{n}" for n in range(8))):
+        node.ok("put", key, "v", "--lease", lease)
+    node.ok("backup", node.dir / "backup")
+    node.stop()
+    names = ["/service/test/leader", "/t?[2J", "/u" + "x" * 98 + "...", *(f"/v{n}" for n in range(7))]
+    answer = json.loads(run("--json"))
+    assert (answer["leased_keys"], answer["leased_keys_count"]) == (names, 12), "the contestant is the last one"
+    said = run()
+    assert "\n  ".join(["an earlier leader:", *names, "and 2 more"]) in said and "\n12 keys with a lease come" in said
+    assert recovery_page.blocks(re.search(r'Patroni.* follow "(.*)" in man raftd-recovery', said)[1])
 
 
 def test_a_fence_that_only_lost_nodes_know_is_not_used_again(make_cluster):

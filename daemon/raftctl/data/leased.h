@@ -1,0 +1,30 @@
+/* leased.h - the keys with a lease that `restore` and `recover` bring back.
+ *
+ * Such a key says who is alive or who leads, and the lost writes may have changed that. Patroni, for
+ * one, promotes the host that its old key names. Threads: any. */
+#ifndef RAFTD_RAFTCTL_DATA_LEASED_H
+#define RAFTD_RAFTCTL_DATA_LEASED_H
+
+#include <jansson.h>
+
+#include "core/state/state.h"
+
+enum { LEASED_NAMES_MAX = 10, LEASED_NAME_BYTES = 100 };
+
+struct leased { /* plain data, so a child can answer with it */
+    uint64_t count;
+    uint32_t names_count;
+    char names[LEASED_NAMES_MAX]
+              [LEASED_NAME_BYTES + sizeof "..."]; /* printable; may be cut short */
+};
+
+/* Counts the keys, and names the first ones. The contestants of locks come last, because their
+ * eviction makes them harmless. */
+void leased_find(const struct state *s, struct leased *out);
+
+/* Appends lines that name the keys, and the steps of the manual. Each begins with a newline. */
+void leased_put_advice(const struct leased *l, struct buf *out);
+/* Adds `leased_keys` and `leased_keys_count` to the object, and returns it. */
+json_t *leased_add_json(const struct leased *l, json_t *object);
+
+#endif
