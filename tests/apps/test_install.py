@@ -77,7 +77,7 @@ def test_the_units_are_where_systemd_reads_them_at_boot(tmp_path):
     link.symlink_to(f"/{old_gate.LOCAL}/raftd-lock@.service")
     install(tmp_path)
     units = list((tmp_path / old_gate.LOCAL).iterdir())
-    assert len(units) == 13
+    assert len(units) == 14
     for original in units:
         assert (tmp_path / old_gate.ATTACHED / original.name).read_text() == original.read_text()
     assert os.readlink(link) == f"/{old_gate.ATTACHED}/raftd-lock@.service"
