@@ -623,6 +623,13 @@ struct link *link_find(const struct net *n, raft_id id)
     return NULL;
 }
 
+bool net_is_connected(const struct net *n, raft_id id)
+{
+    const struct link *l = link_find(n, id);
+
+    return l && l->state == LINK_UP;
+}
+
 struct link *link_new(struct net *n, const struct node_target *target)
 {
     static const struct dial_ops ops = {link_dialled, link_dial_failed};

@@ -250,13 +250,6 @@ void net_flush(struct net *n)
 
 /* ---- View ---- */
 
-bool net_is_connected(const struct net *n, raft_id id)
-{
-    const struct link *l = link_find(n, id);
-
-    return l && l->state == LINK_UP;
-}
-
 bool net_may_connect(const struct net *n, raft_id id)
 {
     const struct link *l = link_find(n, id);
