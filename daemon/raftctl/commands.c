@@ -608,11 +608,7 @@ const struct command command_table[] = {
      .options = {OPT_KEYS_ONLY, OPT_FROM, OPT_LIMIT, OPT_STALE},
      .needs = NEEDS_OPERATOR,
      .help = "keys and values in key order",
-     .details =
-         "One line for each key: the key, a tab, the value. Control characters, backslashes and "
-         "bytes that are not UTF-8 are shown as \\n, \\t, \\\\ or \\xHH. If --limit leaves out "
-         "keys, a note says how to continue (`more` and `next` with --json). A list above 7 MiB is "
-         "read in parts, so it may show changes that came after its revision.",
+     .details = list_details,
      .examples = "  raftctl list app/\n",
      .fill = fill_list,
      .call = keys_list,
@@ -700,15 +696,7 @@ const struct command command_table[] = {
      .run = import_run},
     {.name = "batch",
      .help = "run commands from standard input, one per line, one JSON line each",
-     .details =
-         "Lines are split into words as in a POSIX shell: quotes, backslashes and # comments "
-         "work, and nothing is expanded. A ; after a blank also begins a comment if the line "
-         "would otherwise be refused. Input in UTF-16 is refused as a whole. "
-         "All commands use one connection. There is one line of "
-         "output for each, in their order, also for an error, which has the number of its line. "
-         "An error does not end the batch. Writes that are already in the input are sent "
-         "together. The exit status is 1 if a line failed, and 3 if the connection to raftd was "
-         "lost.",
+     .details = batch_details,
      .examples = "  printf 'put a 1\\nget a\\n' | raftctl batch\n",
      .run = batch_run},
     {.name = "backup",

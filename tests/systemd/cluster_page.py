@@ -91,7 +91,7 @@ def readme_example(hosts: Hosts) -> str:
     web1.ctl("transfer", web2.name)
     for line in readme.block("raftctl add-server")[1:]:
         web1.shell(line)
-    wait_until(lambda: web4.ctl("status")["state"] == "removed", 30, "web4 knows of its removal")
+    wait_until(lambda: bool(web4.ctl("status")["state"] == "removed"), 30, "web4 knows of its removal")
     web4.shell("raftctl reset")
     expect(web4.show("ActiveState") == "inactive", "reset stops the removed node")
     web4.shell("curl -s 127.0.0.1:2379/version")

@@ -12,6 +12,16 @@
 #include "raftctl/keys/pipeline.h"
 #include "raftctl/keys/words.h"
 
+const char batch_details[] =
+    "Lines are split into words as in a POSIX shell: quotes, backslashes and # comments "
+    "work, and nothing is expanded. A ; after a blank also begins a comment if the line "
+    "would otherwise be refused. Input in UTF-16 is refused as a whole. "
+    "All commands use one connection. There is one line of "
+    "output for each, in their order, also for an error, which has the number of its line. "
+    "An error does not end the batch. Writes that are already in the input are sent "
+    "together. The exit status is 1 if a line failed, and 3 if the connection to raftd was "
+    "lost.";
+
 enum {
     /* A value of 1 MiB with a backslash before each byte, and the rest of the command. */
     LINE_SIZE_MAX = 2 * STATE_VALUE_MAX + 64 * 1024,

@@ -104,6 +104,12 @@ static int each_page_under(struct ctl *ctl, const char *prefix, bool keys_only, 
 
 /* ---- list ---- */
 
+const char list_details[] =
+    "One line for each key: the key, a tab, the value. Control characters, backslashes and "
+    "bytes that are not UTF-8 are shown as \\n, \\t, \\\\ or \\xHH. If --limit leaves out "
+    "keys, a note says how to continue (`more` and `next` with --json). A list above 7 MiB is "
+    "read in parts, so it may show changes that came after its revision.";
+
 /* The last page says what follows. The revision stays that of the first one, so that a watch after
  * it misses no change. */
 static int join_page(void *list, json_t *page, struct ctl_error *e)

@@ -1,4 +1,4 @@
-"""raftctl maintain. The decisions are tested in tests/unit/raftctl/maintain/rules, and real reboots in tests/systemd."""
+"""raftctl maintain. tests/unit/raftctl/maintain/rules has the decisions, and tests/systemd real reboots."""
 import json
 import os
 import signal

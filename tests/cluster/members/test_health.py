@@ -168,7 +168,8 @@ def test_a_setting_that_differs_is_named(make_cluster, tmp_path):
 
     new.options |= {"storage.state_max_bytes": "1G", "raft.election_timeout": "6s", "api.users": tmp_path / "new"}
     new.restart()
-    wait_until(lambda: re.search(r"; raft.election_timeout .* is 5s on n1, n2 and n3, and 6s on n4; api.users .* on n4$",
+    wait_until(lambda: re.search(r"; raft.election_timeout .* is 5s on n1, n2 and n3, and 6s on n4; "
+                                 r"api.users .* on n4$",
                                  verdict(follower)[1]), 30, "health names both settings")
     (tmp_path / "new").write_text((tmp_path / "old").read_text())
     new.ok("reload")

@@ -102,7 +102,8 @@ def test_import_of_what_does_not_fit(make_cluster):
     assert node.ok("import", stdin=b"b\t" + b"w" * 5001)["imported"] == 1, "a value that is replaced frees its space"
 
 
-@pytest.mark.parametrize("source, words", [("yes 'a\t1'", "more than 80 MiB, the limit"), ("cat /dev/zero", "NUL byte")])
+@pytest.mark.parametrize("source, words",
+                         [("yes 'a\t1'", "more than 80 MiB, the limit"), ("cat /dev/zero", "NUL byte")])
 def test_import_refuses_an_endless_input(make_cluster, source, words):
     node = make_cluster(1, options={"storage.state_max_bytes": "20M"}).formed()[1]
     script = f'{source} | head -c 200M | "$@"; echo "${{PIPESTATUS[@]}}"'  # `head` protects the machine

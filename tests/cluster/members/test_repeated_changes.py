@@ -58,7 +58,8 @@ def added(cluster, host=None, known_as=None, name=None):
     node = cluster.add_node(start=False)
     port = node.address.rpartition(":")[2]
     node.address = f"{host or free_address()}:{port}"
-    node.options |= {"node.name": name or f"n{node.id}", "node.advertise": f"{known_as or node.address.split(':')[0]}:{port}"}
+    node.options |= {"node.name": name or f"n{node.id}",
+                     "node.advertise": f"{known_as or node.address.split(':')[0]}:{port}"}
     cluster[1].ok("add-server", node.start().options["node.advertise"], timeout="30s")
     return node
 

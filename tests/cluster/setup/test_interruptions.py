@@ -133,7 +133,8 @@ def test_add_server(two, has_id, options):
 
 
 @each_spelling
-@pytest.mark.parametrize(("command", "opposite", "role"), [("promote", "demote", "voter"), ("demote", "promote", "learner")])
+@pytest.mark.parametrize(("command", "opposite", "role"),
+                         [("promote", "demote", "voter"), ("demote", "promote", "learner")])
 def test_a_new_role(two, spell, command, opposite, role):
     node = member(two)
 

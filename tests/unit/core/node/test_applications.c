@@ -182,7 +182,7 @@ static void an_exec_that_hangs_has_failed(void **state)
         rig_run(g, 10);
     }
     assert_leads(g, 3); /* the standby on node 2 hangs, too */
-    assert_all_say(g, "running");
+    assert_all_say(g, "runs");
 }
 
 static void one_of_two_applications_is_enough(void **state)
