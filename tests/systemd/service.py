@@ -139,11 +139,15 @@ def fails_once(host: Host, status: int) -> None:
     time.sleep(3)
     found = (host.show("ActiveState"), host.show("ExecMainStatus"), host.show("NRestarts"))
     expect(found == ("failed", str(status), "0"), found)
+    expect("refused" in host.fails(": </dev/tcp/127.0.0.1/2379"), "a client of raftd-api.socket starts raftd again")
 
 
 def no_restart(hosts: Hosts) -> str:
-    """No restart after a bad command line (64), a bad configuration (78) or damaged data (79)."""
+    """No restart after a bad command line (64), a bad configuration (78) or damaged data (79), not even by the socket."""
     host = hosts[2]
+    without_api = host.conf().read_text()
+    host.conf().write_text(without_api.replace("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
+    host.shell("systemctl stop raftd; systemctl enable --now raftd-api.socket")
     host.run("systemctl", "reset-failed", "raftd")
     drop_in = "raftd.service.d/bad.conf"
     host.unit(drop_in, "[Service]\nExecStart=\nExecStart=/usr/sbin/raftd --frobnicate\n")
@@ -162,6 +166,9 @@ def no_restart(hosts: Hosts) -> str:
     data.write_bytes(kept)
     host.run("systemctl", "start", "raftd")
     host.ctl("wait", "--for", "caught-up")
+    expect(host.show("ActiveState", "raftd-api.socket") == "active", "the socket starts with raftd")
+    host.conf().write_text(without_api)
+    host.shell("systemctl disable --now raftd-api.socket; systemctl restart raftd; raftctl wait --for caught-up")
     return "exit status 64, 78, 79: not started again"
 
 
