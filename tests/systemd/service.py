@@ -143,7 +143,7 @@ def fails_once(host: Host, status: int) -> None:
 
 
 def no_restart(hosts: Hosts) -> str:
-    """No restart after a bad command line (64), a bad configuration (78) or damaged data (79), not even by the socket."""
+    """No restart after a bad command line (64), a bad configuration (78) or damaged data (79), also with the socket."""
     host = hosts[2]
     without_api = host.conf().read_text()
     host.conf().write_text(without_api.replace("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
