@@ -76,6 +76,7 @@ def test_systemd_gets_the_name_first(hosts, manager):
     assert re.search(r"^node +db \(node 3\) .* removed", said(hosts[3], "status"), re.M)
 
 
+@pytest.mark.smoke
 def test_a_removed_member_keeps_its_name_over_a_restart(hosts):
     node, gone = hosts[1], hosts[3]
     gone.run("lock", "mail", "true")
