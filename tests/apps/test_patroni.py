@@ -4,6 +4,7 @@ import hashlib
 import http.server
 import json
 import os
+import re
 import signal
 import ssl
 import subprocess
@@ -151,12 +152,15 @@ def test_patroni_starts_on_a_member_that_is_cut_off(make_cluster):
 
 @contextlib.contextmanager
 def vip_manager(database, node):
-    """It manages the address on a bridge without ports, which has the name of the database."""
+    """It manages the address on a bridge without ports, which has the name of the database. It gets as many endpoints
+    as in the manual."""
+    count = re.search(r"--dcs-endpoints=(\S+)", (ROOT / "docs/etcd.md").read_text())[1].count("http://")
+    endpoints = ",".join(f"http://{each.api}" for each in node.cluster.nodes[:count])
     subprocess.run(["ip", "link", "add", database.name, "up", "type", "bridge"], check=True)
     subprocess.run(["ip", "address", "add", f"10.77.0.{node.id}/32", "dev", database.name], check=True)
     with subprocess.Popen([*WITH_PARENT, "vip-manager", f"--ip={VIP}", "--netmask=32", f"--interface={database.name}",
                            f"--trigger-key={LEADER_KEY}", f"--trigger-value={database.name}", "--dcs-type=etcd",
-                           f"--dcs-endpoints=http://{node.api}", f"--etcd-user={USER}",
+                           f"--dcs-endpoints={endpoints}", f"--etcd-user={USER}",
                            f"--etcd-password={SECRET}"]) as process:
         try:
             yield
@@ -176,6 +180,7 @@ def test_vip_manager_follows_the_primary(own_network, guarded):
         for database, node in zip(databases.all, guarded):
             managers.enter_context(vip_manager(database, node))
         wait_for_address(databases.start())
+        eventually(lambda: guarded[2].ctl("remove-server", 1).code == 0, "the first endpoint is removed")
         primary = databases.switch_over()
         wait_for_address(primary)
         primary.kill()

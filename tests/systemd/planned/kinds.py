@@ -31,6 +31,12 @@ def etcd_page(host: Host) -> str:
     return (host.root / DOCUMENTS / "etcd.md").read_text()
 
 
+def install_check(host: Host, application: str) -> None:
+    """The manual of an earlier release may have none."""
+    for block in re.findall(rf"^```sh\n(install -D \S*/{application}-check.*?)^```$", etcd_page(host), re.M | re.S):
+        host.shell(block)
+
+
 class Kind:
     name: str
     unit: str
@@ -155,6 +161,7 @@ class Broker(Kind):
                                 f"ExecStart=/usr/bin/python3 /shared/lavinmq.py {arguments}\nStandardError=journal\n"
                                 f"ExecStop=sleep {self.CLOSE_S}\n"
                                 f"StandardOutput=append:/shared/lavinmq-{host}.log\n{ENABLED}"})
+        install_check(host, "lavinmq")
 
     def clients(self) -> list[Client]:
         return [clients.broker_events(self.record, host) for host in self.hosts]
@@ -191,8 +198,7 @@ class Patroni(Kind):
     def install(self, host: Host) -> None:
         write(host, {"/etc/patroni/config.yml": json.dumps(self.configuration(host)),
                      "/etc/patroni/schema.sql": self.SCHEMA})
-        for block in re.findall(r"^```sh\n(install .*?patroni-check.*?)^```$", etcd_page(host), re.M | re.S):
-            host.shell(block)
+        install_check(host, "patroni")
 
     def clients(self) -> list[Client]:
         return [Writer(self.record, clients.ToPostgresql(host)) for host in self.hosts]
