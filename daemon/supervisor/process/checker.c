@@ -18,10 +18,13 @@
 #include "supervisor/process/leftovers.h"
 #include "supervisor/process/runner.h"
 #include "supervisor/process/subprocess.h"
+#include "supervisor/rules/retry.h"
 
 enum {
     SLOW_MS = 2000, /* after this time without a first success, a note says so */
     REMIND_MS = 600000,
+    RETELL_MS_MIN = 1000,
+    RETELL_MS_MAX = 300000,
 };
 
 struct outcome {
@@ -33,10 +36,12 @@ struct checker {
     struct checker_task task;
     char *line; /* for the shell */
     struct check_plan plan;
-    int children;        /* a signalfd for SIGCHLD */
-    bool has_message;    /* from raftctl, since the last check began: see enum checker_mode */
-    uint64_t move_began; /* as in a report */
-    bool told;           /* a line on stderr says that the check does not pass */
+    int children;            /* a signalfd for SIGCHLD */
+    bool has_message;        /* from raftctl, since the last check began: see enum checker_mode */
+    uint64_t move_began;     /* as in a report */
+    bool told;               /* a line on stderr says that the check does not pass */
+    struct outcome reported; /* by a standby's checker, last */
+    struct retry retell;     /* when another reason may follow that one */
     struct family family;
     struct runner shell;
     struct leftovers named;             /* by the last lines on stderr */
@@ -251,6 +256,23 @@ static bool run_standby_check(struct checker *c, struct outcome *out)
     return run_check(c, out);
 }
 
+/* Does --ready now fail for another reason, which the views should show? Each one costs a write
+ * and a line in the log, so the pause grows for a script that prints a new text each time. */
+static bool has_new_reason(struct checker *c, const struct outcome *o)
+{
+    const mono_ms now = mono_now_ms();
+
+    if (c->task.mode != CHECKER_OF_READINESS || !o->status || !c->reported.status) {
+        c->retell = (struct retry){0};
+        return false;
+    }
+    if (now < c->retell.at || strcmp(o->why, c->reported.why) == 0) {
+        return false;
+    }
+    (void)retry_later(&c->retell, now, RETELL_MS_MIN, RETELL_MS_MAX);
+    return true;
+}
+
 /* A check may fail only because the lock is moving. So it is soon repeated, as during a start. */
 static void check_standby(struct checker *c)
 {
@@ -263,8 +285,10 @@ static void check_standby(struct checker *c)
         if (!run_standby_check(c, &o)) {
             return;
         }
-        if (runs < 2 || is_for_move || c->plan.has_passed != (o.status == 0)) {
+        if (has_new_reason(c, &o) || runs < 2 || is_for_move ||
+            c->plan.has_passed != (o.status == 0)) {
             report_result(c, &o, runs == 0);
+            c->reported = o;
             check_plan_init(&c->plan, &c->task.rules, c->plan.last_at);
             c->plan.has_passed = o.status == 0;
         }

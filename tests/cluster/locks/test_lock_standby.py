@@ -152,6 +152,21 @@ def test_a_planned_move_runs_ready_again(members, words):
     assert members.node.ok("holder", "m")["fence"] == fence and members.stays() == [1]
 
 
+def test_the_views_follow_the_reason_of_ready(site, tmp_path):
+    """A text that differs in each run is reported less and less often."""
+    runs, reason = tmp_path / "runs", tmp_path / "reason"
+    runs.touch()
+    reason.write_text("echo no disk")
+    job = site.start(1, *ADDRESS, "--check-interval", "20ms", "--ready", f"echo >>{runs}; sh {reason}; false")
+    wait_until(lambda: runs.stat().st_size > 3, 30, "the first results are reported")
+    reason.write_text("echo old data")
+    wait_until(lambda: '"old data"' in site.node.run("locks", text=True).stderr, 30, "locks has the new reason")
+    reason.write_text("echo run $$")
+    before = runs.stat().st_size
+    wait_until(lambda: runs.stat().st_size > before + 40, 30, "the script has run often")
+    assert job.err.count('"run ') < 8
+
+
 def test_ready_learns_of_a_planned_move(site, tmp_path):
     log = tmp_path / "runs"
     site.enter(1, *ADDRESS)
