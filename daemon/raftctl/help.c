@@ -120,7 +120,7 @@ void help_all(const struct command *table, struct buf *out)
                 "  raftctl init --name prod --advertise 10.0.0.1  begin a new cluster\n\n");
     help_usage_line(NULL, out);
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
-                     "The ID of a member may be its name, except in recover.\n");
+                     "The ID of a member may be its name or its address, except in recover.\n");
     for (const struct command *c = table; c->name; c++) {
         if (c->heading) {
             buf_printf(out, "\n%s:\n", c->heading);

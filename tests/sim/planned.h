@@ -31,10 +31,11 @@ struct planned_removal { /* the last command that has taken a voter out */
     bool is_open;        /* it has not finished, so a script repeats it */
     struct removal m;
     struct removal_facts facts;
-    struct cluster_view view, first; /* the last one, and the first one of its first run */
-    uint32_t acts;                   /* since its last pause */
-    bool is_asked;                   /* a holder with units on that member, to stop */
-    sim_us stops_at;                 /* that holder */
+    struct cluster_view view; /* the last one */
+    bool has_intent;          /* one of its runs has begun to add the successor */
+    uint32_t acts;            /* since its last pause */
+    bool is_asked;            /* a holder with units on that member, to stop */
+    sim_us stops_at;          /* that holder */
 };
 
 enum work_phase { WORK_NONE, WORK_AHEAD, WORK_STOPPING, WORK_DOWN, WORK_PHASES };

@@ -1,5 +1,5 @@
 /* `raftctl remove-server`, `replace-server` and `demote`, as in raftctl/maintain/take_out.c, and
- * invariant 37. The member has a lock only in the operator's mind. */
+ * invariant 37. The member's lock and the key of the intent exist only in the operator's mind. */
 #include "operator.h"
 #include "planned.h"
 
@@ -110,6 +110,7 @@ static void ask_leader(struct site *site, struct peer_change want)
 
 static void add(struct site *site)
 {
+    site->removal.has_intent = true;
     ask_leader(site,
                (struct peer_change){.kind = PEER_CHANGE_ADD, .id = site->removal.m.successor});
 }
@@ -131,25 +132,11 @@ static void order(struct site *site)
                                           .replaces = m->successor ? m->member : 0});
 }
 
-/* Is the successor all that has changed since the first run has looked? */
-static bool has_only_grown(const struct planned_removal *r)
-{
-    for (const struct member_view *m = r->first.members; m < r->first.members + r->first.count;
-         m++) {
-        const struct member_view *now = cluster_view_find(&r->view, m->id);
-
-        if (!now || now->is_voter != m->is_voter || now->added_at != m->added_at) {
-            return false;
-        }
-    }
-    return r->view.count == r->first.count + 1 && !cluster_view_find(&r->first, r->m.successor);
-}
-
 static void refuse_newcomer(struct site *site)
 {
     struct planned_removal *r = &site->removal;
 
-    if (has_only_grown(r) && r->first.voters % 2) {
+    if (r->has_intent) {
         sim_breaks(site->sim, site->host, 37, "refuses to finish the replacement of node %u",
                    r->m.member);
     }
@@ -205,11 +192,10 @@ static void check_begin(struct site *site)
                              *successor = cluster_view_find(&r->view, r->m.successor);
 
     if (r->m.last == REMOVAL_ADD && old->is_voter && successor && successor->is_voter &&
-        r->view.voters % 2) {
+        !r->has_intent && (!old->is_silent || r->view.voters % 2)) {
         sim_breaks(site->sim, site->host, 37, "gives up one of %u voters for a wrong address",
                    r->view.voters);
     }
-    r->first = r->first.count ? r->first : r->view;
 }
 
 static void decide(struct site *site)
@@ -247,6 +233,7 @@ void command_repeat_removal(struct site *site)
                             .member = r->m.member,
                             .successor = r->m.successor,
                             .is_identified = true,
+                            .was_begun = r->has_intent,
                             .timeout_ms = timeout_ms,
                             .stop_ms = 2 * timeout_ms};
     r->facts = (struct removal_facts){0};

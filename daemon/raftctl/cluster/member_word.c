@@ -1,8 +1,12 @@
 #include "raftctl/cluster/member_word.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/minmax.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/cluster_view.h"
@@ -41,6 +45,39 @@ static enum endpoint_match by_resolver(const char *word, const struct member_vie
 {
     return m->address && strpbrk(word, ".:") ? endpoint_resolves_to(word, m->address)
                                              : ENDPOINT_OTHER;
+}
+
+/* Is one of the two the other one, or that with a domain? Case does not matter. */
+static bool is_same_host(const char *a, const char *b)
+{
+    const size_t size = min_u64(strlen(a), strlen(b));
+    const char *rest = a[size] ? a + size : b + size;
+
+    return size && strncasecmp(a, b, size) == 0 &&
+           (!*rest || (*rest == '.' && !isdigit((unsigned char)rest[1])));
+}
+
+/* Could the word be a slip for this member? It may have blanks, an id before it, or another form of
+ * the host. Another port means another member. */
+static bool resembles(const char *word, const struct member_view *m)
+{
+    static const char mapped[] = "::ffff:";
+    char text[UNITS_ADDRESS_SIZE];
+    struct host_port given, own = {0};
+
+    (void)snprintf(text, sizeof text, "%s", strchr(word, '@') ? strchr(word, '@') + 1 : word);
+    char *start = text + strspn(text, " \t");
+    start[strcspn(start, " \t\r\n")] = 0;
+    (void)units_parse_host_port(m->address ? m->address : "", &own);
+    if (m->name && strcasecmp(start, m->name) == 0) {
+        return true;
+    }
+    if (endpoint_parse(start, own.port, &given) || given.port != own.port) {
+        return false;
+    }
+    const char *host =
+        given.host + (strncmp(given.host, mapped, strlen(mapped)) ? 0 : strlen(mapped));
+    return is_same_host(host, own.host) || is_same_host(host, m->name ? m->name : "");
 }
 
 /* Adds the members that match, unless there are some already. */
@@ -139,6 +176,14 @@ static int refuse(const struct search *s, struct ctl_error *e)
                         s->unknown->address ? s->unknown->address : "-",
                         s->unknown->name ? "a host name cannot be resolved"
                                          : "the name of that node is not known here");
+    }
+    for (const struct member_view *m = s->view.members;
+         !s->view.is_removed && m < s->view.members + s->view.count; m++) {
+        if (resembles(word, m)) {
+            return ctl_fail(
+                e, -RD_EINVALID, "no member is written '%s'. If you mean %s at %s, give its id",
+                word, cluster_view_label(&s->view, m->id).text, m->address ? m->address : "-");
+        }
     }
     return ctl_fail(e, -RD_ENOT_FOUND,
                     "no member has the name '%s', or that address: see raftctl members", word);

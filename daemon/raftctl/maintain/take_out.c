@@ -1,9 +1,12 @@
 /* Carries out the acts that rules/removal.c decides on, and collects its facts. */
 #include "raftctl/maintain/take_out.h"
 
+#include <inttypes.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/units.h"
 #include "client/call.h"
 #include "client/interruption.h"
 #include "client/output.h"
@@ -86,9 +89,14 @@ static int add(struct take_out *t)
     struct admin_request req = {.command = "add-server", .member_id = t->req.member_id};
 
     memcpy(req.address, t->req.address, sizeof req.address);
-    return drain_order(t->drain, req, &t->error)
-               ? invite_line_advise(t->drain->ctl, &t->req, &t->error)
-               : 0;
+    if (intent_store(&t->intent, t->drain, &t->error)) {
+        return t->error.code;
+    }
+    const int code = drain_order(t->drain, req, &t->error);
+    if (code && !ctl_may_pass(code) && !t->machine.was_begun) {
+        intent_drop(&t->intent, t->drain);
+    }
+    return code ? invite_line_advise(t->drain->ctl, &t->req, &t->error) : 0;
 }
 
 static const char *why_unasked(const struct take_out *t)
@@ -214,6 +222,54 @@ static enum removal_act run(struct take_out *t)
 
 /* ---- The commands ---- */
 
+/* A number is an id, as in earlier releases. But it may have been meant as a name, and then the
+ * member is not gone. */
+static int mind_namesake(struct take_out *t, struct ctl_error *e)
+{
+    const struct cluster_view *v = t->cluster;
+    const struct invocation *inv = t->drain->inv;
+
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->id == t->drain->member || !m->name || strcmp(m->name, inv->args[0]) != 0 ||
+            m->name[strspn(m->name, "0123456789")]) {
+            continue;
+        }
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "%s is taken as an id. For the member with that name, give its id, %" PRIu32,
+                       m->name, m->id);
+        if (!cluster_view_find(v, t->drain->member)) {
+            return e->code;
+        }
+        ctl_warn(inv->command->name, "%s", e->message);
+    }
+    return 0;
+}
+
+/* After a finished replacement, the name of the old member may mean its successor. Then the command
+ * is about the removed member of that name, for which the leader has the answer. */
+static void take_former_namesake(struct take_out *t)
+{
+    const struct member_view *m = cluster_view_find(t->cluster, t->req.replaces);
+    const char *id;
+    json_t *name;
+
+    if (!m || !m->is_voter || !m->answers || !m->name || !m->address ||
+        strcmp(m->name, t->drain->inv->args[0]) != 0 ||
+        !units_same_address(m->address, t->req.address)) {
+        return;
+    }
+    json_t *overview =
+        drain_ask(t->drain, (struct admin_request){.command = "overview"}, &(struct ctl_error){0});
+    json_object_foreach(json_object_get(overview, "former_names"), id, name)
+    {
+        if (json_is_string(name) && strcmp(json_string_value(name), m->name) == 0) {
+            t->req.replaces = t->drain->member = t->machine.member =
+                (uint32_t)strtoul(id, NULL, 10);
+        }
+    }
+    json_decref(overview);
+}
+
 /* It fails for the view only if raftd may answer later. Otherwise the leader gives the reason. */
 int take_out_open(struct take_out *t, struct ctl_error *e)
 {
@@ -246,7 +302,17 @@ int take_out_open(struct take_out *t, struct ctl_error *e)
         *e = t->error;
         return e->code;
     }
-    return 0;
+    take_former_namesake(t);
+    return t->machine.is_replaced ? 0 : mind_namesake(t, e);
+}
+
+int take_out_identify(struct take_out *t, uint32_t successor)
+{
+    const int code = intent_read(&t->intent, t->drain, t->cluster, successor, &t->error);
+
+    t->machine.successor = successor;
+    t->machine.was_begun = t->intent.lease;
+    return code;
 }
 
 void take_out_close(struct take_out *t)
@@ -273,8 +339,9 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
     int code = take_out_open(&t, e);
 
     if (code == 0 && t.machine.is_identified) {
-        code = changes_identify(drain.ctl, &t.req, e);
-        t.machine.successor = t.req.member_id;
+        code = changes_identify(drain.ctl, &t.req, &t.error);
+        code = code ? code : take_out_identify(&t, t.req.member_id);
+        *e = code ? t.error : *e;
     }
     if (code == 0) {
         take_out_warn_of_authority(&t);
@@ -282,6 +349,9 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
 
         code = end == REMOVAL_FINISH ? 0 : take_out_explain(&t, end);
         (void)undrain(&t);
+        if (code == 0) {
+            intent_drop(&t.intent, t.drain);
+        }
         *e = code ? t.error : *e;
     }
     put_answer(&t, answer);

@@ -3,6 +3,7 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_TAKE_OUT_H
 #define RAFTD_RAFTCTL_MAINTAIN_TAKE_OUT_H
 
+#include "raftctl/maintain/intent.h"
 #include "raftctl/maintain/maintain_look.h"
 #include "raftctl/maintain/rules/removal.h"
 
@@ -13,6 +14,7 @@ struct take_out { /* set `look`, and zero the others */
     struct admin_request req;
     struct removal machine;
     struct removal_facts facts;
+    struct intent intent;
     struct ctl_error error;   /* of the last act */
     int unlisted;             /* the error for which the locks could not be moved; 0: none */
     json_t *answer;           /* of the leader */
@@ -24,7 +26,9 @@ struct take_out { /* set `look`, and zero the others */
 /* Reads the command line, finds the member, and looks at the cluster. 0, or the error. */
 int take_out_open(struct take_out *t, struct ctl_error *e);
 void take_out_close(struct take_out *t);
-int take_out_survey(struct take_out *t); /* 0, or the code of `error` */
+/* These two return 0, or the code of `error`. The first is for a successor without a given id. */
+int take_out_identify(struct take_out *t, uint32_t successor);
+int take_out_survey(struct take_out *t);
 
 /* ---- take_out_words.c ---- */
 

@@ -35,8 +35,8 @@ static int check_newcomer(struct take_out *t)
     struct removal *m = &t->machine;
     const struct member_view *owner = member_at(t->cluster, t->req.address);
 
-    if (m->is_identified && owner && !owner->is_silent) {
-        m->successor = owner->id;
+    if (m->is_identified && owner && !owner->is_silent && take_out_identify(t, owner->id)) {
+        return t->error.code;
     }
     const struct member_view *namesake = cluster_view_find(t->cluster, m->successor);
     if (removal_mistakes_newcomer(m, t->cluster)) {

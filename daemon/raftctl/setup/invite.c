@@ -116,7 +116,7 @@ static int open_authority(struct invite *v, struct ctl_error *e)
 
     node_config_ca_key(v->inv, key);
     if (access(files.key, F_OK) && errno == ENOENT) {
-        return ctl_fail(e, -RD_ENOT_FOUND,
+        return ctl_fail(e, -RD_EINVALID,
                         "the authority's key is not in %s. It was made on the host where raftctl "
                         "init ran: run raftctl invite there, or give the key with --ca-key FILE. "
                         "If it is lost, make another one with raftctl new-authority",

@@ -1,8 +1,11 @@
 """Changes of the membership that are repeated or run at the same time, and the words for a member."""
 import concurrent.futures
+import subprocess
 
 import pytest
 from harness import CALM, free_address, wait_until
+from inject import kills_at_each
+from needs import needs_strace
 
 
 @pytest.mark.smoke
@@ -122,6 +125,55 @@ def test_a_replacement_is_finished_when_the_new_node_votes_already(make_cluster,
     assert cluster[1].ctl("replace-server", 3, cluster[2].address).error == "already_member"
     assert cluster[1].ok("replace-server", "n3", new.address, timeout="30s")["removed"] == 3
     assert cluster.roles(cluster[1]) == {1: "voter", 2: "voter", 4: "voter"}
+
+
+@needs_strace
+@pytest.mark.no_sanitizer("runs under strace")
+@pytest.mark.parametrize("voters", [2, 3, 4])
+def test_a_replacement_that_was_killed_is_finished(make_cluster, voters):
+    """The old member is well, so only the stored intent tells the repeat from a wrong address."""
+    cluster = make_cluster(voters, options=CALM).formed()
+    first, new = cluster[1], cluster.add_node()
+    first.ok("transfer", 1, timeout="30s")
+    first.ok("raise-level", 2, timeout="30s")
+    for prefix in kills_at_each(["sendto"], cluster.dir / "trace"):
+        subprocess.run([*prefix, *first.command("replace-server", "n2", new.address)], capture_output=True, check=False)
+        first.ok("list")
+        if new.id in cluster.roles(first):
+            break
+    wait_until(lambda: cluster.roles(first)[new.id] == "voter", 30, "the new node votes")
+    assert first.ctl("replace-server", 1, new.address).error == "already_member"
+    assert first.ok("replace-server", "n2", new.address, "--dry-run")["goes"]
+    assert first.ok("replace-server", "n2", new.address, timeout="30s")["removed"] == 2
+    assert len(cluster.roles(first)) == voters and first.ok("list")["kvs"] == first.ok("leases")["leases"] == []
+
+
+def test_a_wrong_address_costs_none_of_four_voters(trio):
+    newest = added(trio)
+    assert trio[1].ctl("replace-server", "n2", newest.address).error == "already_member"
+    assert len(trio.roles(trio[1])) == 4 and trio[1].ok("list")["kvs"] == []
+
+
+def test_a_finished_replacement_is_repeated_by_the_name_that_both_had(trio):
+    old, new = added(trio, name="web"), trio.add_node(start=False)
+    new.options["node.name"] = "web"
+    new.start()
+    for _ in range(2):
+        assert trio[1].ok("replace-server", "web", new.address, timeout="30s")["removed"] == old.id
+        wait_until(lambda: all(m["answers"] and m["name"] for m in trio[1].status()["members"]), 30, "all answer")
+    assert trio[1].ctl("replace-server", "n2", trio[2].address).error == "invalid"
+
+
+def test_a_slip_is_not_taken_for_a_member_that_is_gone(trio):
+    first, new, number = trio[1], added(trio, name="web3"), added(trio, name="2")
+    host, _, port = new.address.partition(":")
+    for word in ("WEB3", "web3\r", " web3", "web3.invalid", f"web3:{port}", f"{new.id}@{new.address}"):
+        answer = first.ctl("remove-server", word, "--dry-run")
+        assert answer.code == 1 and (f"(node {new.id})" in answer.message or "cannot tell" in answer.message), word
+    assert {first.ctl("remove-server", word).code for word in ("web", "web33", f"{host}:1")} == {7}
+    assert f"with that name, give its id, {number.id}" in first.run("demote", 2, timeout="30s", text=True).stderr
+    first.run("remove-server", "n2", timeout="30s")
+    assert first.ctl("remove-server", 2).code == 1 and list(trio.roles(first)) == [1, 3, new.id, number.id]
 
 
 def test_it_says_when_no_failure_is_tolerated_any_more(trio):

@@ -32,8 +32,9 @@ static bool looks_acceptable(const struct removal *m, const struct cluster_view 
            !obstacle_first(quorum_obstacles(v, m->member), m->step, m->force);
 }
 
-/* Do the members look as an earlier run leaves them? Its successor is the newest voter, and the
- * removal takes out no more than a voter that adds nothing to the tolerance. */
+/* Do the members look as an earlier run leaves them, and would an error about that cost nothing?
+ * Its successor is the newest voter, and the member is a learner, or a dead voter that adds nothing
+ * to the tolerance. */
 static bool is_half_done(const struct removal *m, const struct cluster_view *v)
 {
     const struct member_view *successor = cluster_view_find(v, m->successor);
@@ -45,13 +46,13 @@ static bool is_half_done(const struct removal *m, const struct cluster_view *v)
             return false;
         }
     }
-    return !is_voter(v, m->member) || v->voters % 2 == 0;
+    return !is_voter(v, m->member) || (is_silent(m, v) && v->voters % 2 == 0);
 }
 
 bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v)
 {
     return m->successor == m->member ||
-           (m->is_identified && is_voter(v, m->successor) && !is_half_done(m, v));
+           (m->is_identified && is_voter(v, m->successor) && !m->was_begun && !is_half_done(m, v));
 }
 
 bool removal_can_ask(const struct removal *m, const struct cluster_view *v)

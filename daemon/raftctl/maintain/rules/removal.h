@@ -2,7 +2,7 @@
  * act out.
  *
  * The caller carries out the act, updates the facts by what it has learnt, and asks again. Facts
- * stay as they are if an act fails. No state outlasts a command, so a repeat begins from the facts.
+ * stay as they are if an act fails. Only `was_begun` outlasts a command: a repeat begins from the facts.
  * docs/design/maintenance.md has the rules R1 to R8.
  *
  * Pure: the time is a fact. Threads: any. Ownership: plain data. */
@@ -88,7 +88,8 @@ struct removal {                /* set those before the blank line, and zero the
     uint32_t member, successor; /* 0: it has none */
     bool force;
     bool is_identified; /* the user has given only the address of the successor */
-    bool is_replaced;   /* by a node that the caller adds afterwards */
+    bool was_begun;   /* an earlier run has stored that it replaces the member by this successor */
+    bool is_replaced; /* by a node that the caller adds afterwards */
     uint64_t timeout_ms, stop_ms, notice_ms; /* for a request, a holder, and a new contestant */
 
     enum removal_phase phase;

@@ -1,7 +1,7 @@
 /* Runs the traces of `remove-server`, `replace-server` and `demote`. With --write, it writes their
  * right sides anew.
  *
- *   remove|demote [member=3] [successor=N [given]] [force] [replaced] [voters=3]
+ *   remove|demote [member=3] [successor=N [given] [begun]] [force] [replaced] [voters=3]
  *                                       a command begins. Node 1 leads, and the voters have joined
  *                                       in the order of their ids
  *   FACTS [at=MS] -> [NOTICES] ACT      one step. `later` marks an act after a pause
@@ -81,6 +81,7 @@ static void begin(const char *line)
                                .successor = (uint32_t)number(line, "successor=", 0),
                                .force = has(line, "force"),
                                .is_identified = !has(line, "given"),
+                               .was_begun = has(line, "begun"),
                                .is_replaced = has(line, "replaced"),
                                .timeout_ms = 10000,
                                .stop_ms = 120000,

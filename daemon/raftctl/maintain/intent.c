@@ -1,0 +1,65 @@
+#include "raftctl/maintain/intent.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/units.h"
+#include "client/answer.h"
+
+enum { INTENT_MS = 24 * 3600 * 1000 };
+
+/* Sends a request about the key, and takes the lease from the answer if the key has our value. */
+static int ask(struct intent *i, struct drain *d, struct admin_request req, struct ctl_error *e)
+{
+    static const char key[] = "raftd-replacement";
+    const bool writes = req.value != NULL;
+
+    req.key = blob_copy(key, strlen(key));
+    json_t *answer = drain_ask(d, req, e);
+    if (!answer) {
+        return ctl_may_pass(e->code) ? e->code : 0;
+    }
+    if (writes || answer_is(answer, "value", i->text)) {
+        (void)units_parse_hex_id(answer_or_dash(answer, "lease"), &i->lease);
+    }
+    json_decref(answer);
+    return 0;
+}
+
+/* The value has the store of the member, because its id may be used again. */
+int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t successor,
+                struct ctl_error *e)
+{
+    const struct member_view *member = cluster_view_find(v, d->member);
+
+    *i = (struct intent){0};
+    if (!member || answer_number(v->status, "level", 0) < 2) {
+        return 0;
+    }
+    (void)snprintf(i->text, sizeof i->text, "node %" PRIu32 " replaces node %" PRIu32 " %s",
+                   successor, member->id, member->store ? member->store : "-");
+    return ask(i, d, (struct admin_request){.command = "get"}, e);
+}
+
+int intent_store(struct intent *i, struct drain *d, struct ctl_error *e)
+{
+    if (!i->text[0] || i->lease) {
+        return 0;
+    }
+    return ask(i, d,
+               (struct admin_request){.command = "put-leased",
+                                      .value = blob_copy(i->text, strlen(i->text)),
+                                      .ttl_ms = INTENT_MS},
+               e);
+}
+
+void intent_drop(struct intent *i, struct drain *d)
+{
+    const struct admin_request req = {.command = "remove-lease", .lease = i->lease};
+
+    if (req.lease) {
+        (void)drain_order(d, req, &(struct ctl_error){0});
+    }
+    i->lease = 0;
+}
