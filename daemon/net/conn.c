@@ -292,6 +292,16 @@ void conn_use_tls(struct conn *c, struct tls_context *tls)
     c->tls = tls ? tls_new(tls, c->fd, c->is_dialled ? TLS_DIALS : TLS_ACCEPTS) : NULL;
 }
 
+/* Do the unread bytes begin as the hello of a raftd without TLS does? */
+static bool conn_awaits_frame(const struct conn *c)
+{
+    uint8_t head[FRAME_HEAD];
+    struct frame frame;
+
+    return recv(c->fd, head, sizeof head, MSG_PEEK | MSG_DONTWAIT) == sizeof head &&
+           frame_parse(head, sizeof head, FRAME_HELLO_MAX, &frame, NULL) == 0;
+}
+
 /* The handshake has failed. It has not consumed any byte of a plain frame. */
 static void conn_tls_broken(struct conn *c)
 {
@@ -306,6 +316,7 @@ static void conn_tls_broken(struct conn *c)
         conn_open(c);
         return;
     }
+    c->is_foreign |= is_told && conn_awaits_frame(c);
     c->env->stats->bad_frames++;
     (void)snprintf(why, sizeof why, "%s", tls_why(c->tls));
     conn_part(c, why, is_told ? "this node takes TLS only; set [tls] on both, or on none" : NULL);

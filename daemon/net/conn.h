@@ -87,7 +87,7 @@ struct conn {
     uint32_t era; /* env->era when it began */
     bool is_dialled;
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
-    bool is_foreign;             /* a raftd has dialled with an authority that is not ours */
+    bool is_foreign;             /* a raftd has dialled whose TLS does not fit ours */
     char peer[SOCKET_TEXT_SIZE]; /* ip:port */
     char host[SOCKET_HOST_SIZE]; /* ip */
 };

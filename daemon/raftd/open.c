@@ -132,6 +132,16 @@ static void check_cb(void *arg, char *text, unsigned text_size)
                    (unsigned long long)s->seen_view.commit);
 }
 
+/* How long a founder listens for an earlier cluster. One on loopback is a trial on one host. Of
+ * several founders, each has to have lost its data, and each can hear a call. */
+static uint32_t founds_after_ms(const struct config *c)
+{
+    if (c->advertise[0] && units_is_loopback(c->advertise)) {
+        return 0;
+    }
+    return c->members_count > 1 ? PEER_CALL_MS : PEER_SLOW_CALL_MS;
+}
+
 static void node_config_from(const struct server *s, struct node_config *out)
 {
     const struct config *c = s->config;
@@ -154,8 +164,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
         .keeps_rows = true,
         .probe_ms = PROBE_MS,
         .is_prepared = tls_context_is_prepared(s->certs),
-        /* A cluster on loopback is a trial on one host, and loses no member to a reinstallation. */
-        .founds_after_ms = c->advertise[0] && units_is_loopback(c->advertise) ? 0 : PEER_CALL_MS,
+        .founds_after_ms = founds_after_ms(c),
         .has_no_tls = !s->certs,
         .log_keep_entries = c->log_keep_entries,
         .log_away_entries = c->log_keep_entries * (AWAY_TIMES - 1),

@@ -220,21 +220,32 @@ static mono_ms uncalled_from(const struct node *n)
     return max_u64(n->started + n->config.founds_after_ms, n->refusals.calls.until);
 }
 
+static bool are_all_ready(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->config.founders_count; i++) {
+        if (founder_trouble(n, n->config.founders[i].id) != FOUNDER_READY) {
+            return false;
+        }
+    }
+    return n->config.founders_count && !refusals_witness(n);
+}
+
+bool node_is_about_to_form(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    return n->config.founds_after_ms && !uuid_is_set(&view.cluster) && are_all_ready(n) &&
+           !refusals_caller(n, n->now);
+}
+
 void formation_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
-    if (view.last > 0 || adopt(n, &view) || uuid_is_set(&view.cluster) ||
-        n->config.founders_count == 0 || n->config.founders[0].id != n->config.raft.id ||
-        refusals_witness(n) || n->now < uncalled_from(n)) {
-        return;
+    if (view.last == 0 && !adopt(n, &view) && !uuid_is_set(&view.cluster) && are_all_ready(n) &&
+        n->config.founders[0].id == n->config.raft.id && n->now >= uncalled_from(n)) {
+        found(n);
     }
-    for (uint32_t i = 0; i < n->config.founders_count; i++) {
-        if (founder_trouble(n, n->config.founders[i].id) != FOUNDER_READY) {
-            return;
-        }
-    }
-    found(n);
 }
 
 /* ---- Bootstrap: a cluster of this node alone ---- */

@@ -270,6 +270,8 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
 /* A connection to this peer at its address failed: a server that does not answer cannot be
  * added. `why` is one sentence. */
 void node_unreachable(struct node *n, raft_id peer, int code, const char *why);
+/* Do the founders only wait until no earlier cluster has called? Requests then wait, too. */
+bool node_is_about_to_form(const struct node *n);
 /* A member of a cluster that this node is not in has dialled from this host. Copied. */
 void node_called(struct node *n, const char *host);
 void node_persisted(struct node *n, uint64_t batch_seq);

@@ -161,7 +161,7 @@ void node_called(struct node *n, const char *host)
 
     c->first = n->now < c->until ? c->first : n->now;
     c->last = n->now;
-    c->until = n->now + GRACE_MS;
+    c->until = n->now + PEER_SLOW_CALL_MS;
     (void)snprintf(c->host, sizeof c->host, "%s", host);
 }
 
@@ -212,19 +212,22 @@ void refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
 
     if (survivor) {
         (void)snprintf(text + used, size - used,
-                       "%stwo clusters: node %" PRIu32 " is in an earlier cluster of these nodes, "
+                       "%s" PEER_TWO_CLUSTERS "node %" PRIu32
+                       " is in an earlier cluster of these nodes, "
                        "whose data and fences this one lacks. Stop the clients, and keep one of "
                        "the two: see " NODE_RECOVERY_PAGE,
                        before, survivor);
     } else if (now < estranged->until &&
                membership_find(raft_membership(n->raft), estranged->peer)) {
         (void)snprintf(text + used, size - used,
-                       "%stwo clusters: node %" PRIu32 " answers for another cluster. If it lost "
-                       "its data and formed a new one, stop it, and see " NODE_RECOVERY_PAGE,
+                       "%s" PEER_TWO_CLUSTERS "node %" PRIu32
+                       " answers for another cluster. Stop the "
+                       "clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, estranged->peer);
     } else if (has_displaced_member(n, now)) {
         (void)snprintf(text + used, size - used,
-                       "%stwo clusters: a member of another cluster keeps calling this host from "
+                       "%s" PEER_TWO_CLUSTERS
+                       "a member of another cluster keeps calling this host from "
                        "%s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, refusals_caller(n, now));
     }

@@ -11,7 +11,7 @@ bool requests_are_taken(struct node *n, uint64_t token)
 {
     const struct raft_view view = view_of(n);
 
-    if (!uuid_is_set(&view.cluster)) {
+    if (!uuid_is_set(&view.cluster) && !node_is_about_to_form(n)) {
         struct node_answer *a = output_answer(n, token, -RD_EUNCONFIGURED);
         formation_reason(n, a->message, sizeof a->message);
         return false;

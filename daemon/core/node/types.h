@@ -230,16 +230,20 @@ enum peer_msg_type {
     PEER_LEASES = 10,
 };
 
-/* Sent before a connection is closed because the hello does not fit. */
 /* A member dials each other one at least this often, and a fifth later by chance. So a host that
- * listens for PEER_CALL_MS knows whether a cluster has a member at its address. */
-enum { PEER_DIAL_MS = 500, PEER_CALL_MS = 750 };
+ * listens for PEER_CALL_MS knows whether a cluster has a member at its address. Beyond loopback, a
+ * dial may first wait for a name server, and then for 3 s at an address that drops packets. */
+enum { PEER_DIAL_MS = 500, PEER_CALL_MS = 750, PEER_SLOW_CALL_MS = 5000 };
+
+/* In the reason of a node that has contact with another cluster. raftctl looks for it. */
+#define PEER_TWO_CLUSTERS "two clusters: "
 
 /* In the reason of a node without a cluster, before the host and a semicolon. raftctl looks for it. */
 #define PEER_CALLED_BY "a member of a cluster calls this host from "
 /* In the reason why a dial has failed, before the name in a certificate of an unknown authority. */
 #define PEER_FOREIGN_NAME ", for "
 
+/* Sent before a connection is closed because the hello does not fit. */
 struct peer_refusal {
     int code; /* negative RD_E... */
     char why[PEER_WHY_SIZE];

@@ -127,7 +127,7 @@ static void removed_reason(const struct node *n, char *text, size_t size)
 
     (void)snprintf(text, size,
                    "removed from the cluster at index %" PRIu64
-                   ": stop it; to bring it back, empty its data directory (raftctl reset), and use "
+                   ": to bring it back, empty its data directory (raftctl reset), and use "
                    "invite or add-server on a member",
                    gone ? gone->index : n->refusals.removed_at);
 }

@@ -11,6 +11,7 @@
 #include "client/output.h"
 #include "client/terminal.h"
 #include "client/wait.h"
+#include "core/node/types.h"
 #include "core/raft/mesh.h"
 
 enum {
@@ -254,10 +255,11 @@ static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_erro
     return ctl_print(out, e);
 }
 
-/* With --tolerates N a degraded cluster is good enough if it tolerates N failures. */
-static bool is_good(const struct invocation *inv, const struct health *h)
+/* With --tolerates N a degraded cluster is good enough if it tolerates N failures, but not
+ * beside a second cluster. */
+static bool is_good(const struct invocation *inv, const json_t *status, const struct health *h)
 {
-    if (!inv->set[OPT_TOLERATES]) {
+    if (!inv->set[OPT_TOLERATES] || strstr(answer_or_dash(status, "reason"), PEER_TWO_CLUSTERS)) {
         return h->status == HEALTH_HEALTHY;
     }
     return h->status <= HEALTH_DEGRADED && h->tolerates >= inv->number[OPT_TOLERATES];
@@ -288,7 +290,7 @@ static int print(const struct ctl *ctl, const struct invocation *inv, const json
     }
     int code = write_wrapped(ctl, &out, e);
     buf_done(&line);
-    return code ? code : !is_good(inv, &h);
+    return code ? code : !is_good(inv, status, &h);
 }
 
 /* Print a verdict also if no answer came, because scripts and containers read only that. */
@@ -315,7 +317,7 @@ static bool needs_another_look(const struct invocation *inv, const json_t *statu
     const struct health h = verdict_of(status, &line);
 
     buf_done(&line);
-    if (!is_good(inv, &h)) {
+    if (!is_good(inv, status, &h)) {
         return has_time && verdict_is_early(status);
     }
     return answer_says(json_object_get(status, "health"), "unsettled") &&

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "client/answer.h"
 #include "client/call.h"
+#include "client/output.h"
 #include "client/wait.h"
 #include "net/listener.h"
 #include "net/net.h"
@@ -23,6 +24,18 @@ static int refuse(const char *host, size_t size, struct ctl_error *e)
                     "stop all its members first. If it has nothing to do with this host, repeat "
                     "the command with --force",
                     (int)size, host);
+}
+
+static uint32_t call_ms(const char *address)
+{
+    return address && address[0] && units_is_loopback(address) ? PEER_CALL_MS : PEER_SLOW_CALL_MS;
+}
+
+static void tell_of_wait(const struct ctl *ctl, uint32_t ms)
+{
+    if (ms > PROGRESS_UNHEARD_MS) {
+        ctl_note(ctl, "checking that no cluster has a member at this address ...");
+    }
 }
 
 /* ---- Without a raftd ---- */
@@ -41,21 +54,22 @@ static int on_check(void *arg, const struct peer_hello *hello, struct peer_refus
     return -RD_EUNREACHABLE;
 }
 
-static void await_call(struct event_base *base, struct net *net, const char *caller)
+static void await_call(struct event_base *base, struct net *net, uint32_t ms, const char *caller)
 {
     /* The listener starts with the first hello. It is never sent, because all others are refused. */
     net_set_hello(net, &(struct peer_hello){.id = 1,
                                             .store = {{1}},
                                             .protocol_min = PEER_PROTOCOL_MIN,
                                             .protocol_max = PEER_PROTOCOL_MAX});
-    rd_assert(event_base_loopexit(base, MONO_TIMEVAL(PEER_CALL_MS)) == 0);
+    rd_assert(event_base_loopexit(base, MONO_TIMEVAL(ms)) == 0);
     do {
         (void)event_base_loop(base, EVLOOP_ONCE);
         net_turn(net);
     } while (!caller[0] && !event_base_got_exit(base));
 }
 
-int callers_listen(const struct host_port *listen, struct ctl_error *e)
+int callers_listen(const struct ctl *ctl, const struct host_port *listen, const char *address,
+                   struct ctl_error *e)
 {
     char caller[SOCKET_HOST_SIZE] = "";
     const struct net_config config = {
@@ -69,7 +83,8 @@ int callers_listen(const struct host_port *listen, struct ctl_error *e)
     log_set_level(LOG_ERROR); /* net/ would log each caller */
     (void)sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, &before);
     if (listener_try(listen, SOCK_STREAM) == 0 && net_open(base, &config, &ops, &net) == 0) {
-        await_call(base, net, caller);
+        tell_of_wait(ctl, call_ms(address));
+        await_call(base, net, call_ms(address), caller);
         net_close(net);
         (void)event_base_loop(base, EVLOOP_NONBLOCK); /* frees the resolver */
     }
@@ -89,13 +104,14 @@ static int ask_once(struct ctl *ctl, struct ctl_error *e)
     const char *host = reason ? strstr(reason, PEER_CALLED_BY) : NULL;
     const uint64_t up_ms =
         answer_number(json_object_get(status, "process"), "uptime_ms", UINT64_MAX);
+    const uint32_t needed_ms = call_ms(answer_text(json_object_get(status, "node"), "address"));
     int result = 0;
 
     if (host) {
         host += strlen(PEER_CALLED_BY);
         result = refuse(host, strcspn(host, ";"), e);
-    } else if (answer_is(status, "state", "unconfigured") && up_ms < PEER_CALL_MS) {
-        result = (int)(PEER_CALL_MS - up_ms);
+    } else if (answer_is(status, "state", "unconfigured") && up_ms < needed_ms) {
+        result = (int)(needed_ms - up_ms);
     }
     json_decref(status);
     return result;
@@ -106,6 +122,7 @@ int callers_ask(struct ctl *ctl, struct ctl_error *e)
     int result = ask_once(ctl, e);
 
     if (result > 0) {
+        tell_of_wait(ctl, (uint32_t)result);
         (void)wait_again(UINT64_MAX, (uint64_t)result);
         result = ask_once(ctl, e);
     }

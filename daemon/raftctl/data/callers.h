@@ -14,12 +14,14 @@
 
 #define CALLERS_DETAILS                                                                            \
     "If members of a cluster still call this host, as after its reinstallation, the command "      \
-    "needs --force. It takes about a second to find that out."
+    "needs --force. It takes up to 5 s to find that out."
 
-/* Listens on the node's port for PEER_CALL_MS. A port that cannot be opened has no callers. */
-int callers_listen(const struct host_port *listen, struct ctl_error *e);
+/* Listens on the node's port for as long as a call to its address may take. A port that cannot be
+ * opened has no callers. */
+int callers_listen(const struct ctl *ctl, const struct host_port *listen, const char *address,
+                   struct ctl_error *e);
 
-/* Asks the raftd of `ctl`, which has that port. Waits until it has run for PEER_CALL_MS. */
+/* Asks the raftd of `ctl`, which has that port. Waits until it has run for that long. */
 int callers_ask(struct ctl *ctl, struct ctl_error *e);
 
 #endif

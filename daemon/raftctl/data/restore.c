@@ -152,6 +152,20 @@ static int make_store(const struct plan *p, const struct invocation *inv, struct
     return code;
 }
 
+/* Another directory than the node's may be a trial of the backup, unless it is given an address. */
+static int check_callers(const struct ctl *ctl, const struct invocation *inv,
+                         const struct target *target, const char *address, struct ctl_error *e)
+{
+    struct host_port given;
+
+    if (target->is_of_node) {
+        return callers_listen(ctl, &target->config.listen, address, e);
+    }
+    return inv->set[OPT_ADDRESS] && units_parse_host_port(address, &given) == 0
+               ? callers_listen(ctl, &given, address, e)
+               : 0;
+}
+
 int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct target target;
@@ -166,9 +180,8 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     code = backup_load_file(inv->args[0], &p.backup, e);
     code = code ? code : choose_self(&p, inv, e);
     code = code ? code : fill_beginning(&p, numbers_choose(inv), e);
-    if (code == 0 && target.is_of_node && !inv->set[OPT_FORCE]) {
-        code = callers_listen(&target.config.listen, e);
-    }
+    code = code || inv->set[OPT_FORCE] ? code
+                                       : check_callers(ctl, inv, &target, p.new.self.address, e);
     code = code ? code : make_for_raftd(target.data_dir, inv, e);
     code = code ? code : make_store(&p, inv, e);
     code = code ? code : print(ctl, &p, e);

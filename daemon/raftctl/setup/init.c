@@ -244,7 +244,8 @@ static int check_callers(struct ctl *ctl, const struct init *i, struct ctl_error
         return 0;
     }
     return i->site->data.is_running ? callers_ask(ctl, e)
-                                    : callers_listen(&i->site->plan.config.listen, e);
+                                    : callers_listen(ctl, &i->site->plan.config.listen,
+                                                     i->site->plan.config.advertise, e);
 }
 
 static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)

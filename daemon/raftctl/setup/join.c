@@ -105,10 +105,16 @@ static int check_joined(const struct join *j, struct ctl_error *e)
 }
 
 /* Says how this host could take the invitation. Beside other voters it may have the real data, while
- * the inviting host has lost its own. Then no command that deletes anything is offered. */
-static void put_way_out(const struct site *s, struct buf *out)
+ * the inviting host has lost its own. Then no command that deletes anything is offered. But its own
+ * cluster gives out the name or the address only after it has removed this node. */
+static void put_way_out(const struct site *s, bool is_same, struct buf *out)
 {
-    if (s->data.voters > 1) {
+    if (is_same && s->data.voters > 1) {
+        next_step_put_reset(s,
+                            ". If it is this one, the invitation may have replaced this node. If "
+                            "raftctl status on the other members no longer lists its id, ",
+                            out);
+    } else if (s->data.voters > 1) {
         buf_printf(out,
                    ". If it is this one, keep its data: its cluster has %" PRIu32
                    " voters. If the inviting host was one of them, there are two clusters now: see "
@@ -130,13 +136,13 @@ static int check_data(const struct join *j, struct ctl_error *e)
     if (s->data.kind != DATA_MEMBER && (s->data.kind != DATA_FOUNDED || s->is_unfinished)) {
         return site_check_data(s, e);
     }
+    const bool is_same = certified_id(j) != 0;
     /* A line for another host is no reason to delete anything here. */
     if (units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
                            j->in->address) ||
         strcmp(plan_get(&s->plan, "node", "name", TYPED_TEXT).value, j->in->name) == 0) {
-        put_way_out(s, &reset);
+        put_way_out(s, is_same, &reset);
     }
-    const bool is_same = certified_id(j) != 0;
     int code = ctl_fail(e, is_same ? -RD_EALREADY_MEMBER : -RD_EWRONG_CLUSTER,
                         "this host is node %" PRIu32
                         " of %s cluster (%s), and the invitation is for %s at "

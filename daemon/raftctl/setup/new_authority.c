@@ -220,6 +220,15 @@ static int print(const struct change *c, struct ctl_error *e)
     }
     put_round(c, "--renew", &out);
     put_round(c, "--trust-only", &out);
+    for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
+         m++) {
+        if (m->is_silent && !m->is_invited) {
+            buf_printf(&out,
+                       "\n%s does not answer. If it is dead, leave it out, and give join the "
+                       "option --force. Then replace it with invite --replace.",
+                       roster_word(m).text);
+        }
+    }
     return ctl_print_line(&out, e);
 }
 

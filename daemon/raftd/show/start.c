@@ -3,8 +3,9 @@
 #include "raftd/show/show.h"
 
 enum {
-    START_DIAL_MS = 3000, /* a host that is down is silent for this long before a dial fails */
-    START_TIMEOUTS = 3,   /* election timeouts, for an election after the dials */
+    START_DIAL_MS = 3000,   /* a host that is down is silent for this long before a dial fails */
+    START_OTHERS_MS = 1500, /* the other hosts may be restarted at the same time */
+    START_TIMEOUTS = 3,     /* election timeouts, for an election after the dials */
 };
 
 static bool may_answer(const struct server *s, raft_id id)
@@ -19,7 +20,7 @@ static bool may_find_leader(const struct server *s, const struct node_health *he
     for (uint32_t i = 0; i < health->count; i++) {
         voters += health->members[i].role == RAFT_VOTER && may_answer(s, health->members[i].id);
     }
-    return voters >= health->need;
+    return voters >= health->need || s->now < s->started + START_OTHERS_MS;
 }
 
 /* Is this member silent, behind or without a link to this node, although it may well run? */
@@ -52,6 +53,9 @@ bool show_is_starting(struct server *s)
     struct node_public p;
     struct node_health health;
 
+    if (node_is_about_to_form(s->node)) {
+        return true;
+    }
     if (s->knows_cluster ||
         s->now >= s->started + START_DIAL_MS + START_TIMEOUTS * s->config->election_timeout_ms) {
         return false;
@@ -60,6 +64,6 @@ bool show_is_starting(struct server *s)
     node_health_get(s->node, s->now, &health);
     const bool awaits = p.leader ? !health.by || p.is_behind || awaits_members(s, &health)
                                  : may_find_leader(s, &health);
-    s->knows_cluster = !p.role || !awaits;
-    return !s->knows_cluster;
+    s->knows_cluster = p.role && !awaits;
+    return p.role && awaits;
 }

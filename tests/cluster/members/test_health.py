@@ -151,6 +151,17 @@ def test_no_quorum_is_reported_after_a_start(brisk, fault):
     assert done.returncode == 1 and done.stdout.startswith("NO QUORUM: 1 of 3") and "just started" not in done.stdout
 
 
+def test_the_other_hosts_may_be_restarted_at_the_same_time(trio):
+    def status_after_the_first_dials():
+        return (status := trio[1].status())["process"]["uptime_ms"] > 300 and status
+
+    for node in trio:
+        node.kill()
+    trio[1].start()
+    status = wait_until(status_after_the_first_dials, 30, "its dials were refused")
+    assert status["health"].get("starting") or status["process"]["uptime_ms"] >= 1500
+
+
 def test_a_setting_that_differs_is_named(make_cluster, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).write_text(user_line("app", name))

@@ -4,6 +4,7 @@ import shutil
 import socket
 import ssl
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import Node, new_network, wait_until
@@ -48,6 +49,7 @@ def test_a_host_that_members_call_founds_no_cluster(members):
     node = reinstall(members[0])
     unchanged(node, *init_words(node), says=CALLED)
     unchanged(node, "restore", backup, says=CALLED)
+    unchanged(node, "restore", backup, "--data-dir", node.dir / "other", "--address", node.address, says=CALLED)
     answer = node.start().ctl("bootstrap")
     assert answer.error == "already_member" and "--replace" in answer.message, answer
     assert node.status()["state"] == "unconfigured" and "calls this host" in health(node)
@@ -62,9 +64,54 @@ def test_both_sides_name_a_second_cluster_that_was_forced(members):
         node.start().ok("bootstrap", "--force")
     for member in members:
         wait_until(lambda: "two clusters" in health(member), 20, f"n{member.id} reports the other cluster")
+        assert member.run("health", "--tolerates", "0").returncode == 1
     node.stop()
     node.log_path.unlink()
     wait_until(lambda: "two clusters" not in health(old), 30, "the report ends")
+
+
+def test_a_second_cluster_with_tls_hears_members_without(trio):
+    node = reinstall(trio[1])
+    works(node, *init_words(node), "--force")
+    node.start()
+    wait_until(lambda: "two clusters" in health(node), 20, "it reports the other cluster")
+    node.stop()
+    node.log_path.unlink()
+
+
+def test_a_member_whose_dials_take_seconds_is_heard(make_cluster):
+    """The member stands still for 2 s, as if it waited for a name server or at an address that drops packets."""
+    with new_network():
+        ip("address add 10.0.0.1/24 dev lo")
+        cluster = make_cluster(1).formed()
+        node = cluster.add_node(start=False)
+        node.address = "10.0.0.1:7400"
+        cluster[1].ok("add-server", node.start().address, "--learner", timeout="30s")
+        cluster[1].pause()
+        threading.Timer(2, cluster[1].resume).start()
+        unchanged(reinstall(node), *init_words(node), says="calls this host")
+
+
+def test_requests_wait_while_a_founder_listens(make_cluster):
+    with new_network():
+        ip("address add 10.0.0.1/24 dev lo")
+        node = make_cluster(0).add_node(start=False)
+        node.address = "10.0.0.1:7400"
+        node.options["cluster.member"] = [f"1@{node.address}"]
+        node.start()
+        with ThreadPoolExecutor() as threads:
+            asked = [threads.submit(node.ctl, *words, timeout="30s") for words in
+                     (["put", "k", "v"], ["put", "leased", "v", "--ttl", "1m"], ["list"], ["health", "--tolerates", "0"])]
+        assert [answer.result().code for answer in asked] == [0] * 4, [answer.result() for answer in asked]
+
+
+def test_join_says_how_a_replaced_node_returns(make_cluster):
+    first = found(make_cluster(0))
+    grow(first)
+    node = grow(first)
+    node.stop()
+    line = invite(first, node, "--replace", node.name)
+    unchanged(node, "join", line=line, says="may have replaced this node.*raftctl reset --force")
 
 
 def test_join_offers_no_reset_to_a_member_with_the_real_data(make_cluster):
@@ -95,7 +142,7 @@ def test_a_member_line_founds_no_cluster_on_a_host_that_members_call(make_cluste
         first.kill()
         shutil.rmtree(first.data)
         first.start()
-        wait_until(lambda: first.status()["process"]["uptime_ms"] > 1500, 10, "its wait is over")
+        wait_until(lambda: first.status()["process"]["uptime_ms"] > 6000, 20, "its wait is over")
         assert first.status()["state"] == "forming"
         first.stop()
 
