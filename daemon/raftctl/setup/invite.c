@@ -116,7 +116,8 @@ static int open_authority(struct invite *v, struct ctl_error *e)
 
     node_config_ca_key(v->inv, key);
     if (access(files.key, F_OK) && errno == ENOENT) {
-        return ctl_fail(e, -RD_EINVALID,
+        /* With --replace, "not found" would say that the member is gone. */
+        return ctl_fail(e, v->inv->set[OPT_REPLACE] ? -RD_EINVALID : -RD_ENOT_FOUND,
                         "the authority's key is not in %s. It was made on the host where raftctl "
                         "init ran: run raftctl invite there, or give the key with --ca-key FILE. "
                         "If it is lost, make another one with raftctl new-authority",

@@ -205,6 +205,7 @@ def test_a_dead_member_is_replaced(first):
     assert "answers at" in refused(second, *replace, "web1")
     first.ok("transfer", "web1")
     first.kill()
+    assert "key is not in" in refused(second, "invite", "web4", node.address, "--replace", "web1")
     assert "Did you mean web1" in refused(second, "invite", "web4", node.address, *key, "--replace", "wep1", status=7)
     assert "is removed" in works(second, *replace, "web1").stderr
     invited = members(second)["web1"]["id"]
