@@ -101,7 +101,8 @@ def test_requests_wait_while_a_founder_listens(make_cluster):
         node.start()
         with ThreadPoolExecutor() as threads:
             asked = [threads.submit(node.ctl, *words, timeout="30s") for words in
-                     (["put", "k", "v"], ["put", "leased", "v", "--ttl", "1m"], ["list"], ["health", "--tolerates", "0"])]
+                     (["put", "k", "v"], ["put", "leased", "v", "--ttl", "1m"], ["list"],
+                      ["health", "--tolerates", "0"])]
         assert [answer.result().code for answer in asked] == [0] * 4, [answer.result() for answer in asked]
 
 
