@@ -181,10 +181,11 @@ static bool knows_a_witness(const struct sim *s, const struct sim_host *h, raft_
 bool recovery_names_ignored(struct sim *s, const struct sim_host *h, raft_id id)
 {
     struct node_public p;
-    char advice[64];
+    char advice[160];
 
     node_public_get(h->node, host_clock(s, h), &p);
-    (void)snprintf(advice, sizeof advice, "node %u was removed and is ignored", id);
+    (void)snprintf(advice, sizeof advice, "%s was removed and is ignored",
+                   node_label(h->node, id).text);
     return strstr(p.reason, advice) != NULL;
 }
 
