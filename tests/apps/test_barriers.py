@@ -36,7 +36,7 @@ printf '08\n12\n%s\n00\n' ${CACHE:-14}"""
 LSBLK = """case $* in *TYPE*) echo ${KIND:-disk} ;; *--nodeps*) echo sda ;; *) echo sda sda1 $ABOVE ;; esac"""
 DRBDADM = """[ ! -e misspelt ] || exit 10
 case $1 in
---version) echo DRBD_KERNEL_VERSION=${VERSION:-8.4.11} ;;
+--version) [ -z "$VERSION" ] || echo DRBD_KERNEL_VERSION=$VERSION ;;
 dump) cat resource ;;
 --dry-run) cat resource common ;;
 dstate) if [ -e race ]; then mv race running; echo UpToDate/UpToDate; sh running || true; else cat dstate; fi ;;
