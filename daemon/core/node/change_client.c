@@ -36,13 +36,6 @@ void change_client_free(struct node *n)
     mem_free(n->changes.slots);
 }
 
-/* Does it ask for the removal of this node, which has happened? That is a repeat. */
-static bool is_own_removal(const struct node *n, const struct peer_change *change)
-{
-    return change->kind == PEER_CHANGE_REMOVE && change->id == n->config.raft.id &&
-           node_is_removed(n);
-}
-
 void node_change(struct node *n, uint64_t token, const struct peer_change *change, mono_ms deadline)
 {
     if (!change_is_sound(change)) {
@@ -51,7 +44,7 @@ void node_change(struct node *n, uint64_t token, const struct peer_change *chang
                       "node cannot replace itself");
         return;
     }
-    if (!is_own_removal(n, change) && !requests_are_taken(n, token)) {
+    if (!requests_are_taken(n, token)) {
         return;
     }
     if (n->changes.count == CHANGES_MAX) {
@@ -288,7 +281,8 @@ static bool removed_itself(struct node *n, struct node_change_slot *s)
     const struct raft_tombstone *gone = membership_tombstone(
         raft_membership_committed(n->raft), n->config.raft.id, &n->config.raft.store);
 
-    if (!is_own_removal(n, &s->change)) {
+    if (!s->was_asked || s->change.kind != PEER_CHANGE_REMOVE ||
+        s->change.id != n->config.raft.id || !node_is_removed(n)) {
         return false;
     }
     struct peer_change_reply reply = {.step = PEER_CHANGE_DONE,

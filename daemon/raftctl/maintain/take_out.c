@@ -302,6 +302,12 @@ int take_out_open(struct take_out *t, struct ctl_error *e)
         *e = t->error;
         return e->code;
     }
+    if (t->cluster->is_removed && t->cluster->self == *member && d->step == PLANNED_REMOVE) {
+        return ctl_fail(e, -RD_ENOT_FOUND,
+                        "this node, %" PRIu32 ", was removed already. Only a member can tell "
+                        "whether its id is in use again",
+                        *member);
+    }
     take_former_namesake(t);
     return t->machine.is_replaced ? 0 : mind_namesake(t, e);
 }

@@ -109,9 +109,8 @@ def test_not_found_means_that_the_member_is_gone(brisk):
 def test_a_removal_is_repeated_on_the_removed_host(trio):
     new = added(trio)
     new.ok("wait", "--for", "voter")
-    done = new.ok("remove-server", f"n{new.id}", timeout="30s")
-    assert new.ok("remove-server", new.id)["index"] == done["index"]
-    assert {new.ctl("remove-server", word).code for word in (f"n{new.id}", new.address)} <= {0, 7}
+    new.ok("remove-server", f"n{new.id}", timeout="30s")
+    assert {new.ctl("remove-server", word).code for word in (new.id, f"n{new.id}", new.address)} == {7}
 
 
 @pytest.mark.parametrize("name", ["n3", "n4"])
