@@ -48,6 +48,7 @@ static bool awaits_members(const struct server *s, const struct node_health *hea
     return false;
 }
 
+/* A single founder listens for longer than dials take, and its election comes after that. */
 bool show_is_starting(struct server *s)
 {
     struct node_public p;
@@ -56,8 +57,9 @@ bool show_is_starting(struct server *s)
     if (node_is_about_to_form(s->node)) {
         return true;
     }
+    const uint64_t first_ms = s->config->members_count == 1 ? PEER_SLOW_CALL_MS : START_DIAL_MS;
     if (s->knows_cluster ||
-        s->now >= s->started + START_DIAL_MS + START_TIMEOUTS * s->config->election_timeout_ms) {
+        s->now >= s->started + first_ms + START_TIMEOUTS * s->config->election_timeout_ms) {
         return false;
     }
     node_public_get(s->node, s->now, &p);
