@@ -82,12 +82,11 @@ def test_list(node):
     assert done.stdout.splitlines() == ["b/1\tv-b/1", "b/10\tv-b/10", "b/2\tv-b/2"]
 
 
-def test_list_beyond_one_reply_is_refused_and_a_prefix_helps(single):
+def test_list_beyond_one_reply(single):
     value = b"x" * VALUE_MAX
     for i in range(8):
         single[1].ok("put", f"big/{i}", "-", stdin=value)
-    answer = single[1].ctl("list")
-    assert answer.code == 1 and answer.error == "too_large" and "--limit" in answer.message
+    assert [kv["value"] for kv in single[1].ok("list")["kvs"]] == [value.decode()] * 8
     assert len(single[1].ok("list", "--limit", "3")["kvs"]) == 3
     assert len(single[1].ok("list", "big/4")["kvs"]) == 1
 

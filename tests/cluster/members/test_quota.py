@@ -6,7 +6,7 @@ from gateway import Client, b64
 from harness import CALM
 from lock_jobs import finish, holding, run, waiting
 from releases import later_versions, make_old
-from views import all_say, healthy
+from views import all_say
 
 QUOTA, RESERVE = 64 << 10, 64 << 10
 SMALL = {**CALM, "storage.state_max_bytes": "64K"}
@@ -76,7 +76,8 @@ def test_each_member_reports_the_quota_of_the_leader(make_cluster):
     larger = cluster.others(leader)[0]
     larger.options["storage.state_max_bytes"] = "1M"
     larger.restart()
-    healthy(cluster)
+    differs = "healthy: 3 voters, tolerates 1 failure; storage.state_max_bytes has to be the same on all members"
+    all_say(cluster, 0, differs, 30)
     fill(leader)
     all_say(cluster, 1, "degraded: 3 voters, tolerates 1 failure; the quota is full (6")
     for node in cluster:
@@ -86,7 +87,7 @@ def test_each_member_reports_the_quota_of_the_leader(make_cluster):
         assert 'raftd_health{status="degraded"} 1' in node.get("/metrics").text
         assert node.get("/readyz").status == 200
     leader.ok("del", "fill15")
-    healthy(cluster)
+    all_say(cluster, 0, differs, 30)
 
 
 @later_versions

@@ -50,11 +50,8 @@ static void a_node_may_be_asked_to_remove_itself(void **state)
     assert_in_range(g.now, since, since + 100);
     rig_run(&g, 300);
     rig_change(&g, 3, 2, &c, 10000);
-    assert_code(rig_wait(&g, 2), 0); /* a repeat */
-    c.id = 2;
-    rig_change(&g, 3, 4, &c, 10000);
-    assert_code(rig_wait(&g, 4), -RD_EREMOVED);
-    assert_says(rig_answer(&g, 4), "ask another member");
+    assert_code(rig_wait(&g, 2), -RD_EREMOVED);
+    assert_says(rig_answer(&g, 2), "ask another member");
     rig_write(&g, 3, 3, "k", "v", 1000);
     assert_code(rig_wait(&g, 3), -RD_EREMOVED);
     rig_done(&g);
