@@ -1,4 +1,4 @@
-#!/bin/bash
+#!/bin/sh
 # lavinmq-check.sh before|after - a standing check of `raftctl maintain`, for each host with LavinMQ. See etcd.md.
 #
 # before  A node that is in sync may go if another one could lead.
@@ -16,21 +16,28 @@ fail() {
     exit 1
 }
 
-is_in_sync() { [[ ,$in_sync, == *,"$1",* ]]; }
+has_line() { printf '%s\n' "$1" | grep -Fqx "$2"; }
 
-# The id is a number in base 36. It is also the id of the node's lease, which ends its key in the election.
-could_lead() { is_in_sync "$1" && grep -qx "$prefix/leader/$(printf %x "$((36#$1))")" <<<"$election"; }
+# A node's id is a number in base 36. It is also the id of its lease, which ends its key in the election.
+lease_of() {
+    awk -v id="$1" 'BEGIN {
+        for (i = 1; i <= length(id); i++) n = n * 36 + index("123456789abcdefghijklmnopqrstuvwxyz", substr(id, i, 1))
+        printf "%x", n
+    }'
+}
 
-[[ $* == before || $* == after ]] || fail "usage: $0 before|after"
+could_lead() { has_line "$in_sync" "$1" && has_line "$election" "$prefix/leader/$(lease_of "$1")"; }
+
+[ "$*" = before ] || [ "$*" = after ] || fail "usage: $0 before|after"
 own=$(cat "$data_dir/.clustering_id") || fail "cannot read LavinMQ's id. Correct data_dir in $0"
 in_sync=$(raftctl get "$prefix/isr") || fail "cannot read $prefix/isr. If LavinMQ has run, correct prefix in $0"
 election=$(raftctl -q list --keys-only "$prefix/leader/") || fail "cannot read LavinMQ's election"
-election=$(cut -f 1 <<<"$election")
+in_sync=$(printf %s "$in_sync" | tr , '\n') election=$(printf %s "$election" | cut -f 1)
 
 if [ "$1" = after ]; then
     could_lead "$own" || fail "LavinMQ's node $own does not run, or is not in sync yet"
-elif is_in_sync "$own"; then
-    for node in ${in_sync//,/ }; do
+elif has_line "$in_sync" "$own"; then
+    for node in $in_sync; do
         [ "$node" != "$own" ] && could_lead "$node" && exit 0
     done
     fail "LavinMQ's node $own is the only one that runs and is in sync"
