@@ -1,7 +1,7 @@
 /* leased.h - the keys with a lease that `restore` and `recover` bring back.
  *
- * Such a key says who is alive or who leads, and the lost writes may have changed that. Patroni, for
- * one, promotes the host that its old key names. Threads: any. */
+ * Such a key names a live host or a leader, and the lost writes may have changed that. For example,
+ * Patroni promotes the host that its old key names. Threads: any. */
 #ifndef RAFTD_RAFTCTL_DATA_LEASED_H
 #define RAFTD_RAFTCTL_DATA_LEASED_H
 
