@@ -227,7 +227,7 @@ def test_a_stop_fails_if_the_file_of_a_primary_is_broken(mirror):
 @pytest.mark.parametrize("state, current", [
     ("UpToDate/Diskless", HOST), ("UpToDate/Inconsistent", HOST), ("UpToDate/Outdated", HOST),
     ("Diskless/UpToDate", "other"), ("Inconsistent/UpToDate", "other"), ("UpToDate/UpToDate\nUpToDate/Failed", HOST),
-    ("UpToDate/Diskless\nDiskless/UpToDate", "the pair of both hosts")])
+    ("UpToDate/Diskless\nDiskless/UpToDate", f"the pair of {HOST} and other")])
 def test_each_state_with_one_current_copy_is_recorded(mirror, node, state, current):
     mirror.write("dstate", "UpToDate/UpToDate\n")
     assert mirror.run(DRBD, "start", "r0") == (0, "") and value(node, "raftd-drbd/r0") is None
@@ -289,15 +289,50 @@ def test_only_the_holder_goes_on_alone(mirror, node):
     assert mirror.run(DRBD, "stop", "r0")[0] == 0 and mirror.read("role") == "Secondary/Unknown"
 
 
+def await_two_rounds(mirror):
+    """Returns when the holder has looked at the key twice."""
+    (mirror.dir / "raftctl").unlink()
+    mirror.tool("raftctl", f'echo >>asked; exec {RAFTCTL} "$@"')
+    wait_until(lambda: (mirror.dir / "asked").exists() and (mirror.dir / "asked").stat().st_size > 1, 30, "two rounds")
+
+
+@pytest.mark.parametrize("state", ["UpToDate/UpToDate", "UpToDate/DUnknown"])
+def test_the_record_of_another_pair_stays(mirror, node, state):
+    """Two pairs of hosts have given their resources the same name."""
+    mirror.write("dstate", "UpToDate/UpToDate\n")
+    assert mirror.run(DRBD, "start", "r0")[0] == 0
+    node.ok("put", "raftd-drbd/r0", "stranger")
+    mirror.write("dstate", state + "\n")
+    await_two_rounds(mirror)
+    assert "another resource has the name r0" in mirror.read("output")
+    assert mirror.run(DRBD, "alone")[0] == 1 and value(node, "raftd-drbd/r0") == "stranger"
+
+
+@pytest.mark.parametrize("second, recorded, status", [("Diskless", None, 1), ("Diskless", "other", 1),
+                                                      ("Consistent", "other", 1), ("UpToDate", "other", 4)])
+def test_a_holder_goes_on_alone_only_with_all_volumes(mirror, node, second, recorded, status):
+    """The link breaks before the holder has looked at its disks again."""
+    mirror.write("claim", f"db\n{mirror.env['RAFTD_FENCE']}\nother\n")
+    if recorded:
+        node.ok("put", "raftd-drbd/r0", recorded)
+    mirror.write("dstate", f"UpToDate/DUnknown\n{second}/DUnknown\n")
+    assert mirror.run(DRBD, "alone")[0] == status
+    assert value(node, "raftd-drbd/r0") == (HOST if status == 4 else recorded)
+
+
+def test_a_holder_goes_on_alone_if_it_records_that_twice_at_once(mirror, node):
+    mirror.write("claim", f"db\n{mirror.env['RAFTD_FENCE']}\nother\n")
+    mirror.write("race", f"raftctl put raftd-drbd/r0 {HOST} >/dev/null")
+    assert mirror.run(DRBD, "alone")[0] == 4 and node.ok("get", "raftd-drbd/r0")["version"] == 2
+
+
 def test_an_old_holder_does_not_connect(mirror, node):
     mirror.write("dstate", "UpToDate/UpToDate\n")
     assert mirror.run(DRBD, "start", "r0")[0] == 0
     lose_the_lock(node)
     mirror.write("dstate", "UpToDate/DUnknown\n")
     node.ok("put", "raftd-drbd/r0", "other")
-    (mirror.dir / "raftctl").unlink()
-    mirror.tool("raftctl", f'echo >>asked; exec {RAFTCTL} "$@"')
-    wait_until(lambda: (mirror.dir / "asked").exists() and (mirror.dir / "asked").stat().st_size > 1, 30, "two rounds")
+    await_two_rounds(mirror)
     assert value(node, "raftd-drbd/r0") == "other" and not (mirror.dir / "connected").exists()
 
 
