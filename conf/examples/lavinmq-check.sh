@@ -30,6 +30,7 @@ could_lead() { has_line "$in_sync" "$1" && has_line "$election" "$prefix/leader/
 
 [ "$*" = before ] || [ "$*" = after ] || fail "usage: $0 before|after"
 own=$(cat "$data_dir/.clustering_id") || fail "cannot read LavinMQ's id. Correct data_dir in $0"
+[ -n "$own" ] || fail "$data_dir/.clustering_id is empty, so LavinMQ's id is not known"
 in_sync=$(raftctl get "$prefix/isr") || fail "cannot read $prefix/isr. If LavinMQ has run, correct prefix in $0"
 election=$(raftctl -q list --keys-only "$prefix/leader/") || fail "cannot read LavinMQ's election"
 in_sync=$(printf %s "$in_sync" | tr , '\n') election=$(printf %s "$election" | cut -f 1)

@@ -123,6 +123,9 @@ def test_the_only_node_in_sync_does_not_go(make_cluster):
         leader = brokers.leader()
         node, followers = cluster.nodes[brokers.current.index(leader)], [x for x in checks if x is not leader]
         assert all(passes(life, when) for life in checks for when in ("before", "after"))
+        (node.dir / ".clustering_id").write_text("")
+        assert not passes(leader, "before"), "a node without an id may be the one that is in sync"
+        (node.dir / ".clustering_id").write_text(lavinmq.base36(int(leader.arguments[0])))
         listed = node.ok("get", lavinmq.IN_SYNC)["value"]
         node.ok("put", lavinmq.IN_SYNC, listed.rpartition(",")[2])  # the followers have fallen behind
         maintain(node, "--reboot", "--dry-run").ends(1, "is the only one that runs and is in sync")
