@@ -195,9 +195,15 @@ void typed_doubt_placeholder(const char *value, struct buf *doubt)
 {
     static const struct {
         const char *pattern, *shown;
-    } kinds[] = {{"*{{*}}*", "{{...}}"},   {"*${*}*", "${...}"},   {"*$(*)*", "$(...)"},
-                 {"*%{*}*", "%{...}"},     {"*<%*%>*", "<%...%>"}, {"$[A-Z]*", "$NAME"},
-                 {"*[/@]$[A-Z]*", "$NAME"}};
+    } kinds[] = {{"*{{*}}*", "{{...}}"},
+                 {"*${*}*", "${...}"},
+                 {"*$(*)*", "$(...)"},
+                 {"*%{*}*", "%{...}"},
+                 {"*<%*%>*", "<%...%>"},
+                 {"$[A-Za-z]*", "$NAME"},
+                 {"*[/@._-]$[A-Za-z]*", "$NAME"},
+                 {"*`*`*", "`...`"},
+                 {"*%H*", "%H"}};
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (fnmatch(kinds[i].pattern, value, 0) == 0) {

@@ -2,6 +2,7 @@
  * errors with their place. */
 #include "config/load.h"
 
+#include <fnmatch.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -16,7 +17,8 @@ static int shown_size(const char *argument)
 {
     const size_t key_size = strcspn(argument, "=");
     const char *value = argument + key_size + (argument[key_size] != 0);
-    const bool is_secret = strstr(value, "://") || strchr(value, '=');
+    const bool is_secret =
+        strstr(value, "://") || strchr(value, '=') || fnmatch("*:*@*", value, 0) == 0;
 
     return (int)(is_secret ? key_size : strlen(argument));
 }

@@ -213,6 +213,8 @@ static void a_placeholder_gets_a_warning(void **state)
         {"name = {{ host }}", "{{...}}"},       {"uri = amqp://${IP}:5672", "${...}"},
         {"name = $(hostname)", "$(...)"},       {"name = $HOSTNAME", "$NAME"},
         {"uri = amqp://$IP:5672", "$NAME"},     {"data_dir = /srv/<%= @name %>", "<%...%>"},
+        {"name = web-$HOSTNAME", "$NAME"},      {"uri = amqp://$ip:5672", "$NAME"},
+        {"name = `hostname`", "`...`"},         {"name = %H", "%H"},
         {"uri = amqp://u:pa$SS@h/{a}%2f", NULL}};
 
     (void)state;
@@ -229,9 +231,9 @@ static void a_placeholder_gets_a_warning(void **state)
 
 static void no_message_repeats_a_password(void **state)
 {
-    static const char *const overrides[] = {"node.uri=\"amqp://u:hunter2@h\" x",
-                                            "node.uri=password=hunter2 #x",
-                                            "node.url=amqp://u:hunter2@h", NULL};
+    static const char *const overrides[] = {
+        "node.uri=\"amqp://u:hunter2@h\" x", "node.uri=password=hunter2 #x",
+        "node.url=amqp://u:hunter2@h", "node.uri=\"u:hunter2@tcp(h)/db", NULL};
     static const char text[] = "[node]\nid = 1\nuri = 'amqp://u:hunter2@${IP}\n";
     struct loaded l = load_bytes(text, strlen(text), overrides);
 
