@@ -32,12 +32,14 @@ const char import_details[] =
     "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
     "list of etcd "
     "has a value, or the keys exceed the quota.\n\n"
-    "The input may have 64 MiB, or four times storage.state_max_bytes if that is more.";
+    "The input may have 64 MiB, or four times storage.state_max_bytes if that is more. Each line "
+    "of a text counts as 128 bytes more, as a key does in the quota.";
 
 enum {
     ROUNDS_MAX = 100,      /* of reading and writing, for keys that another client changes */
     TELL_EVERY = 500,      /* answers */
     SMALL_SIZE = 64 << 20, /* of an input that may be read without a look at the quota */
+    STEP_SIZE = 4 << 20,   /* the least that is read between two checks of the size */
     TEXT_TIMES = 4,        /* \xHH makes a text so much larger than its keys and values */
 };
 
@@ -190,23 +192,49 @@ static int ask_quota(struct ctl *ctl, struct quota *out, struct ctl_error *e)
     return code;
 }
 
-/* Reads the rest of a large input, but no more than the quota could take: it may be endless. */
-static int read_rest(struct ctl *ctl, const char *name, struct buf *in, struct ctl_error *e)
+/* Returns the size that counts for the limit. A line of text counts as a key does in the quota,
+ * because a short line needs far more memory than its text. */
+static uint64_t counted_size(struct buf *in)
 {
-    struct quota quota;
+    const char *text = buf_str(in);
+    uint64_t lines = 0;
 
-    if (ask_quota(ctl, &quota, e)) {
+    for (size_t i = 0; i < in->size; i++) {
+        lines += text[i] == '\n';
+    }
+    return in->size + (key_json_is(text, in->size) ? 0 : lines * STATE_KEY_COST);
+}
+
+/* Refuses an input that is larger than the quota could take. */
+static int check_size(struct ctl *ctl, const char *name, uint64_t size, struct ctl_error *e)
+{
+    struct quota quota = {0};
+
+    if (size > SMALL_SIZE && ask_quota(ctl, &quota, e)) {
         return e->code;
     }
     const uint64_t limit = max_u64(SMALL_SIZE, TEXT_TIMES * min_u64(quota.max, SIZE_MAX / 8));
-    const int code = read_text(name, limit, in, e);
-    return code <= 0 ? code
-                     : ctl_fail(e, -RD_ETOO_LARGE,
-                                "%s has more than %" PRIu64
-                                " MiB, the limit for this storage.state_max_bytes; "
-                                "nothing was imported. Check that the command which writes it "
-                                "ends, or raise that quota on all nodes",
-                                name, limit >> 20);
+    return size <= limit ? 0
+                         : ctl_fail(e, -RD_ETOO_LARGE,
+                                    "%s has more than %" PRIu64
+                                    " MiB, the limit for this storage.state_max_bytes; "
+                                    "nothing was imported. Check that the command which writes it "
+                                    "ends, or raise that quota on all nodes",
+                                    name, limit >> 20);
+}
+
+/* Reads the whole input, in growing steps. It may be endless, so each step checks its size. */
+static int read_all(struct ctl *ctl, const char *name, struct buf *in, struct ctl_error *e)
+{
+    int more = 1;
+
+    while (more > 0) {
+        more = read_text(name, in->size + max_u64(STEP_SIZE, in->size / 2), in, e);
+        if (more >= 0 && check_size(ctl, name, counted_size(in), e)) {
+            return e->code;
+        }
+    }
+    return more;
 }
 
 /* `path` is NULL for standard input. */
@@ -216,8 +244,7 @@ static int read_file(struct import *i, const char *path, struct ctl_error *e)
     struct buf in = BUF_INIT;
     int code = path ? open_as_input(path) : 0;
 
-    code = code ? fail_reading(name, code, e) : read_text(name, SMALL_SIZE, &in, e);
-    code = code > 0 ? read_rest(i->ctl, name, &in, e) : code;
+    code = code ? fail_reading(name, code, e) : read_all(i->ctl, name, &in, e);
     const char *text = buf_str(&in);
     if (code == 0 && path && in.size == 0 && !i->list.force) {
         code = ctl_fail(e, -RD_EINVALID,

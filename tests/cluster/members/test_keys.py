@@ -112,6 +112,14 @@ def test_import_refuses_an_endless_input(make_cluster, source, words):
     assert done.stdout.split()[1:] == ["141", "1"] and node.ok("list")["kvs"] == []
 
 
+def test_import_counts_short_lines_as_the_quota_does(make_cluster):
+    """Each line needs far more memory than its text. Below 64 MiB, no quota refuses an input by its size."""
+    node = make_cluster(1, options={"storage.state_max_bytes": "1M"}).formed()[1]
+    done = node.run("import", stdin=b"a\t1\n" * 1000000)
+    assert done.returncode == 1 and b"more than 64 MiB, the limit" in done.stderr
+    assert node.ok("import", stdin=(b"a\t" + b"1" * 1000 + b"\n") * 10000)["imported"] == 10000
+
+
 def test_a_list_above_the_size_of_a_reply(single):
     """JSON writes each of these bytes as six, so two of the large values exceed a reply."""
     node = single[1]
