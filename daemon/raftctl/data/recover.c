@@ -340,6 +340,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
     const struct store_found *f = &p->look.found;
     struct buf stay = BUF_INIT;
     struct buf gone = BUF_INIT;
+    struct buf advice = BUF_INIT;
 
     (void)put_members(&p->look.membership, &p->after, &gone);
     ctl_note(ctl, "This would change %s, the data of node %" PRIu32 ":", a->data_dir, f->id);
@@ -351,7 +352,9 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
              p->after.index, a->numbers.term, put_members(&p->after, NULL, &stay));
     ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
-    ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
+    leased_put_advice(&p->leased, &advice);
+    ctl_note(ctl, "  permanently removed: %s%s", gone.size ? buf_str(&gone) : "none",
+             buf_str(&advice));
     int code =
         gone.size
             ? ctl_fail(e, -RD_EWOULD_LOSE_QUORUM,
@@ -368,6 +371,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
                        "check), repeat the command with --force");
     buf_done(&stay);
     buf_done(&gone);
+    buf_done(&advice);
     return code;
 }
 

@@ -208,6 +208,9 @@ def test_the_keys_with_a_lease_that_come_back_are_named(single, command):
     node.ok("backup", node.dir / "backup")
     node.stop()
     names = ["/service/test/leader", "/t?[2J", "/u" + "x" * 98 + "...", *(f"/v{n}" for n in range(7))]
+    if command == "recover":
+        preview = node.run("recover", "--data-dir", node.data, "--members", node.id, text=True)
+        assert preview.returncode == 6 and "12 keys with a lease come back" in preview.stderr
     answer = json.loads(run("--json"))
     assert (answer["leased_keys"], answer["leased_keys_count"]) == (names, 12), "the contestant is the last one"
     said = run()
