@@ -35,150 +35,8 @@ static const struct term lock_causes[] = {LOCK_CAUSE_WORDS(CAUSE){0}};
 #undef CAUSE
 
 const struct command command_table[] = {
-    {.name = "lock",
-     .heading = "Daily use",
-     .args = "NAME -- CMD...",
-     .names_lock = true,
-     .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_VALUE,      OPT_TTL,     OPT_WAIT_TIMEOUT,   OPT_GRACE,
-                 CHECK_OPTIONS,  OPT_READY,   OPT_FLOATING,       OPT_INTERFACE,
-                 OPT_FORCE,      OPT_UNIT,    OPT_FORCE_UNMOUNT,  OPT_RESET_AFTER,
-                 ATTACH_OPTIONS, OPT_NOTIFY,  OPT_NOTIFY_TIMEOUT, OPT_PREFER,
-                 OPT_LOCK_FILE,  OPT_DRY_RUN, OPT_CLEAN_UP,       OPT_RELOAD,
-                 OPT_FREE_UNITS},
-     .needs = NEEDS_OPERATOR,
-     .help = "run one copy of a program, service or address",
-     .details = lock_details,
-     .terms = lock_statuses,
-     .examples = "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
-                 "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
-                 "  raftctl lock gateway --address 10.0.0.100/24 --prefer gw1\n"
-                 "  raftctl lock db --config /etc/raftd/locks/db.conf --dry-run\n",
-     .run = lock_run},
-    {.name = "locks",
-     .no_batch = true,
-     .help = "the locks and their holders",
-     .details =
-         "HOLDER is the start of the holder's value, and MEMBER the member through which it "
-         "holds. NEXT has the members that wait, with a ! if one is not ready or differs from "
-         "the holder, and OUT those outside the lock's queue. Lines below the table say why. UNITS "
-         "has the first systemd unit, and --json all of them. A < in SINCE means: or earlier. "
-         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "
-         "HOLDER, STUCK, LEFTOVER, FLAPPING, PAUSED, NO STANDBY or ALL OUT. A lock may have two "
-         "states, as in FLAPPING,stopping. The list is this "
-         "node's copy, which may be out of date. A note says if this node has no leader."
-         "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
-         "width. A pipe gets only locks with a holder, by name, with these columns: LOCK, "
-         "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
-     .examples = "  raftctl locks\n",
-     .call = locks_list,
-     .render = render_locks},
-    {.name = "history",
-     .options = {OPT_LOCK},
-     .help = "when and why the leader, or a lock's holder, changed",
-     .details =
-         "The changes that this node has seen, oldest first, in local time. GAP is the "
-         "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
-         "--lock, each row is a new holder of that lock, or none. GAP is the time without a "
-         "holder. If it begins with <=, it is an upper limit that includes the TTL of "
-         "an expired lease, and a time without a leader. REASON says why the previous holder left. "
-         "With --json, `cause` has the word on the left:",
-     .terms = lock_causes,
-     .examples = "  raftctl history --lock mail\n",
-     .fill = fill_history,
-     .render = render_history},
-    {.name = "pause",
-     .args = "NAME",
-     .names_lock = true,
-     .options = {OPT_STOP},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .no_batch = true,
-     .help = "tie a lock to its member, and leave its units to you",
-     .details =
-         "Until resume, no other host takes the lock, even if this one fails. The holder keeps its "
-         "addresses, but no longer starts, watches or checks its units, so you can stop and start "
-         "them. A holder that cannot renew its lease is still killed. A pause does not expire.\n\n"
-         "The command waits until the holder has confirmed the pause, or with --stop until it has "
-         "stopped. The exit status is 7 if there is no such lock. It is 1 if the lock has no "
-         "holder and --stop is missing, or if a member or a client could not obey.",
-     .examples = "  raftctl pause db\n"
-                 "  raftctl pause db --stop\n",
-     .call = pauses_change_lock,
-     .render = render_pause},
-    {.name = "resume",
-     .args = "NAME",
-     .names_lock = true,
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .no_batch = true,
-     .help = "end the pause of a lock",
-     .details = "The holder starts the units that are down, and its check gets a new "
-                "--check-start. If the service then fails, the lock moves as always. The command "
-                "waits until a holder runs. Without --timeout, a start may take as long as it "
-                "needs. The pause has ended even if that wait fails. After pause --stop, the "
-                "member of the last holder goes first.",
-     .examples = "  raftctl resume db\n",
-     .call = pauses_change_lock,
-     .render = render_pause},
-    {.name = "maintain",
-     .args = "[-- CMD...]",
-     .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_REBOOT, OPT_CHECK, OPT_WAIT_TIMEOUT, OPT_FORCE, OPT_DRY_RUN, OPT_RELEASE,
-                 OPT_CLEAN_UP},
-     .unanswered = REPEAT_IT,
-     .help = "reboot or upgrade one member at a time",
-     .details =
-         "Root can run it on all hosts at once. It waits until no other member is in maintenance "
-         "or drained, the other voters are a quorum, each lock here has a standby, and the checks "
-         "in /etc/raftd/maintain.d pass. Then it "
-         "takes the cluster's one permit, drains this member, and runs CMD. It returns the permit "
-         "when raftd has caught up, all checks pass, and the applications here are back. "
-         "Without CMD and --reboot, the maintenance lasts until undrain, also if a later "
-         "maintain runs a command.\n\n"
-         "A reboot needs --reboot, because raftctl cannot see one that CMD leaves to a timer of "
-         "its own. The permit does not expire. After a failure, repeat the command or run undrain. "
-         "The exit status is that of CMD, 124 after --wait-timeout, and 125 if raftctl fails.\n\n"
-         "Only root can run it. --release is also allowed for raftd's own user, and the group in "
-         "[admin] group.",
-     .examples = "  raftctl maintain --reboot\n"
-                 "  raftctl maintain -- systemctl try-restart raftd 'raftd-lock@*'\n"
-                 "  raftctl maintain --release web2\n",
-     .run = maintain_run},
-    {.name = "drain",
-     .options = {OPT_FORCE, OPT_DRY_RUN},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .no_batch = true,
-     .help = "move all locks away from this member until undrain",
-     .details =
-         "Holders step down, contestants leave their queues, and once skips its jobs. That lasts "
-         "until undrain, also if this command is interrupted or the host reboots. Without --force, "
-         "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
-         "The command waits until the next holders run and running jobs have ended. It cannot move "
-         "the locks of other clients. The exit status is 1 if it "
-         "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.\n\n"
-         "It warns if the quorum needs this member, or if another one is in maintenance. That does "
-         "not change the exit status. So use maintain before you stop a voter.",
-     .examples = "  raftctl drain\n",
-     .call = drain_member,
-     .run_dry = preview_run,
-     .judge = judge_drain,
-     .render = render_drain},
-    {.name = "undrain",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .no_batch = true,
-     .help = "let this member take locks and run jobs again",
-     .details =
-         "Works without a quorum. It waits up to 3s until the contestants are back in the queues "
-         "of their locks. A lock moves back only if it has --prefer.\n\nIt also ends a maintenance "
-         "of this member, but refuses while the command of maintain runs. Without a quorum, "
-         "it warns that the permit stays.",
-     .examples = "  raftctl undrain\n",
-     .call = undrain_member,
-     .render = render_undrain},
     {.name = "status",
+     .heading = "Members and the leader",
      .help = "this node and the cluster as it sees them",
      .details =
          "Works without a leader. The first lines say whether the cluster is healthy, and why "
@@ -187,46 +45,6 @@ const struct command command_table[] = {
      .examples = "  raftctl status\n",
      .call = verdict_ask_started,
      .render = render_status},
-    {.name = "init",
-     .heading = "Members and the leader",
-     .options = {OPT_NAME, OPT_ADVERTISE, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
-     .required = {OPT_NAME, OPT_ADVERTISE},
-     .help = "prepare this host as the first of a new cluster",
-     .details = init_details,
-     .examples = init_examples,
-     .run = init_run},
-    {.name = "invite",
-     .args = "NAME [HOST[:PORT]]",
-     .options = {OPT_REPLACE, OPT_RENEW, OPT_TRUST, OPT_TRUST_ONLY, OPT_LEARNER, OPT_HOST, OPT_DAYS,
-                 OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .help = "print the invitation with which a new host joins",
-     .details = invite_details,
-     .examples = invite_examples,
-     .run = invite_run},
-    {.name = "join",
-     .options = {OPT_CONFIG, OPT_FORCE},
-     .help = "prepare this host with an invitation",
-     .details = join_details,
-     .examples = join_examples,
-     .run = join_run},
-    {.name = "new-authority",
-     .options = {OPT_NAME, OPT_HOST, OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .help = "begin to switch TLS on, or to change the authority",
-     .details = new_authority_details,
-     .examples = new_authority_examples,
-     .run = new_authority_run},
-    {.name = "bootstrap",
-     .options = {OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = CHECK_FIRST,
-     .help = "form a cluster of this node alone",
-     .details = bootstrap_details,
-     .examples = "  raftctl bootstrap\n",
-     .call = bootstrap_call,
-     .render = render_bootstrap},
     {.name = "add-server",
      .args = "[ID] HOST[:PORT]",
      .options = {OPT_LEARNER, OPT_NO_WAIT},
@@ -296,8 +114,7 @@ const struct command command_table[] = {
          "The command waits until the next program runs and "
          "has passed its --check, if it has one. "
          "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
-         "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
-         "--lock.",
+         "contestant waits, or if the holder is not a raftctl lock: see evict.",
      .examples = "  raftctl step-down\n"
                  "  raftctl step-down --if-leader && systemctl restart raftd\n"
                  "  raftctl step-down --lock mail\n",
@@ -319,7 +136,7 @@ const struct command command_table[] = {
          "lock. "
          "No other program starts in between: the contestants ahead of it go to the end of the "
          "queue. Only raftctl lock can do that, so another client ahead of it prevents the move. "
-         "Nothing changes if the lock is held there already. --fence needs --lock.",
+         "Nothing changes if the lock is held there already.",
      .examples = "  raftctl transfer 2\n"
                  "  raftctl transfer web2 --lock mail\n",
      .fill = fill_member,
@@ -378,6 +195,70 @@ const struct command command_table[] = {
      .call = changes_ask,
      .render = render_address,
      .advise = advise_if_silent},
+    {.name = "maintain",
+     .args = "[-- CMD...]",
+     .usage_status = SUPERVISOR_FAILED,
+     .options = {OPT_REBOOT, OPT_CHECK, OPT_WAIT_TIMEOUT, OPT_FORCE, OPT_DRY_RUN, OPT_RELEASE,
+                 OPT_CLEAN_UP},
+     .unanswered = REPEAT_IT,
+     .help = "reboot or upgrade one member at a time",
+     .details =
+         "Root can run it on all hosts at once. It waits until no other member is in maintenance "
+         "or drained, the other voters are a quorum, each lock here has a standby, and the checks "
+         "in /etc/raftd/maintain.d pass. Then it "
+         "takes the cluster's one permit, drains this member, and runs CMD. It returns the permit "
+         "when raftd has caught up, all checks pass, and the applications here are back. "
+         "Without CMD and --reboot, the maintenance lasts until undrain, also if a later "
+         "maintain runs a command.\n\n"
+         "A reboot needs --reboot, because raftctl cannot see one that CMD leaves to a timer of "
+         "its own. The permit does not expire. After a failure, repeat the command or run undrain. "
+         "The exit status is that of CMD, 124 after --wait-timeout, and 125 if raftctl fails.\n\n"
+         "Only root can run it. --release is also allowed for raftd's own user, and the group in "
+         "[admin] group.",
+     .examples = "  raftctl maintain --reboot\n"
+                 "  raftctl maintain -- systemctl try-restart raftd 'raftd-lock@*'\n"
+                 "  raftctl maintain --release web2\n",
+     .run = maintain_run},
+    {.name = "init",
+     .heading = "Forming and upgrading a cluster",
+     .options = {OPT_NAME, OPT_ADVERTISE, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
+     .required = {OPT_NAME, OPT_ADVERTISE},
+     .help = "prepare this host as the first of a new cluster",
+     .details = init_details,
+     .examples = init_examples,
+     .run = init_run},
+    {.name = "invite",
+     .args = "NAME [HOST[:PORT]]",
+     .options = {OPT_REPLACE, OPT_RENEW, OPT_TRUST, OPT_TRUST_ONLY, OPT_LEARNER, OPT_HOST, OPT_DAYS,
+                 OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .help = "print the invitation with which a new host joins",
+     .details = invite_details,
+     .examples = invite_examples,
+     .run = invite_run},
+    {.name = "join",
+     .options = {OPT_CONFIG, OPT_FORCE},
+     .help = "prepare this host with an invitation",
+     .details = join_details,
+     .examples = join_examples,
+     .run = join_run},
+    {.name = "bootstrap",
+     .options = {OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = CHECK_FIRST,
+     .help = "form a cluster of this node alone",
+     .details = bootstrap_details,
+     .examples = "  raftctl bootstrap\n",
+     .call = bootstrap_call,
+     .render = render_bootstrap},
+    {.name = "new-authority",
+     .options = {OPT_NAME, OPT_HOST, OPT_CA_KEY, OPT_CONFIG, OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .help = "begin to switch TLS on, or to change the authority",
+     .details = new_authority_details,
+     .examples = new_authority_examples,
+     .run = new_authority_run},
     {.name = "raise-level",
      .args = "[LEVEL]",
      .needs = NEEDS_OPERATOR,
@@ -400,7 +281,7 @@ const struct command command_table[] = {
      .call = level_raise,
      .render = render_level},
     {.name = "health",
-     .heading = "More about the cluster's state",
+     .heading = "The cluster's state",
      .options = {OPT_TOLERATES},
      .help = "is the cluster healthy: one line, exit 0 or 1",
      .details =
@@ -436,6 +317,57 @@ const struct command command_table[] = {
      .examples = "  raftctl members\n",
      .call = verdict_ask_started,
      .render = render_members},
+    {.name = "history",
+     .options = {OPT_LOCK},
+     .help = "when and why the leader, or a lock's holder, changed",
+     .details =
+         "The changes that this node has seen, oldest first, in local time. GAP is the "
+         "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
+         "--lock, each row is a new holder of that lock, or none. GAP is the time without a "
+         "holder. If it begins with <=, it is an upper limit that includes the TTL of "
+         "an expired lease, and a time without a leader. REASON says why the previous holder left. "
+         "With --json, `cause` has the word on the left:",
+     .terms = lock_causes,
+     .examples = "  raftctl history\n"
+                 "  raftctl history --lock mail\n",
+     .fill = fill_history,
+     .render = render_history},
+    {.name = "wait",
+     .options = {OPT_FOR, OPT_LOCK},
+     .required = {OPT_FOR},
+     .help = "wait until a condition is true, at most --timeout",
+     .details =
+         "If raftd does not run, or stops meanwhile, wait tries again until the timeout. The "
+         "exit status is 5 if the condition was not true in time, and 3 if raftd cannot be "
+         "reached at that time. caught-up means that this node has applied all entries that were "
+         "committed when the wait began.\n\nWith --lock, has-leader means that the lock has a "
+         "holder that is not stopping or evicted, and leader that such a holder has it "
+         "through this node.",
+     .examples = "  raftctl wait --for has-leader --timeout 1m\n",
+     .run = wait_run},
+    {.name = "exec",
+     .heading = "Following the leader",
+     .args = "-- CMD...",
+     .usage_status = SUPERVISOR_FAILED,
+     .options = {OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS},
+     .help = "run a command only while this node leads",
+     .details = exec_details,
+     .terms = exec_statuses,
+     .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n",
+     .run = exec_run},
+    {.name = "is-leader",
+     .options = {OPT_LOCK},
+     .help = "does this node lead: yes (exit 0) or no (exit 1)",
+     .details = "The answer is yes only if this node may act as leader now, because its lease is "
+                "valid. It is no as soon as a hand-over begins.\n\nWith --lock it is yes only if "
+                "the lock is held through this node, and "
+                "the holder is not stopping or evicted. That answer promises no time: "
+                "the lock may move right after it.",
+     .examples = "  raftctl is-leader\n"
+                 "  raftctl is-leader --lock mail && ./send-report\n",
+     .fill = fill_lock_state,
+     .render = render_is_leader,
+     .judge = judge_is_leader},
     {.name = "leader",
      .options = {OPT_LOCK},
      .help = "which node leads",
@@ -448,53 +380,63 @@ const struct command command_table[] = {
      .call = verdict_ask_started,
      .render = render_leader,
      .judge = judge_leader},
-    {.name = "is-leader",
-     .options = {OPT_LOCK},
-     .help = "does this node lead: yes (exit 0) or no (exit 1)",
-     .details = "The answer is yes only if this node may act as leader now, because its lease is "
-                "valid. It is no as soon as a hand-over begins.\n\nWith --lock it is yes only if "
-                "the lock is held through this node, and "
-                "the holder is not stopping or evicted. That answer promises no time: "
-                "the lock may move right after it.",
-     .examples = "  raftctl is-leader --lock mail && ./send-report\n",
-     .fill = fill_lock_state,
-     .render = render_is_leader,
-     .judge = judge_is_leader},
     {.name = "watch",
      .options = {OPT_LOCK},
      .help = "the current state, then each change, until interrupted",
      .details = "One line for each state. ^C ends the command. With --lock, the states are those "
                 "of the lock.",
-     .examples = "  raftctl watch --lock mail\n",
+     .examples = "  raftctl watch\n"
+                 "  raftctl watch --lock mail\n",
      .run = watch_run},
-    {.name = "wait",
-     .options = {OPT_FOR, OPT_LOCK},
-     .required = {OPT_FOR},
-     .help = "wait until a condition is true, at most --timeout",
-     .details =
-         "If raftd does not run, or stops meanwhile, wait tries again until the timeout. The "
-         "exit status is 5 if the condition was not true in time, and 3 if raftd cannot be "
-         "reached at that time. caught-up means that this node has applied all entries that were "
-         "committed when the wait began.\n\nWith --lock, has-leader means that the lock has a "
-         "holder that is not stopping or evicted, and leader that such a holder has it "
-         "through this node.",
-     .examples = "  raftctl wait --for has-leader --lock mail --timeout 1m\n",
-     .run = wait_run},
-    {.name = "once",
-     .heading = "More about locks",
-     .args = "[NAME] [-- CMD...]",
+    {.name = "follow",
+     .options = {OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_LOCK},
+     .required = {OPT_HOOK},
+     .awaits_stop = true,
+     .help = "run hooks now and whenever the leader changes, until a signal ends it",
+     .details = follow_details,
+     .terms = follow_states,
+     .examples = "  raftctl follow --hook /etc/raftd/hooks.d\n"
+                 "  raftctl follow --hook ./announce --hook-timeout 5s\n"
+                 "  raftctl follow --lock mail --hook ./point-relay\n",
+     .run = follow_run},
+    {.name = "lock",
+     .heading = "Locks",
+     .args = "NAME -- CMD...",
      .names_lock = true,
      .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_EVERY, OPT_RETRY, OPT_FORGET, OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE},
+     .options = {OPT_VALUE,      OPT_TTL,     OPT_WAIT_TIMEOUT,   OPT_GRACE,
+                 CHECK_OPTIONS,  OPT_READY,   OPT_FLOATING,       OPT_INTERFACE,
+                 OPT_FORCE,      OPT_UNIT,    OPT_FORCE_UNMOUNT,  OPT_RESET_AFTER,
+                 ATTACH_OPTIONS, OPT_NOTIFY,  OPT_NOTIFY_TIMEOUT, OPT_PREFER,
+                 OPT_LOCK_FILE,  OPT_DRY_RUN, OPT_CLEAN_UP,       OPT_RELOAD,
+                 OPT_FREE_UNITS},
      .needs = NEEDS_OPERATOR,
-     .help = "run a timer's job on one host in each period",
-     .details = once_details,
-     .terms = once_statuses,
-     .examples = "  raftctl once nightly --every 24h -- ./nightly\n"
-                 "  raftctl once report --every 7d --retry -- ./report --weekly\n"
-                 "  raftctl once invoices --every month -- ./invoices\n"
-                 "  raftctl once nightly\n",
-     .run = once_run_or_show},
+     .help = "run one copy of a program, service or address",
+     .details = lock_details,
+     .terms = lock_statuses,
+     .examples = "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
+                 "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
+                 "  raftctl lock gateway --address 10.0.0.100/24 --prefer gw1\n"
+                 "  raftctl lock db --config /etc/raftd/locks/db.conf --dry-run\n",
+     .run = lock_run},
+    {.name = "locks",
+     .no_batch = true,
+     .help = "the locks and their holders",
+     .details =
+         "HOLDER is the start of the holder's value, and MEMBER the member through which it "
+         "holds. NEXT has the members that wait, with a ! if one is not ready or differs from "
+         "the holder, and OUT those outside the lock's queue. Lines below the table say why. UNITS "
+         "has the first systemd unit, and --json all of them. A < in SINCE means: or earlier. "
+         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "
+         "HOLDER, STUCK, LEFTOVER, FLAPPING, PAUSED, NO STANDBY or ALL OUT. A lock may have two "
+         "states, as in FLAPPING,stopping. The list is this "
+         "node's copy, which may be out of date. A note says if this node has no leader."
+         "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
+         "width. A pipe gets only locks with a holder, by name, with these columns: LOCK, "
+         "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
+     .examples = "  raftctl locks\n",
+     .call = locks_list,
+     .render = render_locks},
     {.name = "holder",
      .args = "NAME",
      .names_lock = true,
@@ -509,6 +451,87 @@ const struct command command_table[] = {
      .fill = fill_holder,
      .render = render_holder,
      .run_watch = holders_watch},
+    {.name = "pause",
+     .args = "NAME",
+     .names_lock = true,
+     .options = {OPT_STOP},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .no_batch = true,
+     .help = "tie a lock to its member, and leave its units to you",
+     .details =
+         "Until resume, no other host takes the lock, even if this one fails. The holder keeps its "
+         "addresses, but no longer starts, watches or checks its units, so you can stop and start "
+         "them. A holder that cannot renew its lease is still killed. A pause does not expire.\n\n"
+         "The command waits until the holder has confirmed the pause, or with --stop until it has "
+         "stopped. The exit status is 7 if there is no such lock. It is 1 if the lock has no "
+         "holder and --stop is missing, or if a member or a client could not obey.",
+     .examples = "  raftctl pause db\n"
+                 "  raftctl pause db --stop\n",
+     .call = pauses_change_lock,
+     .render = render_pause},
+    {.name = "resume",
+     .args = "NAME",
+     .names_lock = true,
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .no_batch = true,
+     .help = "end the pause of a lock",
+     .details = "The holder starts the units that are down, and its check gets a new "
+                "--check-start. If the service then fails, the lock moves as always. The command "
+                "waits until a holder runs. Without --timeout, a start may take as long as it "
+                "needs. The pause has ended even if that wait fails. After pause --stop, the "
+                "member of the last holder goes first.",
+     .examples = "  raftctl resume db\n",
+     .call = pauses_change_lock,
+     .render = render_pause},
+    {.name = "drain",
+     .options = {OPT_FORCE, OPT_DRY_RUN},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .no_batch = true,
+     .help = "move all locks away from this member until undrain",
+     .details =
+         "Holders step down, contestants leave their queues, and once skips its jobs. That lasts "
+         "until undrain, also if this command is interrupted or the host reboots. Without --force, "
+         "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
+         "The command waits until the next holders run and running jobs have ended. It cannot move "
+         "the locks of other clients. The exit status is 1 if it "
+         "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.\n\n"
+         "It warns if the quorum needs this member, or if another one is in maintenance. That does "
+         "not change the exit status. So use maintain before you stop a voter.",
+     .examples = "  raftctl drain\n",
+     .call = drain_member,
+     .run_dry = preview_run,
+     .judge = judge_drain,
+     .render = render_drain},
+    {.name = "undrain",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .no_batch = true,
+     .help = "let this member take locks and run jobs again",
+     .details =
+         "Works without a quorum. It waits up to 3s until the contestants are back in the queues "
+         "of their locks. A lock moves back only if it has --prefer.\n\nIt also ends a maintenance "
+         "of this member, but refuses while the command of maintain runs. Without a quorum, "
+         "it warns that the permit stays.",
+     .examples = "  raftctl undrain\n",
+     .call = undrain_member,
+     .render = render_undrain},
+    {.name = "once",
+     .args = "[NAME] [-- CMD...]",
+     .names_lock = true,
+     .usage_status = SUPERVISOR_FAILED,
+     .options = {OPT_EVERY, OPT_RETRY, OPT_FORGET, OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE},
+     .needs = NEEDS_OPERATOR,
+     .help = "run a timer's job on one host in each period",
+     .details = once_details,
+     .terms = once_statuses,
+     .examples = "  raftctl once nightly --every 24h -- ./nightly\n"
+                 "  raftctl once report --every 7d --retry -- ./report --weekly\n"
+                 "  raftctl once invoices --every month -- ./invoices\n"
+                 "  raftctl once nightly\n",
+     .run = once_run_or_show},
     {.name = "evict",
      .args = "NAME",
      .names_lock = true,
@@ -521,7 +544,7 @@ const struct command command_table[] = {
          "client has to stop by itself: etcdctl lock, for one, lets its command run on beside the "
          "next holder. The lock moves when the holder "
          "has released it, or when the lease has expired. The holder loses all other keys and "
-         "locks of that lease, too. With --fence, only the holder with that fence is evicted.\n\n"
+         "locks of that lease, too.\n\n"
          "The command waits until the lock has moved. It gives up after --timeout, or by default "
          "after two TTLs and 10s. The exit status is 7 if there is no holder.",
      .examples = "  raftctl evict mail\n"
@@ -543,27 +566,6 @@ const struct command command_table[] = {
      .examples = "  raftctl forget mail\n",
      .fill = fill_forget,
      .render = render_forget},
-    {.name = "exec",
-     .heading = "Programs that depend on raftd's leader",
-     .args = "-- CMD...",
-     .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS},
-     .help = "run a command only while this node leads",
-     .details = exec_details,
-     .terms = exec_statuses,
-     .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n",
-     .run = exec_run},
-    {.name = "follow",
-     .options = {OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_LOCK},
-     .required = {OPT_HOOK},
-     .awaits_stop = true,
-     .help = "run hooks now and whenever the leader changes, until a signal ends it",
-     .details = follow_details,
-     .terms = follow_states,
-     .examples = "  raftctl follow --hook /etc/raftd/hooks.d\n"
-                 "  raftctl follow --hook ./announce --hook-timeout 5s\n"
-                 "  raftctl follow --lock mail --hook ./point-relay\n",
-     .run = follow_run},
     {.name = "put",
      .heading = "Keys",
      .args = "KEY VALUE",

@@ -116,11 +116,13 @@ void help_all(const struct command *table, struct buf *out)
 {
     buf_put_str(out,
                 "Examples:\n"
-                "  raftctl lock web -- ./server                   on each host: one copy runs\n"
-                "  raftctl init --name prod --advertise 10.0.0.1  begin a new cluster\n\n");
+                "  raftctl add-server 10.0.0.4     a running, empty node becomes a voter\n"
+                "  raftctl step-down               another member leads\n"
+                "  raftctl exec -- ./scheduler     on each host: it runs on the leader\n"
+                "  raftctl lock web -- ./server    on each host: it runs on the lock's holder\n\n");
     help_usage_line(NULL, out);
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
-                     "The ID of a member may be its name or its address, except in recover.\n");
+                     "A MEMBER is a name, an id or an address. recover takes only ids.\n");
     for (const struct command *c = table; c->name; c++) {
         if (c->heading) {
             buf_printf(out, "\n%s:\n", c->heading);

@@ -23,8 +23,9 @@
 const char exec_details[] =
     "Waits until this node may act as leader, then runs CMD without a shell, as flock(1) does. "
     "Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and RAFTD_CLUSTER_ID. A service "
-    "that CMD writes to should refuse a fence that is lower than the highest it has seen. Prefer "
-    "`raftctl lock`, whose command continues when the leader changes. If CMD fails or is stopped, "
+    "that CMD writes to should refuse a fence that is lower than the highest it has seen. "
+    "Under `raftctl lock`, a command continues when the leader changes. If CMD fails or is "
+    "stopped, "
     "the leadership moves to a voter on which an exec waits. It stays if CMD exits with 0 by "
     "itself, and an exec with --wait-timeout moves nothing.\n\n"
     "Before a planned hand-over, CMD gets SIGTERM and has its whole --grace. When this node no "

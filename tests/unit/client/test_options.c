@@ -548,8 +548,13 @@ static void help_names_every_command_and_fits_the_screen(void **state)
     help_all(command_table, &help);
     const char *text = buf_str(&help);
     assert_memory_equal(text, "Examples:\n", 10);
-    assert_non_null(strstr(text, "\n\nDaily use:\n  lock "));
-    assert_non_null(strstr(text, "\n\nKeys:\n  put ")); /* by purpose */
+    const char *members = strstr(text, "\n\nMembers and the leader:\n  status ");
+    assert_non_null(members);
+    const char *following = strstr(members, "\n\nFollowing the leader:\n  exec ");
+    assert_non_null(following);
+    const char *locks = strstr(following, "\n\nLocks:\n  lock ");
+    assert_non_null(locks);
+    assert_non_null(strstr(locks, "\n\nKeys:\n  put ")); /* the order of the tutorial */
     for (const struct command *c = command_table; c->name; c++) {
         char entry[40];
         (void)snprintf(entry, sizeof entry, "\n  %s ", c->name);
