@@ -69,8 +69,8 @@ install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_subdir('../docs/pictures', install_dir: docdir)
 install_data('../docs/api.md', '../docs/cluster.md', '../docs/concepts.md', '../docs/containers.md', '../docs/migrating.md',
   '../docs/recipes.md', '../docs/symptoms.md', '../docs/tutorial.md',
-  '../docs/etcd.md', '../docs/keys.md', '../docs/leader-discovery.md',
+  '../docs/etcd.md', '../docs/installing.md', '../docs/keys.md', '../docs/leader-discovery.md',
   '../docs/lock-operations.md', '../docs/lock-units.md',
   '../docs/lock-discovery.md', '../docs/locks.md', '../docs/monitoring.md', '../docs/performance.md',
-  '../docs/recovery.md', '../docs/reliability.md', '../docs/tls.md', '../docs/upgrading.md',
+  '../docs/recovery.md', '../docs/reliability.md', '../docs/systemd.md', '../docs/tls.md', '../docs/upgrading.md',
   install_dir: docdir)

@@ -27,7 +27,7 @@ const struct option option_table[OPTIONS] = {
     {"node", "data_dir", "/var/lib/raftd",
      "Directory of the log and the state. It must be on a local disk, belong to the user that "
      "runs raftd, and be used by one raftd only. For another place than the default, the "
-     "service needs permission in its unit: raftd(8).",
+     "service needs permission in its unit: systemd.md.",
      0, 0, FIELD(data_dir), OPTION_TEXT, OPTION_FILE},
     {"node", "listen", "0.0.0.0:7400",
      "Address and port on which the other members connect. [::]:7400 listens on IPv6.",
@@ -171,7 +171,7 @@ const struct option option_table[OPTIONS] = {
     {"dns", "listen", "",
      "Address and UDP port on which raftd answers DNS queries for NAME.lock.raftd and "
      "leader.raftd, without authentication, such as 127.0.0.1:7453. One line for each, at most 8. "
-     "For port 53, the service needs permission in its unit: raftd(8).",
+     "For port 53, the service needs permission in its unit: systemd.md.",
      0, 0, FIELD(dns_listen), OPTION_DNS, OPTION_EMPTY_OK | OPTION_REPEATABLE},
 
     {"tls", "cert", "",

@@ -90,7 +90,7 @@ static const char *advice(int rc, int code)
     if (code == -RD_ECONFIG && rc == EROFS) {
         return is_offline ? "mount the file system for writing"
                           : "mount the file system for writing; under systemd, add data_dir to "
-                            "ReadWritePaths, as in raftd(8)";
+                            "ReadWritePaths, as in systemd.md";
     }
     switch (-code) {
     case RD_EDISK_FULL:

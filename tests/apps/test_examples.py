@@ -106,8 +106,9 @@ def test_hook_of_the_target(trio, tmp_path):
             follow.terminate()
 
 
-MANUAL = sorted(set(ROOT.glob("docs/*.md")) - {ROOT / "docs/rules.md"})  # as it is installed
-PAGES = [*MANUAL, *sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/design/*.md")])]
+INDEX = ROOT / "docs/README.md"
+MANUAL = sorted(set(ROOT.glob("docs/*.md")) - {ROOT / "docs/rules.md", INDEX})  # as it is installed
+PAGES = [INDEX, *MANUAL, *sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/design/*.md")])]
 
 
 def anchors(page):
@@ -127,11 +128,21 @@ def test_page_names_what_exists(page):
         assert page not in MANUAL or target in MANUAL or target.parent.name == "pictures", name
 
 
-def test_readme_shows_what_status_prints(make_cluster, tmp_path):
+def test_the_index_leads_to_each_page():
+    """ARCHITECTURE.md lists the pages of the design."""
+    linked = {(page.parent / name).resolve() for page in (INDEX, ROOT / "ARCHITECTURE.md")
+              for name in re.findall(r"\]\(([^)#]+)", page.read_text())
+              if page == INDEX or name.startswith("docs/design/")}
+    assert set(PAGES) - linked == {INDEX, ROOT / "README.md"}
+    for manual in (CONF / "man").iterdir():
+        assert f"| `{manual.name.rsplit('.', 2)[0]}` |" in INDEX.read_text()
+
+
+def test_the_manual_shows_what_status_prints(make_cluster, tmp_path):
     trio = make_cluster(3, options=CALM)
     Certs(tmp_path / "certs").use(trio)
     trio.formed()
-    sample = re.search(r"^\$ raftctl status\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S).group(1)
+    sample = re.search(r"^\$ raftctl status\n(.*?)^```", (ROOT / "docs/monitoring.md").read_text(), re.M | re.S)[1]
 
     def words(text):
         """The first word of each line of the first part, and the column names of the table."""

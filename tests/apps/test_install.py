@@ -35,7 +35,7 @@ def prefix_of(root):
 
 
 def test_all_files_are_installed(installed):
-    """All but docs/rules.md, which names tests of the repository."""
+    """All but docs/rules.md and the index, which name files of the repository."""
     prefix = prefix_of(installed)
     for path in ("sbin/raftd", "bin/raftctl", "lib/systemd/system/raftd.service",
                  "lib/systemd/system/raftd-wait-online.service", "lib/systemd/system/raftd-follow.service",
@@ -50,7 +50,8 @@ def test_all_files_are_installed(installed):
                  "share/man/man1/raftctl.1", "share/man/man5/raftd.conf.5", "share/man/man7/raftd-http.7",
                  "share/man/man7/raftd-recovery.7", "share/bash-completion/completions/raftctl",
                  "share/zsh/site-functions/_raftctl", "share/fish/vendor_completions.d/raftctl.fish",
-                 *(f"share/doc/raftd/{page.name}" for page in (ROOT / "docs").glob("*.md") if page.name != "rules.md"),
+                 *(f"share/doc/raftd/{page.name}" for page in (ROOT / "docs").glob("*.md")
+                   if page.name not in ("rules.md", "README.md")),
                  *(f"share/doc/raftd/pictures/{picture.name}" for picture in ROOT.glob("docs/pictures/*")),
                  "share/doc/raftd/prometheus/raftd.rules.yml", "share/doc/raftd/grafana/raftd.json"):
         assert (prefix / path).is_file(), path
@@ -196,7 +197,9 @@ def test_the_http_server_of_libevent_is_not_used():
 def test_the_package_gives_the_commands_of_the_readme():
     """scripts/test-systemd runs those."""
     commands = re.findall(r"^    ((?:raftctl|systemctl) .*)", (ROOT / "debian/README.Debian").read_text(), re.M)
-    assert commands[:3] == readme.block("raftctl init") and all(map(readme.line, commands))
+    assert commands[:3] == readme.block("raftctl init")
+    assert commands[3:] == [readme.line("--now raftd-backup.timer", "docs/recovery.md"),
+                            readme.line("--now raftd-reboot.timer", "docs/recipes.md")]
     assert re.findall(r"^    (raftctl .*)", (ROOT / "conf/archive/README").read_text(), re.M) == commands[:3]
 
 

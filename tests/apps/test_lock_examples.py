@@ -34,14 +34,11 @@ def example(name, page="docs/locks.md", language="sh"):
 LOCK = example("lock")
 ENABLE = example("enable")
 KEEPALIVED = example("keepalived", "docs/migrating.md", "ini")
-HOLDER = example("holder")
-HEALTH = example("health")
-DIG = example("dig")
+HEALTH, DIG, HOLDER = example("find").splitlines()
 ADDRESS = example("address")
 MOVE = example("move", OPERATIONS)
 EMPTY = example("empty", OPERATIONS)
 REBOOT = example("reboot", OPERATIONS)
-REBOOT_TIMER = example("reboot-timer", OPERATIONS)
 RELEASE = example("release", OPERATIONS).replace("web2", "n3")
 UNDRAIN = example("undrain", OPERATIONS)
 PREFER = example("prefer", OPERATIONS)
@@ -172,7 +169,6 @@ def test_moving(trio, shell):
     assert not three.status()["node"]["drained"]
 
     assert output(shell(three, REBOOT)).splitlines()[0] == "systemctl reboot"
-    assert output(shell(two, REBOOT_TIMER)) == "systemctl enable --now raftd-reboot.timer\n"
     assert "no longer has the permit" in output(shell(two, RELEASE))
 
     one.kill()
@@ -269,7 +265,7 @@ def test_a_file_in_place_of_pacemaker(hosts):
         ip("link add name eth0 up type veth peer name switch; link set switch up; address add 10.0.0.1/24 dev eth0")
         done = subprocess.run([*host.inside, "sh", "-ec", commands], env=env, text=True, capture_output=True,
                               timeout=30 * SLOWDOWN, check=False)
-    assert done.returncode == 0 and "db.conf is valid: 1 address, 2 units" in done.stdout, done
+    assert done.returncode == 0 and "db.conf is valid: 1 address, 3 units" in done.stdout, done
     assert "is not checked" not in done.stderr and not host.orders()
 
 

@@ -120,7 +120,7 @@ def test_every_option_of_the_configuration(tmp_path):
 
 
 def test_every_command_and_its_options():
-    text = page("raftctl.1").partition("\nCOMMANDS\n")[2].partition("\nRUNNING UNDER A LOCK\n")[0]
+    text = page("raftctl.1").partition("\nCOMMANDS\n")[2].partition("\nHANDING OVER\n")[0]
     entries = dict(re.findall(r"^     (\S+)(.*?)(?=^     \S|\Z)", text, re.M | re.S))
     for command in commands():
         own = raftctl_help(command).partition("\nOptions:\n")[2].partition("\nOptions of every")[0]

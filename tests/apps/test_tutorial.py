@@ -1,6 +1,7 @@
 """Types the commands of docs/tutorial.md into three terminals, and waits for the output that the page shows."""
 import contextlib
 import os
+import pathlib
 import pty
 import re
 import signal
@@ -9,7 +10,8 @@ import threading
 
 from harness import ROOT, wait_until
 
-BLOCKS = re.findall(r"^```console (\w)\n(.*?)^```$", (ROOT / "docs/tutorial.md").read_text(), re.M | re.S)
+PAGE = (ROOT / "docs/tutorial.md").read_text()
+STEPS = re.findall(r"^```console (\w)\n(.*?)^```$|^Press Ctrl-C in (\w)", PAGE, re.M | re.S)
 
 
 class Shell:
@@ -29,6 +31,12 @@ class Shell:
     def type(self, command):
         print(command, file=self.process.stdin, flush=True)
 
+    def interrupt(self):
+        """Sends SIGINT to the command that runs, and waits for its end."""
+        children = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
+        os.kill(int(children.read_text()), signal.SIGINT)
+        wait_until(lambda: not children.read_text(), 60, "the command has ended")
+
     def expect(self, line):
         """Numbers and blanks may differ, and ... is any text."""
         pattern = re.sub(r"(?:\\ )+", r"\\s+", re.escape(line.strip()).replace(r"\.\.\.", ".*"))
@@ -45,11 +53,13 @@ class Shell:
 
 def test_the_tutorial(make_cluster):
     directory = str(make_cluster(0).dir)
-    assert len(BLOCKS) == (ROOT / "docs/tutorial.md").read_text().count("```") // 2
+    assert len(STEPS) == PAGE.count("```") // 2 + PAGE.count("Ctrl-C")
     with contextlib.ExitStack() as stack:
         stack.callback(subprocess.run, [ROOT / "scripts/dev-cluster", "stop", "--dir", directory], timeout=60)
         shells = {name: stack.enter_context(contextlib.closing(Shell())) for name in "ABC"}
-        for name, block in BLOCKS:
+        for name, block, interrupted in STEPS:
+            if interrupted:
+                shells[interrupted].interrupt()
             for line in block.replace("/tmp/tour", directory).splitlines():
                 if line.startswith(("$ raftctl locks", "$ raftctl history")):
                     shells[name].type("raftctl get hello")  # a reader is slower than the node's copy

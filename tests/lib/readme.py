@@ -1,24 +1,27 @@
-"""The commands of README.md, for tests that run them as they are written."""
+"""The commands of README.md and of the guides, for tests that run them as they are written."""
 import pathlib
 import re
 
-TEXT = (pathlib.Path(__file__).resolve().parents[2] / "README.md").read_text()
-BLOCKS: list[str] = re.findall(r"^```sh\n(.*?)^```$", TEXT, re.M | re.S)
-IN_SENTENCES: list[str] = re.findall(r"`([^`\n]+)`", re.sub(r"^```.*?^```$", "", TEXT, flags=re.M | re.S))
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
-def only(texts: list[str], words: str) -> str:
+def blocks(page: str) -> list[str]:
+    return re.findall(r"^```sh\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+
+
+def only(texts: list[str], words: str, page: str) -> str:
     found = [text for text in texts if words in text]
     if len(found) != 1:
-        raise KeyError(f"README.md has {len(found)} commands with {words!r}, instead of one")
+        raise KeyError(f"{page} has {len(found)} commands with {words!r}, instead of one")
     return found[0]
 
 
-def block(words: str) -> list[str]:
+def block(words: str, page: str = "README.md") -> list[str]:
     """The lines of the block that has these words."""
-    return only(BLOCKS, words).splitlines()
+    return only(blocks(page), words, page).splitlines()
 
 
-def line(words: str) -> str:
+def line(words: str, page: str = "README.md") -> str:
     """The command that has these words, in a block or in a sentence."""
-    return only("".join(BLOCKS).splitlines() + IN_SENTENCES, words)
+    sentences = re.sub(r"^```.*?^```$", "", (ROOT / page).read_text(), flags=re.M | re.S)
+    return only("".join(blocks(page)).splitlines() + re.findall(r"`([^`\n]+)`", sentences), words, page)

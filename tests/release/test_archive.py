@@ -220,4 +220,4 @@ def test_the_archive_has_licences_and_a_checksum():
     assert {"lib/systemd/system/raftd.service", "lib/systemd/system/raftd-lock@.service", "share/man/man1/raftctl.1",
             "share/zsh/site-functions/_raftctl"} <= names
     subprocess.run(["sha256sum", "--check", "SHA256SUMS"], cwd=ARCHIVE.parent, check=True)
-    assert f"raftd-{VERSION}-linux-amd64/install" in readme.line("tar -xzf")
+    assert f"raftd-{VERSION}-linux-amd64/install" in readme.line("tar -xzf", "docs/installing.md")

@@ -10,7 +10,7 @@ from hosts import Host, Hosts, Load, expect, told, wait_until
 
 def install(host: Host) -> str:
     arch = host.run("dpkg", "--print-architecture").strip()
-    return host.shell("cd /root\n" + readme.line("tar -xzf").replace("amd64", arch))
+    return host.shell("cd /root\n" + readme.line("tar -xzf", "docs/installing.md").replace("amd64", arch))
 
 
 def beside_the_package(hosts: Hosts) -> str:
@@ -28,7 +28,7 @@ def beside_the_package(hosts: Hosts) -> str:
         members.check_files(host)
     hosts[0].run("systemctl", "start", "raftd-backup")
     expect("fence " in hosts[1].shell("raftctl lock web -- sh -c 'echo fence $RAFTD_FENCE'"), "a program gets a lock")
-    return "the README's lines, a reboot, a backup and a lock"
+    return "the manual's lines, a reboot, a backup and a lock"
 
 
 def archive_upgrade(hosts: Hosts) -> str:

@@ -1,11 +1,11 @@
-"""The commands of docs/cluster.md and the README's first example run as they are written, and print what they show."""
+"""The commands of docs/cluster.md, docs/systemd.md and the README run as they are written, and print what they show."""
 import re
 import subprocess
 
 import members
 import readme
 from harness import ROOT
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, Hosts, expect, on_each, wait_until
 from package_tests import install_anew
 
 BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(console[^\n]*)\n(.*?)^```$", re.M | re.S)
@@ -40,10 +40,10 @@ def type_in(host: Host, command: str, shown: str) -> None:
            f"{host.name}# {command}: {done.returncode} {done.stdout} {done.stderr}")
 
 
-def follow(hosts: Hosts, kind: str) -> int:
+def follow(hosts: Hosts, kind: str, page: str = "docs/cluster.md") -> int:
     """Runs the blocks of one kind. Returns the number of commands."""
     count = 0
-    for event, its_kind, text in BLOCK.findall((ROOT / "docs/cluster.md").read_text()):
+    for event, its_kind, text in BLOCK.findall((ROOT / page).read_text()):
         if its_kind != kind:
             continue
         if event:
@@ -78,8 +78,9 @@ def page_without_tls(hosts: Hosts) -> str:
     return f"{count} commands"
 
 
-def readme_example(hosts: Hosts) -> str:
-    """web2 leads, and has no `advertise`. reboots.py runs the line with `maintain`."""
+def readme_transcript(hosts: Hosts) -> str:
+    """At first web2 leads, which has no `advertise`. Only web1 and web2 have the application, so web2 is the successor
+    of web1."""
     web1, web2, web3, web4 = hosts
     install_anew([web3])
     web3.run("systemctl", "start", "raftd")
@@ -88,16 +89,48 @@ def readme_example(hosts: Hosts) -> str:
     web4.shell("ip address flush dev host0; ip address add 10.0.0.4/24 dev host0")
     web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
     web4.shell("systemctl enable --now raftd-api.socket; systemctl start raftd")
+    for host in (web1, web2):
+        host.shell("printf '#!/bin/sh\\nexec sleep 1d\\n' >/root/scheduler; chmod +x /root/scheduler")
+        host.shell("systemd-run -q -u scheduler --working-directory=/root -p Restart=always "
+                   + readme.line("raftctl exec"))
+    wait_until(lambda: [m["exec"] for m in web1.ctl("members")["members"]].count(True) == 2, 30,
+               "both have the application")
     web1.ctl("transfer", web2.name)
-    for line in readme.block("raftctl add-server")[1:]:
-        web1.shell(line)
+    count = follow(hosts, "console", "README.md")
     wait_until(lambda: bool(web4.ctl("status")["state"] == "removed"), 30, "web4 knows of its removal")
     web4.shell("raftctl reset")
     expect(web4.show("ActiveState") == "inactive", "reset stops the removed node")
     web4.shell("curl -s 127.0.0.1:2379/version")
     expect(web4.ctl("status")["state"] == "unconfigured", "a client starts an empty node")
     members.await_voters(hosts[:3])
-    return "web4 is added by its address, removed and emptied"
+    on_each(hosts[:3], lambda host: host.shell(readme.line("raftctl maintain")))
+    for host in (web1, web2):
+        host.run("systemctl", "stop", "scheduler")
+    return f"{count} commands, and a restart of all hosts"
 
 
-TESTS = [page_with_tls, page_without_tls, readme_example]
+def other_directories(hosts: Hosts) -> str:
+    """web1 moves its data and its admin socket, as docs/systemd.md says."""
+    web1, page = hosts[0], "docs/systemd.md"
+    await_health(web1)
+    web1.ctl("put", "k", "v")
+    web1.shell("\n".join(["raftctl maintain", *readme.block("mv -T", page), "raftctl undrain"]))
+    expect(web1.shell("ls /srv/raftd/log") and not web1.shell("ls /var/lib/raftd"), "the data has moved")
+    await_health(web1)
+
+    variable = readme.line("Environment=RAFTCTL_SOCKET", page)
+    for directory, more in (("/etc/systemd/system/raftd.service.d", readme.line("ReadWritePaths=/srv/sock", page)),
+                            (readme.line("raftd-.service.d", page), "")):
+        (web1.root / directory[1:]).mkdir(exist_ok=True)
+        (web1.root / directory[1:] / "socket.conf").write_text(f"[Service]\n{variable}\n{more}\n")
+    web1.shell("""install -d -o raftd /srv/sockets
+        sed -i '/^\\[admin]/a socket = /srv/sockets/raftd.sock' /etc/raftd/raftd.conf
+        systemctl daemon-reload; systemctl restart raftd; systemctl restart raftd-wait-online raftd-backup""")
+    web1.shell("\n".join(readme.block("systemctl reload", page)))
+    expect(web1.shell("raftctl -s /srv/sockets/raftd.sock get --stale k").strip() == "v", "the data is whole")
+    for unit in ("raftd-step-down", "raftd-lock@db"):
+        expect("/srv/sockets" in web1.run("systemctl", "show", "-P", "Environment", unit), f"{unit} knows the socket")
+    return "the data and the socket are below /srv"
+
+
+TESTS = [page_with_tls, page_without_tls, readme_transcript, other_directories]

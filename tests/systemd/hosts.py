@@ -1,4 +1,5 @@
 """The hosts of scripts/test-systemd: containers with a Debian and its systemd, and what all tests do with them."""
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -195,6 +196,11 @@ class Host:
 
 
 Hosts = list[Host]
+
+
+def on_each(hosts: Hosts, work: Callable[[Host], object]) -> None:
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(work, hosts))
 
 
 def allow_ssh(hosts: Hosts) -> None:

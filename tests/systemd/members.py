@@ -1,4 +1,4 @@
-"""The README's lines form a cluster and change it. They run on web1, and reach the other hosts by ssh."""
+"""The README's lines form a cluster, and `invite` changes it. They run on web1, and reach the other hosts by ssh."""
 import time
 
 import readme
@@ -75,8 +75,9 @@ def growth(hosts: Hosts) -> str:
     web5.shell("useradd --create-home admin; cp -r /root/.ssh /home/admin; chown -R admin /home/admin/.ssh")
     (web5.root / "etc/sudoers.d/admin").write_text("Defaults umask=077\nadmin ALL=(ALL) NOPASSWD: ALL\n")
     with Load(hosts[:2]) as load:
-        web1.shell(readme.line("invite web4"))
-        web1.shell("raftctl invite web5 10.0.0.5 | " + readme.line("sudo raftctl join").replace("web2", "admin@web5"))
+        web1.shell(readme.line("invite web3").replace("web3 10.0.0.3", "web4 10.0.0.4").replace("web3", "web4"))
+        with_sudo = readme.line("sudo raftctl join", "docs/cluster.md")
+        web1.shell("raftctl invite web5 10.0.0.5 | " + with_sudo.replace("web2", "admin@web5"))
         await_voters(hosts[:5])
     for host in hosts[3:5]:
         check_files(host)
@@ -90,7 +91,7 @@ def replacement(hosts: Hosts) -> str:
         web1.ctl("transfer", web2.id())
     with Load([web1, hosts[2]]) as load:
         web2.end()
-        web1.shell(readme.line("--replace"))
+        web1.shell("raftctl invite web6 10.0.0.6 --replace web2 | ssh web6 'raftctl join && systemctl start raftd'")
         await_voters([web1, *hosts[2:]])
     return f"web6 for the dead leader web2: {told(load)}"
 
@@ -100,10 +101,10 @@ def renewal(hosts: Hosts) -> str:
     web1, web3 = hosts[0], hosts[2]
     done = "all connections use the certificates in force"
     with Load([web1, web3]) as load:
-        for host, line in ((web3, readme.line("--renew")), (web1, "raftctl invite web1 --renew | raftctl join")):
+        for host, line in zip((web3, web1), readme.block("invite web1 --renew", "docs/tls.md"), strict=True):
             files = [host.root / TLS[1:] / name for name in ("node.crt", "node.key")]
             old, pid, renewals = [x.read_text() for x in files], host.show("MainPID"), host.journal().count(done)
-            web1.shell(line)
+            web1.shell(line.replace("web2", "web3"))
             expect(all(x.read_text() not in old for x in files), "the certificate and the key are new")
             wait_until(lambda: host.journal().count(done) > renewals, 30, "all connections are new")
             expect(host.show("MainPID") == pid, "raftd was not restarted")
@@ -114,6 +115,6 @@ def renewal(hosts: Hosts) -> str:
 
 def shrinking(hosts: Hosts) -> str:
     with Load(hosts[:1]) as load:
-        hosts[0].shell(readme.line("remove-server"))
+        hosts[0].ctl("remove-server", "web4")
         await_voters([hosts[0], hosts[2], *hosts[4:]])
     return f"web4 is removed: {told(load)}"

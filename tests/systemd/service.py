@@ -173,9 +173,9 @@ def no_restart(hosts: Hosts) -> str:
 
 
 def backup_timer(hosts: Hosts) -> str:
-    """The README's line enables the timer. Its service writes a backup that only root and raftd can read."""
+    """The manual's line enables the timer. Its service writes a backup that only root and raftd can read."""
     host = hosts[2]
-    host.shell(readme.line("raftd-backup.timer"))
+    host.shell(readme.line("--now raftd-backup.timer", "docs/recovery.md"))
     expect("raftd-backup.service" in host.run("systemctl", "list-timers"), "the timer waits")
     host.unit("raftd-backup.timer.d/now.conf", "[Timer]\nOnActiveSec=0\nRandomizedDelaySec=0\nAccuracySec=1ms\n")
     host.run("systemctl", "restart", "raftd-backup.timer")

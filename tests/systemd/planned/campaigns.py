@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 import units
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, Hosts, expect, on_each, wait_until
 from planned import steps, troubles
-from planned.cluster import Cluster, on_each
+from planned.cluster import Cluster
 from planned.rounds import Round, Story
 from planned.steps import ASKED, OF_THE_LEADER, STEPS, Step
 from planned.terminal import Act, Interruption
@@ -184,15 +184,16 @@ def rolling_reboots(count: int, has_check: bool) -> list[Case]:
     return [Case(f"round {number + 1}", "", prepare) for number in range(count)]
 
 
-def upgrade(package: Path) -> list[Case]:
-    """The steps of docs/upgrading.md."""
-    def install(host: Host) -> None:
-        shutil.copy(package, host.root / "root/raftd.deb")
+def change_of_release(row: str, package: Callable[[], Path]) -> Case:
+    """The steps of docs/upgrading.md, which also lead back."""
+    def install(host: Host, file: Path) -> None:
+        shutil.copy(file, host.root / "root/raftd.deb")
         host.install()
         host.shell("raftd --check-config; raftctl health")
 
     def prepare(cluster: Cluster) -> Round:
+        file = package()
         cluster.members[0].shell("raftctl health; raftctl backup /var/backups/raftd.backup")
-        on_each(cluster.members, install)
+        on_each(cluster.members, lambda host: install(host, file))
         return Round(on_all(steps.UPGRADE, cluster.members))
-    return [Case("upgrade", "", prepare)]
+    return Case(row, "", prepare)

@@ -1,5 +1,4 @@
 """Three members and spare hosts, with their applications and clients. Only the set-up here relies on raftd's views."""
-import concurrent.futures
 import contextlib
 import hashlib
 import pathlib
@@ -13,18 +12,13 @@ import cluster_page
 import observer
 import package_tests
 from harness import ROOT
-from hosts import Host, Hosts, expect, sh, wait_until
+from hosts import Host, Hosts, expect, on_each, sh, wait_until
 from planned import clients
 from planned.kinds import SECRET, Job, Kind, write
 
 TICK_S = 0.1
 USERS = {"patroni": "/service/", "lavinmq": "lavinmq/"}
 RAFTD = "raftd-api.socket raftd"
-
-
-def on_each(hosts: Hosts, work: Callable[[Host], object]) -> None:
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        list(pool.map(work, hosts))
 
 
 def open_api_port(host: Host) -> None:

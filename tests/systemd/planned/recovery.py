@@ -9,9 +9,9 @@ from collections.abc import Callable
 import members
 import readme
 from harness import SLOWDOWN
-from hosts import Host, Hosts, allow_ssh, expect, wait_until
+from hosts import Host, Hosts, allow_ssh, expect, on_each, wait_until
 from planned.campaigns import Case, bring, is_chosen
-from planned.cluster import RAFTD, Cluster, on_each
+from planned.cluster import RAFTD, Cluster
 from planned.rounds import Story
 from planned.terminal import type_line
 from recovery_page import ADD, INVITE, RESET, blocks, exchanged, status_of, steps, with_ids

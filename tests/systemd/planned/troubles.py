@@ -10,8 +10,8 @@ import observer
 import shutdowns
 import units
 from harness import SLOWDOWN
-from hosts import Host, Hosts, expect, wait_until
-from planned.cluster import Cluster, as_new_node, on_each
+from hosts import Host, Hosts, expect, on_each, wait_until
+from planned.cluster import Cluster, as_new_node
 from planned.kinds import SERVERS, Store
 from planned.steps import ASKED, MAINTAIN, OF_THE_LEADER, Step, companions_of
 from planned.terminal import Act
