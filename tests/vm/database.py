@@ -73,7 +73,9 @@ class Database:
     # ---- The set-up ----
 
     def example(self, name: str) -> str:
+        """Its commands get the time limits that an emulated host needs."""
         text = re.sub("(?m)^raftctl", f"raftctl --timeout {PATIENCE_S}s", recipe(name))
+        text = re.sub("(?m)^pg_isready", f"pg_isready --timeout {PATIENCE_S}", text)
         return re.sub(r"DISK(\d?)", lambda found: disks.name_of(int(found[1] or 1)), text)
 
     def form_cluster(self) -> None:
