@@ -33,6 +33,9 @@ static bool put_standbys(const struct report_status *s, struct buf *out)
             put_member(m, out);
             if (obstacle_of(m)) {
                 buf_printf(out, ", which %s", obstacle_of(m));
+            } else if (m->host.failures) {
+                buf_printf(out, ", where it failed %s ago",
+                           human_duration_text(m->host.failed_ms_ago).text);
             }
             could_lead |= !obstacle_of(m) && peer_host_count(m->host, APPLICATION_TIMED);
         }
@@ -117,5 +120,11 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
         buf_put_str(out,
                     " is drained, but the applications of the leader run there while it leads. "
                     "Hand over again before you work on that host");
+    } else if (host.failures) {
+        buf_printf(out, "the application failed %s ago on ",
+                   human_duration_text(host.failed_ms_ago).text);
+        buf_put_str(out, node_label(s->node, id).text);
+        buf_put_str(
+            out, ". If it fails there again, it may be down for some seconds. Check its log there");
     }
 }

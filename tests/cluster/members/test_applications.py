@@ -78,6 +78,18 @@ def test_a_program_that_ends_runs_on_another_host(trio, run_exec, how):
     healthy(trio)
 
 
+def test_a_standby_that_has_failed_is_named(trio, run_exec):
+    broken = leader_of(trio)
+    sound = trio.others(broken)[0]
+    old, new = run_exec(broken), run_exec(sound)
+    old.running()
+    old.signal(signal.SIGKILL)
+    new.running(seconds=20)
+    run_exec(broken)
+    assert f"It waits on n{broken.id} (node {broken.id}), where it failed " in sound.status()["application"]["summary"]
+    assert f" ago on n{broken.id} (node {broken.id}). If it fails" in sound.ok("transfer", broken.id)["warnings"][0]
+
+
 def test_a_failing_check_moves_it(trio, run_exec, tmp_path):
     leader = leader_of(trio)
     (tmp_path / "sound").touch()
