@@ -120,8 +120,11 @@ static int judge(const struct job *j, const char *name, struct ctl_error *e)
                         err_text(-j->failure));
     }
     if (j->forsaken) {
-        return ctl_fail(e, -RD_EINVALID, "the guardian of %s was killed, so it was killed, too",
-                        name);
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "the guardian of %s was killed, so the program was killed, too. If nothing has sent "
+            "SIGKILL to exec-guard, that process was late: see \"Locked memory\" in raftctl(1)",
+            name);
     }
     e->status = j->status;
     return j->not_run ? not_run(name, j->not_run, e) : 0;
