@@ -79,7 +79,7 @@ def page_without_tls(hosts: Hosts) -> str:
 
 
 def readme_transcript(hosts: Hosts) -> str:
-    """At first web2 leads, which has no `advertise`. Only web1 and web2 have the application, so web2 is the successor
+    """At first web2 leads, which has no `advertise`. Only web1 and web2 have a sidecar, so web2 is the successor
     of web1."""
     web1, web2, web3, web4 = hosts
     install_anew([web3])
@@ -90,11 +90,10 @@ def readme_transcript(hosts: Hosts) -> str:
     web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
     web4.shell("systemctl enable --now raftd-api.socket; systemctl start raftd")
     for host in (web1, web2):
-        host.shell("printf '#!/bin/sh\\nexec sleep 1d\\n' >/root/scheduler; chmod +x /root/scheduler")
-        host.shell("systemd-run -q -u scheduler --working-directory=/root -p Restart=always "
-                   + readme.line("raftctl exec"))
-    wait_until(lambda: [m["exec"] for m in web1.ctl("members")["members"]].count(True) == 2, 30,
-               "both have the application")
+        host.shell("systemd-run -q -u sidecar -p Restart=always -p StandardOutput=null "
+                   + readme.line("watch?application", "docs/leader-discovery.md"))
+    wait_until(lambda: [m["applications"] for m in web1.ctl("members")["members"]].count(1) == 2, 30,
+               "both have a sidecar")
     web1.ctl("transfer", web2.name)
     count = follow(hosts, "console", "README.md")
     wait_until(lambda: bool(web4.ctl("status")["state"] == "removed"), 30, "web4 knows of its removal")
@@ -105,7 +104,7 @@ def readme_transcript(hosts: Hosts) -> str:
     members.await_voters(hosts[:3])
     on_each(hosts[:3], lambda host: host.shell(readme.line("raftctl maintain")))
     for host in (web1, web2):
-        host.run("systemctl", "stop", "scheduler")
+        host.run("systemctl", "stop", "sidecar")
     return f"{count} commands, and a restart of all hosts"
 
 
