@@ -167,4 +167,5 @@ def without_tls(hosts: Hosts) -> str:
     hosts[0].ctl("wait", "--for", "has-leader")
     hosts[0].ctl("add-server", 4, f"{hosts[3].address}:7400")
     members.await_voters(hosts[:4])
+    hosts[3].run("systemctl", "stop", "raftd")  # or it would call the other hosts, and prevent their next `init`
     return "three voters by a list, a fourth by add-server"
