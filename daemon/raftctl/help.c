@@ -116,10 +116,8 @@ void help_all(const struct command *table, struct buf *out)
 {
     buf_put_str(out,
                 "Examples:\n"
-                "  raftctl add-server 10.0.0.4     a running, empty node becomes a voter\n"
-                "  raftctl step-down               another member leads\n"
-                "  raftctl exec -- ./scheduler     on each host: it runs on the leader\n"
-                "  raftctl lock web -- ./server    on each host: it runs on the lock's holder\n\n");
+                "  raftctl add-server 10.0.0.4    a running, empty node becomes a voter\n"
+                "  raftctl exec -- ./scheduler    on each host: it runs only on the leader\n\n");
     help_usage_line(NULL, out);
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
                      "A MEMBER is a name, an id or an address. recover takes only ids.\n");
