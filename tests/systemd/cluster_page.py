@@ -90,7 +90,7 @@ def readme_transcript(hosts: Hosts) -> str:
     web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
     web4.shell("systemctl enable --now raftd-api.socket; systemctl start raftd")
     for host in (web1, web2):
-        host.shell("systemd-run -q -u sidecar -p Restart=always -p StandardOutput=null "
+        host.shell("systemd-run -q -u announcer -p Restart=always -p StandardOutput=null "
                    + readme.line("watch?application", "docs/leader-discovery.md"))
     wait_until(lambda: [m["applications"] for m in web1.ctl("members")["members"]].count(1) == 2, 30,
                "both have a sidecar")
@@ -104,7 +104,7 @@ def readme_transcript(hosts: Hosts) -> str:
     members.await_voters(hosts[:3])
     on_each(hosts[:3], lambda host: host.shell(readme.line("raftctl maintain")))
     for host in (web1, web2):
-        host.run("systemctl", "stop", "sidecar")
+        host.run("systemctl", "stop", "announcer")
     return f"{count} commands, and a restart of all hosts"
 
 
