@@ -51,10 +51,11 @@ void leased_put_advice(const struct leased *l, struct buf *out)
     if (l->count > l->names_count) {
         buf_printf(out, "\n  and %" PRIu64 " more", l->count - l->names_count);
     }
-    buf_put_str(out,
-                "\nPatroni, LavinMQ and DRBD can lose data if they run with old keys. Stop them on "
-                "all hosts before raftd starts, and follow \"After recover or restore\" in "
-                "man raftd-recovery.");
+    buf_put_str(
+        out,
+        "\nPatroni, LavinMQ and a service on DRBD can lose data if they run with old keys. "
+        "Stop them on all hosts before raftd starts, and follow \"After recover or restore\" in "
+        "man raftd-recovery.");
 }
 
 json_t *leased_add_json(const struct leased *l, json_t *object)

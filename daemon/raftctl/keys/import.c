@@ -216,7 +216,7 @@ static int check_size(struct ctl *ctl, const char *name, uint64_t size, struct c
     const uint64_t limit = max_u64(SMALL_SIZE, TEXT_TIMES * min_u64(quota.max, SIZE_MAX / 8));
     return size <= limit ? 0
                          : ctl_fail(e, -RD_ETOO_LARGE,
-                                    "%s has more than %" PRIu64
+                                    "%s counts as more than %" PRIu64
                                     " MiB, the limit for this storage.state_max_bytes; "
                                     "nothing was imported. Check that the command which writes it "
                                     "ends, or raise that quota on all nodes",
