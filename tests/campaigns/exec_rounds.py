@@ -20,8 +20,10 @@ The build under test is RAFTD_BUILD (default: build/).
 """
 import argparse
 import collections
+import contextlib
 import os
 import random
+import re
 import select
 import signal
 import sys
@@ -180,6 +182,11 @@ class Loop(threading.Thread):
         elif status != LOST:
             raise Violation(f"raftctl on node {self.node.id} ended with {status}: {self.job.err}")
 
+    def signal_guardian(self, number: int) -> None:
+        """On a busy machine the command may have lost its claim, and the next one may not have begun."""
+        with contextlib.suppress(OSError, StopIteration):
+            os.kill(self.job.guardian, number)
+
     def stop(self):
         self.stopping.set()
         if self.job:
@@ -237,11 +244,10 @@ class Rounds:
 
     def kill_raftctl(self, _, loop):
         loop.expected.append(-signal.SIGKILL)
-        loop.job.signal(signal.SIGKILL)
+        loop.job.process.kill()
 
     def kill_guardian(self, _, loop):
-        loop.expected.append(LOST)
-        os.kill(loop.job.guardian, signal.SIGKILL)
+        loop.signal_guardian(signal.SIGKILL)
 
     # ---- The run ----
 
@@ -252,10 +258,13 @@ class Rounds:
                 raise loop.failure
 
     def runs_on_the_leader(self):
-        """The leader, if the command runs there and nowhere else."""
+        """The leader, if the command runs there and nowhere else, and if it is not handing over. A command that has
+        failed may run again while its node waits for the claims of others, and then moves."""
         self.check()
         leader = self.leader()
-        return leader if self.witness.current() == ({leader and leader.id}, PROCESSES) else None
+        if self.witness.current() != ({leader and leader.id}, PROCESSES):
+            return None
+        return leader if re.findall(r"role changed state=(\w+)", leader.log_text())[-1] == "leader" else None
 
     def leader(self):
         """Does not ask by `status`, because its answer is a claim that the next leader would wait

@@ -131,8 +131,7 @@ def signal_raftctl(target: Target, number: int) -> None:
 
 
 def signal_guardian(target: Target, number: int) -> None:
-    with contextlib.suppress(OSError, StopIteration):
-        os.kill(target.loop.job.guardian, number)
+    target.loop.signal_guardian(number)
 
 
 Sender = Callable[[Target, int], None]
