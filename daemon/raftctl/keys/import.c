@@ -2,8 +2,6 @@
  * only if its revision is still the same. Every release of raftd can do that. */
 #include "raftctl/keys/commands.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,9 +13,7 @@
 #include "client/error.h"
 #include "client/output.h"
 #include "core/state/state.h"
-#include "raftctl/keys/key_json.h"
-#include "raftctl/keys/key_text.h"
-#include "raftctl/keys/leases.h"
+#include "raftctl/keys/key_file.h"
 #include "raftctl/keys/pipeline.h"
 
 const char import_details[] =
@@ -32,15 +28,12 @@ const char import_details[] =
     "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
     "list of etcd "
     "has a value, or the keys exceed the quota.\n\n"
-    "The input may have 64 MiB, or four times storage.state_max_bytes if that is more. Each line "
-    "of a text counts as 128 bytes more, as a key does in the quota.";
+    "JSON is read as a whole. It needs --force above both 64 MiB and six times "
+    "storage.state_max_bytes.";
 
 enum {
-    ROUNDS_MAX = 100,      /* of reading and writing, for keys that another client changes */
-    TELL_EVERY = 500,      /* answers */
-    SMALL_SIZE = 64 << 20, /* of an input that may be read without a look at the quota */
-    STEP_SIZE = 4 << 20,   /* the least that is read between two checks of the size */
-    TEXT_TIMES = 4,        /* \xHH makes a text so much larger than its keys and values */
+    ROUNDS_MAX = 100, /* of reading and writing, for keys that another client changes */
+    TELL_EVERY = 500, /* answers */
 };
 
 struct import {
@@ -52,210 +45,6 @@ struct import {
     uint64_t imported, revision;
     struct progress progress;
 };
-
-/* ---- The file ---- */
-
-struct lines {
-    struct key_list *list;
-    struct buf key, value;
-    struct buf lease; /* that the last comment has named */
-    uint64_t number;
-    uint64_t wide, first_wide; /* the lines with a third column, and the number of the first */
-};
-
-static void look_for_spreadsheet(struct lines *l, const char *text, size_t size)
-{
-    if (l->list->count == 0 && key_text_is_title(&l->key, &l->value)) {
-        ctl_warn("import",
-                 "line %" PRIu64 " looks like a row of titles, and is taken as the key '%s'. To "
-                 "skip it, put # before it",
-                 l->number, buf_str(&l->key));
-    }
-    if (key_text_has_more_columns(text, size) && l->wide++ == 0) {
-        l->first_wide = l->number;
-    }
-}
-
-#define WIDE                                                                                       \
-    " a third column, which is taken as a part of the value. Delete it, or write \\t for a tab "   \
-    "that belongs to the value"
-
-static void warn_of_columns(const struct lines *l)
-{
-    if (l->wide == 1) {
-        ctl_warn("import", "line %" PRIu64 " has" WIDE, l->first_wide);
-    } else if (l->wide) {
-        ctl_warn("import", "%" PRIu64 " lines, from line %" PRIu64 " on, have" WIDE, l->wide,
-                 l->first_wide);
-    }
-}
-
-static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
-{
-    const char *why = NULL;
-    int found = key_text_read(text, size, &l->key, &l->value, &why);
-
-    if (found < 0) {
-        (void)ctl_fail(
-            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
-            l->list->count ? "" : ". JSON, as from etcdctl get -w json, has to begin with { or [");
-        e->line = l->number;
-        return found;
-    }
-    if (found == 0) {
-        key_text_read_lease(text, size, &l->lease);
-        return 0;
-    }
-    look_for_spreadsheet(l, text, size);
-    /* Without its lease, it would block an election of etcd for ever. */
-    if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
-        key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
-        return 0;
-    }
-    return key_list_add(l->list, &l->key, &l->value, l->number, e);
-}
-
-static int read_lines(const char *at, size_t size, struct key_list *out, struct ctl_error *e)
-{
-    const char *end = at + size;
-    const char end_of_line = memchr(at, '\n', size) ? '\n' : '\r'; /* files of old Macs */
-    struct lines l = {.list = out};
-    int code = 0;
-
-    if (size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
-        at += 3; /* the byte order mark of some editors */
-    }
-    while (code == 0 && at < end) {
-        const char *newline = memchr(at, end_of_line, (size_t)(end - at));
-        const char *stop = newline ? newline : end;
-        l.number++;
-        code = read_line(&l, at, (size_t)(stop - at), e);
-        at = stop + 1;
-    }
-    if (code == 0) {
-        warn_of_columns(&l);
-    }
-    buf_done(&l.key);
-    buf_done(&l.value);
-    buf_done(&l.lease);
-    return code;
-}
-
-/* 0, or -errno. The file takes the place of standard input. */
-static int open_as_input(const char *path)
-{
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd < 0 || dup2(fd, STDIN_FILENO) < 0) {
-        return -errno;
-    }
-    (void)close(fd);
-    return 0;
-}
-
-static int fail_reading(const char *name, int code, struct ctl_error *e)
-{
-    return ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot read %s: %s", name,
-                    err_text(code));
-}
-
-/* Reads on until the input has more than `size` bytes. 1: it has; 0: it has ended; or an error. */
-static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl_error *e)
-{
-    const int code = ctl_read(in, size + 1);
-
-    if (code < 0) {
-        return fail_reading(name, code, e);
-    }
-    if (memchr(buf_str(in), 0, in->size)) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
-                        "needs raftctl restore, and a snapshot of etcd cannot be read",
-                        name);
-    }
-    return code;
-}
-
-struct quota {
-    uint64_t max, used; /* an older raftd does not report them: UINT64_MAX and 0 */
-};
-
-static int ask_quota(struct ctl *ctl, struct quota *out, struct ctl_error *e)
-{
-    json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
-    const json_t *disk = json_object_get(status, "disk");
-    const int code = status ? 0 : e->code;
-
-    *out = (struct quota){answer_number(disk, "state_max_bytes", UINT64_MAX),
-                          answer_number(disk, "state_used_bytes", 0)};
-    json_decref(status);
-    return code;
-}
-
-/* Returns the size that counts for the limit. A line of text counts as a key does in the quota,
- * because a short line needs far more memory than its text. */
-static uint64_t counted_size(struct buf *in)
-{
-    const char *text = buf_str(in);
-    uint64_t lines = 0;
-
-    for (size_t i = 0; i < in->size; i++) {
-        lines += text[i] == '\n';
-    }
-    return in->size + (key_json_is(text, in->size) ? 0 : lines * STATE_KEY_COST);
-}
-
-/* Refuses an input that is larger than the quota could take. */
-static int check_size(struct ctl *ctl, const char *name, uint64_t size, struct ctl_error *e)
-{
-    struct quota quota = {0};
-
-    if (size > SMALL_SIZE && ask_quota(ctl, &quota, e)) {
-        return e->code;
-    }
-    const uint64_t limit = max_u64(SMALL_SIZE, TEXT_TIMES * min_u64(quota.max, SIZE_MAX / 8));
-    return size <= limit ? 0
-                         : ctl_fail(e, -RD_ETOO_LARGE,
-                                    "%s counts as more than %" PRIu64
-                                    " MiB, the limit for this storage.state_max_bytes; "
-                                    "nothing was imported. Check that the command which writes it "
-                                    "ends, or raise that quota on all nodes",
-                                    name, limit >> 20);
-}
-
-/* Reads the whole input, in growing steps. It may be endless, so each step checks its size. */
-static int read_all(struct ctl *ctl, const char *name, struct buf *in, struct ctl_error *e)
-{
-    int more = 1;
-
-    while (more > 0) {
-        more = read_text(name, in->size + max_u64(STEP_SIZE, in->size / 2), in, e);
-        if (more >= 0 && check_size(ctl, name, counted_size(in), e)) {
-            return e->code;
-        }
-    }
-    return more;
-}
-
-/* `path` is NULL for standard input. */
-static int read_file(struct import *i, const char *path, struct ctl_error *e)
-{
-    const char *name = path ? path : "standard input";
-    struct buf in = BUF_INIT;
-    int code = path ? open_as_input(path) : 0;
-
-    code = code ? fail_reading(name, code, e) : read_all(i->ctl, name, &in, e);
-    const char *text = buf_str(&in);
-    if (code == 0 && path && in.size == 0 && !i->list.force) {
-        code = ctl_fail(e, -RD_EINVALID,
-                        "%s is empty: check that the command that wrote it has succeeded", path);
-    } else if (code == 0) {
-        code = key_json_is(text, in.size) ? key_json_read(text, in.size, &i->list, e)
-                                          : read_lines(text, in.size, &i->list, e);
-    }
-    buf_done(&in);
-    return code;
-}
 
 /* ---- Answers ---- */
 
@@ -373,7 +162,7 @@ static int check_quota(const struct import *i, struct ctl_error *e)
 {
     struct quota quota;
 
-    if (ask_quota(i->ctl, &quota, e)) {
+    if (quota_ask(i->ctl, &quota, e)) {
         return e->code;
     }
     const uint64_t needed = quota.used + (uint64_t)i->growth;
@@ -456,7 +245,7 @@ int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (!path && isatty(STDIN_FILENO)) {
         ctl_note(ctl, "type lines of KEY, a tab, VALUE, and then ^D");
     }
-    int code = read_file(&i, path, e);
+    int code = key_file_read(ctl, path, &i.list, e);
     progress_begin(&i.progress, command_style(ctl, inv->command), mono_now_ms());
     code = code ? code : write_all(&i, e);
     code = code ? code : print_result(&i, e);

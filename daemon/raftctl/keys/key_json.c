@@ -344,13 +344,20 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
     return code;
 }
 
+bool key_json_may_be(const char *text, size_t size)
+{
+    struct rest rest = {text, text + size, 1};
+
+    return !skip_blanks(&rest) || *rest.at == '{' || *rest.at == '[';
+}
+
 /* A line of text has a tab after its key. If JSON has one in its first line, it is inside the
  * document, or behind a list of keys. */
 bool key_json_is(const char *text, size_t size)
 {
     struct rest rest = {text, text + size, 1};
 
-    if (!skip_blanks(&rest) || (*rest.at != '{' && *rest.at != '[')) {
+    if (!key_json_may_be(text, size) || !skip_blanks(&rest)) {
         return false;
     }
     const char *tab = rest.at;

@@ -12,6 +12,9 @@
 
 #include "raftctl/keys/key_list.h"
 
+/* Can JSON begin with this text? */
+bool key_json_may_be(const char *text, size_t size);
+
 /* Is it meant as JSON? A key in the format of key_text.h may begin with { or [, too. */
 bool key_json_is(const char *text, size_t size);
 

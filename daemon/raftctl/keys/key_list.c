@@ -47,6 +47,11 @@ static int check(const struct buf *key, const struct buf *value, struct ctl_erro
     return 0;
 }
 
+static uint64_t item_size(const struct key_item *item)
+{
+    return item->key->size + item->value->size + STATE_KEY_COST;
+}
+
 static void item_done(const struct key_item *item)
 {
     blob_unref(item->key);
@@ -65,6 +70,7 @@ int key_list_add(struct key_list *l, const struct buf *key, const struct buf *va
     if (code == 0) {
         l->items = mem_grow(l->items, l->count, &l->capacity, sizeof *l->items);
         l->items[l->count++] = item;
+        l->size += item_size(&item);
         return 0;
     }
     item_done(&item);
@@ -119,6 +125,7 @@ void key_list_drop_finished(struct key_list *l)
         if (l->items[k].times) {
             l->items[kept++] = l->items[k];
         } else {
+            l->size -= item_size(&l->items[k]);
             item_done(&l->items[k]);
         }
     }

@@ -18,6 +18,7 @@ struct key_list {
     bool is_json;
     struct key_item *items;
     uint32_t count, capacity;
+    uint64_t size;           /* of the items, as the quota counts it */
     uint64_t unfit;          /* keys that were left out because of `force` */
     uint64_t leased;         /* keys that were left out because of a lease */
     struct buf leased_names; /* the first of those, for a note */

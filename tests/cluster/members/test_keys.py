@@ -102,22 +102,39 @@ def test_import_of_what_does_not_fit(make_cluster):
     assert node.ok("import", stdin=b"b\t" + b"w" * 5001)["imported"] == 1, "a value that is replaced frees its space"
 
 
-@pytest.mark.parametrize("source, words",
-                         [("yes 'a\t1'", "more than 80 MiB, the limit"), ("cat /dev/zero", "NUL byte")])
+@pytest.mark.parametrize("source, words", [
+    ("seq -f '%.0f\t1' inf", "too large for storage.state_max_bytes, which is 20971520"),
+    ("""yes '{"key": "a", "value": "1"}'""", "too large for storage.state_max_bytes"),
+    ("yes | tr -d '\n'", "too large for storage.state_max_bytes"),
+    ("cat /dev/zero", "NUL byte")], ids=["keys", "json", "one line", "zeros"])
 def test_import_refuses_an_endless_input(make_cluster, source, words):
     node = make_cluster(1, options={"storage.state_max_bytes": "20M"}).formed()[1]
-    script = f'{source} | head -c 200M | "$@"; echo "${{PIPESTATUS[@]}}"'  # `head` protects the machine
+    script = f'{source} | head -c 200M | "$@"; echo "${{PIPESTATUS[@]: -2}}"'  # `head` protects the machine
     done = node.run("import", prefix=("bash", "-c", script, "bash"), text=True)
     assert done.stderr.startswith("raftctl: import: ") and words in done.stderr
-    assert done.stdout.split()[1:] == ["141", "1"] and node.ok("list")["kvs"] == []
+    assert done.stdout.split() == ["141", "1"] and node.ok("list")["kvs"] == []
 
 
-def test_import_counts_short_lines_as_the_quota_does(make_cluster):
-    """Each line needs far more memory than its text. Below 64 MiB, no quota refuses an input by its size."""
+@pytest.mark.parametrize("end", [b"\n", b"\r"])
+def test_import_counts_only_the_keys_that_it_keeps(make_cluster, end):
+    """Each line needs far more memory than its text. The lines cross the steps in which the input is read."""
     node = make_cluster(1, options={"storage.state_max_bytes": "1M"}).formed()[1]
-    done = node.run("import", stdin=b"a\t1\n" * 1000000)
-    assert done.returncode == 1 and b"more than 64 MiB, the limit" in done.stderr
-    assert node.ok("import", stdin=(b"a\t" + b"1" * 1000 + b"\n") * 10000)["imported"] == 10000
+    lines = [b"\xef\xbb\xbfb\t1", *[b"a\t12", b"", b"#"] * 1000000, b"a\tlast"]
+    assert node.ok("import", stdin=end.join(lines))["imported"] == 1000002
+    assert [(kv["key"], kv["value"]) for kv in node.ok("list")["kvs"]] == [("a", "last"), ("b", "1")]
+    done = node.run("import", stdin=end.join([*lines, b"no tab"]))
+    assert done.returncode == 1 and b"line 3000003: no tab" in done.stderr
+    done = node.run("import", stdin=end.join(b"%d\t1" % n for n in range(1000000)))
+    assert done.returncode == 1 and b"too large for storage.state_max_bytes" in done.stderr
+
+
+def test_import_takes_large_json_by_force(make_cluster):
+    """Below 64 MiB, no quota refuses an input by its size."""
+    node = make_cluster(1, options={"storage.state_max_bytes": "1M"}).formed()[1]
+    document = b'{"key": "a", "value": "1", "mod_revision": 1}' + b" " * (1 << 20)
+    assert node.ok("import", stdin=document * 60)["imported"] == 60
+    assert b"too large for" in node.run("import", stdin=document * 110).stderr
+    assert node.ok("import", "--force", stdin=document * 110)["imported"] == 110
 
 
 def test_a_list_above_the_size_of_a_reply(single):

@@ -1,0 +1,238 @@
+#include "raftctl/keys/key_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "raftctl/keys/key_json.h"
+#include "raftctl/keys/key_text.h"
+#include "raftctl/keys/leases.h"
+
+enum {
+    SMALL_SIZE = 64 << 20, /* of an input that may be read without a look at the quota */
+    STEP_SIZE = 4 << 20,   /* the least that is read between two checks of the size */
+    JSON_TIMES = 6,        /* \u0001 makes JSON so much larger than its keys and values */
+};
+
+struct lines {
+    struct ctl *ctl;
+    const char *name; /* of the input */
+    struct key_list *list;
+    uint64_t check_at; /* the size of the list at which check_list() looks again */
+    struct buf key, value;
+    struct buf lease; /* that the last comment has named */
+    uint64_t number;
+    uint64_t wide, first_wide; /* the lines with a third column, and the number of the first */
+};
+
+/* ---- The size of the input, which may be endless ---- */
+
+int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e)
+{
+    json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
+    const json_t *disk = json_object_get(status, "disk");
+    const int code = status ? 0 : e->code;
+
+    *out = (struct quota){answer_number(disk, "state_max_bytes", UINT64_MAX),
+                          answer_number(disk, "state_used_bytes", 0)};
+    json_decref(status);
+    return code;
+}
+
+/* Refuses a size that is more than `times` what the state can have. */
+static int check_size(const struct lines *l, uint64_t size, uint64_t times, struct ctl_error *e)
+{
+    struct quota quota;
+
+    if (size <= SMALL_SIZE || l->list->force) {
+        return 0;
+    }
+    if (quota_ask(l->ctl, &quota, e)) {
+        return e->code;
+    }
+    return size / times <= max_u64(quota.max, quota.used)
+               ? 0
+               : ctl_fail(e, -RD_ENO_SPACE,
+                          "%s is too large for storage.state_max_bytes, which is %" PRIu64
+                          "; nothing was imported. Check that the command which writes it ends, "
+                          "or raise the quota on all nodes",
+                          l->name, quota.max);
+}
+
+/* A key that is repeated counts once. The steps grow, because each sorts the list. */
+static int check_list(struct lines *l, struct ctl_error *e)
+{
+    if (l->list->size <= max_u64(SMALL_SIZE, l->check_at)) {
+        return 0;
+    }
+    key_list_drop_repeated(l->list);
+    l->check_at = l->list->size + l->list->size / 2;
+    return check_size(l, l->list->size, 1, e);
+}
+
+/* ---- The file ---- */
+
+static void look_for_spreadsheet(struct lines *l, const char *text, size_t size)
+{
+    if (l->list->count == 0 && key_text_is_title(&l->key, &l->value)) {
+        ctl_warn("import",
+                 "line %" PRIu64 " looks like a row of titles, and is taken as the key '%s'. To "
+                 "skip it, put # before it",
+                 l->number, buf_str(&l->key));
+    }
+    if (key_text_has_more_columns(text, size) && l->wide++ == 0) {
+        l->first_wide = l->number;
+    }
+}
+
+#define WIDE                                                                                       \
+    " a third column, which is taken as a part of the value. Delete it, or write \\t for a tab "   \
+    "that belongs to the value"
+
+static void warn_of_columns(const struct lines *l)
+{
+    if (l->wide == 1) {
+        ctl_warn("import", "line %" PRIu64 " has" WIDE, l->first_wide);
+    } else if (l->wide) {
+        ctl_warn("import", "%" PRIu64 " lines, from line %" PRIu64 " on, have" WIDE, l->wide,
+                 l->first_wide);
+    }
+}
+
+static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+{
+    const char *why = NULL;
+    int found = key_text_read(text, size, &l->key, &l->value, &why);
+
+    if (found < 0) {
+        (void)ctl_fail(
+            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
+            l->list->count ? "" : ". JSON, as from etcdctl get -w json, has to begin with { or [");
+        e->line = l->number;
+        return found;
+    }
+    if (found == 0) {
+        key_text_read_lease(text, size, &l->lease);
+        return 0;
+    }
+    look_for_spreadsheet(l, text, size);
+    /* Without its lease, it would block an election of etcd for ever. */
+    if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
+        key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
+        return 0;
+    }
+    const int code = key_list_add(l->list, &l->key, &l->value, l->number, e);
+    return code ? code : check_list(l, e);
+}
+
+/* A file of an old Mac has no \n at all. */
+static int read_lines(struct lines *l, const char *at, size_t size, struct ctl_error *e)
+{
+    const char *end = at + size;
+    const char end_of_line = l->number || memchr(at, '\n', size) ? '\n' : '\r';
+    int code = 0;
+
+    if (l->number == 0 && size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
+        at += 3; /* the byte order mark of some editors */
+    }
+    while (code == 0 && at < end) {
+        const char *newline = memchr(at, end_of_line, (size_t)(end - at));
+        const char *stop = newline ? newline : end;
+        l->number++;
+        code = read_line(l, at, (size_t)(stop - at), e);
+        at = stop + 1;
+    }
+    return code;
+}
+
+/* 0, or -errno. The file takes the place of standard input. */
+static int open_as_input(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0 || dup2(fd, STDIN_FILENO) < 0) {
+        return -errno;
+    }
+    (void)close(fd);
+    return 0;
+}
+
+static int fail_reading(const char *name, int code, struct ctl_error *e)
+{
+    return ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot read %s: %s", name,
+                    err_text(code));
+}
+
+/* Reads on until the input has more than `size` bytes. 1: it has; 0: it has ended; or an error. */
+static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl_error *e)
+{
+    const int code = ctl_read(in, size + 1);
+
+    if (code < 0) {
+        return fail_reading(name, code, e);
+    }
+    if (memchr(buf_str(in), 0, in->size)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
+                        "needs raftctl restore, and a snapshot of etcd cannot be read",
+                        name);
+    }
+    return code;
+}
+
+/* Reads the input in steps, and takes the whole lines of a text out of `in` after each. So only the
+ * keys need memory. What may be JSON stays in `in`. */
+static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
+{
+    int more;
+
+    while ((more = read_text(l->name, in->size + max_u64(STEP_SIZE, in->size / 2), in, e)) > 0) {
+        const char *text = buf_str(in);
+        const bool is_text = l->number || !key_json_may_be(text, in->size);
+        const char *newline = is_text ? memrchr(text, '\n', in->size) : NULL;
+        const size_t size = newline ? (size_t)(newline + 1 - text) : 0;
+
+        if (read_lines(l, text, size, e) || check_size(l, in->size - size, JSON_TIMES, e)) {
+            return e->code;
+        }
+        buf_drop(in, size);
+    }
+    return more;
+}
+
+/* Takes what is left at the end of the input. */
+static int read_rest(struct lines *l, struct buf *in, bool is_file, struct ctl_error *e)
+{
+    const char *text = buf_str(in);
+
+    if (l->number == 0 && is_file && in->size == 0 && !l->list->force) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s is empty: check that the command that wrote it has succeeded", l->name);
+    }
+    return l->number == 0 && key_json_is(text, in->size) ? key_json_read(text, in->size, l->list, e)
+                                                         : read_lines(l, text, in->size, e);
+}
+
+int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e)
+{
+    struct lines l = {.ctl = ctl, .name = path ? path : "standard input", .list = out};
+    struct buf in = BUF_INIT;
+    int code = path ? open_as_input(path) : 0;
+
+    code = code ? fail_reading(l.name, code, e) : read_steps(&l, &in, e);
+    code = code ? code : read_rest(&l, &in, path != NULL, e);
+    if (code == 0) {
+        warn_of_columns(&l);
+    }
+    buf_done(&l.key);
+    buf_done(&l.value);
+    buf_done(&l.lease);
+    buf_done(&in);
+    return code;
+}

@@ -1,0 +1,19 @@
+/* key_file.h - reads the input of `import`, as text or as JSON. Threads: one. */
+#ifndef RAFTD_RAFTCTL_KEYS_KEY_FILE_H
+#define RAFTD_RAFTCTL_KEYS_KEY_FILE_H
+
+#include "client/ctl.h"
+#include "raftctl/keys/key_list.h"
+
+struct quota {
+    uint64_t max, used; /* an older raftd does not report them: UINT64_MAX and 0 */
+};
+
+/* 0, or a negative code and the error. */
+int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e);
+
+/* Adds the keys to `out`. `path` is NULL for standard input. A large input is compared with the
+ * quota while it is read. 0, or a negative code and the error. */
+int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e);
+
+#endif
