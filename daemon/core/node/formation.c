@@ -136,8 +136,8 @@ void formation_reason(const struct node *n, char *text, size_t size)
     } else if (n->config.is_prepared) {
         (void)snprintf(text, size,
                        "waits for the leader to connect to %s: open that port in the firewall, and "
-                       "see raftctl status on a member. If the invitation was withdrawn, invite "
-                       "this host again; if it has lost its data, with --replace",
+                       "see raftctl status on a member. If this host is not listed there, invite "
+                       "it; if it has lost its data, invite it with --replace",
                        n->config.address);
     } else if (n->config.address[0] == 0) {
         (void)snprintf(text, size, "in no cluster: " INIT_OR_JOIN);
