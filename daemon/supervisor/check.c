@@ -7,9 +7,10 @@
 #include "supervisor/program.h"
 
 enum {
-    END_MS = 2000,   /* for the checker to kill the last check */
-    FIRST_MS = 500,  /* a standby enters the line after this time, even without a result */
-    AGAIN_MS = 1000, /* between two starts of a standby's checker */
+    END_MS = 2000,     /* for the checker to kill the last check */
+    FIRST_MS = 500,    /* a standby enters the line after this time, even without a result */
+    AGAIN_MS = 1000,   /* between two starts of a standby's checker */
+    REFUSAL_MS = 1000, /* for a planned move to see why --ready has failed for it */
 };
 
 static const char has_died[] = "the process exec-check, which runs the check, has died";
@@ -200,8 +201,19 @@ static void fail_standby(struct check *c, const char *why)
     (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
 }
 
+/* A10. A later run may have passed by now, but it is no answer to the move. */
+static void take_result(struct check *c, const struct checker_report *report)
+{
+    if (report->move_began > c->last.move_began && report->news != CHECKER_PASSED) {
+        c->refusal = *report;
+        c->refuses_until = mono_now_ms() + REFUSAL_MS;
+    }
+    c->last = *report;
+}
+
 static void follow_checker(struct check *c, const struct resource_context *context)
 {
+    struct checker_report report;
     int code = 0;
 
     if (!c->checker.pid && (c->is_due || mono_now_ms() >= c->started_at + AGAIN_MS)) {
@@ -210,7 +222,8 @@ static void follow_checker(struct check *c, const struct resource_context *conte
             fail_standby(c, c->resource.error.message);
         }
     }
-    while (c->checker.pid && (code = subprocess_next(&c->checker, &c->last, sizeof c->last)) > 0) {
+    while (c->checker.pid && (code = subprocess_next(&c->checker, &report, sizeof report)) > 0) {
+        take_result(c, &report);
     }
     if (code < 0) {
         (void)await_end(c);
@@ -261,8 +274,9 @@ static struct fitness judge(struct resource *r, struct resource_context *context
         c->last = (struct checker_report){0};
         return (struct fitness){.verdict = FITNESS_FIT};
     }
+    const struct checker_report *counts = mono_now_ms() < c->refuses_until ? &c->refusal : &c->last;
     const struct fitness result =
-        resource_fitness(c->last.began && c->last.news == CHECKER_PASSED, c->last.why);
+        resource_fitness(counts->began && counts->news == CHECKER_PASSED, counts->why);
     const bool is_unknown = result.verdict == FITNESS_UNKNOWN;
 
     if (c->task.mode == CHECKER_OF_READINESS) {

@@ -12,9 +12,11 @@ struct check {
     struct checker_task task;
     struct subprocess checker;
     uint64_t told; /* the checker knows of so many starts of the program; 0: it rests */
-    struct checker_report last; /* of a standby; `began` is 0 before the first */
-    mono_ms started_at;         /* the checker, or the checks of a holder */
-    uint64_t restarts;          /* of the context, when a checker was last told */
+    struct checker_report last;    /* of a standby; `began` is 0 before the first */
+    struct checker_report refusal; /* the last run for a planned move that has failed, */
+    mono_ms refuses_until;         /* and how long it counts instead of `last` */
+    mono_ms started_at;            /* the checker, or the checks of a holder */
+    uint64_t restarts;             /* of the context, when a checker was last told */
     uint64_t asked,
         consulted;    /* the last consultation that --ready was asked for, and has answered */
     mono_ms asked_at; /* 0: the present checker was not asked */

@@ -164,12 +164,35 @@ def test_ready_takes_a_standby_out_and_back(hosts):
     apply(b, FILE + f"ready = echo yes >> {log}\ncheck-interval = 20ms\n")
     await_lines(log, ["yes"] * 3)
     assert places(a) == before
-    apply(b, FILE + 'ready = test -z "$RAFTD_PLANNED_MOVE"\ncheck-interval = 20ms\n')
-    assert "--ready fails" in a.node.run("step-down", "--lock", "m", text=True).stderr
     apply(b, FILE + "ready = false\n")
     wait_until(lambda: len(places(a)) == 1, 30, "the standby leaves the line")
     apply(b, FILE)
     wait_until(lambda: len(places(a)) == 2, 30, "the standby is back")
+
+
+def test_a_move_learns_why_ready_has_refused_it(hosts):
+    """The run is slow, so the move looks seldom. The next run would pass, and would be due at once."""
+    a, b = hosts
+    pair(hosts)
+    log = b.dir / "moves"
+    apply(b, FILE + f'ready = test -z "$RAFTD_PLANNED_MOVE" || ! echo run >> {log} || ! sleep 0.8\n'
+          "check-interval = 1ms\ncheck-timeout = 30s\n")
+    assert "--ready fails" in a.node.run("step-down", "--lock", "m", text=True).stderr
+    assert log.read_text() == "run\n"
+    wait_until(lambda: len(places(a)) == 2, 30, "the standby is back")
+
+
+def test_a_later_run_of_ready_does_not_confirm_a_move(hosts):
+    """raftctl stands still from the run for the move until two other runs have passed."""
+    a, b = hosts
+    pair(hosts)
+    before, raftctl, runs = fence(a), b.process("raftctl"), b.dir / "runs"
+    script = b.dir / "ready.sh"
+    script.write_text(f"""if [ -n "$RAFTD_PLANNED_MOVE" ]; then kill -STOP {raftctl}; : > {runs}; exit 1; fi
+        if [ -e {runs} ]; then echo >> {runs}; [ "$(wc -l < {runs})" -lt 3 ] || kill -CONT {raftctl}; fi""")
+    apply(b, FILE + f"ready = sh {script}\ncheck-interval = 1ms\ncheck-timeout = 30s\n")
+    assert a.node.run("step-down", "--lock", "m").returncode == 1
+    assert runs.exists() and fence(a) == before
 
 
 def test_the_next_role_and_the_clean_up_have_the_new_notify(hosts):
