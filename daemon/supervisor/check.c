@@ -10,7 +10,7 @@ enum {
     END_MS = 2000,     /* for the checker to kill the last check */
     FIRST_MS = 500,    /* a standby enters the line after this time, even without a result */
     AGAIN_MS = 1000,   /* between two starts of a standby's checker */
-    REFUSAL_MS = 1000, /* for a planned move to see why --ready has failed for it */
+    REFUSAL_MS = 3000, /* for a planned move to see why --ready has failed, also on slow disks */
 };
 
 static const char has_died[] = "the process exec-check, which runs the check, has died";

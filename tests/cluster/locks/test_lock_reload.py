@@ -173,11 +173,11 @@ def test_ready_takes_a_standby_out_and_back(hosts):
 def test_a_move_learns_why_ready_has_refused_it(hosts):
     """The run is slow, so the move looks seldom. The next run would pass, and would be due at once."""
     a, b = hosts
-    pair(hosts)
+    pair(hosts, FILE + "ready = true\n")
     log = b.dir / "moves"
     apply(b, FILE + f'ready = test -z "$RAFTD_PLANNED_MOVE" || ! echo run >> {log} || ! sleep 0.8\n'
           "check-interval = 1ms\ncheck-timeout = 30s\n")
-    assert "--ready fails" in a.node.run("step-down", "--lock", "m", text=True).stderr
+    assert "--ready fails" in a.node.run("step-down", "--lock", "m", timeout="20s", text=True).stderr
     assert log.read_text() == "run\n"
     wait_until(lambda: len(places(a)) == 2, 30, "the standby is back")
 
@@ -185,7 +185,7 @@ def test_a_move_learns_why_ready_has_refused_it(hosts):
 def test_a_later_run_of_ready_does_not_confirm_a_move(hosts):
     """raftctl stands still from the run for the move until two other runs have passed."""
     a, b = hosts
-    pair(hosts)
+    pair(hosts, FILE + "ready = true\n")
     before, raftctl, runs = fence(a), b.process("raftctl"), b.dir / "runs"
     script = b.dir / "ready.sh"
     script.write_text(f"""if [ -n "$RAFTD_PLANNED_MOVE" ]; then kill -STOP {raftctl}; : > {runs}; exit 1; fi
