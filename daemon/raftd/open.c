@@ -492,6 +492,7 @@ int raftd_open(struct config *config, const struct config_source *source, struct
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
     server_address_review(s);
+    s->now = s->ready_at = mono_now_ms();
     log_started(s);
     systemd_ready(s->systemd);
     *out = s;

@@ -20,7 +20,7 @@ static bool may_find_leader(const struct server *s, const struct node_health *he
     for (uint32_t i = 0; i < health->count; i++) {
         voters += health->members[i].role == RAFT_VOTER && may_answer(s, health->members[i].id);
     }
-    return voters >= health->need || s->now < s->started + START_OTHERS_MS;
+    return voters >= health->need || s->now < s->ready_at + START_OTHERS_MS;
 }
 
 /* Is this member silent, behind or without a link to this node, although it may well run? */
@@ -59,7 +59,7 @@ bool show_is_starting(struct server *s)
     }
     const uint64_t first_ms = s->config->members_count == 1 ? PEER_SLOW_CALL_MS : START_DIAL_MS;
     if (s->knows_cluster ||
-        s->now >= s->started + first_ms + START_TIMEOUTS * s->config->election_timeout_ms) {
+        s->now >= s->ready_at + first_ms + START_TIMEOUTS * s->config->election_timeout_ms) {
         return false;
     }
     node_public_get(s->node, s->now, &p);

@@ -551,7 +551,7 @@ void show_status(struct server *s, struct report_status *out)
                                   .drained = s->calls.is_drained,
                                   .store = s->info.store,
                                   .disk_format = s->info.format,
-                                  .uptime_ms = s->now - s->started};
+                                  .uptime_ms = s->now - s->ready_at};
     view_limits(s, out);
     view_process(s->now, out);
     view_addresses(&s->config->http_listen, out->http);
