@@ -151,7 +151,7 @@ static void address_connected(void *arg)
     const struct conn *first = first_open(d);
     const uint32_t short_ms = DIAL_NEXT_MS + 2 * (uint32_t)(mono_now_ms() - a->began);
 
-    rd_assert(first); /* `c` is one */
+    rd_assert(first); /* at least `c` is still open */
     if (first->state == CONN_CONNECTING) {
         memcpy(d->silent, first->peer, sizeof d->silent);
     }

@@ -45,7 +45,7 @@ int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e)
     return code;
 }
 
-/* Refuses a size that is more than `times` what the state can have. */
+/* Refuses a size above `times` the quota, or above `times` the state if that is larger. */
 static int check_size(const struct lines *l, uint64_t size, uint64_t times, struct ctl_error *e)
 {
     struct quota quota;

@@ -127,9 +127,9 @@ struct server {
     uint64_t client_ca_digest; /* of the file that is in force */
     mono_ms started;
     uint64_t started_wall_ms; /* the same on the wall clock */
-    mono_ms ready_at;    /* since then it hears other nodes. The disk may have been slow before */
-    mono_ms now;         /* the time of this turn */
-    mono_ms progress_at; /* during a long start: when systemd gets the next message */
+    mono_ms ready_at;         /* the end of the start. Only since then does it hear other nodes */
+    mono_ms now;              /* the time of this turn */
+    mono_ms progress_at;      /* during a long start: when systemd gets the next message */
     mono_ms progress_said_at; /* and when the log gets one */
 
     struct event *timer;
