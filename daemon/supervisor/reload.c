@@ -72,7 +72,7 @@ void reload_open(struct reload *r, struct service *service, struct invocation *i
     r->inv = inv;
     r->owner = *owner;
     r->path = inv->text[OPT_LOCK_FILE];
-    r->listener = r->client = -1;
+    r->listener = r->client = r->answered = -1;
     r->applied = r->seen = reader_stamp(r->path);
     r->refusal = (struct resource){.kind = &never_fit, .self = r};
 }
@@ -113,6 +113,12 @@ void reload_listen(struct reload *r)
 
 /* ---- A reload ---- */
 
+static void dismiss(struct reload *r)
+{
+    fd_close(r->answered);
+    r->answered = -1;
+}
+
 /* Takes over `text`. False: the client has just given up. */
 static bool answer(struct reload *r, enum reload_answer result, struct buf *text)
 {
@@ -120,6 +126,8 @@ static bool answer(struct reload *r, enum reload_answer result, struct buf *text
     const bool is_heard = r->client < 0 || reload_socket_answer(r->client, result, buf_str(text));
     (void)snprintf(r->service->remark, sizeof r->service->remark, "%s",
                    result == RELOAD_FAILED && !r->mistake[0] ? buf_str(text) : "");
+    dismiss(r);
+    r->answered = r->client;
     r->client = -1;
     buf_done(text);
     return is_heard;
@@ -310,6 +318,9 @@ enum reload_order reload_turn(struct reload *r, const struct resource_context *c
         subprocess_end(&r->reader);
     }
     buf_done(&texts);
+    if (order != RELOAD_APPLY && !supervisor_is_storing(c->supervisor)) {
+        dismiss(r);
+    }
     return order;
 }
 

@@ -29,6 +29,7 @@ struct reload {              /* begins as zeros */
 
     int listener, client; /* -1: none */
     uint64_t number;      /* of that client's question */
+    int answered;         /* the previous client, until raftd has stored the changes; -1: none */
     struct subprocess reader;
     mono_ms reader_at;             /* a new one may start then */
     uint64_t applied, seen;        /* stamps of the file */

@@ -18,6 +18,7 @@
 
 enum {
     ANSWER_MS = 30000, /* the reader may wait for systemd */
+    STORE_MS = 2000,   /* for raftd to store the changes. A reload also works without raftd */
     LOOK_MS = 10,
     BACKLOG = 16,
     ANSWER_SIZE = 2048,
@@ -77,7 +78,6 @@ bool reload_socket_answer(int client, enum reload_answer answer, const char *tex
 
     buf_printf(&message, "%c%s", answer, text);
     const bool is_sent = send(client, message.data, message.size, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
-    (void)close(client);
     buf_done(&message);
     return is_sent;
 }
@@ -139,6 +139,9 @@ static int ask(const char *dir, const char *name, uint64_t timeout_ms, char *ans
     const int code =
         fd < 0 ? fail_to_connect(name, fd, e) : await_answer(fd, timeout_ms, answer, e);
 
+    if (code == 0 && answer[0] == RELOAD_DONE) {
+        (void)poll(&(struct pollfd){.fd = fd}, 1, STORE_MS);
+    }
     fd_close(fd);
     return code;
 }

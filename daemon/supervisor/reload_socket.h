@@ -18,7 +18,8 @@ int reload_socket_listen(const char *dir); /* the socket, or -errno */
 void reload_socket_suspend(const char *dir);
 void reload_socket_resume(const char *dir);
 void reload_socket_remove(const char *dir);
-/* It closes `client`. False: the client has given up, and will not see the answer. */
+/* After RELOAD_DONE, the client waits up to 2 s until `client` is closed. False: it has given up,
+ * and will not see the answer. */
 bool reload_socket_answer(int client, enum reload_answer answer, const char *text);
 
 run_fn reload_ask;

@@ -132,6 +132,7 @@ static void entered(struct call *call)
     }
 }
 
+/* After a reload it enters again, and a second mark would look like a choice. */
 static void enter_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -142,7 +143,8 @@ static void enter_now(struct call *call)
 
     state_txn_init(&more);
     native_put_note(call, 0, NULL, &memory, &more);
-    if (contest.member && r->note_flags & NOTE_STARTS) {
+    if (contest.member && r->note_flags & NOTE_STARTS &&
+        !own_contestant(call_state(call), call->lease).is_starting) {
         more.ops[more.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
     contest.more = &more;

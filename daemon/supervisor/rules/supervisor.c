@@ -164,16 +164,19 @@ static void on_fitness(const struct step *x)
 }
 
 /* A longer grace makes SIGTERM earlier, which could end a claim while raftd is away. So the
- * deadline gets it with the next answer. The next question has the new note. */
+ * deadline gets it with the next answer. The next question has the new note. Only the answer to an
+ * entry says that the note is stored, and a planned move needs it to wait for a first --ready. */
 static void on_reload(const struct step *x)
 {
     const struct new_settings *next = &x->in->reload;
+    const bool enters_again = next->has_new_value || (next->consults && !x->s->settings.consults &&
+                                                      x->s->phase == PHASE_WAITING);
 
     x->s->settings.grace_ms = next->grace_ms;
     x->s->settings.doubt_ms = next->doubt_ms;
     x->s->settings.consults = next->consults;
     x->s->is_proven &= next->doubt_ms != 0;
-    x->t->value = next->has_new_value && x->t->lease ? VALUE_IS_NEW : x->t->value;
+    x->t->value = enters_again && x->t->lease ? VALUE_IS_NEW : x->t->value;
     deadline_wake(&x->t->deadline);
 }
 

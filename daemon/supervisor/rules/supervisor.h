@@ -185,6 +185,13 @@ static inline bool supervisor_raises_alarm(const struct supervisor *s)
            s->settings.kind == &claim_of_lock;
 }
 
+/* Is raftd about to store what a reload has changed? */
+static inline bool supervisor_is_storing(const struct supervisor *s)
+{
+    return s->tenure.value != VALUE_IS_SET && !s->tenure.told_value && s->link == LINK_OPEN &&
+           s->phase != PHASE_OUTSIDE && s->phase < PHASE_STOPPING;
+}
+
 /* Was the last resource told to start? From then on, the claim is never sought again. */
 static inline bool supervisor_has_program(const struct supervisor *s)
 {

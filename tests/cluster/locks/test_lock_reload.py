@@ -140,6 +140,30 @@ def test_a_new_value_keeps_the_fence_and_the_place_also_if_raftd_was_down(hosts)
     wait_until(lambda: a.node.ok("holder", "m")["value"] == "of-b", 30, "the standby has the new value")
 
 
+@pytest.mark.parametrize("line", ["value = new", "ready = true"])
+def test_a_reload_ends_when_raftd_has_stored_the_change(hosts, line):
+    b = hosts[1]
+    pair(hosts)
+    b.node.pause()
+    b.write(FILE + line + "\n")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as client, contextlib.chdir(b.dir / "run/raftd-lock/m"):
+        client.connect("reload")
+        assert b"changed" in client.recv(2000)
+        with pytest.raises(BlockingIOError):
+            client.recv(1, socket.MSG_DONTWAIT)
+        b.node.resume()
+        client.settimeout(30)
+        assert client.recv(1) == b""
+    assert sorted(key["version"] for key in b.node.ok("list", "m/")["kvs"]) == [1, 2]
+
+
+def test_a_reload_works_while_raftd_hangs(hosts):
+    pair(hosts)
+    hosts[1].node.pause()
+    assert "changed ready" in apply(hosts[1], FILE + "ready = true\n")
+    hosts[1].node.resume()
+
+
 def test_the_next_stop_has_the_new_grace_and_a_reload_works_during_it(hosts):
     a, b = hosts
     pair(hosts, FILE + "grace = 1h\n")
@@ -173,7 +197,7 @@ def test_ready_takes_a_standby_out_and_back(hosts):
 def test_a_move_learns_why_ready_has_refused_it(hosts):
     """The run is slow, so the move looks seldom. The next run would pass, and would be due at once."""
     a, b = hosts
-    pair(hosts, FILE + "ready = true\n")
+    pair(hosts)
     log = b.dir / "moves"
     apply(b, FILE + f'ready = test -z "$RAFTD_PLANNED_MOVE" || ! echo run >> {log} || ! sleep 0.8\n'
           "check-interval = 1ms\ncheck-timeout = 30s\n")
@@ -185,7 +209,7 @@ def test_a_move_learns_why_ready_has_refused_it(hosts):
 def test_a_later_run_of_ready_does_not_confirm_a_move(hosts):
     """raftctl stands still from the run for the move until two other runs have passed."""
     a, b = hosts
-    pair(hosts, FILE + "ready = true\n")
+    pair(hosts)
     before, raftctl, runs = fence(a), b.process("raftctl"), b.dir / "runs"
     script = b.dir / "ready.sh"
     script.write_text(f"""if [ -n "$RAFTD_PLANNED_MOVE" ]; then kill -STOP {raftctl}; : > {runs}; exit 1; fi

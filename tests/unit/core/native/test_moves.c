@@ -298,6 +298,21 @@ static void a_drained_holder_relies_on_the_check_before_the_drain(void **state)
     assert_string_equal(line_text(), "1!3*");
 }
 
+/* After a reload. A choice would run --ready as for a planned move. */
+static void a_second_entry_stores_the_note_and_is_no_choice(void **state)
+{
+    struct admin_request entry = {.lease = 2, .yields = true, .note_flags = NOTE_STARTS};
+
+    line_up_consulting(state, 1);
+    (void)grant(desk.rig, 2);
+    (void)desk_answer(ask(NATIVE_ENTER, entry));
+    entry.note_flags |= NOTE_CONSULTS;
+    (void)desk_answer(ask(NATIVE_ENTER, entry));
+    assert_int_equal(notes_find(state_now(), cursor_over("a", 1), 2).flags, entry.note_flags);
+    assert_int_equal(hold_consulting(2, 0), 0);
+    assert_string_equal(line_text(), "12*");
+}
+
 static void a_contestant_that_asks_for_the_move_has_consulted_already(void **state)
 {
     line_up_consulting(state, 2);
@@ -701,6 +716,7 @@ int main(void)
         desk_test(a_refusal_has_the_reason_of_a_contestant_that_has_left),
         desk_test(the_first_of_two_slow_providers_decides),
         desk_test(a_drained_holder_relies_on_the_check_before_the_drain),
+        desk_test(a_second_entry_stores_the_note_and_is_no_choice),
         desk_test(a_contestant_that_asks_for_the_move_has_consulted_already),
         desk_test(a_step_down_prefers_another_member_with_a_program),
         desk_test(a_late_move_neither_passes_nor_asks_another_holder),
