@@ -118,4 +118,6 @@ foreach room : ['base', 'config',
   subdir('daemon' / room)
 endforeach
 subdir('conf')
-subdir('tests')
+if fs.is_dir('tests') # the container image is built without it
+  subdir('tests')
+endif

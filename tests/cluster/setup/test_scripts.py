@@ -236,6 +236,13 @@ def test_only_meson_test_compiles_the_tests(tmp_path):
     assert "tests/unit/raftctl/fake_raftd" in compiled(*map(files.get, tests["raftctl/commands"]["depends"]))
 
 
+def test_the_files_of_the_container_image_are_enough_to_build_it(tmp_path):
+    for name in re.findall(r"(?m)^!(.+)", (ROOT / ".dockerignore").read_text()):
+        subprocess.run(["cp", "-r", "--parents", name, tmp_path], cwd=ROOT, check=True)
+    subprocess.run(["meson", "setup", "build"], cwd=tmp_path, check=True)
+    subprocess.run(["ninja", "-n", "-C", "build"], cwd=tmp_path, check=True)
+
+
 # It keeps the settings and the sources that it gets, and runs its hook in the target.
 MMDEBSTRAP = """#!/bin/bash
 target=${*: -2:1} && mkdir "$target" && printf '%s\\n' "$@" >"$target/arguments"
