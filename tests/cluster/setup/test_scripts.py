@@ -99,6 +99,7 @@ foreach name : ['raftd', 'raftctl']
 endforeach
 test('unit', find_program('true'))
 test('core/unit', find_program('true'))
+test('install python3-yaml', find_program('sh'), args: ['-c', 'exit 77'], suite: 'cluster')
 """
 
 
