@@ -5,6 +5,9 @@
 
 enum { SWEEP_MS = 100 };
 
+/* Streams end faster than they begin, so a client that connects again finds room. */
+static const struct share share_of_ends = {.more_steps = 3 * SHARE_STEPS};
+
 struct grpc *grpc_open(const struct grpc_config *config)
 {
     struct grpc *g = mem_alloc(sizeof *g);
@@ -17,12 +20,16 @@ struct grpc *grpc_open(const struct grpc_config *config)
         TAILQ_INIT(&g->unread[lane]);
         TAILQ_INIT(&g->ready[lane]);
     }
+    TAILQ_INIT(&g->closing);
     sessions_init(g);
     return g;
 }
 
 void grpc_close(struct grpc *g)
 {
+    while (!TAILQ_EMPTY(&g->closing)) {
+        session_close_next(TAILQ_FIRST(&g->closing));
+    }
     for (struct session *s = LIST_FIRST(&g->sessions), *next; s; s = next) {
         next = LIST_NEXT(s, link);
         session_release(s);
@@ -35,6 +42,11 @@ void grpc_close(struct grpc *g)
 
 void grpc_take(struct grpc *g)
 {
+    struct share ends = share_of_ends;
+
+    while (!TAILQ_EMPTY(&g->closing) && share_take(g->calls, &ends)) {
+        session_close_next(TAILQ_FIRST(&g->closing));
+    }
     for (enum lane lane = 0; lane < LANES; lane++) {
         struct share share = {0};
 
@@ -89,32 +101,54 @@ static bool waits_for_turn(const struct rpc *r)
     return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0;
 }
 
+static void cut_slow_writer(struct rpc *r)
+{
+    rpc_cut(r, r->session->grpc->config.entrance->is_draining
+                   ? calls_stop_error(false)->why
+                   : "the request was not complete within 10 s: send it again");
+}
+
+static void reset_slow_reader(struct rpc *r)
+{
+    r->session->grpc->config.stats->http.cut_off++;
+    r->waits_since[FLOW_OUT] = 0;
+    rpc_reset(r);
+}
+
+/* If the share is used up, the next turn sweeps again. */
+static void end_within(struct share *ends, struct rpc *r, void (*end)(struct rpc *r))
+{
+    struct grpc *g = r->session->grpc;
+
+    if (share_take(g->calls, ends)) {
+        end(r);
+    } else {
+        g->sweep_at = g->calls->now;
+    }
+}
+
 /* False: it waits neither for its client nor for its deadline. */
-static bool sweep_rpc(struct rpc *r)
+static bool sweep_rpc(struct rpc *r, struct share *ends)
 {
     const struct grpc *g = r->session->grpc;
-    const struct grpc_config *config = &g->config;
-    bool is_stopping = config->entrance->is_draining;
+    bool is_stopping = g->config.entrance->is_draining;
     bool owes = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
 
     if (r->deadline && !r->has_status && g->calls->now >= r->deadline) {
-        rpc_expire(r);
+        end_within(ends, r, rpc_expire);
     } else if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
                (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
-        rpc_cut(r, is_stopping ? calls_stop_error(false)->why
-                               : "the request was not complete within 10 s: send it again");
+        end_within(ends, r, cut_slow_writer);
     } else if (waited(r, FLOW_OUT, owes && !(is_stopping && waits_for_turn(r))) >=
                patience_for_reader(r)) {
-        config->stats->http.cut_off++;
-        r->waits_since[FLOW_OUT] = 0;
-        rpc_reset(r);
+        end_within(ends, r, reset_slow_reader);
     }
     return owes || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);
 }
 
 /* Clients spread their calls over all members that take connections. So a removed node takes none,
  * and no further call. A session that waits for nothing leaves the list until it is used again. */
-static void sweep(struct session *s)
+static void sweep(struct session *s, struct share *ends)
 {
     struct grpc *g = s->grpc;
     struct rpc *r;
@@ -127,8 +161,8 @@ static void sweep(struct session *s)
     if (g->calls->now >= s->farewell_at || (g->config.entrance->is_draining && !s->farewell)) {
         session_advance(s);
     }
-    LIST_FOREACH (r, &s->rpcs, link) {
-        waits |= r->id && sweep_rpc(r);
+    TAILQ_FOREACH (r, &s->streams, link) {
+        waits |= sweep_rpc(r, ends);
     }
     s->has_sent = false;
     session_time(s, waits || s->farewell == NOTIFIED);
@@ -149,6 +183,8 @@ void grpc_review(struct grpc *g)
 
 void grpc_turn(struct grpc *g)
 {
+    struct share ends = share_of_ends;
+
     if (g->is_removed != node_is_removed(g->calls->config.node)) {
         g->is_removed = !g->is_removed;
         grpc_review(g);
@@ -160,8 +196,8 @@ void grpc_turn(struct grpc *g)
     for (struct session *s = LIST_FIRST(&g->timed), *next; s; s = next) {
         next = LIST_NEXT(s, timed);
         if (s->conn) {
-            sweep(s);
-        } else {
+            sweep(s, &ends);
+        } else if (!s->h2) {
             session_release(s);
         }
     }
@@ -169,7 +205,7 @@ void grpc_turn(struct grpc *g)
 
 mono_ms grpc_due(const struct grpc *g)
 {
-    bool is_idle = true;
+    bool is_idle = TAILQ_EMPTY(&g->closing);
 
     for (enum lane lane = 0; lane < LANES; lane++) {
         is_idle = is_idle && TAILQ_EMPTY(&g->unread[lane]) && TAILQ_EMPTY(&g->ready[lane]);

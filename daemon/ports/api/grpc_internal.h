@@ -27,7 +27,7 @@ TAILQ_HEAD(rpcs, rpc);
 TAILQ_HEAD(sessions, session);
 
 struct rpc {
-    LIST_ENTRY(rpc) link;
+    TAILQ_ENTRY(rpc) link; /* while its stream is open */
     TAILQ_ENTRY(rpc) ready;
     struct session *session;
     int32_t id; /* of its stream; 0: that is closed */
@@ -58,13 +58,14 @@ struct session {
     TAILQ_ENTRY(session) ready;
     struct sessions *queue; /* of `ready`; NULL: it is in none */
     struct grpc *grpc;
-    struct http_conn *conn; /* NULL: it is closed, and so is `h2` */
-    nghttp2_session *h2;
+    struct http_conn *conn; /* NULL: it is closed */
+    nghttp2_session *h2;    /* NULL: the connection and all its streams are closed */
     struct fifo in;
-    bool is_broken; /* it ends without a further frame */
-    bool is_timed;  /* the next sweep looks at it */
-    bool has_sent;  /* a part of an answer, since the last sweep */
-    LIST_HEAD(, rpc) rpcs;
+    bool is_broken;       /* it ends without a further frame */
+    bool is_timed;        /* the next sweep looks at it */
+    bool has_sent;        /* a part of an answer, since the last sweep */
+    struct rpcs streams;  /* the oldest first */
+    uint32_t rpcs;        /* also those whose stream is closed */
     uint32_t lasting;     /* its rpcs that may stay open for ever */
     uint32_t streams_max; /* all rpcs that it may have */
     size_t memory[FLOWS];
@@ -82,6 +83,7 @@ struct grpc {
     uint32_t streams_max; /* the limit of a session grows up to this */
     LIST_HEAD(, session) sessions, timed;
     struct sessions unread[LANES];
+    struct sessions closing; /* they have no connection, but still `h2` */
     struct rpcs ready[LANES];
     size_t memory[FLOWS];
     mono_ms sweep_at;
@@ -121,6 +123,8 @@ bool rpc_lacks_bytes(const struct rpc *r); /* its client is within a request */
 void sessions_init(struct grpc *g);
 void session_read(struct session *s);    /* a part of its bytes */
 void session_advance(struct session *s); /* takes the next step of its farewell */
-void session_release(struct session *s); /* without a connection: frees it if it has no rpc */
+void session_release(struct session *s); /* without `h2`: frees it if it has no rpc */
+/* Of `closing`: closes one stream, or after the last one `h2`. Then it may be freed. */
+void session_close_next(struct session *s);
 
 #endif

@@ -273,6 +273,10 @@ void rpc_step(struct rpc *r)
 {
     const struct user *user = NULL;
 
+    if (!r->session->conn) {
+        rpc_closed(r);
+        return;
+    }
     session_time(r->session, true);
     if (!r->call) {
         refuse_method(r);

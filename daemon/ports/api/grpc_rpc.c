@@ -16,8 +16,10 @@ void session_time(struct session *s, bool is_timed)
 
 void session_wake(struct session *s)
 {
-    session_time(s, true);
-    http2_wake(s->conn);
+    if (s->conn) {
+        session_time(s, true);
+        http2_wake(s->conn);
+    }
 }
 
 /* ---- Memory ---- */
@@ -77,7 +79,8 @@ struct rpc *rpc_new(struct session *s, int32_t id)
 
     *r = (struct rpc){.session = s, .id = id};
     STAILQ_INIT(&r->out);
-    LIST_INSERT_HEAD(&s->rpcs, r, link);
+    TAILQ_INSERT_TAIL(&s->streams, r, link);
+    s->rpcs++;
     rpc_charge(r, FLOW_IN, RPC_MEMORY);
     return r;
 }
@@ -119,7 +122,7 @@ void rpc_release(struct rpc *r)
         rpc_refund(r, FLOW_IN, r->memory[FLOW_IN]);
         r->session->lasting -= r->is_lasting;
         r->session->grpc->lasting -= r->is_lasting;
-        LIST_REMOVE(r, link);
+        r->session->rpcs--;
         heap_free(heap, r->text);
         heap_free(heap, r);
     }
@@ -127,6 +130,7 @@ void rpc_release(struct rpc *r)
 
 void rpc_closed(struct rpc *r)
 {
+    TAILQ_REMOVE(&r->session->streams, r, link);
     r->id = 0;
     r->has_status = true;
     rpc_set_ready(r, false);

@@ -9,6 +9,7 @@
 #include "ports/api/grpc_internal.h"
 
 enum { SLICE = 4 << 10, QUEUED_FRAMES_MAX = 256, URGENT_BYTES_MAX = 1 << 10 };
+enum { CLOSED_AT_ONCE = SESSION_MEMORY / RPC_MEMORY };
 
 static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
 
@@ -173,6 +174,12 @@ static void *h2_realloc(void *block, size_t size, void *heap)
 
 /* ---- Bytes that come and go ---- */
 
+static void enter_line(struct session *s, struct sessions *queue)
+{
+    s->queue = queue;
+    TAILQ_INSERT_TAIL(queue, s, ready);
+}
+
 /* A keepalive of a quiet client does not wait behind the floods of others. */
 static void line_up(struct session *s)
 {
@@ -181,8 +188,7 @@ static void line_up(struct session *s)
     enum lane lane = s->in.size <= URGENT_BYTES_MAX ? LANE_URGENT : LANE_NORMAL;
 
     if (is_ready && !s->queue) {
-        s->queue = &s->grpc->unread[lane];
-        TAILQ_INSERT_TAIL(s->queue, s, ready);
+        enter_line(s, &s->grpc->unread[lane]);
     }
 }
 
@@ -245,6 +251,7 @@ static void *on_open(void *grpc, struct http_conn *conn)
                           .is_broken = g->is_removed,
                           .farewell_at = UINT64_MAX,
                           .streams_max = GRPC_STREAMS_MIN};
+    TAILQ_INIT(&s->streams);
     LIST_INSERT_HEAD(&g->sessions, s, link);
     rd_assert(nghttp2_session_server_new3(&s->h2, g->callbacks, s, g->option, &memory) == 0);
     rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,
@@ -258,7 +265,7 @@ static bool is_idle(const void *session)
 {
     const struct session *s = session;
 
-    return LIST_EMPTY(&s->rpcs);
+    return s->rpcs == 0;
 }
 
 void session_release(struct session *s)
@@ -270,22 +277,34 @@ void session_release(struct session *s)
     }
 }
 
+void session_close_next(struct session *s)
+{
+    if (!TAILQ_EMPTY(&s->streams)) {
+        rpc_closed(TAILQ_FIRST(&s->streams));
+        return;
+    }
+    leave_line(s);
+    nghttp2_session_del(s->h2);
+    s->h2 = NULL;
+    session_release(s);
+}
+
+/* Closes as many streams as a connection may have while memory is short. The others wait for their
+ * share of a turn. So the limit of the memory also bounds `closing`. */
 static void on_closed(void *session)
 {
     struct session *s = session;
 
-    for (struct rpc *r = LIST_FIRST(&s->rpcs), *next; r; r = next) {
-        next = LIST_NEXT(r, link);
-        if (r->id) {
-            rpc_closed(r);
-        }
-    }
-    nghttp2_session_del(s->h2);
-    s->h2 = NULL;
     s->conn = NULL;
-    leave_line(s);
     fifo_drop(&s->grpc->heap, &s->in, s->in.size);
-    session_release(s);
+    leave_line(s);
+    enter_line(s, &s->grpc->closing);
+    for (int i = 0; i < CLOSED_AT_ONCE && !TAILQ_EMPTY(&s->streams); i++) {
+        rpc_closed(TAILQ_FIRST(&s->streams));
+    }
+    if (TAILQ_EMPTY(&s->streams)) {
+        session_close_next(s);
+    }
 }
 
 const struct http2_handler grpc_handler = {on_open, on_read, on_write, is_idle, on_closed};

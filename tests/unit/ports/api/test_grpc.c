@@ -1,5 +1,6 @@
 /* The gRPC transport, frame by frame: what it sends decides what clients repeat. */
 #include <endian.h>
+#include <sys/socket.h>
 
 #include "../../../lib/transcode.h"
 #include "fixture.h"
@@ -311,6 +312,73 @@ static void thousands_of_resets_are_allowed(void **state)
     frames_expect("18001 200; 18001 end 0; ");
 }
 
+/* ---- Many streams end at once. In one turn, they would stop the heartbeats ---- */
+
+enum { MANY_STREAMS = 4000 };
+
+static uint32_t open_calls(mono_ms begun_since)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < desk.calls.slots_count; i++) {
+        count += desk.calls.slots[i].call && desk.calls.slots[i].call->began >= begun_since;
+    }
+    return count;
+}
+
+static void open_many_streams(void **state, const char *more_lines)
+{
+    open_alone(state, WIDE);
+    for (uint32_t id = 1; id < 2 * MANY_STREAMS; id += 2) {
+        send_begin(id, KEEP_ALIVE, more_lines);
+    }
+    frames_run(100);
+    assert_int_equal(open_calls(0), MANY_STREAMS);
+}
+
+static void expect_ends_in_several_turns(void)
+{
+    desk_until(open_calls(0) < MANY_STREAMS);
+    for (uint32_t before = MANY_STREAMS; before > 0; desk_run(1)) {
+        assert_in_range(before - open_calls(0), 1, MANY_STREAMS / 3);
+        before = open_calls(0);
+    }
+}
+
+static void the_streams_of_a_closed_connection_take_several_turns(void **state)
+{
+    open_many_streams(state, "");
+    assert_int_equal(shutdown(peer.fd, SHUT_RDWR), 0);
+    expect_ends_in_several_turns();
+}
+
+static void streams_that_expire_together_take_several_turns(void **state)
+{
+    open_many_streams(state, "grpc-timeout 1S\n");
+    desk.rig->now += 1000;
+    expect_ends_in_several_turns();
+}
+
+/* Until their streams are closed, some calls answer, and others wait for their start. */
+static void a_closed_connection_begins_no_call(void **state)
+{
+    open_alone(state, WIDE);
+    for (uint32_t id = 1; id < 2 * MANY_STREAMS; id += 2) {
+        open_stream(id, KEEP_ALIVE, "{'ID':7}", "");
+    }
+    for (int ms = 0; port_stats().http.requests < MANY_STREAMS; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        frames_run(1);
+    }
+    assert_int_equal(shutdown(peer.fd, SHUT_RDWR), 0);
+    desk_until(port_stats().http.connections == 0);
+    assert_in_range(open_calls(0), 1, MANY_STREAMS * 2 / 3);
+    const mono_ms closed_at = desk.rig->now;
+    desk_run(1);
+    assert_int_equal(open_calls(closed_at), 0);
+    desk_until(open_calls(0) == 0);
+}
+
 /* ---- Memory ---- */
 
 static void run_until_logged(const char *part)
@@ -522,6 +590,9 @@ int main(void)
         grpc_test(only_the_window_of_a_full_stream_is_withheld),
         grpc_test(each_ping_is_answered),
         grpc_test(thousands_of_resets_are_allowed),
+        grpc_test(the_streams_of_a_closed_connection_take_several_turns),
+        grpc_test(streams_that_expire_together_take_several_turns),
+        grpc_test(a_closed_connection_begins_no_call),
         grpc_test(open_requests_have_a_limit),
         grpc_test(unread_answers_have_a_limit),
         grpc_test(a_stream_too_many_is_sent_elsewhere),
