@@ -49,7 +49,8 @@ void leased_put_advice(const struct leased *l, struct buf *out)
         buf_printf(out, "\n  %s", l->names[i]);
     }
     if (l->count > l->names_count) {
-        buf_printf(out, "\n  and %" PRIu64 " more", l->count - l->names_count);
+        buf_printf(out, "\n  and %" PRIu64 " more: after the start, raftctl leases lists them",
+                   l->count - l->names_count);
     }
     buf_put_str(
         out,

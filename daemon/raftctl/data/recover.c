@@ -334,13 +334,24 @@ static int job(const void *arg, void *answer)
 
 /* ---- What it says ---- */
 
+/* Line by line, because a note shows a line feed as '?'. */
+static void note_advice(const struct ctl *ctl, const struct leased *leased)
+{
+    struct buf advice = BUF_INIT;
+
+    leased_put_advice(leased, &advice);
+    for (const char *at = buf_str(&advice); at; at = strchr(at + 1, '\n')) {
+        ctl_note(ctl, "%.*s", (int)strcspn(at + 1, "\n"), at + 1);
+    }
+    buf_done(&advice);
+}
+
 static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const struct plan *p,
                            struct ctl_error *e)
 {
     const struct store_found *f = &p->look.found;
     struct buf stay = BUF_INIT;
     struct buf gone = BUF_INIT;
-    struct buf advice = BUF_INIT;
 
     (void)put_members(&p->look.membership, &p->after, &gone);
     ctl_note(ctl, "This would change %s, the data of node %" PRIu32 ":", a->data_dir, f->id);
@@ -352,9 +363,8 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
              p->after.index, a->numbers.term, put_members(&p->after, NULL, &stay));
     ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
-    leased_put_advice(&p->leased, &advice);
-    ctl_note(ctl, "  permanently removed: %s%s", gone.size ? buf_str(&gone) : "none",
-             buf_str(&advice));
+    ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
+    note_advice(ctl, &p->leased);
     int code =
         gone.size
             ? ctl_fail(e, -RD_EWOULD_LOSE_QUORUM,
@@ -371,7 +381,6 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
                        "check), repeat the command with --force");
     buf_done(&stay);
     buf_done(&gone);
-    buf_done(&advice);
     return code;
 }
 

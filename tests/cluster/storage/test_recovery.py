@@ -210,7 +210,8 @@ def test_the_keys_with_a_lease_that_come_back_are_named(single, command):
     names = ["/service/test/leader", "/t?[2J", "/u" + "x" * 98 + "...", *(f"/v{n}" for n in range(7))]
     if command == "recover":
         preview = node.run("recover", "--data-dir", node.data, "--members", node.id, text=True)
-        assert preview.returncode == 6 and "12 keys with a lease come back" in preview.stderr
+        assert preview.returncode == 6 and "removed: none\n12 keys with a lease come back" in preview.stderr
+        assert "\n  ".join([*names, "and 2 more: after the start, raftctl leases lists them\nPatroni"]) in preview.stderr
     answer = json.loads(run("--json"))
     assert (answer["leased_keys"], answer["leased_keys_count"]) == (names, 12), "the contestant is the last one"
     said = run()
