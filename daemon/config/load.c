@@ -11,9 +11,8 @@
 #include "base/typed.h"
 #include "base/utf8.h"
 
-/* The length of an argument of -o that a message may repeat: without a value that could have a
- * password. The key may be misspelt, so the value decides. */
-static int shown_size(const char *argument)
+/* The key may be misspelt, so the value decides. */
+int config_shown_size(const char *argument)
 {
     const size_t key_size = strcspn(argument, "=");
     const char *value = argument + key_size + (argument[key_size] != 0);
@@ -29,7 +28,7 @@ void load_put_place(const char *path, struct place place, struct buf *out)
         const struct config_option_info info = option_info(place.variable);
         buf_printf(out, "%s: ", info.variable);
     } else if (place.text) {
-        buf_printf(out, "-o %.*s: ", shown_size(place.text), place.text);
+        buf_printf(out, "-o %.*s: ", config_shown_size(place.text), place.text);
     } else {
         buf_printf(out, "%s:%d: ", path, place.line);
     }

@@ -72,8 +72,8 @@ static int add_override(struct options *o, const char *text)
 
     /* Only the form. The configuration checks the option itself. */
     if (!equals || !memchr(text, '.', (size_t)(equals - text))) {
-        (void)fprintf(stderr, "raftd: -o %s: expected SECTION.KEY=VALUE, such as -o node.id=1\n",
-                      text);
+        (void)fprintf(stderr, "raftd: -o %.*s: expected SECTION.KEY=VALUE, such as -o node.id=1\n",
+                      config_shown_size(text), text);
         return usage_error();
     }
     o->overrides[o->source.overrides_count++] = text;
@@ -123,7 +123,8 @@ static int options_parse(int argc, char **argv, struct options *o)
         }
     }
     if (optind < argc) {
-        (void)fprintf(stderr, "raftd: unexpected argument '%s'\n", argv[optind]);
+        (void)fprintf(stderr, "raftd: unexpected argument '%.*s'\n",
+                      config_shown_size(argv[optind]), argv[optind]);
         return usage_error();
     }
     return 0;

@@ -46,6 +46,12 @@ def test_an_invalid_override(conf, option):
     assert f"raftd: -o {option}: expected SECTION.KEY=VALUE" in done.stderr
 
 
+@pytest.mark.parametrize("words", [("-o", "uri=amqp://u:secret@h"), ("node.uri=amqp://u:secret@h",)])
+def test_a_usage_error_repeats_no_password(conf, words):
+    done = raftd("-c", conf, "--check-config", *words)
+    assert done.returncode == EXIT_USAGE and "uri" in done.stderr and "secret" not in done.stderr
+
+
 @pytest.mark.parametrize("option", ["node.id=x", "node.idd=1", "nodee.id=1", "node.id="])
 def test_override_with_a_bad_value(conf, option):
     done = raftd("-c", conf, "-o", option, "--check-config")
