@@ -357,7 +357,7 @@ static const struct metric metrics[] = {
     {"raftd_admin_connections", GAUGE, "Open connections of the admin socket. Sidecars have room for [admin] max_sidecars.", NUMBER(status.admin_connections)},
     {"raftd_admin_limit_reached", GAUGE, "1 if this limit of the admin socket was reached in the last minute.", BY(put_admin_limits)},
     {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", NUMBER(api.http.connections)},
-    {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests. Streams and waiters each have room for [api] max_streams.", NUMBER(api.http.watchers)},
+    {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests, but no streams of keepalives. Streams and waiters each have room for [api] max_streams.", NUMBER(api.http.watchers)},
     {"raftd_api_limit_reached", GAUGE, "1 if this limit of the [api] port was reached in the last minute.", BY(put_limits)},
     {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", NUMBER(api.http.requests)},
     {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time.", NUMBER(api.unavailable)},
