@@ -211,7 +211,8 @@ def test_the_keys_with_a_lease_that_come_back_are_named(single, command):
     if command == "recover":
         preview = node.run("recover", "--data-dir", node.data, "--members", node.id, text=True)
         assert preview.returncode == 6 and "removed: none\n12 keys with a lease come back" in preview.stderr
-        assert "\n  ".join([*names, "and 2 more: after the start, raftctl leases lists them\nPatroni"]) in preview.stderr
+        rest = "and 2 more: after the start, raftctl leases lists them\nPatroni"
+        assert "\n  ".join([*names, rest]) in preview.stderr
     answer = json.loads(run("--json"))
     assert (answer["leased_keys"], answer["leased_keys_count"]) == (names, 12), "the contestant is the last one"
     said = run()
