@@ -67,7 +67,7 @@ const struct etcd_method etcd_methods[] = {
     {"auth/authenticate", SERVER "Auth/Authenticate", TAKES(authenticate_request), LOCAL(etcd_authenticate), ETCD_PUBLIC,
      "A token for the header Authorization."},
     {"auth/status", SERVER "Auth/AuthStatus", TAKES(empty), LOCAL(etcd_auth_status), 0,
-     "Says whether this port has users. If it has, this call needs one, too. Its revision is always 0."},
+     "Says whether this port has users. A port with users answers only a user. Its revision is always 0."},
 
     LEFT_OUT("cluster/member/add", SERVER "Cluster/MemberAdd", "use raftctl add-server"),
     LEFT_OUT("cluster/member/remove", SERVER "Cluster/MemberRemove", "use raftctl remove-server"),

@@ -326,14 +326,20 @@ static uint32_t open_calls(mono_ms begun_since)
     return count;
 }
 
-static void open_many_streams(void **state, const char *more_lines)
+static void open_keepalives(void **state, uint32_t count, const char *more_lines)
 {
     open_alone(state, WIDE);
-    for (uint32_t id = 1; id < 2 * MANY_STREAMS; id += 2) {
+    for (uint32_t id = 1; id < 2 * count; id += 2) {
         send_begin(id, KEEP_ALIVE, more_lines);
     }
     frames_run(100);
-    assert_int_equal(open_calls(0), MANY_STREAMS);
+    assert_int_equal(open_calls(0), count);
+}
+
+static void disconnect(void)
+{
+    assert_int_equal(shutdown(peer.fd, SHUT_RDWR), 0);
+    desk_until(port_stats().http.connections == 0);
 }
 
 static void expect_ends_in_several_turns(void)
@@ -342,24 +348,52 @@ static void expect_ends_in_several_turns(void)
     for (uint32_t before = MANY_STREAMS; before > 0; desk_run(1)) {
         assert_in_range(before - open_calls(0), 1, MANY_STREAMS / 3);
         before = open_calls(0);
+        assert_true(before < MANY_STREAMS / 2 || api_due(port) <= desk.calls.now);
     }
 }
 
 static void the_streams_of_a_closed_connection_take_several_turns(void **state)
 {
-    open_many_streams(state, "");
-    assert_int_equal(shutdown(peer.fd, SHUT_RDWR), 0);
+    open_keepalives(state, MANY_STREAMS, "");
+    disconnect();
     expect_ends_in_several_turns();
 }
 
 static void streams_that_expire_together_take_several_turns(void **state)
 {
-    open_many_streams(state, "grpc-timeout 1S\n");
+    open_keepalives(state, MANY_STREAMS, "grpc-timeout 1S\n");
     desk.rig->now += 1000;
     expect_ends_in_several_turns();
 }
 
-/* Until their streams are closed, some calls answer, and others wait for their start. */
+static void a_single_stream_ends_with_its_connection(void **state)
+{
+    open_keepalives(state, 1, "");
+    disconnect();
+    assert_true(desk.calls.slots[0].call->is_abandoned);
+}
+
+/* The teardown cuts the calls, and closes the port. */
+static void a_stop_finds_streams_without_a_connection(void **state)
+{
+    open_keepalives(state, MANY_STREAMS, "");
+    disconnect();
+    assert_int_equal(open_calls(0), MANY_STREAMS);
+}
+
+/* The close and one share end exactly these streams. Their timeout makes each sweep visit them. */
+static void a_sweep_frees_no_session_that_is_still_closing(void **state)
+{
+    open_keepalives(state, 16 + 4 * SHARE_STEPS, "grpc-timeout 1H\n");
+    disconnect();
+    desk.rig->now += 1000;
+    desk_run(1);
+    assert_int_equal(open_calls(0), 0);
+    assert_true(api_due(port) <= desk.calls.now);
+    desk_until(api_due(port) > desk.calls.now);
+}
+
+/* The port reads streams faster than it starts their calls. */
 static void a_closed_connection_begins_no_call(void **state)
 {
     open_alone(state, WIDE);
@@ -370,8 +404,7 @@ static void a_closed_connection_begins_no_call(void **state)
         assert_true(ms < PATIENCE_MS);
         frames_run(1);
     }
-    assert_int_equal(shutdown(peer.fd, SHUT_RDWR), 0);
-    desk_until(port_stats().http.connections == 0);
+    disconnect();
     assert_in_range(open_calls(0), 1, MANY_STREAMS * 2 / 3);
     const mono_ms closed_at = desk.rig->now;
     desk_run(1);
@@ -592,6 +625,9 @@ int main(void)
         grpc_test(thousands_of_resets_are_allowed),
         grpc_test(the_streams_of_a_closed_connection_take_several_turns),
         grpc_test(streams_that_expire_together_take_several_turns),
+        grpc_test(a_single_stream_ends_with_its_connection),
+        grpc_test(a_stop_finds_streams_without_a_connection),
+        grpc_test(a_sweep_frees_no_session_that_is_still_closing),
         grpc_test(a_closed_connection_begins_no_call),
         grpc_test(open_requests_have_a_limit),
         grpc_test(unread_answers_have_a_limit),
