@@ -11,7 +11,7 @@
 #include "client/cluster_view.h"
 #include "client/lock_view.h"
 
-enum { LAST_RELEASE = 6 }; /* the N of 0.N.0 */
+enum { LAST_RELEASE = 7 }; /* the N of 0.N.0 */
 
 static json_t *answer_of(int release, const char *command)
 {
@@ -43,6 +43,7 @@ static void each_release_shows_its_voters_and_the_dead_one(void **state)
         assert_int_equal(v.can_drain, release >= 4);
         assert_int_equal(v.can_drain_others, release >= 5);
         assert_int_equal(v.compares_hosts && alive->reports_exec, release >= 6);
+        assert_int_equal(alive->added_at > 0, release >= 7);
     }
     cluster_view_take(&v, NULL);
 }
