@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/minmax.h"
 #include "core/raft/membership.h"
 #include "msgs.h"
 
@@ -354,7 +353,7 @@ static void step(struct golden *g, struct golden_core *c, const struct raft_even
     }
     rd_assert(raft_step(c->raft, g->now, &flush, &c->fx) == 0);
     for (uint32_t i = 0; i < c->fx.msgs_count; i++) {
-        c->seq = max_u64(c->fx.msgs[i].msg.seq, c->seq);
+        c->seq = msgs_reply_of(c->fx.msgs[i].msg.type) ? c->fx.msgs[i].msg.seq : c->seq;
     }
     trace_effects(g, c);
 }

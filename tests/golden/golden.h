@@ -80,7 +80,7 @@ struct golden_core {
     uint32_t parked_count, parked_capacity;
     uint64_t lives;
     uint8_t disks; /* how many it has had before: part of its store id */
-    uint64_t seq;  /* of its newest message, for injected replies */
+    uint64_t seq;  /* of its newest request, for injected replies */
     uint64_t told; /* seq of the last TimeoutNow that it got, for injected claims-left messages */
 };
 

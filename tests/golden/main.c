@@ -490,14 +490,11 @@ static void run_settle(struct golden *g, const struct words *w)
     golden_settle(g);
 }
 
-/* The sequence number with which an injected message counts: some types have to answer the
- * newest request, or refer to the last TimeoutNow. */
+/* The sequence number with which an injected message counts: it answers the newest request, or
+ * refers to the last TimeoutNow. */
 static uint64_t seq_that_counts(const struct golden_core *to, enum raft_msg_type type)
 {
-    bool answers_the_newest = type == RAFT_MSG_PRE_VOTE_REPLY || type == RAFT_MSG_VOTE_REPLY ||
-                              type == RAFT_MSG_TIMEOUT_NOW_REPLY;
-
-    return answers_the_newest ? to->seq : type == RAFT_MSG_CLAIMS_LEFT ? to->told : 0;
+    return msgs_is_reply(type) ? to->seq : type == RAFT_MSG_CLAIMS_LEFT ? to->told : 0;
 }
 
 /* The checksum at an entry on the receiver's disk, or on the sender's if the receiver lacks the

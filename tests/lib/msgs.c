@@ -81,6 +81,11 @@ static const char *decline_name(uint64_t why)
     return why < RAFT_DECLINE_COUNT ? names[why] : names[0];
 }
 
+bool msgs_is_reply(enum raft_msg_type type)
+{
+    return msgs_reply_of(type - 1) == type;
+}
+
 enum raft_msg_type msgs_reply_of(enum raft_msg_type type)
 {
     static const enum raft_msg_type replies[RAFT_MSG_TYPE_COUNT] = {

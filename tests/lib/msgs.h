@@ -18,6 +18,7 @@ enum raft_msg_type msgs_type_by_name(const char *name);
 
 /* The type of the answer to a message of this type; 0: there is none. */
 enum raft_msg_type msgs_reply_of(enum raft_msg_type type);
+bool msgs_is_reply(enum raft_msg_type type);
 
 /* Append one line without a newline to `out`: "1->2 append term=1 ..." with every field that the
  * type uses. */

@@ -29,8 +29,8 @@ executable('golden-mutants', objects: golden.extract_all_objects(recursive: fals
   dependencies: [base], build_by_default: false)
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
-    'node/lag', 'node/leases', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',
-    'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
+    'node/lag', 'node/leader_report', 'node/leases', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',
+    'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/summary']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',

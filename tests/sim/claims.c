@@ -28,6 +28,21 @@ static void check_leases(struct sim *s, struct sim_host *h, const struct raft_vi
     }
 }
 
+/* A lease counts from a message that this node has sent as the leader of its term. A lease without
+ * that basis rarely meets the next leader, because a lease for reads is shorter than most elections. */
+static void check_basis(struct sim *s, struct sim_host *h, const struct raft_view *v)
+{
+    const mono_ms now = host_clock(s, h), basis = now - raft_quorum_age(node_raft(h->node), now);
+
+    if (h->view.state != RAFT_LEADER || h->view.term != v->term) {
+        h->elected_at = now;
+    }
+    if (basis > 0 && basis < h->elected_at) {
+        sim_breaks(s, h, 15, "its lease in term %llu counts from %llu ms before its election",
+                   (ull)v->term, (ull)(h->elected_at - basis));
+    }
+}
+
 /* Until when a client may act on a claim of this host. A registered holder acts until it has
  * stopped. */
 static sim_us alive_until(const struct sim_host *h)
@@ -149,6 +164,7 @@ void claims_check(struct sim *s, struct sim_host *h, const struct raft_view *v)
     uint32_t claim = raft_claim_remaining(node_raft(h->node), now);
     uint32_t lease = raft_lease_remaining(node_raft(h->node), now);
     check_numbers(s, h, v, claim, lease);
+    check_basis(s, h, v);
     if (s->knobs.bounded_clocks) {
         check_leases(s, h, v);
     }

@@ -27,7 +27,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [14] = "A read returns at least what was complete when it was asked.",
     [15] =
         "As long as the clocks keep their bounds, claims of two nodes never overlap, and a lease "
-        "for reads ends before the next leader is elected. That holds with false hints, too.",
+        "for reads ends before the next leader is elected. That holds with false hints, too. No "
+        "lease counts from before its election.",
     [16] = "Each request gets one answer, the answer is true, and the request takes effect at most "
            "once.",
     [17] = "Queues and messages stay within their limits.",

@@ -106,6 +106,19 @@ static void hello_get(struct sim *s, const struct sim_host *h, struct peer_hello
     out->found_count = out->protocol_max < PEER_PROTOCOL_ADDRESSES ? 0 : out->found_count;
 }
 
+/* The last heartbeat of an earlier leadership arrives with the first entries of the next one. By
+ * chance, hardly any message is late by just that time. */
+static void repeat_heartbeat(struct sim *s, struct sim_host *h, const struct raft_msg *m)
+{
+    struct raft_msg *last = &s->links[h->id - 1][m->to - 1].heartbeat;
+
+    if (last->type && last->term < m->term && last->session == m->session &&
+        !network_is_blocked(s, h->id - 1, m->to - 1)) {
+        post(s, h, m->to - 1, &(struct peer_msg){.type = PEER_RAFT, .raft = *last});
+    }
+    *last = m->entries_count == 0 ? *m : last->term == m->term ? *last : (struct raft_msg){0};
+}
+
 void network_send(struct sim *s, struct sim_host *h, raft_id to_id, const struct peer_msg *msg)
 {
     uint32_t from = h->id - 1, to = to_id - 1;
@@ -120,6 +133,10 @@ void network_send(struct sim *s, struct sim_host *h, raft_id to_id, const struct
         msgs_text(&msg->raft, &text);
         sim_trace(s, h, "sends %s", buf_str(&text));
         buf_done(&text);
+    }
+    if (s->is_dense && !s->recovering && msg->type == PEER_RAFT &&
+        msg->raft.type == RAFT_MSG_APPEND) {
+        repeat_heartbeat(s, h, &msg->raft);
     }
     if (!s->links[from][to].up || s->links[from][to].blocked || sim_chance(s, loss)) {
         return;

@@ -239,6 +239,7 @@ struct sim_host {
     struct holders holders; /* as its process counts them */
     uint64_t clients;       /* number of connections so far */
     mono_ms loyal_until;    /* a lease may rest on what its last process acknowledged; its clock */
+    mono_ms elected_at;     /* its clock */
     bool knew_removed;
     sim_us spoke_at; /* when it sent its last message */
     uint64_t hello_version;
@@ -252,6 +253,7 @@ struct sim_link { /* a connection that `from` opened to `to` */
     bool blocked;           /* packets do not pass */
     sim_us blocked_since;   /* of an up link in either direction; SIM_NEVER: not */
     uint64_t hello_version; /* the last hello of `from` that `to` has seen */
+    struct raft_msg heartbeat; /* the last one; type 0: none */
 };
 
 /* ---- Clients and the model ---- */

@@ -9,9 +9,15 @@
  * ones. */
 #include <stdio.h>
 
+#include "base/crc.h"
 #include "core/node/internal.h"
 
 enum { TOLD_TIMEOUTS = 3 };
+
+void report_init(struct node *n)
+{
+    n->report.round = n->report.start = hash64_mix(n->config.process, 0) >> 8;
+}
 
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
 {
@@ -114,6 +120,9 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
 
     if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
         return; /* from an earlier leader */
+    }
+    if (p->seq <= n->report.start || p->seq > n->report.round) {
+        return; /* for an earlier process */
     }
     bool leads = p->term == view.term && p->members_count > 0;
     n->report.told_by = leads ? from : 0;

@@ -19,6 +19,7 @@ struct node_ask_slot { /* a client that waits for a fresh report */
 struct leader_report {
     struct node_ask_slot *asks;
     uint32_t count, capacity;
+    uint64_t start;            /* random: the questions of this process have a higher seq */
     uint64_t round;            /* seq of the last question */
     struct peer_progress told; /* the last report */
     raft_id told_by;           /* 0: there is no report, or it is outdated */
@@ -30,6 +31,7 @@ struct leader_report {
     mono_ms refresh_at; /* when to ask it again */
 };
 
+void report_init(struct node *n);
 void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask *ask);
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p);
 void report_turn(struct node *n);

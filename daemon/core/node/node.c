@@ -19,6 +19,7 @@ struct node *node_new(const struct node_config *config, raft_load_cb *load, void
     n->wake_by = UINT64_MAX;
     reads_init(n);
     writes_init(n);
+    report_init(n);
     n->locks = mem_zalloc(sizeof *n->locks);
     return n;
 }

@@ -12,7 +12,7 @@ void slowness_note(struct node *n, const struct raft_msg *m)
     bool is_answer = m->type == RAFT_MSG_APPEND_REPLY || m->type == RAFT_MSG_PRE_VOTE_REPLY ||
                      m->type == RAFT_MSG_VOTE_REPLY;
 
-    if (!peer || !is_answer || m->stamp < n->started || m->stamp > n->now) {
+    if (!peer || !is_answer || !raft_has_asked(n->raft, m) || m->stamp > n->now) {
         return;
     }
     struct slowness *s = &peer->slowness;

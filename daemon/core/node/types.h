@@ -342,7 +342,7 @@ static inline bool motive_is_application(uint32_t motive)
 
 /* Asks the leader for the state and the progress of the members. */
 struct peer_progress_ask {
-    uint64_t seq; /* from 1; the answer repeats it */
+    uint64_t seq; /* not 0; the answer repeats it */
     struct peer_links links;
     struct peer_host host;
 };

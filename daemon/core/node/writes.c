@@ -355,11 +355,19 @@ static bool is_refused(const struct state_result *result)
            (result->code == -RD_ENO_SPACE && result->index == 0);
 }
 
+/* Entries before the one that added us are from an earlier data directory, whose processes and
+ * requests have the same numbers. */
+static bool follows_addition(const struct node *n, raft_index index)
+{
+    return n->writes.session && index > n->writes.session;
+}
+
 void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_reply *reply)
 {
     struct node_write_slot *w = find_open(n, reply->seq);
 
-    if (reply->incarnation != n->config.incarnation || !w) {
+    if (reply->incarnation != n->config.incarnation || !w ||
+        (reply->result.index && !follows_addition(n, reply->result.index))) {
         return;
     }
     if (!is_refused(&reply->result)) {
@@ -390,12 +398,10 @@ void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_rep
     }
 }
 
-/* Entries before the one that added us are from an earlier data directory, whose processes and
- * requests have the same numbers. */
 struct node_write_slot *writes_find(struct node *n, raft_index index, const struct request_id *id)
 {
     bool is_ours = id->node == n->config.raft.id && id->incarnation == n->config.incarnation &&
-                   n->writes.session && index > n->writes.session;
+                   follows_addition(n, index);
 
     return is_ours ? find_open(n, id->seq) : NULL;
 }
@@ -405,8 +411,8 @@ struct node_write_slot *writes_find(struct node *n, raft_index index, const stru
  * this id do not count. */
 void writes_installed(struct node *n, raft_index index)
 {
-    for (uint64_t seq = n->writes.floor;
-         seq < n->writes.next_seq && n->writes.session && index > n->writes.session; seq++) {
+    for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq && follows_addition(n, index);
+         seq++) {
         struct node_write_slot *w = slot_of(n, seq);
         const struct request_id id = {.node = n->config.raft.id,
                                       .incarnation = n->config.incarnation,

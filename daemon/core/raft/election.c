@@ -222,7 +222,7 @@ void election_on_reply(struct raft *r, const struct raft_msg *m)
         return;
     }
     /* Not an answer to an earlier round (trap 27), nor to a request that was not sent yet. */
-    bool asked = m->seq > r->asked_after && m->seq <= r->seq;
+    bool asked = answers_since(r, m, r->asked_after);
     if (!asked || (!pre && !save_hard_is_durable(r)) ||
         !membership_is_voter(raft_in_force(r), m->from)) {
         return;

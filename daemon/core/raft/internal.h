@@ -262,7 +262,8 @@ struct raft {
     uint32_t pre_votes; /* rounds of pre-votes since a leader was heard */
     struct vote_record votes[RAFT_MEMBERS_MAX];
     uint32_t votes_count;
-    uint64_t asked_after; /* requests of the current round have a higher seq */
+    /* Requests of the current round have a higher seq, and so have all messages of its winner. */
+    uint64_t asked_after;
 
     /* Leader */
     struct progress *peers;
@@ -283,7 +284,8 @@ struct raft {
     bool round_wanted;   /* a read needs a round of heartbeats, */
     mono_ms round_after; /* which begins no earlier than this */
 
-    uint64_t seq; /* of our last message */
+    uint64_t seq_start; /* random: the messages of this process have a higher seq */
+    uint64_t seq;       /* of our last message */
     struct pending_read *reads;
     uint32_t reads_count, reads_capacity;
 
@@ -295,6 +297,12 @@ struct raft {
 static inline mono_ms left_until(const struct raft *r, mono_ms until)
 {
     return until > r->now ? until - r->now : 0;
+}
+
+/* Does `m` answer a message that this process has sent after the one with this seq? */
+static inline bool answers_since(const struct raft *r, const struct raft_msg *m, uint64_t seq)
+{
+    return m->seq > seq && m->seq <= r->seq;
 }
 
 /* ---- What the files offer each other. A file calls only files above it in this list ---- */

@@ -47,7 +47,7 @@ void patience_answered(struct raft *r, const struct raft_msg *m)
     struct patience *p = &r->patience;
     mono_ms asked = mono_later(m->stamp, p->asked_at);
 
-    if (r->leader || m->stamp == 0 || asked > r->now || m->seq > r->seq) {
+    if (r->leader || m->stamp == 0 || asked > r->now || !answers_since(r, m, r->seq_start)) {
         return;
     }
     p->reply_ms = patience_learn(p->reply_ms, r->now - asked);

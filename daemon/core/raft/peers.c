@@ -91,9 +91,9 @@ struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
     struct progress *p = r->state == RAFT_LEADER ? peers_find(r, m->from) : NULL;
 
     /* Ignored: unknown senders (trap 21), members that were added again since (trap 12), and
-     * numbers that were never sent. */
-    if (!p || m->session != p->session || m->seq > r->seq || m->stamp > r->now ||
-        (!m->reject && m->index > r->log.last)) {
+     * numbers that were not sent in this term (rule 126). */
+    if (!p || m->session != p->session || !answers_since(r, m, r->asked_after) ||
+        m->stamp > r->now || (!m->reject && m->index > r->log.last)) {
         return NULL;
     }
     p->contact = r->now;

@@ -18,7 +18,7 @@ struct raft *raft_new(const struct raft_config *config, raft_load_cb *load, void
     r->election_deadline = UINT64_MAX;
     r->commit_notice_deadline = UINT64_MAX;
     prng_seed(&r->prng, config->seed);
-    r->seq = prng_next(&r->prng) >> 40; /* no answer to an earlier process may match */
+    r->seq = r->seq_start = prng_next(&r->prng) >> 8; /* rule 127 */
     rlog_init(&r->log, load, load_arg);
     return r;
 }
@@ -155,6 +155,11 @@ bool raft_believes(const struct raft *r, const struct raft_msg *m)
     return is_within_reach(r->term, m->term) && is_within_reach(r->term, m->log_term) &&
            is_within_reach(last, m->index) && is_within_reach(last, m->commit) &&
            is_within_reach(last, m->hint);
+}
+
+bool raft_has_asked(const struct raft *r, const struct raft_msg *answer)
+{
+    return answers_since(r, answer, r->seq_start);
 }
 
 static void on_message(struct raft *r, const struct raft_msg *m)

@@ -215,6 +215,9 @@ int raft_step(struct raft *r, mono_ms now, const struct raft_event *event, struc
  * reset because it was too far behind. */
 bool raft_believes(const struct raft *r, const struct raft_msg *m);
 
+/* Has this process asked for that answer? If not, its stamp may be from another clock. */
+bool raft_has_asked(const struct raft *r, const struct raft_msg *answer);
+
 /* Earliest time at which a TICK has something to do; UINT64_MAX: none. */
 mono_ms raft_deadline(const struct raft *r);
 

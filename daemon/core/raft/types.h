@@ -221,7 +221,7 @@ struct raft_msg {
     raft_id from;
     raft_id to;
     raft_term term;
-    uint64_t seq;       /* counts up per sender and term; a reply echoes it */
+    uint64_t seq;       /* counts up in each process; a reply echoes it */
     mono_ms stamp;      /* sender's clock when it sent; a reply echoes it: leases count from here */
     raft_index session; /* the receiver's session; a reply echoes it */
     raft_index index;

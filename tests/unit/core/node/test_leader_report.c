@@ -475,7 +475,10 @@ static void the_report_of_an_older_leader_is_enough(void **state)
     raft_view_get(node_raft(g.nodes[follower]), &view);
     struct peer_progress *p = mem_zalloc(sizeof *p);
     struct peer_msg msg = {.type = PEER_PROGRESS, .progress = p};
-    *p = (struct peer_progress){.seq = 1, .term = view.term, .last = 12, .members_count = 3};
+    uint64_t seq = 0;
+    ask(&g, follower, 1, 500);
+    assert_int_equal(questions(&g, follower, &seq), 1);
+    *p = (struct peer_progress){.seq = seq, .term = view.term, .last = 12, .members_count = 3};
     for (uint32_t i = 0; i < 3; i++) {
         p->members[i].id = i + 1;
         p->members[i].contact_ms = i + 1 == frozen ? 5000 : 0;
@@ -490,7 +493,7 @@ static void the_report_of_an_older_leader_is_enough(void **state)
     rig_run(&g, 20000); /* its own silence is not counted from its start */
     msg.progress = p = mem_zalloc(sizeof *p);
     msg.type = PEER_PROGRESS;
-    *p = (struct peer_progress){.seq = 1000, .term = view.term, .last = 12, .members_count = 1};
+    *p = (struct peer_progress){.seq = seq, .term = view.term, .last = 12, .members_count = 1};
     p->members[0].id = follower;
     p->members[0].contact_ms = UINT64_MAX;
     node_message(g.nodes[follower], leader, &msg);
@@ -522,6 +525,30 @@ static void every_node_knows_the_disks(void **state)
     rig_done(&g);
 }
 
+static void an_answer_to_an_earlier_process_is_not_fresh(void **state)
+{
+    (void)state;
+    struct rig g;
+    uint64_t earlier = 0, seq = 0;
+
+    rig_grow(&g, 3, 3);
+    for (uint64_t token = 1; token < 16; token += 2) { /* its number may be lower or higher */
+        rig_run(&g, 3000);
+        ask(&g, 2, token, 500);
+        assert_int_equal(questions(&g, 2, &earlier), 1);
+        rig_restart(&g, 2);
+        rig_run(&g, 1000);
+        ask(&g, 2, token + 1, 500);
+        assert_int_equal(questions(&g, 2, &seq), 1);
+        tell(&g, 1, 2, earlier, rig_view(&g, 2).term, 1);
+        (void)questions(&g, 2, &seq);
+        assert_null(rig_answer(&g, token + 1));
+        assert_int_equal(node_progress_last(g.nodes[2]), rig_view(&g, 1).last);
+        assert_code(rig_wait(&g, token + 1), 0);
+    }
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -541,6 +568,7 @@ int main(void)
         cmocka_unit_test(the_next_leader_knows_how_long_a_member_is_silent),
         cmocka_unit_test(the_report_of_an_older_leader_is_enough),
         cmocka_unit_test(every_node_knows_the_disks),
+        cmocka_unit_test(an_answer_to_an_earlier_process_is_not_fresh),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

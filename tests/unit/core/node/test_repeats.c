@@ -313,6 +313,47 @@ static void a_late_proof_counts_for_the_next_question(void **state)
     rig_done(&g);
 }
 
+static struct peer_msg late_reply;
+
+static bool keep_reply(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from, (void)to;
+    if (msg->type == PEER_FORWARD_REPLY) {
+        late_reply = *msg;
+    }
+    return false;
+}
+
+/* Each data directory counts its processes and their requests from 1. A leader that applies slowly
+ * sends a result when the id has its next directory. */
+static void the_result_for_an_earlier_data_directory_ends_no_write(void **state)
+{
+    (void)state;
+    const struct peer_change add = rig_add(3);
+    struct peer_hello hello;
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    g.drop = keep_reply;
+    rig_write(&g, 3, 1, "k", "old", 1000);
+    assert_code(rig_wait(&g, 1), 0);
+    assert_code(rig_do(&g, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 3}), 0);
+    rig_empty(&g, 3);
+    assert_code(rig_do(&g, 1, &add), 0);
+    rig_run(&g, 1000);
+    node_hello_get(g.nodes[3], &hello);
+    late_reply.forward_reply.incarnation = hello.incarnation;
+
+    g.links[3][1].held = true;
+    rig_write(&g, 3, 2, "k", "new", 1000);
+    node_message(g.nodes[3], 1, &late_reply);
+    rig_run(&g, 50);
+    assert_null(rig_answer(&g, 2));
+    g.links[3][1].held = false;
+    assert_code(rig_wait(&g, 2), 0);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +368,7 @@ int main(void)
         cmocka_unit_test(the_leader_knows_that_a_change_was_begun),
         cmocka_unit_test(a_task_lives_by_the_timeout_of_the_asking_node),
         cmocka_unit_test(a_late_proof_counts_for_the_next_question),
+        cmocka_unit_test(the_result_for_an_earlier_data_directory_ends_no_write),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

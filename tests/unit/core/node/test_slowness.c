@@ -154,6 +154,28 @@ static void one_late_vote_counts_only_from_a_slow_disk(void **state)
     assert_true(advises_after_a_late_vote(PEER_DISK_SLOW));
 }
 
+static bool answer_an_earlier_process(struct rig *g, raft_id from, raft_id to,
+                                      const struct peer_msg *msg)
+{
+    struct peer_msg earlier = *msg;
+
+    earlier.raft.seq /= 2;
+    return delay_answers(g, from, to, &earlier);
+}
+
+/* After a reboot, the clock shows the times of the earlier process again. */
+static void answers_to_an_earlier_process_are_no_slowness(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g);
+    delay_ms = 600;
+    g.drop = answer_an_earlier_process;
+    assert_false(says_within(&g, 1, advice, 5000));
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +184,7 @@ int main(void)
         cmocka_unit_test(slow_answers_get_the_advice_until_they_end),
         cmocka_unit_test(slow_votes_get_the_advice_while_a_majority_answers),
         cmocka_unit_test(one_late_vote_counts_only_from_a_slow_disk),
+        cmocka_unit_test(answers_to_an_earlier_process_are_no_slowness),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

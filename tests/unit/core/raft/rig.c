@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "core/raft/membership.h"
+#include "core/raft/internal.h"
 #include "rig.h"
 
 const struct uuid rig_cluster = {.bytes = {0xc1}};
@@ -61,6 +61,7 @@ void rig_hear(struct rig *g, struct raft_msg m)
 {
     m.cluster = rig_cluster;
     m.to = 1;
+    m.seq = m.type == RAFT_MSG_APPEND_REPLY && !m.seq ? g->r->seq : m.seq; /* the newest */
     rig_step(g, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &m});
 }
 
