@@ -54,7 +54,7 @@ class Tree:
         self.started = []
         for name in PROGRAMS:
             self.write(name, STAND_IN).chmod(0o755)
-        for name in ("daemon/main.c", "tests/fuzz/fuzz_a.c", "tests/fuzz/fuzz_b.c", "rules"):
+        for name in ("daemon/main.c", "tests/fuzz/fuzz_a.c", "tests/fuzz/fuzz_b.c", "tests/explore/long.txt", "rules"):
             self.write(name, "")
         self.write("scripts/common", COMMON)
         self.soak = shutil.copy(ROOT / "scripts/soak", root / "scripts")

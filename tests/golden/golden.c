@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "core/raft/membership.h"
+#include "core/raft/internal.h"
 #include "msgs.h"
 
 void golden_say(struct golden *g, const char *format, ...)
@@ -28,6 +28,9 @@ static void say_message(struct golden *g, const char *before, const struct raft_
 {
     struct buf text = BUF_INIT;
 
+    if (g->quiet) {
+        return;
+    }
     msgs_text(m, &text);
     golden_say(g, "%s%s%s", before, buf_str(&text), after);
     buf_done(&text);
@@ -180,6 +183,9 @@ void golden_start(struct golden *g, raft_id id)
     c->lives++;
     c->config.seed = id * 1000 + c->lives;
     c->raft = raft_new(&c->config, vdisk_load, &c->disk);
+    if (g->has_shortest_timers) {
+        c->raft->prng = (struct prng){0}; /* it gives only zeros */
+    }
     if (!vdisk_is_pristine(&c->disk)) {
         raft_restore_hard(c->raft, &c->disk.cluster, c->disk.term, c->disk.vote, c->disk.loyal_ms);
     }
@@ -206,19 +212,13 @@ void golden_crash(struct golden *g, raft_id id)
 
 void golden_send(struct golden *g, const struct raft_msg *m)
 {
-    if (g->queue_count == g->queue_capacity) {
-        g->queue_capacity = g->queue_capacity ? g->queue_capacity * 2 : 64;
-        g->queue = mem_realloc(g->queue, g->queue_capacity * sizeof *g->queue);
-    }
+    g->queue = mem_grow(g->queue, g->queue_count, &g->queue_capacity, sizeof *g->queue);
     g->queue[g->queue_count++] = *m;
 }
 
 static void park(struct golden_core *c, const struct raft_msg *m)
 {
-    if (c->parked_count == c->parked_capacity) {
-        c->parked_capacity = c->parked_capacity ? c->parked_capacity * 2 : 8;
-        c->parked = mem_realloc(c->parked, c->parked_capacity * sizeof *c->parked);
-    }
+    c->parked = mem_grow(c->parked, c->parked_count, &c->parked_capacity, sizeof *c->parked);
     c->parked[c->parked_count++] =
         (struct golden_parked){.msg = *m, .after = c->taken + (raft_save_wanted(c->raft) ? 1 : 0)};
 }
@@ -243,7 +243,8 @@ static void trace_view(struct golden *g, struct golden_core *c)
     struct raft_view v;
 
     raft_view_get(c->raft, &v);
-    if (v.state != c->view.state || v.term != c->view.term || v.leader != c->view.leader) {
+    if (!g->quiet &&
+        (v.state != c->view.state || v.term != c->view.term || v.leader != c->view.leader)) {
         struct buf why = BUF_INIT;
 
         if (c->fx.reason.text) {
@@ -280,6 +281,9 @@ static void say_reason(struct golden *g, const struct golden_core *c, const char
 {
     struct buf text = BUF_INIT;
 
+    if (g->quiet) {
+        return;
+    }
     raft_reason_put(why, &text);
     golden_say(g, "%" PRIu32 " %s: %s%s%s", c->id, what, err_name(code), text.size ? ": " : "",
                buf_str(&text));
@@ -355,6 +359,9 @@ static void step(struct golden *g, struct golden_core *c, const struct raft_even
     for (uint32_t i = 0; i < c->fx.msgs_count; i++) {
         c->seq = msgs_reply_of(c->fx.msgs[i].msg.type) ? c->fx.msgs[i].msg.seq : c->seq;
     }
+    if (g->observe) {
+        g->observe(c);
+    }
     trace_effects(g, c);
 }
 
@@ -371,11 +378,29 @@ void golden_step(struct golden *g, raft_id id, const struct raft_event *event)
 
 /* ---- Saves ---- */
 
+static void trace_save(struct golden *g, raft_id id, const struct raft_save *save)
+{
+    struct buf text = BUF_INIT;
+
+    if (save->hard_set) {
+        buf_printf(&text, " term=%" PRIu64 " vote=%" PRIu32, save->term, save->vote);
+    }
+    if (save->base_set) {
+        buf_printf(&text, "%s %" PRIu64 "/%" PRIu64,
+                   save->reset ? " log begins anew after" : " log begins after", save->base.index,
+                   save->base.term);
+    }
+    for (uint32_t i = 0; i < save->entries_count; i++) {
+        buf_printf(&text, " %" PRIu64 "/%" PRIu64, save->entries[i].index, save->entries[i].term);
+    }
+    golden_say(g, "%" PRIu32 " saves%s", id, buf_str(&text));
+    buf_done(&text);
+}
+
 void golden_save(struct golden *g, raft_id id)
 {
     struct golden_core *c = &g->cores[id];
     struct raft_save *save = &c->saves[c->saves_count];
-    struct buf text = BUF_INIT;
 
     if (c->saves_count == GOLDEN_SAVES_MAX || !raft_save_take(c->raft, 1U << 20, save)) {
         golden_say(g, "%" PRIu32 " has nothing to save", id);
@@ -384,20 +409,10 @@ void golden_save(struct golden *g, raft_id id)
     c->saves_count++;
     c->taken++;
     vdisk_write(&c->disk, save);
-    if (save->hard_set) {
-        buf_printf(&text, " term=%" PRIu64 " vote=%" PRIu32, save->term, save->vote);
+    c->view.base = save->base_set ? save->base.index : c->view.base;
+    if (!g->quiet) {
+        trace_save(g, id, save);
     }
-    if (save->base_set) {
-        buf_printf(&text, "%s %" PRIu64 "/%" PRIu64,
-                   save->reset ? " log begins anew after" : " log begins after", save->base.index,
-                   save->base.term);
-        c->view.base = save->base.index;
-    }
-    for (uint32_t i = 0; i < save->entries_count; i++) {
-        buf_printf(&text, " %" PRIu64 "/%" PRIu64, save->entries[i].index, save->entries[i].term);
-    }
-    golden_say(g, "%" PRIu32 " saves%s", id, buf_str(&text));
-    buf_done(&text);
 }
 
 void golden_saved(struct golden *g, raft_id id)
@@ -447,10 +462,11 @@ void golden_advance(struct golden *g, uint64_t ms)
     g->now = end;
 }
 
-static bool matches(const struct raft_msg *m, const struct golden_filter *f)
+/* `seen` counts the messages for `nth`. */
+static bool matches(const struct raft_msg *m, const struct golden_filter *f, uint32_t *seen)
 {
     return (f->from == 0 || f->from == m->from) && (f->to == 0 || f->to == m->to) &&
-           (f->type == 0 || f->type == m->type);
+           (f->type == 0 || f->type == m->type) && (f->nth == 0 || f->nth == ++*seen);
 }
 
 static void queue_remove(struct golden *g, uint32_t at)
@@ -467,11 +483,11 @@ static void note_timeout_now(struct golden_core *c, const struct raft_msg *m)
 uint32_t golden_deliver(struct golden *g, const struct golden_filter *f, uint32_t count_max,
                         bool keep)
 {
-    uint32_t left = g->queue_count, at = 0, n = 0;
+    uint32_t left = g->queue_count, at = 0, n = 0, seen = 0;
 
     while (left > 0 && n < count_max) {
         left--;
-        if (!matches(&g->queue[at], f)) {
+        if (!matches(&g->queue[at], f, &seen)) {
             at++;
             continue;
         }
@@ -499,10 +515,10 @@ uint32_t golden_deliver(struct golden *g, const struct golden_filter *f, uint32_
 
 uint32_t golden_drop(struct golden *g, const struct golden_filter *f)
 {
-    uint32_t n = 0;
+    uint32_t n = 0, seen = 0;
 
     for (uint32_t at = 0; at < g->queue_count;) {
-        if (matches(&g->queue[at], f)) {
+        if (matches(&g->queue[at], f, &seen)) {
             raft_msg_done(&g->queue[at]);
             queue_remove(g, at);
             n++;

@@ -8,7 +8,7 @@
  * trace of the command above them. The first comment has the form that scripts/rules reads. Commands:
  *
  *   cluster N [key=value]...    N empty cores; members (the first so many), T, heartbeat, entries,
- *                               bytes, msgs, window, cache
+ *                               bytes, msgs, window, cache; hasty=1: no timeout is random
  *   past ID term=T vote=V loyal=MS log=T1,T2,...   a disk with entries of these terms; an entry like
  *                               T:promote4 changes the membership
  *   ... base=N                  the first N entries are in its state and no longer in its log
@@ -22,6 +22,8 @@
  *   advance MS                  time passes, and each core gets its ticks on time
  *   campaign ID                 its election timer runs out; the others' do not
  *   tick ID     paused ID     disk ID stall|ok     linkdown ID PEER
+ *   seed ID N                   its timeouts are random from now on
+ *   flush ID                    a turn without an event
  *   gone ID PEER                a hint that the process of this peer has ended
  *   propose ID TEXT [PADDING]   read ID TOKEN
  *   change ID add|take-up|promote|demote|remove ID [auto] [invited] [force] [trial=INDEX]
@@ -37,6 +39,7 @@
  *   deliver FROM->TO [TYPE] [COUNT]   the messages under way now; * is any core; deliver all
  *   duplicate FROM->TO [TYPE]   the same, and the messages stay under way
  *   drop FROM->TO [TYPE]        drop all
+ *   ... TYPE nth=N              for these three: only the Nth of such messages
  *   beat LEADER PEER N          N heartbeats that only this peer receives, quietly
  *   checkpoint ID INDEX         the state up to that entry is on its disk
  *   trim ID INDEX               entries up to that one, which are in the state, may be forgotten
@@ -89,6 +92,8 @@ struct golden {
     mono_ms now;
     bool autosave; /* every save is durable at once */
     bool quiet;    /* trace nothing */
+    bool has_shortest_timers;
+    void (*observe)(const struct golden_core *c); /* each step, with its effects; may be NULL */
     uint32_t count;
     struct golden_core cores[GOLDEN_CORES_MAX + 1]; /* by id */
     struct raft_membership membership;              /* for premade logs and found */
@@ -99,9 +104,11 @@ struct golden {
 struct golden_filter { /* which messages: 0 matches all */
     raft_id from, to;
     enum raft_msg_type type;
+    uint32_t nth; /* of those, from 1 */
 };
 
 void golden_done(struct golden *g);
+void golden_run(struct golden *g, char *line); /* one command. It changes the line */
 void golden_say(struct golden *g, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Make `count` empty cores, with this configuration for each (id and seed are set). The first

@@ -1,7 +1,7 @@
 # One test per trace. `golden --accept FILE` writes the new trace into FILE: read it before you commit it.
-golden_sources = files('golden.c', 'main.c', 'script.c', 'states.c', '../lib/msgs.c', '../lib/vdisk.c')
+golden_sources = files('commands.c', 'golden.c', 'script.c', 'states.c', '../lib/msgs.c', '../lib/vdisk.c')
 golden_inc = [inc, include_directories('../lib')]
-golden = executable('golden', golden_sources, dependencies: [base, raft], include_directories: golden_inc,
+golden = executable('golden', 'main.c', golden_sources, dependencies: [base, raft], include_directories: golden_inc,
   c_args: warnings, build_by_default: builds_tests)
 
 foreach script : [

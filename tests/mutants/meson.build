@@ -27,6 +27,7 @@ executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, m
   build_by_default: false)
 executable('golden-mutants', objects: golden.extract_all_objects(recursive: false), link_whole: mutated,
   dependencies: [base], build_by_default: false)
+executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
     'node/lag', 'node/leader_report', 'node/leases', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',

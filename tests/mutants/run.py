@@ -4,7 +4,7 @@
 usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME] [--changed] [--list]
 
 First build the programs with all mutants, in the build directory BUILD:
-meson compile -C BUILD sim-mutants golden-mutants unit-mutants. Each run of a program switches on one
+meson compile -C BUILD sim-mutants golden-mutants explore-mutants unit-mutants. Each run of a program switches on one
 mutant. The simulator has to find it within N seeds (default 2000), or a golden trace or a
 unit test has to if its row says so. A row's `seed` is tried first: give it to a mutant that few seeds find.
 Without a mutant, the first 100 seeds and these tests have to pass.
@@ -37,6 +37,7 @@ from changes import NO_BASE, ROOT, base_commit, changed_files, files_at, text_at
 TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
 KNOWN_SEEDS = {row["number"]: row["seed"] for row in mutants() if "seed" in row}
+SEARCHES = {row["number"]: row["search"] for row in mutants() if "search" in row}
 # A mutant has to be found by the whole of a property test (tests/lib/scale.h).
 FULL_SIZE = {**os.environ, "RAFTD_TEST_PERCENT": "100"}
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
@@ -72,6 +73,21 @@ def compare(build, number, _):
     return None, ""
 
 
+def search(build: str, number: int, _: argparse.Namespace) -> tuple[str | None, str]:
+    """Run the search of one mutant: (its name or None, the violation). The schedule has to be a golden trace that
+    passes with the mutant, unless it ends in an assertion."""
+    if not number:
+        return None, ""  # scripts/test --only explore runs them all
+    name, kind = SEARCHES[number]
+    run = functools.partial(subprocess.run, check=False, capture_output=True, text=True,
+                            env={**os.environ, "RAFT_MUTANT": str(number)})
+    trace = run([f"{build}/tests/mutants/explore-mutants", ROOT / "tests/explore/short.txt", name]).stdout
+    status = run([f"{build}/tests/mutants/golden-mutants", "/dev/stdin"], input=trace).returncode
+    violation = trace.partition("# FAILED ")[2].strip()
+    is_found = violation.startswith(f"{kind}:") and status == (os.EX_SOFTWARE if kind == "assertion" else 0)
+    return f"the search {name}" if is_found else None, violation
+
+
 def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple[str | None, str]:
     """Run one program of unit tests with one mutant, until a test fails: (its name or None, that test)."""
     done = subprocess.run([f"{build}/tests/mutants/{name.replace('/', '-')}-mutants"], check=False,
@@ -83,7 +99,7 @@ def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple
 
 UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
 SEEKERS = {"sim": functools.partial(simulate, []), "planned": functools.partial(simulate, ["--planned"]),
-           "golden": compare} | {name: functools.partial(run_unit, name) for name in UNITS}
+           "golden": compare, "search": search} | {name: functools.partial(run_unit, name) for name in UNITS}
 
 
 def changed(rows):
@@ -153,7 +169,7 @@ def main():
     if not rows:
         print("FAILED: no mutant is selected")
         return 1
-    return hunt(rows, options)
+    return hunt(rows + [{**row, "by": "search"} for row in rows if "search" in row], options)
 
 
 if __name__ == "__main__":
