@@ -14,6 +14,7 @@ import pytest
 from api_users import line as user_line
 from certs import Certs
 from harness import CALM, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from key_watches import has_watches
 
 ENV = {**os.environ, "ETCDCTL_API": "3", "no_proxy": "*"}
 PATIENCE_S = 60 * SLOWDOWN
@@ -104,6 +105,40 @@ def test_watch(api_node, start):
     api_node.ok("put", "other", "v")
     api_node.ok("del", "app/a")
     assert lines(watch, 5) == ["DELETE", "app/a", "1", "app/a", ""]
+
+
+@pytest.mark.parametrize("end", ["kill", "stop"])
+@pytest.mark.parametrize("last, event", [("put svc/me 2", ["PUT", "svc/me", "2"]),
+                                         ("del svc/old", ["DELETE", "svc/old", "1", "svc/old", ""])],
+                         ids=["put", "del"])
+def test_a_watch_without_events_resumes(make_cluster, start, end, last, event):
+    """Go resumes at the revision at which the watch began. So it gets the event of that revision, as from etcd."""
+    node = make_cluster(1, api=True, options={**CALM, "storage.history_bytes": "4K"}).formed()[1]
+    etcdctl(node.api, "put", "svc/old", "1")
+    etcdctl(node.api, *last.split())
+    watch = start(command(node.api, "watch", "--prefix", "--prev-kv", "svc/"))
+    has_watches(node, 1)
+    for _ in range(5):
+        etcdctl(node.api, "put", "other", "v" * 1500)
+    node.ok("backup", node.dir / "backup")  # it waits for a checkpoint
+    getattr(node, end)()
+    node.start()
+    node.ok("put", "svc/next", "3")
+    assert lines(watch, len(event) + 3) == [*event, "PUT", "svc/next", "3"]
+
+
+@pytest.mark.parametrize("later_writes", [0, 2])
+def test_a_transaction_has_the_same_events_after_a_crash(api_node, start, later_writes):
+    revision = [api_node.ok("put", key, "1") for key in "abc"][-1]["revision"] + 1
+    etcdctl(api_node.api, "txn", stdin="\nput c 2\nput a 2\ndel b\n\n\n")
+    for _ in range(later_writes):
+        api_node.ok("put", "other", "v")
+    api_node.ok("backup", api_node.dir / "backup")  # it waits for a checkpoint
+    api_node.kill()
+    api_node.start()
+    watch = start(command(api_node.api, "watch", "--prev-kv", f"--rev={revision}", "a", "d"))
+    for event in (["PUT", "c", "1", "c", "2"], ["PUT", "a", "1", "a", "2"], ["DELETE", "b", "1", "b", ""]):
+        assert lines(watch, 5) == event
 
 
 def test_leases(api_node, start):

@@ -71,9 +71,8 @@ static struct state *restarted(const struct state *old, struct state_rows *rows,
     rd_assert(load_rows(s, rows) == 0);
     rd_assert(state_load_done(s, state_index(old), 1, state_revision(old), state_digest(old)) == 0);
     if (has_summary) {
-        saved_put_summary(old, &summary);
-        struct cursor in = cursor_over(summary.data, summary.size);
-        saved_take_summary(s, &in, false);
+        saved_for_checkpoint(old, &summary);
+        saved_take(s, summary.data, summary.size, false);
     }
     buf_done(&summary);
     return s;
@@ -106,12 +105,14 @@ static void skip_summary(struct cursor *c)
     }
 }
 
-static void skip_revision(struct cursor *c)
+static void skip_revision(struct cursor *c, bool *is_at_remains)
 {
+    (void)cursor_bytes(c, *is_at_remains ? sizeof(uint64_t) : 0);
     uint32_t left = cursor_u32(c);
 
     if (left == UINT32_MAX) {
         skip_summary(c);
+        *is_at_remains = true;
         return;
     }
     for (; left > 0 && !c->bad; left--) {
@@ -130,8 +131,10 @@ static void correct_sums(struct buf *file)
     struct cursor c = cursor_over(file->data, file->size);
     uint32_t crc = 0;
     size_t from = 0;
+    bool is_at_remains = false;
 
-    for ((void)cursor_bytes(&c, HEAD_SIZE); cursor_bytes(&c, sizeof crc); skip_revision(&c)) {
+    for ((void)cursor_bytes(&c, HEAD_SIZE); cursor_bytes(&c, sizeof crc);
+         skip_revision(&c, &is_at_remains)) {
         size_t at = file->size - c.left - sizeof crc;
 
         crc = crc32c(crc, file->data + from, at - from);

@@ -33,7 +33,7 @@ foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/conte
     'node/lag', 'node/leader_report', 'node/leases', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
-    'state/history', 'state/level_2', 'state/model', 'state/summary']
+    'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
     '../unit/core' / name.replace('/', '/test_') + '.c',
     name == 'state/model' ? state_test_sources['model'] : [],

@@ -224,13 +224,14 @@ static bool could_pass(const struct sim *s, const struct sim_watcher *w, uint64_
 
 /* Has no key of the watch changed from `needed` to `oldest`? The model has so few keys that a
  * summary is exact. But one that has outlasted a crash or a snapshot may also have later
- * changes. */
+ * changes. The remains have the revision `needed` itself, so it counts only for a watch that has
+ * lost its place in it. */
 static bool was_quiet(const struct sim *s, const struct sim_watcher *w, uint64_t needed,
                       uint64_t oldest)
 {
     uint32_t end = needed > w->host->history.summarized ? edit_from(s, oldest) : s->edits_count;
 
-    for (uint32_t at = edit_from(s, needed); at < end; at++) {
+    for (uint32_t at = edit_from(s, needed + !w->lost_place); at < end; at++) {
         if (strncmp(model_keys[s->edits[at].key], w->prefix, strlen(w->prefix)) == 0) {
             return false;
         }

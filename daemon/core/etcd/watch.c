@@ -221,7 +221,7 @@ static void visit(struct call *call, struct stream *s, struct watcher *w)
     }
     if (sent.found == WATCH_CANCELLED) {
         call->entrance->watches_cancelled++;
-        send_cancelled(call, w->id, state_history(call_state(call)).oldest);
+        send_cancelled(call, w->id, watch_restart(w->open));
         watchers_close(&s->all, w);
     } else if (sent.found != WATCH_IDLE || (w->is_notice_due && s->ceiling != NO_CEILING)) {
         watcher_enqueue(w, &s->ready);
@@ -285,6 +285,7 @@ static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRe
         }
     }
     wish.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
+    wish.needs_deleted = request->prev_kv;
     s->has_new_watch |= wish.start == 0;
     struct watcher *w =
         watchers_open(&s->all, call, request->watch_id, wish, waits_for_lock(call, request));

@@ -38,9 +38,7 @@ static struct saved_owner owner_of(const struct node *n)
 
 void node_restore_summary(struct node *n, const void *data, size_t size)
 {
-    struct cursor in = cursor_over(data, size);
-
-    saved_take_summary(n->state, &in, false);
+    saved_take(n->state, data, size, false);
 }
 
 const char *node_restore_history(struct node *n, const void *data, size_t size)
@@ -116,8 +114,8 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
     n->checkpoint.hand.summary.size = 0;
-    saved_put_summary(snapshot_receive_is_whole(n) ? n->incoming.state : n->state,
-                      &n->checkpoint.hand.summary);
+    saved_for_checkpoint(snapshot_receive_is_whole(n) ? n->incoming.state : n->state,
+                         &n->checkpoint.hand.summary);
     if (snapshot_receive_is_whole(n)) {
         snapshot_receive_checkpoint(n, &n->checkpoint.hand);
         return &n->checkpoint.hand;

@@ -88,12 +88,7 @@ static int take_head(struct snapshot_receive *in, const struct blob *data)
 /* The snapshot is sound without it. */
 static void take_history(struct snapshot_receive *in)
 {
-    struct cursor bytes = cursor_over(in->history.data, in->history.size);
-
-    if (bytes.left > 0) {
-        saved_take_summary(in->state, &bytes, true);
-        (void)saved_load(in->state, &(struct saved_owner){0}, bytes.data, bytes.left);
-    }
+    saved_take(in->state, in->history.data, in->history.size, true);
     buf_done(&in->history);
 }
 

@@ -193,15 +193,10 @@ static bool read_piece(struct node *n, struct node_outgoing *o)
 static void prepare_history(const struct node *n, struct node_outgoing *o)
 {
     const struct node_peer *peer = known_find(n, o->to);
-    struct buf saved = BUF_INIT;
 
     o->history_sent = 0;
     if (peer && peer_protocol(&peer->hello) >= PEER_PROTOCOL_HISTORY) {
-        saved_put_summary(n->state, &o->history);
-        saved_encode(n->state, &(struct saved_owner){0}, STREAM_HISTORY_MAX - 2 * SAVED_SUMMARY_MAX,
-                     &saved);
-        buf_put(&o->history, saved.data, saved.size);
-        buf_done(&saved);
+        saved_for_snapshot(n->state, STREAM_HISTORY_MAX, &o->history);
     }
 }
 

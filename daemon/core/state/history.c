@@ -4,11 +4,16 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 
-enum { PREFETCH_AHEAD = 4 };
+enum { PREFETCH_AHEAD = 4, UNSELECTED_MAX = 1 << 20 };
 
 const struct kv_item *change_key(const struct change *change)
 {
     return change->after ? change->after : change->before;
+}
+
+struct kv_item *change_unknown(const uint8_t *key, uint16_t key_size)
+{
+    return kv_item_new(&(struct state_kv){.key = key, .key_size = key_size});
 }
 
 void change_summarize(const struct change *change, struct summary *summary)
@@ -46,15 +51,18 @@ static void drop_first(struct history *h)
         kv_prefetch(history_at(h, h->first + PREFETCH_AHEAD)->after);
     }
     h->bytes -= change_cost(change);
-    change_done(change);
+    h->unselected += change_cost(change);
+    remains_add(&h->remains, change);
     h->first++;
 }
 
 void history_reset(struct history *h, uint64_t revision)
 {
     while (h->first < h->end) {
-        drop_first(h);
+        change_done(history_at(h, h->first));
+        h->first++;
     }
+    remains_done(&h->remains);
     mem_free(h->ring);
     *h = (struct history){
         .oldest = revision, .newest = revision, .dropped = h->dropped, .earlier = h->earlier};
@@ -103,6 +111,13 @@ void history_drop_before(struct history *h, uint64_t revision)
     while (h->first < h->end && history_at(h, h->first)->revision < h->oldest) {
         change_summarize(history_at(h, h->first), &h->dropped);
         drop_first(h);
+    }
+    if (h->unselected > UNSELECTED_MAX) {
+        const struct remains selected = remains_select(h, &h->dropped, h->oldest);
+
+        remains_done(&h->remains);
+        h->remains = selected;
+        h->unselected = 0;
     }
 }
 

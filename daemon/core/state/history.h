@@ -9,10 +9,10 @@
 #define RAFTD_CORE_STATE_HISTORY_H
 
 #include "core/state/kv.h"
-#include "core/state/summary.h"
+#include "core/state/remains.h"
 
-/* In the first revision after a crash or a snapshot, the earlier versions are not known. Then a
- * put has no `before`, and a delete has one with only the key (version 0). */
+/* In a revision that was rebuilt from the rows, the earlier versions are not known. Then a put has
+ * no `before`, and a delete has one with only the key (version 0). */
 struct change {
     uint64_t revision;
     struct kv_item *before; /* NULL: the key was created */
@@ -29,6 +29,8 @@ struct history {
     struct summary dropped; /* the changes before `oldest` */
     struct summary earlier; /* those before `newest`, for a state that is rebuilt from its rows */
     uint64_t noted;         /* the number of the first change that `earlier` lacks */
+    struct remains remains; /* all that leaves the history goes here, until the next selection */
+    uint64_t unselected;    /* the bytes that have left since the last one */
 };
 
 /* Empties it and frees its memory. It then begins with this revision. */
@@ -44,6 +46,8 @@ const struct change *history_at(const struct history *h, uint64_t number);
 uint64_t history_seek(const struct history *h, uint64_t revision);
 
 const struct kv_item *change_key(const struct change *change); /* an item with its key */
+struct kv_item *change_unknown(const uint8_t *key,
+                               uint16_t key_size); /* a version; one reference */
 void change_summarize(const struct change *change, struct summary *summary);
 void change_done(const struct change *change);
 

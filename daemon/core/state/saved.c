@@ -7,6 +7,11 @@
 
 enum { FORMAT = 1, HAS_BEFORE = 1, HAS_AFTER = 2 };
 
+_Static_assert((int)SAVED_REMAINS_MAX == (int)REMAINS_BYTES_MAX,
+               "a change takes less than its cost");
+
+static const struct saved_owner NO_OWNER;
+
 static const uint32_t SUMMARY_MARK = UINT32_MAX; /* in the place of a number of changes */
 
 /* ---- Writing ---- */
@@ -64,42 +69,86 @@ static bool put_revision(struct writer *w, const struct history *h, uint64_t rev
     return true;
 }
 
-/* Of all changes before this revision. */
-static void put_summary(struct writer *w, const struct history *h, uint64_t oldest)
+static void put_summary(struct writer *w, const struct summary *summary)
+{
+    buf_put_u32(w->out, SUMMARY_MARK);
+    summary_encode(summary, w->out);
+    seal(w);
+}
+
+static void put_remains(struct writer *w, const struct history *h, const struct summary *summary,
+                        uint64_t oldest)
+{
+    struct remains r = remains_select(h, summary, oldest);
+
+    for (uint32_t end = r.count; end > 0;) {
+        const uint32_t first = remains_seek(&r, r.changes[end - 1].revision);
+
+        buf_put_u64(w->out, r.changes[first].revision);
+        buf_put_u32(w->out, end - first);
+        while (end > first) {
+            put_change(w->out, &r.changes[--end]);
+        }
+        seal(w);
+    }
+    remains_done(&r);
+}
+
+/* What is known of the changes before this revision. */
+static void put_rest(struct writer *w, const struct history *h, uint64_t oldest)
 {
     struct summary summary = summary_copy(&h->dropped);
 
     for (uint64_t i = h->first, end = history_seek(h, oldest); i < end; i++) {
         change_summarize(history_at(h, i), &summary);
     }
-    buf_put_u32(w->out, SUMMARY_MARK);
-    summary_encode(&summary, w->out);
-    seal(w);
+    put_summary(w, &summary);
+    put_remains(w, h, &summary, oldest);
     summary_done(&summary);
+}
+
+static struct writer put_head(const struct state *s, const struct saved_owner *owner,
+                              uint64_t compacted, struct buf *out)
+{
+    struct writer w = {.out = out, .sealed = out->size};
+
+    buf_put_u8(out, FORMAT);
+    buf_put(out, owner, sizeof *owner);
+    buf_put_u64(out, s->history->newest);
+    buf_put_u64(out, s->map.digest);
+    buf_put_u64(out, compacted);
+    seal(&w);
+    return w;
+}
+
+/* Returns the oldest revision that has fitted. */
+static uint64_t put_revisions(struct writer *w, const struct history *h, uint64_t oldest,
+                              size_t size_max)
+{
+    uint64_t revision = h->newest, end = h->end;
+
+    while (revision >= oldest && put_revision(w, h, revision, &end, size_max)) {
+        revision--;
+    }
+    w->out->size = w->sealed;
+    return revision + 1;
 }
 
 void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
                   struct buf *out)
 {
     const struct history *h = s->history;
-    struct writer w = {.out = out};
-    uint64_t revision = h->newest, end = h->end;
 
     if (s->level < 2) {
         return;
     }
-    buf_put_u8(out, FORMAT);
-    buf_put(out, owner, sizeof *owner);
-    buf_put_u64(out, h->newest);
-    buf_put_u64(out, s->map.digest);
-    buf_put_u64(out, h->compacted);
-    seal(&w);
-    while (revision >= h->oldest && put_revision(&w, h, revision, &end, size_max)) {
-        revision--;
-    }
-    out->size = revision < h->newest ? w.sealed : 0;
-    if (out->size > 0) {
-        put_summary(&w, h, revision + 1);
+    struct writer w = put_head(s, owner, h->compacted, out);
+    const uint64_t oldest = put_revisions(&w, h, h->oldest, size_max);
+
+    if (oldest <= h->newest) {
+        put_rest(&w, h, oldest);
+    } else {
+        out->size = 0;
     }
 }
 
@@ -116,6 +165,7 @@ struct reader {
     struct change *changes; /* from the newest one back */
     uint32_t count, capacity;
     struct summary summary; /* since 0: none was read */
+    bool is_at_remains;     /* all before them was whole */
 };
 
 static bool is_sealed(struct reader *r)
@@ -140,7 +190,7 @@ static struct kv_item *take_version(struct cursor *in, struct state_kv *kv)
 }
 
 /* The version that the change made is the one that the next change of its key replaced, or else
- * that of the state. Takes `before`. */
+ * that of the state. The remains may lack that next change. Takes `before`. */
 static void keep_change(struct reader *r, const struct state_kv *key, struct kv_item *before,
                         const uint64_t *after_hash)
 {
@@ -148,10 +198,13 @@ static void keep_change(struct reader *r, const struct state_kv *key, struct kv_
 
     if (after_hash) {
         after = later ? later : kv_find(&r->state->map, key->key, key->key_size);
-        r->in.bad |= !after || after->hash != *after_hash || after->mod_revision != r->revision;
+        const bool fits = after && after->hash == *after_hash && after->mod_revision == r->revision;
+
+        r->in.bad |= !fits && !r->is_at_remains;
+        after = fits ? kv_ref(after) : change_unknown(key->key, key->key_size);
     }
     r->changes = mem_grow(r->changes, r->count, &r->capacity, sizeof *r->changes);
-    r->changes[r->count++] = (struct change){r->revision, before, kv_ref(after)};
+    r->changes[r->count++] = (struct change){r->revision, before, after};
     if (later || before) {
         kv_replace(&r->replaced, later, kv_ref(before));
         kv_unref(later);
@@ -183,7 +236,8 @@ static void take_change(struct reader *r)
 static void take_summary(struct reader *r)
 {
     r->summary = summary_decode(&r->in);
-    if (!is_sealed(r) || r->summary.since == 0) {
+    r->is_at_remains = is_sealed(r);
+    if (!r->is_at_remains || r->summary.since == 0) {
         summary_done(&r->summary);
     }
 }
@@ -193,7 +247,7 @@ static bool take_revision(struct reader *r)
 {
     uint32_t kept = r->count, left = cursor_u32(&r->in);
 
-    if (left == SUMMARY_MARK) {
+    if (left == SUMMARY_MARK && !r->is_at_remains) {
         take_summary(r);
         return false;
     }
@@ -246,54 +300,113 @@ static struct summary summary_of_rest(const struct history *h, uint64_t oldest)
                                      : (struct summary){.since = oldest};
 }
 
-const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
-                       size_t size)
+/* The remains of the checkpoint stay, for bytes that have lost their own. */
+static void use_revisions(struct state *s, struct reader *r, uint64_t compacted)
 {
-    struct reader r = {.state = s, .in = cursor_over(data, size), .sealed = data};
+    struct history *h = s->history;
+    const struct summary summary =
+        r->summary.since ? summary_copy(&r->summary) : summary_of_rest(h, r->revision + 1);
+    const struct remains remains = remains_select(h, &summary, r->revision + 1);
+
+    history_reset(h, r->revision + 1);
+    history_set_summary(h, summary);
+    h->remains = remains;
+    h->compacted = compacted;
+    while (r->count > 0) {
+        history_add(h, &r->changes[--r->count]);
+    }
+    h->newest = s->revision;
+}
+
+static void take_remains(struct history *h, struct reader *r)
+{
+    for (uint64_t later = r->revision + 1; r->is_at_remains; later = r->revision) {
+        r->revision = cursor_u64(&r->in);
+        if (r->revision >= later || !take_revision(r)) {
+            break;
+        }
+    }
+    if (r->count > 0) {
+        remains_cut(&h->remains, r->changes[r->count - 1].revision);
+    }
+    while (r->count > 0 && r->changes[r->count - 1].revision < h->oldest) {
+        remains_add(&h->remains, &r->changes[--r->count]);
+    }
+}
+
+/* `is_related`: the bytes are known to be from this state or a later one. Then their remains are
+ * true even if they lack the revision of the state. */
+static const char *load(struct state *s, const struct saved_owner *owner, struct cursor in,
+                        bool is_related)
+{
+    struct reader r = {.state = s, .in = in, .sealed = in.data};
     uint64_t compacted;
     const char *why = take_head(&r, owner, &compacted);
 
     why = why ? why : take_revisions(&r);
+    if (!why) {
+        use_revisions(s, &r, compacted);
+    }
+    if (!why || (is_related && r.count == 0)) {
+        take_remains(s->history, &r);
+    }
     kv_map_done(&r.replaced);
-    if (why) {
-        summary_done(&r.summary);
-    } else {
-        const struct summary summary =
-            r.summary.since ? r.summary : summary_of_rest(s->history, r.revision + 1);
-
-        history_reset(s->history, r.revision + 1);
-        history_set_summary(s->history, summary);
-        s->history->compacted = compacted;
+    summary_done(&r.summary);
+    while (r.count > 0) {
+        change_done(&r.changes[--r.count]);
     }
-    while (r.count-- > 0) {
-        if (why) {
-            change_done(&r.changes[r.count]);
-        } else {
-            history_add(s->history, &r.changes[r.count]);
-        }
-    }
-    s->history->newest = why ? s->history->newest : s->revision;
     mem_free(r.changes);
     return why;
 }
 
-/* ---- The summary alone ---- */
+const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
+                       size_t size)
+{
+    return load(s, owner, cursor_over(data, size), false);
+}
 
-void saved_put_summary(const struct state *s, struct buf *out)
+/* ---- Beside the rows ---- */
+
+/* The summary alone, and the head. A compaction concerns only this process and its clean stop. */
+static struct writer begin_beside_rows(const struct state *s, struct buf *out)
 {
     struct writer w = {.out = out, .sealed = out->size};
 
+    buf_put_u64(out, s->revision);
+    buf_put_u64(out, s->map.digest);
+    summary_encode(&s->history->earlier, out);
+    seal(&w);
+    return put_head(s, &NO_OWNER, 0, out);
+}
+
+void saved_for_checkpoint(const struct state *s, struct buf *out)
+{
+    const struct history *h = s->history;
+
     if (s->level > 1) {
-        buf_put_u64(out, s->revision);
-        buf_put_u64(out, s->map.digest);
-        summary_encode(&s->history->earlier, out);
-        seal(&w);
+        struct writer w = begin_beside_rows(s, out);
+
+        (void)put_revisions(&w, h, h->newest, out->size + SAVED_NEWEST_MAX);
+        put_summary(&w, &(struct summary){0});
+        put_remains(&w, h, &h->earlier, h->newest);
     }
 }
 
-void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later)
+void saved_for_snapshot(const struct state *s, size_t size_max, struct buf *out)
 {
-    struct reader r = {.in = *in, .sealed = in->data};
+    const struct history *h = s->history;
+
+    if (s->level > 1) {
+        struct writer w = begin_beside_rows(s, out);
+
+        put_rest(&w, h,
+                 put_revisions(&w, h, h->oldest, size_max - SAVED_SUMMARY_MAX - SAVED_REMAINS_MAX));
+    }
+}
+
+void saved_take(struct state *s, const void *data, size_t size, bool may_be_later)
+{
+    struct reader r = {.in = cursor_over(data, size), .sealed = data};
     const uint64_t revision = cursor_u64(&r.in), digest = cursor_u64(&r.in);
     bool fits =
         revision == s->revision ? digest == s->map.digest : may_be_later && revision > s->revision;
@@ -304,8 +417,8 @@ void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later)
     take_summary(&r);
     if (fits && s->level > 1 && r.summary.since > 0) {
         history_set_summary(s->history, r.summary);
+        (void)load(s, &NO_OWNER, r.in, true);
     } else {
         summary_done(&r.summary);
     }
-    *in = r.in;
 }

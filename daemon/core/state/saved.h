@@ -1,4 +1,4 @@
-/* saved.h - the history as bytes, so that it survives a clean stop and a snapshot. Its summary alone
+/* saved.h - the history as bytes, so that it survives a clean stop and a snapshot. A small part
  * is written with each checkpoint, and survives a crash.
  *
  * The bytes say how to undo the changes, from the newest one back. The versions that are still in
@@ -11,13 +11,17 @@
  *             With flag 2: u64 hash of the new version. With flag 1: u64 create revision,
  *             u64 mod revision, u64 version, u64 lease, u32 value size, value
  *   summary   u32 0xffffffff, all that is known of earlier revisions (summary.h), u32 crc
+ *   remains   for each of their revisions (remains.h), from the newest one back: u64 its number, and
+ *             the revision as above. Releases before 0.8.0 neither write nor read them
  *
- * The summary alone is: u64 revision, u64 digest of the keys, the summary of the revisions before
- * that one, u32 crc.
+ * A checkpoint and a snapshot begin with: u64 revision, u64 digest of the keys, the summary of the
+ * revisions before that one, u32 crc. The bytes above follow, without an owner and with their own
+ * crcs. In a checkpoint they have at most one revision and an empty summary, and releases before
+ * 0.8.0 neither write nor read them.
  *
  * Numbers are little-endian. Each crc is the CRC32C of all bytes before it, except the other crcs.
  * So if the end is missing or damaged, the revisions before it are a shorter history.
- * The summary comes last, so it is only read if it joins the revisions.
+ * The summary follows the revisions, so it is only read if it joins them.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_SAVED_H
@@ -30,10 +34,11 @@ struct saved_owner {
     struct uuid cluster, store;
 };
 
-enum { SAVED_SUMMARY_MAX = 64 << 10 }; /* bytes */
+/* Bytes. The last one is for the revision in a checkpoint. */
+enum { SAVED_SUMMARY_MAX = 64 << 10, SAVED_REMAINS_MAX = 128 << 10, SAVED_NEWEST_MAX = 128 << 10 };
 
 /* Fills an empty buffer with as many revisions as fit into `size_max`. It stays empty if none does.
- * The summary comes on top of that size. */
+ * The summary and the remains come on top of that size. */
 void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
                   struct buf *out);
 
@@ -43,9 +48,12 @@ void saved_encode(const struct state *s, const struct saved_owner *owner, size_t
 const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
                        size_t size);
 
-void saved_put_summary(const struct state *s, struct buf *out); /* appends nothing at level 1 */
-/* Also for a state that was just loaded, before saved_load(). It takes only a summary of that state,
- * or with `may_be_later` one of a later state of the cluster. */
-void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later);
+/* Both fill an empty buffer, except at level 1. */
+void saved_for_checkpoint(const struct state *s, struct buf *out);
+void saved_for_snapshot(const struct state *s, size_t size_max,
+                        struct buf *out); /* 1 MiB or more */
+/* Reads either into a state that was just loaded, before saved_load(). It takes only the bytes of that
+ * state, or with `may_be_later` those of a later state of the cluster. */
+void saved_take(struct state *s, const void *data, size_t size, bool may_be_later);
 
 #endif

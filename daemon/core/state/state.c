@@ -530,7 +530,7 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
 }
 
 /* A client can always watch from the revision that it has just read. Deletes come first, because
- * the revision may have put a deleted key again. */
+ * the revision may have put a deleted key again. saved_take() usually brings the true changes. */
 static void rebuild_history(struct state *s)
 {
     history_reset(s->history, s->revision);

@@ -250,6 +250,31 @@ bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t
     return revision >= s->since;
 }
 
+/* A Shell sort, because pure code has no qsort(). */
+static void sort(uint64_t *numbers, uint32_t count)
+{
+    for (uint32_t step = 364; step > 0; step /= 3) {
+        for (uint32_t i = step; i < count; i++) {
+            const uint64_t number = numbers[i];
+            uint32_t at = i;
+
+            for (; at >= step && numbers[at - step] > number; at -= step) {
+                numbers[at] = numbers[at - step];
+            }
+            numbers[at] = number;
+        }
+    }
+}
+
+uint32_t summary_revisions(const struct summary *s, uint64_t out[SUMMARY_PARTS_MAX])
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        out[i] = s->table->parts[i].revision;
+    }
+    sort(out, s->count);
+    return s->count;
+}
+
 /* ---- As bytes ---- */
 
 void summary_encode(const struct summary *s, struct buf *out)

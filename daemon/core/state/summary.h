@@ -1,4 +1,4 @@
-/* summary.h - where keys have changed, in bounded memory: what remains of the changes that have left
+/* summary.h - where keys have changed, in bounded memory: what is known of the changes that have left
  * the history. It may report a change that did not happen, but it never hides one.
  *
  * It is a sorted table of disjoint parts. A part is a key or a prefix, with the last revision that
@@ -26,6 +26,8 @@ struct summary summary_copy(const struct summary *s);
 void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
 /* Is it certain that no key in the span was noted with this revision or a later one? */
 bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision);
+/* The revision of each part, in rising order. Returns their number. */
+uint32_t summary_revisions(const struct summary *s, uint64_t out[SUMMARY_PARTS_MAX]);
 
 /* u64 since, u16 number of parts, and for each: u8 size, the prefix, u64 revision. A whole key is
  * filled up with zeros to SUMMARY_KEY_SIZE. */

@@ -26,10 +26,12 @@ struct watch {
     struct watch_set *set;
     struct group *group;
     uint64_t token;
-    bool no_puts, no_deletes;
-    bool is_lost;  /* in a move to another history */
-    uint64_t next; /* it needs no revision before this one */
-    uint64_t at;   /* unless it is idle: the number of the next change to examine */
+    bool no_puts, no_deletes, needs_deleted;
+    bool is_lost;        /* in a move to another history */
+    uint64_t next;       /* it needs no revision before this one */
+    uint64_t at;         /* unless it is idle: the number of the next change to examine */
+    uint64_t last;       /* the revision of its last event, */
+    uint32_t last_count; /* and how many events of that revision it has read */
 };
 
 struct watch_set {
@@ -95,6 +97,7 @@ static struct group *group_new(struct watch_set *set, const struct span *span, b
 static void start_at(struct watch *w, const struct history *h, uint64_t revision)
 {
     w->next = revision;
+    w->last = 0;
     w->at = history_seek(h, revision);
     enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
 }
@@ -115,7 +118,8 @@ struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
                         .group = g ? g : group_new(set, &wish->span, wish->is_line),
                         .token = wish->token,
                         .no_puts = wish->no_puts,
-                        .no_deletes = wish->no_deletes};
+                        .no_deletes = wish->no_deletes,
+                        .needs_deleted = wish->needs_deleted};
     w->group->count++;
     set->count += is_counted(&wish->span);
     TAILQ_INSERT_TAIL(&set->all, w, all_link);
@@ -191,6 +195,26 @@ static bool is_wanted(const struct watch *w, const struct change *change)
            span_has(&w->group->span, item->key, size);
 }
 
+/* Many clients read the previous version of a deleted key without a check. That of a put is also
+ * missing if the key is new. */
+static bool is_known(const struct watch *w, const struct change *change)
+{
+    return change_key(change)->version > 0 || (!change->after && !w->needs_deleted);
+}
+
+/* How many events of its next revision has the watch read? */
+static uint32_t events_read(const struct watch *w)
+{
+    return !is_idle(w) && w->last == w->next ? w->last_count : 0;
+}
+
+static void take_event(struct watch *w, const struct change *change, struct watch_event *event)
+{
+    *event = event_of(change);
+    w->last_count = w->last == change->revision ? w->last_count + 1 : 1;
+    w->last = change->revision;
+}
+
 /* After an event: the watch shows at once whether it was the last one of its revision. */
 static void skip_rest(struct watch *w, uint64_t revision)
 {
@@ -211,8 +235,8 @@ static bool is_old_news(const struct watch *w, const struct kv_item *item)
 /* Is this version all that the watch has missed? A holder's first proclamation is such a change. */
 static bool is_only_news(const struct watch *w, const struct kv_item *item)
 {
-    return item && item->version == 2 && item->create_revision < w->next &&
-           item->mod_revision >= w->next && !w->no_puts;
+    return item->version == 2 && item->create_revision < w->next && item->mod_revision >= w->next &&
+           !w->no_puts;
 }
 
 /* Is the revision from before a loss of entries? Then the client may know versions that are lost.
@@ -229,7 +253,7 @@ static bool is_before_loss(const struct state *s, uint64_t revision)
 static bool may_pass_gap(const struct watch *w)
 {
     return !w->group->is_line && w->next >= w->set->history->compacted &&
-           !is_before_loss(w->set->state, w->next - 1);
+           !is_before_loss(w->set->state, w->next);
 }
 
 /* The version that the one key of the watch had where the history begins decides: that of the
@@ -269,13 +293,56 @@ static bool pass_by_version(struct watch *w, const struct kv_item **first)
     return true;
 }
 
+static bool is_searching(const struct watch *w) /* in pass_by_version() */
+{
+    return w->at > w->set->history->first;
+}
+
+static void end_gap(struct watch *w)
+{
+    w->next = w->set->history->oldest;
+    w->at = w->set->history->first;
+    if (w->at >= w->group->quiet) {
+        enqueue(w, &w->group->idle);
+    }
+}
+
+/* False: the remains do not have all events of the gap. Otherwise `due` is the next one, if any. */
+static bool pass_by_remains(struct watch *w, const struct change **due)
+{
+    const struct history *h = w->set->history;
+    const uint32_t first = remains_seek(&h->remains, w->next), read = events_read(w);
+    const uint32_t end = remains_seek(&h->remains, w->next + 1);
+    uint32_t events = 0;
+
+    if (first == end || end - first > REMAINS_CHANGES_MAX || !may_pass_gap(w) ||
+        !summary_is_quiet(&h->dropped, &w->group->span, w->next + 1)) {
+        return false;
+    }
+    for (uint32_t i = first; i < end; i++) {
+        const struct change *change = &h->remains.changes[i];
+
+        if (!is_wanted(w, change)) {
+            continue;
+        }
+        if (!is_known(w, change)) {
+            return false;
+        }
+        *due = events++ == read ? change : *due;
+    }
+    if (events <= read + 1) {
+        end_gap(w);
+    }
+    return true;
+}
+
 /* The history lacks revisions that the watch needs. False: it may have missed an event. */
 static bool pass_gap(struct watch *w, const struct kv_item **first)
 {
     const struct history *h = w->set->history;
 
-    if (w->at > h->first) {
-        return pass_by_version(w, first); /* its search has begun */
+    if (is_searching(w)) {
+        return pass_by_version(w, first);
     }
     if (!may_pass_gap(w)) {
         return false;
@@ -283,17 +350,13 @@ static bool pass_gap(struct watch *w, const struct kv_item **first)
     if (!summary_is_quiet(&h->dropped, &w->group->span, w->next)) {
         return w->group->span.end_size == 0 && pass_by_version(w, first);
     }
-    w->next = h->oldest;
-    w->at = h->first;
-    if (w->at >= w->group->quiet) {
-        enqueue(w, &w->group->idle);
-    }
+    end_gap(w);
     return true;
 }
 
 static bool take_missed(struct watch *w, const struct kv_item *first, struct watch_event *event)
 {
-    if (!is_only_news(w, first) || kv_is_own(first)) {
+    if (!first || !is_only_news(w, first) || kv_is_own(first)) {
         return false;
     }
     *event = (struct watch_event){.kv = kv_view(first)};
@@ -303,6 +366,41 @@ static bool take_missed(struct watch *w, const struct kv_item *first, struct wat
         enqueue(w, &w->group->idle);
     }
     return true;
+}
+
+/* This function and the next take one step. WATCH_LATER: it has found nothing. */
+static enum watch_found read_gap(struct watch *w, struct watch_event *event)
+{
+    const struct change *due = NULL;
+    const struct kv_item *first = NULL;
+
+    if (!is_searching(w) && pass_by_remains(w, &due)) {
+        if (due) {
+            take_event(w, due, event);
+        }
+        return due ? WATCH_EVENT : WATCH_LATER;
+    }
+    if (pass_gap(w, &first)) {
+        return WATCH_LATER;
+    }
+    return take_missed(w, first, event) ? WATCH_EVENT : WATCH_CANCELLED;
+}
+
+static enum watch_found read_history(struct watch *w, struct watch_event *event)
+{
+    const struct change *change = history_at(w->set->history, w->at);
+
+    if (!is_wanted(w, change)) {
+        advance(w);
+        return WATCH_LATER;
+    }
+    if (!is_known(w, change)) {
+        return WATCH_CANCELLED;
+    }
+    take_event(w, change, event);
+    advance(w);
+    skip_rest(w, change->revision);
+    return WATCH_EVENT;
 }
 
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event)
@@ -318,21 +416,11 @@ enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_even
             return WATCH_LATER;
         }
         --*budget;
-        if (w->next < h->oldest) {
-            const struct kv_item *first = NULL;
+        const enum watch_found found =
+            w->next < h->oldest ? read_gap(w, event) : read_history(w, event);
 
-            if (pass_gap(w, &first)) {
-                continue;
-            }
-            return take_missed(w, first, event) ? WATCH_EVENT : WATCH_CANCELLED;
-        }
-        const struct change *change = history_at(h, w->at);
-        bool is_event = is_wanted(w, change);
-        advance(w);
-        if (is_event) {
-            *event = event_of(change);
-            skip_rest(w, change->revision);
-            return WATCH_EVENT;
+        if (found != WATCH_LATER) {
+            return found;
         }
     }
     return WATCH_IDLE;
@@ -346,6 +434,11 @@ static uint64_t revision_in(const struct watch *w, const struct history *h)
 uint64_t watch_revision(const struct watch *w)
 {
     return revision_in(w, w->set->history);
+}
+
+uint64_t watch_restart(const struct watch *w)
+{
+    return max_u64(w->set->history->oldest, w->next + 1);
 }
 
 /* ---- The set ---- */
@@ -438,6 +531,8 @@ void watch_set_move(struct watch_set *set, const struct state *state)
         const uint64_t reached = is_idle(w) || w->next < old->oldest ? 0 : w->at;
         const uint64_t next = revision_in(w, old) + 1;
 
+        w->is_lost |=
+            w->next < old->oldest && events_read(w) > 0; /* reread() cannot compare these */
         w->group->quiet = set->history->end;
         start_at(w, set->history, next);
         if (w->is_lost || !reread(w, old, history_seek(old, next), reached)) {

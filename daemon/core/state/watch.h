@@ -8,7 +8,8 @@
  *
  * A watch passes revisions that the history lacks, if its keys are known not to have changed in them:
  * from the summary (summary.h), or from the version of its one key. If that key has changed only once
- * since its creation, this version is the missing event.
+ * since its creation, this version is the missing event. If the keys changed only in the first of these
+ * revisions, the events come from the remains (remains.h).
  *
  * Watches belong to one node, and are not replicated. They need level 2.
  * Threads: that of the state. Ownership: the set owns its watches. */
@@ -23,6 +24,7 @@ struct watch_wish {
     struct span span; /* is copied */
     uint64_t start;   /* the first revision, which may be in the future; 0: the next one */
     bool no_puts, no_deletes;
+    bool needs_deleted; /* it is cancelled at a delete whose previous version is not known */
     /* The span is the one key NAME/, and stands for the contestants of NAME (state_line). For the
      * filters, a put that takes a key out of the line is a delete. Such a watch is for waking
      * up: after a snapshot it is ready, but its events may lack a key that has left the line. */
@@ -49,13 +51,14 @@ enum watch_found {
     WATCH_EVENT,
     WATCH_IDLE,
     WATCH_LATER,     /* the budget is used up. The watch is ready again, after the others */
-    WATCH_CANCELLED, /* close it. A new one can start at state_history().oldest or later */
+    WATCH_CANCELLED, /* close it. A new one can start at watch_restart() or later */
 };
 
 /* The next event. Each change that is examined before it takes 1 from the budget. */
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
 /* All events up to this revision were read. Some events of the next one may have been read, too. */
 uint64_t watch_revision(const struct watch *w);
+uint64_t watch_restart(const struct watch *w); /* after WATCH_CANCELLED */
 
 /* ---- For state.c ---- */
 

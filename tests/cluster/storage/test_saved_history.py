@@ -7,10 +7,11 @@ import pytest
 from api_v1 import blocks, events
 from cost import MIB, anonymous_bytes
 from gateway import Client, b64, watching
-from harness import CALM, wait_until
+from harness import BUILD, CALM, wait_until
 from inject import Injected, kill_traced
 from key_watches import KeyWatch, has_watches
 from needs import needs_strace
+from releases import VERSIONS, with_each
 from small_disk import put_data_on
 
 FILE = "log/history"
@@ -25,6 +26,12 @@ def first_event(node, after, *words):
 
 def put_all(node, keys, value=b"v"):
     return [node.ok("put", key, "-", stdin=value)["revision"] for key in keys]
+
+
+def crash(node):
+    node.ok("backup", node.dir / "backup")  # it waits for a checkpoint
+    node.kill()
+    node.start()
 
 
 @pytest.mark.smoke
@@ -58,7 +65,7 @@ def test_quiet_watches_resume_after_an_overflow_and_restarts(make_cluster):
     cluster = make_cluster(3, api=True, options={"storage.history_bytes": "4K"}).formed()
     cluster.linked()
     start = cluster[1].ok("put", "q/a", "old")["revision"] + 1
-    put_all(cluster[1], ["lost/a", *"xxxxx"], bytes(1500))
+    put_all(cluster[1], ["lost/a", "lost/b", *"xxxxx"], bytes(1500))
     cluster.settled()
     for node in cluster:
         node.restart()
@@ -110,6 +117,58 @@ def test_watches_outlast_a_snapshot(make_cluster, history):
     assert "installed a snapshot" in node.log_text()
     assert resumes(node, "svc/", start, "svc0") == last and resumes(node, "election/1", start) == proclaimed
     assert resumes(node, "lost/", start, "lost0") == (missed if history == "8M" else None)
+    assert resumes(node, "svc/", start - 2, "svc0") == start - 2
+
+
+def test_no_delete_lacks_a_previous_value_that_was_asked_for(api_node):
+    """The value is too large for the checkpoint."""
+    put_all(api_node, "k", bytes(200_000))
+    deleted = api_node.ok("del", "k")["revision"]
+    crash(api_node)
+    with watching(Client(api_node.api), "k", start_revision=deleted, prev_kv=True) as stream:
+        assert stream.next()["result"].get("compact_revision") == str(deleted + 1)
+    assert resumes(api_node, "k", deleted) == deleted
+
+
+def test_each_entrance_gets_the_last_revision_of_a_prefix_after_a_crash(api_node):
+    _, last, *_ = put_all(api_node, ["x", "svc/me", "x", "x"])
+    crash(api_node)
+    assert first_event(api_node, last - 1, "--prefix", "svc/") == resumes(api_node, "svc/", last, "svc0") == last
+    assert events(blocks(api_node, "changes?prefix=svc/", str(last - 1)), 1)[0]["id"] == str(last)
+
+
+def test_a_watch_that_began_at_a_recovery_resumes(api_node):
+    put_all(api_node, ["svc/a"])
+    api_node.stop()
+    api_node.ok("recover", "--members", api_node.id, "--force", "--data-dir", api_node.data)
+    api_node.start()
+    began = put_all(api_node, "xx")[0] - 1
+    crash(api_node)
+    last, = put_all(api_node, ["svc/b"])
+    assert [resumes(api_node, "svc/", start, "svc0") for start in (began, began - 1)] == [last, None]
+
+
+@with_each(VERSIONS[-1:])
+def test_the_previous_release_shares_checkpoints_files_and_snapshots(make_cluster, old):
+    options = {**CALM, "storage.log_keep_entries": 1, "storage.history_bytes": "4K"}
+    cluster = make_cluster(3, api=True, options=options)
+    leader = cluster.formed().leader()
+    node = cluster.others(leader)[0]
+    start = put_all(leader, ["svc/a", *"xxxxx"], bytes(1500))[0] + 1
+    for end, build in (("kill", old), ("kill", BUILD), ("stop", old), ("stop", BUILD)):
+        put_all(node, "xx")
+        node.ok("backup", node.dir / f"{end}-{build.name}")  # it waits for a checkpoint
+        getattr(node, end)()
+        node.build = build
+        node.start()
+        last, = put_all(node, [f"{end}-{build.name}"])
+        assert resumes(node, f"{end}-{build.name}", start) == last
+    node.stop()
+    missed = leader.status()["last_index"] + 1
+    wait_until(lambda: put_all(leader, "y") and leader.status()["first_index"] > missed, 60, "the log is cut")
+    node.build = old
+    last, = put_all(node.start(), ["svc/b"])
+    assert resumes(node, "svc/", start, "svc0") == last
 
 
 @pytest.mark.slow
@@ -156,7 +215,8 @@ def test_a_smaller_limit_keeps_the_newest_revisions(single):
     node.stop()
     node.options["storage.history_bytes"] = "4K"
     node.start()
-    assert [first_event(node, r - 1, "k") for r in revisions[3:]] == ["compacted", *revisions[4:]]
+    assert node.status()["history"]["oldest_revision"] == revisions[4]
+    assert [first_event(node, r - 1, "k") for r in revisions[2:]] == ["compacted", *revisions[3:]]
     last, = put_all(node, "q")
     assert first_event(node, quiet, "--prefix", "q") == last
 

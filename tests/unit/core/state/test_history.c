@@ -1,171 +1,9 @@
 /* The history over a stop (saved.h), and watches that pass a gap in it (watch.h). */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
-#include "../../../lib/load_rows.h"
-#include "build.h"
 #include "core/state/own.h"
-#include "core/state/saved.h"
-#include "core/state/watch.h"
-
-static const struct saved_owner OWNER = {.cluster.bytes = {1}, .store.bytes = {2}};
+#include "core/state/summary.h"
+#include "watching.h"
 
 enum { EMPTY_SUMMARY_SIZE = 18 };
-
-static struct world world;
-static struct buf file;
-
-static uint64_t revision(void)
-{
-    return state_revision(world.state);
-}
-
-/* One transaction: "a=1 -b" puts a and deletes b. Returns its revision. */
-static uint64_t change(const char *text)
-{
-    struct state_txn *txn = txn_new();
-    char *words = mem_strdup(text), *rest = words;
-
-    for (char *word; (word = strsep(&rest, " "));) {
-        const char *key = strsep(&word, "=");
-
-        txn_then(txn, word ? op_put(key, word) : op_delete(key + 1));
-    }
-    assert_int_equal(world_apply(&world, NULL, txn).code, 0);
-    mem_free(words);
-    mem_free(txn);
-    return revision();
-}
-
-static void raise_level(void)
-{
-    struct state_txn *txn = txn_new();
-
-    txn_then(txn, (struct state_op){.type = STATE_OP_GRANT, .lease = 7, .ttl_s = 10});
-    assert_int_equal(world_apply(&world, NULL, txn).code, 0);
-    mem_free(txn);
-}
-
-static int setup_level_1(void **unused)
-{
-    (void)unused;
-    world = world_new();
-    state_set_history_bytes(world.state, 1 << 20);
-    return 0;
-}
-
-static int setup(void **unused)
-{
-    (void)setup_level_1(unused);
-    raise_level();
-    return 0;
-}
-
-static int teardown(void **unused)
-{
-    (void)unused;
-    world_done(&world);
-    buf_done(&file);
-    return 0;
-}
-
-/* The state as a start or a snapshot gives it. */
-static struct state *from_rows(void)
-{
-    struct state *s = state_new();
-
-    state_rows_clear(&world.rows);
-    state_data_rows(world.state, &world.rows);
-    assert_int_equal(load_rows(s, &world.rows), 0);
-    assert_int_equal(state_load_done(s, world.index, 1, revision(), state_digest(world.state)), 0);
-    state_set_history_bytes(s, 1 << 20);
-    return s;
-}
-
-static void replace(struct state *s)
-{
-    state_free(world.state);
-    world.state = s;
-}
-
-static void crash(void)
-{
-    replace(from_rows());
-}
-
-static void save(size_t size_max)
-{
-    buf_done(&file);
-    saved_encode(world.state, &OWNER, size_max, &file);
-    assert_true(file.size <= size_max || file.size - size_max <= SAVED_SUMMARY_MAX);
-}
-
-static bool load(void)
-{
-    return saved_load(world.state, &OWNER, file.data, file.size) == NULL;
-}
-
-static void restart(void)
-{
-    save(SIZE_MAX);
-    crash();
-    assert_true(load());
-}
-
-/* Reads until it is idle, one change at a time. "a=2<1" is a put with its previous value. */
-static const char *read_all(struct watch *w)
-{
-    static struct buf text;
-    struct watch_event e;
-    enum watch_found found;
-
-    text.size = 0;
-    for (uint64_t budget = 1; (found = watch_read(w, &budget, &e)) != WATCH_IDLE; budget = 1) {
-        if (found == WATCH_CANCELLED) {
-            buf_put_str(&text, "compacted");
-            break;
-        }
-        if (found == WATCH_EVENT) {
-            buf_put_str(&text, e.deleted ? "-" : "");
-            buf_put(&text, e.kv.key, e.kv.key_size);
-            buf_put_str(&text, e.deleted ? "" : "=");
-            buf_put(&text, e.kv.value, e.kv.value_size);
-            buf_put_str(&text, e.previous.version ? "<" : "");
-            buf_put(&text, e.previous.value, e.previous.value_size);
-            buf_put_str(&text, " ");
-        }
-    }
-    return buf_str(&text);
-}
-
-/* The key "" stands for all keys. */
-static struct watch *watch_from(const char *key, uint64_t start, bool no_puts)
-{
-    const struct span one = {.key = (const uint8_t *)key, .key_size = (uint16_t)strlen(key)};
-    const struct span all = {(const uint8_t *)"a", (const uint8_t *)"z", 1, 1};
-
-    return watch_open(
-        state_watches(world.state),
-        &(struct watch_wish){.span = *key ? one : all, .start = start, .no_puts = no_puts});
-}
-
-static void expect_filtered(const char *key, uint64_t start, bool no_puts, const char *events)
-{
-    struct watch *w = watch_from(key, start, no_puts);
-
-    assert_string_equal(read_all(w), events);
-    watch_close(w);
-}
-
-static void expect(const char *key, uint64_t start, const char *events)
-{
-    expect_filtered(key, start, false, events);
-}
 
 /* ---- The saved history ---- */
 
@@ -387,14 +225,6 @@ static void an_open_watch_passes_a_snapshot(void **unused)
     assert_string_equal(read_all(future), "b=4<3 ");
 }
 
-static void expect_event(struct watch *w, char key)
-{
-    struct watch_event e;
-
-    assert_int_equal(watch_read(w, &(uint64_t){UINT64_MAX}, &e), WATCH_EVENT);
-    assert_int_equal(e.kv.key[0], key);
-}
-
 static void an_event_is_not_repeated_when_its_revision_is_dropped(void **unused)
 {
     (void)unused;
@@ -402,6 +232,7 @@ static void an_event_is_not_repeated_when_its_revision_is_dropped(void **unused)
     change("a=2 b=1");
     change("a=3");
     expect_event(w, 'a');
+    assert_int_equal(watch_revision(w), revision() - 1);
     while (state_history(world.state).oldest < revision()) {
         state_set_history_bytes(world.state, state_history(world.state).bytes - 1);
     }
@@ -472,16 +303,27 @@ static void a_quiet_range_needs_no_history(void **unused)
     for (unsigned i = 0; i < 3; i++) {
         expect("", start, "b=1 ");
         expect("absent", 1, "");
-        expect("", start - 1, "compacted");
+        expect("", start - 1, "a=1 b=1 ");
+        expect("", start - 2, "compacted");
         restart();
     }
     state_set_history_bytes(world.state, 0);
     change("-b");
     change("X=4");
-    expect("", revision() - 1, "compacted");
+    expect("", revision() - 2, "compacted");
     expect("b", start, "compacted");
     crash();
     expect("absent", start, "compacted");
+}
+
+/* The offset in the file after the summary that begins here, and after its checksum. */
+static size_t end_of_summary(const uint8_t *at)
+{
+    struct cursor in = cursor_over(at, file.size - (size_t)(at - file.data));
+    struct summary summary = summary_decode(&in);
+
+    summary_done(&summary);
+    return file.size - in.left + sizeof(uint32_t);
 }
 
 static void the_summary_joins_the_file_or_is_dropped(void **unused)
@@ -502,24 +344,18 @@ static void the_summary_joins_the_file_or_is_dropped(void **unused)
     assert_true(load());
     assert_int_equal(state_history(world.state).oldest, revision());
     expect("", start, "");
-    expect("", start - 1, "compacted");
+    expect("", start - 2, "compacted");
     expect("a", 1, "compacted");
     expect("d", 1, "");
+    const size_t end =
+        end_of_summary((uint8_t *)memmem(file.data, file.size, "\xff\xff\xff\xff", 4) + 4);
     for (size_t at = 0; at < file.size; at++) {
         file.data[at] ^= 1;
         crash();
         (void)load();
-        expect("", start, "compacted");
+        expect("", start, at < end ? "compacted" : "");
         file.data[at] ^= 1;
     }
-}
-
-static void crash_after_checkpoint(void)
-{
-    buf_done(&file);
-    saved_put_summary(world.state, &file);
-    crash();
-    saved_take_summary(world.state, &(struct cursor){.data = file.data, .left = file.size}, false);
 }
 
 static void a_quiet_range_outlasts_crashes(void **unused)
@@ -533,7 +369,8 @@ static void a_quiet_range_outlasts_crashes(void **unused)
     }
     change("b=1");
     expect("", last + 1, "b=1 ");
-    expect("", last, "compacted");
+    expect("", last, "a=1 b=1 ");
+    expect("", last - 1, "compacted");
     change("1=2");
     crash_after_checkpoint();
     expect("", last + 1, "compacted");
@@ -546,18 +383,17 @@ static void an_outdated_or_damaged_summary_is_not_used(void **unused)
     uint64_t start = change("1=1");
     change("1=2");
     crash_after_checkpoint();
-    for (size_t i = 0; i < file.size; i++) {
+    for (size_t i = 0, end = end_of_summary(file.data + 2 * sizeof(uint64_t)); i < end; i++) {
         file.data[i] ^= 1;
         crash();
-        saved_take_summary(world.state, &(struct cursor){.data = file.data, .left = file.size},
-                           true);
+        saved_take(world.state, file.data, file.size, true);
         expect("", start, "compacted");
         file.data[i] ^= 1;
     }
     change("a=1");
     change("1=3");
     crash();
-    saved_take_summary(world.state, &(struct cursor){.data = file.data, .left = file.size}, true);
+    saved_take(world.state, file.data, file.size, true);
     expect("", start, "compacted");
 }
 
@@ -610,8 +446,8 @@ static void no_watch_passes_a_loss_of_entries(void **unused)
     change("x=2");
     crash();
     expect("a", start, "compacted");
-    expect("a", 1000, "compacted");
-    expect("a", 1001, "");
+    expect("a", 999, "compacted");
+    expect("a", 1000, ""); /* Go resumes here if its watch began before the first write */
 }
 
 static void no_watch_passes_a_loss_at_level_1(void **unused)
@@ -622,8 +458,6 @@ static void no_watch_passes_a_loss_at_level_1(void **unused)
     raise_level();
     expect("a", 20, "compacted");
 }
-
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {

@@ -371,9 +371,12 @@ static bool watcher_read(struct node *n, struct watcher *w, uint64_t *budget)
         }
         assert_true(due && e.deleted == due->deleted);
         assert_same_kv(&e.kv, &n->events[w->at].kv);
-        seen.made_up += e.kv.mod_revision < n->oldest;
-        assert_same_kv(&e.previous, e.kv.mod_revision < n->oldest ? &(struct state_kv){0}
-                                                                  : &n->events[w->at].previous);
+        const bool is_made_up =
+            e.kv.mod_revision < n->oldest && e.kv.version == 2 && !e.previous.key;
+
+        seen.made_up += is_made_up;
+        assert_same_kv(&e.previous,
+                       is_made_up ? &(struct state_kv){0} : &n->events[w->at].previous);
         w->at++;
         w->from = e.kv.mod_revision;
         seen.put_event += !e.deleted;
