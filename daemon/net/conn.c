@@ -384,6 +384,7 @@ void conn_review_peer(struct conn *c)
 /* The TCP connection exists. */
 static void conn_begin(struct conn *c)
 {
+    c->has_begun = true;
     if (c->tls) {
         c->state = CONN_SHAKING;
         conn_tls_wait(c);

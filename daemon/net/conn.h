@@ -86,6 +86,7 @@ struct conn {
     size_t record_at;
     uint32_t era; /* env->era when it began */
     bool is_dialled;
+    bool has_begun;              /* the TCP connection exists, or has existed */
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
     bool is_foreign;             /* a raftd has dialled whose TLS does not fit ours */
     char peer[SOCKET_TEXT_SIZE]; /* ip:port */

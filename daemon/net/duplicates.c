@@ -12,7 +12,8 @@
  *     after the other's hello, both are alive.
  *
  * A known copy is also refused while the link is down. Otherwise it would take the place of an
- * original that restarts. */
+ * original that restarts. The link knows only the process; core/node/copies.c has what outlasts
+ * it. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -20,7 +21,7 @@
 #include "base/log.h"
 #include "net/internal.h"
 
-enum { ADDRESS_SHOWN = 120 }; /* characters of an address in a sentence, which has a limit */
+enum { ADDRESS_SHOWN = 100 }; /* characters of an address in a sentence, which has a limit */
 
 static bool duplicate_differs(const struct peer_hello *a, const struct peer_hello *b)
 {
@@ -34,6 +35,7 @@ static int duplicate_say_copies(const struct link *l, const struct conn *dialler
                    "node %" PRIu32 " runs twice from copies of one data directory: once at %s, and "
                    "as the one that dials from %s; stop one of them",
                    l->id, l->conn->peer, dialler->peer);
+    refusal->is_copy = true;
     refusal->code = -RD_EINVALID;
     return refusal->code;
 }
@@ -52,27 +54,40 @@ static int duplicate_say_stores(const struct link *l, struct peer_refusal *refus
 static int duplicate_say_known_copy(const struct link *l, struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
-                   "node %" PRIu32 " ran at %.*s from another copy of this data directory; restart "
-                   "this process if it replaces that one",
+                   "node %" PRIu32 " ran at %.*s from another copy of this data directory; if this "
+                   "process replaces that one, restart it and run raftctl set-address",
                    l->id, ADDRESS_SHOWN, l->address);
+    refusal->is_copy = true;
     refusal->code = -RD_EINVALID;
     return refusal->code;
+}
+
+int duplicate_ask(const struct link *l, const struct peer_hello *hello, bool is_reached,
+                  struct peer_refusal *refusal)
+{
+    const struct net_ops *ops = &l->net->ops;
+
+    return ops->check_copy ? ops->check_copy(ops->arg, hello, is_reached ? l->address : "", refusal)
+                           : 0;
 }
 
 int duplicate_check(struct link *l, const struct conn *dialler, const struct peer_hello *hello,
                     struct peer_refusal *refusal)
 {
-    bool known = l && hello->process != 0 && hello->process == l->copy;
-
-    if (!l || l->state != LINK_UP) {
-        return known ? duplicate_say_known_copy(l, refusal) : 0;
+    if (!l) {
+        return 0;
+    }
+    const bool known = hello->process != 0 && hello->process == l->copy;
+    if (l->state != LINK_UP) {
+        return known ? duplicate_say_known_copy(l, refusal)
+                     : duplicate_ask(l, hello, false, refusal);
     }
     if (!uuid_equal(&l->hello->store, &hello->store)) {
         return duplicate_say_stores(l, refusal);
     }
     if (!duplicate_differs(hello, l->hello) ||
         (!known && hello->incarnation > l->hello->incarnation)) {
-        return 0;
+        return duplicate_ask(l, hello, !duplicate_differs(hello, l->hello), refusal);
     }
     l->copy = hello->process;
     return duplicate_say_copies(l, dialler, refusal);

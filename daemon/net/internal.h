@@ -110,6 +110,7 @@ struct link {
     bool has_failed;    /* an attempt or the link has ever ended */
     bool refused;       /* the last attempt was refused; a changed hello may be accepted */
     bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
+    bool is_mute;       /* see net_is_mute() */
     bool report_gone;   /* net_ops.gone has to be called, if that is still true */
     bool report_down;   /* net_ops.link_down has to be called */
     bool report_failed; /* net_ops.failed has to be called, with: */
@@ -178,6 +179,9 @@ void inbound_close(struct inbound *in); /* net_turn() frees it */
  * remembers the process then. */
 int duplicate_check(struct link *l, const struct conn *dialler, const struct peer_hello *hello,
                     struct peer_refusal *refusal);
+/* Calls net_ops.check_copy(). `is_reached`: the sender is the process at the end of this link. */
+int duplicate_ask(const struct link *l, const struct peer_hello *hello, bool is_reached,
+                  struct peer_refusal *refusal);
 /* The link has just received a hello. If the inbound connection with the same id belongs to
  * another process, it is closed. May drop the link, to dial it again. */
 void duplicate_settle(struct link *l);

@@ -119,6 +119,7 @@ static void link_lost(struct link *l, int code)
     link_let_go(l);
     link_set_state(l, LINK_WAITING);
     l->has_failed = true;
+    l->is_mute = !was_up && l->dial.is_mute;
     link_log(l, was_up ? "link down" : "no link", code);
     if (was_up) {
         link_owe_down(l);
@@ -347,7 +348,7 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
     if (news == SAID_AGAIN) {
         return;
     }
-    if (net_check(n, hello, &refusal)) {
+    if (net_check(n, hello, &refusal) || duplicate_ask(l, hello, true, &refusal)) {
         link_refuse(l, hello, &refusal);
         return;
     }
@@ -453,6 +454,7 @@ static void link_failed(void *arg, int code, const char *why)
     if (code == -RD_ETLS) { /* the peer checks our certificate after our side of the handshake */
         link_set_why(l, "%s %s", c->peer, why);
     } else if (l->state == LINK_HELLO) {
+        l->dial.is_mute = l->dial.is_mute || code == -ETIMEDOUT;
         bool foreign = code == -RD_EPROTOCOL || code == -RD_ETOO_LARGE;
         link_set_why(l, "no hello from %s: %s", c->peer,
                      foreign ? "what it sends is not raftd's protocol" : why);
@@ -527,6 +529,7 @@ void link_dial(struct link *l)
     }
     (void)event_del(&l->timer);
     l->tries++;
+    l->dial.is_mute = false;
     l->refused = l->unreachable = false;
     link_set_state(l, LINK_RESOLVING);
     struct resolver_request *request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);

@@ -262,6 +262,13 @@ bool net_is_plain(const struct net *n, raft_id id)
     return net_is_connected(n, id) && !link_find(n, id)->conn->tls;
 }
 
+bool net_is_mute(const struct net *n, raft_id id)
+{
+    const struct link *l = link_find(n, id);
+
+    return l && l->is_mute;
+}
+
 const char *net_address(const struct net *n, raft_id id)
 {
     return net_is_connected(n, id) ? link_find(n, id)->address : "";

@@ -14,7 +14,7 @@
  * and is repeated without it if the peer has none.
  *
  * If two processes run from copies of one data directory, the one at the member's address
- * counts. The other is refused while there is a link to the first (duplicates.c).
+ * counts. The other is refused (duplicates.c).
  *
  * Threads:   loop thread only.
  * Limits:    64 inbound connections of strangers. Another one replaces the oldest. A stranger has
@@ -46,6 +46,9 @@ struct net_ops {
     /* May we talk to this node? As node_hello_check(). `refusal` comes zeroed; its code is the
      * return value. Asked again for each connected peer when our hello changes. */
     int (*check)(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal);
+    /* The same, as node_copy_check(). May be NULL. */
+    int (*check_copy)(void *arg, const struct peer_hello *hello, const char *reached,
+                      struct peer_refusal *refusal);
     /* What is the node with this hello, which has passed `check`, to us? As
      * node_hello_relation(). Asked again when our hello changes. */
     enum node_relation (*relation)(void *arg, const struct peer_hello *hello);
@@ -146,6 +149,8 @@ bool net_is_connected(const struct net *n, raft_id id);
 bool net_may_connect(const struct net *n,
                      raft_id id);                   /* it is up, or its first dial is under way */
 bool net_is_plain(const struct net *n, raft_id id); /* that link is up, and has no TLS */
+/* In the last attempt that has failed, a listener accepted the connection and did not answer. */
+bool net_is_mute(const struct net *n, raft_id id);
 /* The address of that link; "": there is none. */
 const char *net_address(const struct net *n, raft_id id);
 /* The IP address of a member, at which it was dialled. It stays unchanged if there is no link. */

@@ -89,6 +89,14 @@ static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_
     return code;
 }
 
+static int peer_check_copy_cb(void *arg, const struct peer_hello *hello, const char *reached,
+                              struct peer_refusal *refusal)
+{
+    const struct server *s = arg;
+
+    return node_copy_check(s->node, hello, reached, refusal);
+}
+
 /* Only the last failure of each peer in a turn counts. */
 static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why)
 {
@@ -178,6 +186,7 @@ struct net_ops raftd_inbox_ops(struct server *s)
     return (struct net_ops){.arg = s,
                             .greeting = peer_greeting_cb,
                             .check = peer_check_cb,
+                            .check_copy = peer_check_copy_cb,
                             .relation = peer_relation_cb,
                             .hello = peer_hello_cb,
                             .message = peer_message_cb,
@@ -244,6 +253,9 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         mem_free(item->refusal);
         break;
     case INBOX_UNREACHABLE:
+        if (net_is_mute(s->net, item->from)) {
+            node_peer_mute(n, item->from);
+        }
         node_unreachable(n, item->from, item->refusal->code, item->refusal->why);
         mem_free(item->refusal);
         break;

@@ -1,4 +1,5 @@
-/* Keeps the memos: the histories of leadership and locks, the names of the members, and the drain. */
+/* Keeps the memos: the histories of leadership and locks, the names of the members, the drain, and
+ * what is known about copies of data directories. */
 #include <stdio.h>
 
 #include "base/log.h"
@@ -25,6 +26,11 @@ static bool restore_names(struct server *s, const struct buf *in)
     return node_restore_names(s->node, in->data, in->size);
 }
 
+static bool restore_copies(struct server *s, const struct buf *in)
+{
+    return node_restore_copies(s->node, in->data, in->size);
+}
+
 /* One byte needs no sum. */
 static bool restore_drained(struct server *s, const struct buf *in)
 {
@@ -45,6 +51,11 @@ static void encode_locks(const struct server *s, struct buf *out)
 static void encode_names(const struct server *s, struct buf *out)
 {
     node_save_names(s->node, out);
+}
+
+static void encode_copies(const struct server *s, struct buf *out)
+{
+    node_save_copies(s->node, out);
 }
 
 static void encode_drained(const struct server *s, struct buf *out)
@@ -72,6 +83,8 @@ static const struct {
                     .needs_cluster = false},
     [MEMO_DRAINED] = {"drained", 1, restore_drained, encode_drained, "this member is not drained",
                       .needs_cluster = false},
+    [MEMO_COPIES] = {"copies", NODE_COPIES_BYTES_MAX, restore_copies, encode_copies,
+                     "known copies of data directories are forgotten", .needs_cluster = true},
 };
 
 static uint64_t edits_of(const struct server *s, enum memo m)
@@ -79,7 +92,8 @@ static uint64_t edits_of(const struct server *s, enum memo m)
     const uint64_t edits[MEMOS] = {[MEMO_LEADERS] = s->leaders.edits,
                                    [MEMO_LOCKS] = node_lock_history(s->node)->edits,
                                    [MEMO_NAMES] = node_names_edits(s->node),
-                                   [MEMO_DRAINED] = s->drain_requests};
+                                   [MEMO_DRAINED] = s->drain_requests,
+                                   [MEMO_COPIES] = node_copies_edits(s->node)};
 
     return edits[m];
 }

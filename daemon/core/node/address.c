@@ -64,8 +64,7 @@ static const char *said_address(const struct node *n, raft_id id)
     return peer ? peer->hello.address : "";
 }
 
-/* Where the sender of this hello reaches the member; "": it does not say. */
-static const char *found_address(const struct peer_hello *hello, raft_id id)
+const char *address_found(const struct peer_hello *hello, raft_id id)
 {
     for (uint32_t i = 0; i < hello->found_count; i++) {
         if (hello->found[i].id == id) {
@@ -82,7 +81,7 @@ static const char *told_address(const struct node *n, raft_id id)
 
     for (uint32_t i = 0; i < m->members_count && !told[0]; i++) {
         const struct node_peer *peer = known_find(n, m->members[i].id);
-        told = peer ? found_address(&peer->hello, id) : "";
+        told = peer ? address_found(&peer->hello, id) : "";
     }
     return told;
 }
@@ -326,7 +325,7 @@ static bool finds(const struct node *n, raft_id by, const struct raft_member *me
 {
     const struct node_peer *peer = known_find(n, by);
     const char *found = by == n->config.raft.id ? own_found(n, member)
-                        : peer && peer->up      ? found_address(&peer->hello, member->id)
+                        : peer && peer->up      ? address_found(&peer->hello, member->id)
                                                 : "";
 
     return strcmp(found, address) == 0;

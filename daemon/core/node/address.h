@@ -37,6 +37,8 @@ const char *address_to_dial(const struct node *n, raft_id id, const char *listed
 void address_met(struct node *n, raft_id id);    /* a new process of this member sent its hello */
 void address_failed(struct node *n, raft_id id); /* a connection to the dialled address failed */
 void address_lost(struct node *n, raft_id id);   /* our link to it went down */
+/* Where the sender of this hello reaches the member; "": it does not say. */
+const char *address_found(const struct peer_hello *hello, raft_id id);
 /* Is the member reached at its address in the membership? */
 bool address_works(const struct node *n, const struct raft_member *member);
 /* adds the members that this node reaches at another address */

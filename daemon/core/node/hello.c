@@ -15,6 +15,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .store = n->config.raft.store,
         .incarnation = n->config.incarnation,
         .process = n->config.process,
+        .is_copy = copies_is_copy(n),
         .session = self_member(n) ? self_member(n)->session : 0,
         .membership_index = m->index,
         .protocol_min = level_protocol_min(n),
@@ -75,6 +76,7 @@ uint64_t hello_mark(const struct node *n)
     mark = hash64_mix(mark, n->disk.state);
     mark = hash64_mix(mark, n->names.edits);
     mark = hash64_mix(mark, n->tls_hash);
+    mark = hash64_mix(mark, copies_is_copy(n));
     mark = hash64_mix(mark, n->config.users);
     mark = hash64_mix(mark, refusals_survivor(n, n->now));
     /* Our hello stays the same, but node_hello_check() may give another result. */

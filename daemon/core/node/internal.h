@@ -38,6 +38,7 @@
 #include "core/node/link_reports.h"
 #include "core/node/leader_report.h"
 #include "core/node/address.h"
+#include "core/node/copies.h"
 #include "core/node/formation.h"
 #include "core/node/handover.h"
 #include "core/node/motives.h"
@@ -112,6 +113,7 @@ struct node {
     struct formation formation;
     struct promises promises;
     struct addresses addresses;
+    struct copies copies;
     struct applications applications;
     struct handover handover;
     struct motives motives;

@@ -22,6 +22,7 @@ void node_link_up(struct node *n, raft_id id, const char *address)
     if (peer && !peer->up && targets_include(n, id, address)) {
         peer->up = true;
         (void)snprintf(peer->linked, sizeof peer->linked, "%s", address);
+        copies_link_up(n, &peer->hello);
         writes_lost(n, id); /* what was sent over the old link may be lost */
         writes_link_up(n);
         link_reports_up(n, id);
@@ -53,6 +54,9 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
         core_step(n, &(struct raft_event){.type = RAFT_EV_REMOVED});
         writes_removed(n, false);
         reads_removed(n);
+    }
+    if (refusal->is_copy && trust_peer(n, peer)) {
+        copies_refused(n);
     }
     if (refusal->is_survivor) {
         refusals_note_conflict(n, &n->refusals.survivor, peer);

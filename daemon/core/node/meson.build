@@ -6,7 +6,7 @@ node_sources = files(
   'core.c', 'disk_probe.c', 'promises.c',
   # Members: their state, their addresses, the first start, changes of the leader
   'link_reports.c', 'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c',
-  'motives.c', 'snapshot_send.c', 'trim.c', 'trust.c',
+  'copies.c', 'motives.c', 'snapshot_send.c', 'trim.c', 'trust.c',
   # Requests of clients
   'requests.c', 'task.c', 'change_leader.c',
   'change_client.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',

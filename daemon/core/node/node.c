@@ -122,6 +122,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
     case PEER_RAFT:
         if (is_from_process(n, from, msg)) {
             contact_heard(n, from);
+            copies_heard(n, from);
             slowness_note(n, &msg->raft);
             note_offer(n, &msg->raft);
             core_step(n, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &msg->raft});
@@ -240,6 +241,10 @@ bool node_message(struct node *n, raft_id from, struct peer_msg *msg)
 {
     bool believed = msg->type != PEER_RAFT || raft_believes(n->raft, &msg->raft);
 
+    if (copies_awaits_link(n, from)) {
+        peer_msg_done(msg);
+        return believed;
+    }
     if (believed && is_from_process(n, from, msg)) {
         promises_note(n, &msg->raft); /* it binds the sender, whether or not that is a member */
     }

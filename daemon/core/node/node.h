@@ -240,6 +240,10 @@ bool node_message(struct node *n, raft_id from, struct peer_msg *msg);
  * send, whose sentence fits both nodes' logs. Changes nothing. */
 int node_hello_check(const struct node *n, const struct peer_hello *hello,
                      struct peer_refusal *refusal);
+/* The same for a hello that has passed that check: is it from a copy of a member's data directory?
+ * `reached`: the address at which our link has reached this very process, or "". */
+int node_copy_check(const struct node *n, const struct peer_hello *hello, const char *reached,
+                    struct peer_refusal *refusal);
 /* Is it not from a node, but from raftctl join? Then the refusal answers about its invitation. */
 bool node_hello_is_question(const struct peer_hello *hello);
 /* What the sender of a hello that passed node_hello_check() is to this node. The cluster id
@@ -270,6 +274,8 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
 /* A connection to this peer at its address failed: a server that does not answer cannot be
  * added. `why` is one sentence. */
 void node_unreachable(struct node *n, raft_id peer, int code, const char *why);
+/* Call it before that if a listener has accepted the connection, and has not answered. */
+void node_peer_mute(struct node *n, raft_id peer);
 /* Do the founders only wait until no earlier cluster has called? Requests then wait, too. */
 bool node_is_about_to_form(const struct node *n);
 /* A member of a cluster that this node is not in has dialled from this host. Copied. */
@@ -442,6 +448,11 @@ enum { NODE_NAMES_BYTES_MAX = 8 << 10 };
 uint64_t node_names_edits(const struct node *n);
 void node_save_names(const struct node *n, struct buf *out);
 bool node_restore_names(struct node *n, const void *data, size_t size);
+/* The same for what tells copies of a data directory from their originals. */
+enum { NODE_COPIES_BYTES_MAX = 2 << 10 };
+uint64_t node_copies_edits(const struct node *n);
+void node_save_copies(const struct node *n, struct buf *out);
+bool node_restore_copies(struct node *n, const void *data, size_t size);
 /* False: a member is known to run a raftd that shows the keys of core/state/own.h to its
  * clients. */
 bool node_hides_own_keys(const struct node *n);

@@ -49,7 +49,7 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
     struct node_refusal *r = find(n, peer);
     int code = refusal->code;
 
-    if (r && r->code == code) {
+    if (r && r->code == code && !refusal->is_copy) { /* a copy needs the latest advice */
         r->lacks_data = r->lacks_data || refusal->lacks_data;
         return; /* both sides report the same refusal in turn, in different words: keep one text */
     }

@@ -127,6 +127,7 @@ struct peer_hello {
     uint64_t incarnation; /* counts the process starts of this store */
     /* random number of this process: tells a copied data directory from the original */
     uint64_t process;
+    bool is_copy;          /* a member has refused its data directory as a copy (copies.c) */
     uint16_t protocol_min; /* the versions it speaks */
     uint16_t protocol_max;
     raft_index session;          /* index of the entry that added it, in its own log; 0: none yet */
@@ -251,6 +252,7 @@ struct peer_refusal {
      * shown the same cluster id. */
     struct uuid cluster;
     raft_index index; /* of the entry that removed it */
+    bool is_copy;     /* another process has run from a copy of the receiver's data directory */
     bool lacks_data;  /* not sent: the peer lists the refusing node with another data directory */
     bool is_survivor; /* not sent: the same, and the peer is in another cluster */
 };

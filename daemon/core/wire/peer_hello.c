@@ -5,18 +5,18 @@
 
 /* A frame fits the longest hello without bindings, and the longest one without the member list.
  * If both together do not fit, the encoder omits the list, then names of other members, the URL,
- * and then the settings. Each field has 3 bytes of tag and length. */
+ * the settings, and then the last of `found`. Each field has 3 bytes of tag and length. */
 enum {
     HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
-                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5) + (2 + 9) + HELLO_TLS_MAX + (2 + 1) +
-                     (2 + 5),
+                     5 * 3 + (2 + 8) + 3 * (2 + 1) + (2 + 5) + 2 * (2 + 9) + HELLO_TLS_MAX +
+                     (2 + 1) + (2 + 5),
     HELLO_SETTINGS_MAX = (2 + 5) + (2 + 10) + (2 + 4),
     HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
     HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
-    HELLO_FOUND_MAX = PEER_FOUND_MAX * (4 + 6 + 3 + RAFT_ADDRESS_SIZE - 1),
+    HELLO_FOUND_MAX = (PEER_FOUND_MAX - 1) * (4 + 6 + 3 + RAFT_ADDRESS_SIZE - 1),
 };
 _Static_assert(HELLO_REST_MAX + HELLO_LIST_MAX + PEER_URL_SIZE + 3 + HELLO_SETTINGS_MAX <=
                    FRAME_HELLO_MAX,
@@ -27,7 +27,8 @@ _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HE
 /* clang-format off */
 #define HELLO_FIELDS(X) \
     X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
-    X(session) X(membership_index) X(dialled) X(heartbeat_ms) X(users) X(state_max_bytes)
+    X(session) X(membership_index) X(dialled) X(heartbeat_ms) X(users) X(state_max_bytes) \
+    X(is_copy)
 /* clang-format on */
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
@@ -226,11 +227,19 @@ static bool omit_settings(struct peer_hello *h)
     return had_one;
 }
 
+static bool omit_found(struct peer_hello *h)
+{
+    const bool is_full = h->found_count == PEER_FOUND_MAX;
+
+    h->found_count -= is_full;
+    return is_full;
+}
+
 /* A node with bindings is in a cluster, and its list is ignored. */
 static bool omit_next(struct peer_hello *h)
 {
     return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||
-           omit_text(h->api_url) || omit_settings(h);
+           omit_text(h->api_url) || omit_settings(h) || omit_found(h);
 }
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)

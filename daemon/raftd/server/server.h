@@ -46,7 +46,7 @@ struct server_shown {
     struct node_public public;    /* as `status` has it */
 };
 
-enum memo { MEMO_LEADERS, MEMO_LOCKS, MEMO_NAMES, MEMO_DRAINED, MEMOS };
+enum memo { MEMO_LEADERS, MEMO_LOCKS, MEMO_NAMES, MEMO_DRAINED, MEMO_COPIES, MEMOS };
 
 struct server_memo {
     struct store_memo *file; /* may be NULL */

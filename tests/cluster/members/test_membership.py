@@ -199,6 +199,7 @@ def test_a_copied_directory_is_refused_by_name(make_cluster):
     copy = cluster.add_node(start=False)
     shutil.copytree(original.data, copy.data)
     original.start()
+    cluster.linked()  # until the members know of this start, the copy is a member that has moved
     copy.id = original.id
     copy.may_exit_with |= {0, 79}  # 79: a member remembers more than the copy has
     leader = cluster.leader()

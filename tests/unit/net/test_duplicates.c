@@ -71,12 +71,13 @@ static uint16_t own_port(int fd)
     return ntohs(at.sin_port);
 }
 
-static void ends_as(struct stage *s, int fd, const char *why)
+static void ends_as(struct stage *s, int fd, bool is_copy, const char *why)
 {
     struct peer_msg msg = raw_receive(&s->w, fd);
 
     assert_int_equal(msg.type, PEER_REFUSAL);
     assert_int_equal(msg.refusal->code, -RD_EINVALID);
+    assert_int_equal(msg.refusal->is_copy, is_copy);
     assert_string_equal(msg.refusal->why, why);
     peer_msg_done(&msg);
     raw_until_closed(&s->w, fd, 1000);
@@ -91,7 +92,7 @@ static void ends_as_copy(struct stage *s, int fd)
                    "node 2 runs twice from copies of one data directory: once at 127.0.0.1:%u, and "
                    "as the one that dials from 127.0.0.1:%u; stop one of them",
                    s->port, own_port(fd));
-    ends_as(s, fd, why);
+    ends_as(s, fd, true, why);
 }
 
 /* The connection is closed without a refusal. */
@@ -181,10 +182,10 @@ static void ends_as_known_copy(struct stage *s, int fd)
 
     (void)snprintf(
         why, sizeof why,
-        "node 2 ran at 127.0.0.1:%u from another copy of this data directory; restart this "
-        "process if it replaces that one",
+        "node 2 ran at 127.0.0.1:%u from another copy of this data directory; if this process "
+        "replaces that one, restart it and run raftctl set-address",
         s->port);
-    ends_as(s, fd, why);
+    ends_as(s, fd, true, why);
 }
 
 /* While the original restarts, its copy does not take its place. */
@@ -237,7 +238,7 @@ static void the_copy_takes_over(void **state)
     close_all(&s, link, again);
 }
 
-/* The other way: the copy keeps its own address, and is restarted. */
+/* The other way: the copy keeps its own address, and is restarted. Then the node decides. */
 static void the_copy_takes_over_elsewhere(void **state)
 {
     struct stage s;
@@ -305,6 +306,44 @@ static void an_earlier_copy_that_came_first(void **state)
     ends_as_copy(&s, dial_of(&s, 3, B));
     assert_int_equal(s.m->downs[2], 0);
     close_all(&s, link, -1);
+}
+
+/* ---- What the node knows ---- */
+
+static bool accepts_if_reached;
+
+static int refuses_b(void *arg, const struct peer_hello *hello, const char *reached,
+                     struct peer_refusal *refusal)
+{
+    (void)arg;
+    if (hello->process != B || (accepts_if_reached && reached[0])) {
+        return 0;
+    }
+    *refusal = (struct peer_refusal){.code = -RD_EINVALID, .is_copy = true, .why = "a copy"};
+    return refusal->code;
+}
+
+static void a_copy_that_the_node_knows(void **state)
+{
+    struct stage s;
+
+    (void)state;
+    stage_open(&s);
+    stage_link(&s)->net->ops.check_copy = refuses_b;
+    int link = stage_accept(&s);
+    send_hello_of(link, 5, B);
+    ends_as(&s, link, true, "a copy");
+    accepts_if_reached = true;
+    ends_as(&s, dial_of(&s, 5, B), true, "a copy");
+    assert_int_equal(s.m->hellos_count, 0);
+    link = link_of(&s, 4, A);
+    ends_as(&s, dial_of(&s, 5, B), true, "a copy");
+    assert_int_equal(s.m->downs[2], 0);
+    assert_int_equal(close(link), 0);
+    link = link_of(&s, 5, B);
+    int in = inbound_of(&s, 5, B);
+    works(&s, in, 5);
+    close_all(&s, link, in);
 }
 
 /* ---- A restart ---- */
@@ -473,7 +512,7 @@ static void another_store_that_came_first(void **state)
     hears_hello(&s, other);
     send_hello_of(link, 4, A);
     until(&s.w, world_is_up(&s.w, 1, 2));
-    ends_as(&s, other,
+    ends_as(&s, other, false,
             "node 2 is connected with another data directory: two nodes have this id; give one of "
             "them another");
     assert_true(world_is_up(&s.w, 1, 2));
@@ -492,6 +531,7 @@ int main(void)
         cmocka_unit_test(a_copy_that_came_first),
         cmocka_unit_test(a_later_copy_that_came_first),
         cmocka_unit_test(an_earlier_copy_that_came_first),
+        cmocka_unit_test(a_copy_that_the_node_knows),
         cmocka_unit_test(a_restart_that_dials_first),
         cmocka_unit_test(a_restart_that_is_dialled_first),
         cmocka_unit_test(a_restart_overtakes_the_last_messages),

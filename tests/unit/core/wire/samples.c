@@ -104,6 +104,7 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->protocol_max = (uint16_t)prng_range(p, h->protocol_min, UINT16_MAX + 1);
     h->empty = prng_chance(p, 500000);
     h->disk_low = prng_chance(p, 500000);
+    h->is_copy = h->disk_low;
     h->survivor = h->disk_low ? h->id : 0;
     if (h->empty) {
         h->dialled = h->heartbeat_ms = h->users = h->id;
@@ -257,7 +258,7 @@ static void sample_forward_reply(struct prng *p, struct peer_forward_reply *out)
 
 static void sample_refusal(struct prng *p, struct peer_refusal *out)
 {
-    *out = (struct peer_refusal){.code = -RD_EWRONG_CLUSTER};
+    *out = (struct peer_refusal){.code = -RD_EWRONG_CLUSTER, .is_copy = prng_chance(p, 500000)};
     if (prng_chance(p, 500000)) {
         out->code = -RD_EREMOVED;
         out->index = sample_number(p);
@@ -448,6 +449,7 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->election_timeout_ms, b->election_timeout_ms);
     assert_int_equal(a->disk_low, b->disk_low);
     assert_int_equal(a->membership_index, b->membership_index);
+    assert_int_equal(a->is_copy, b->is_copy);
     assert_int_equal(a->survivor, b->survivor);
     assert_int_equal(a->trial, b->trial);
     assert_int_equal(a->dialled, b->dialled);
@@ -614,6 +616,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_int_equal(a->refusal->code, b->refusal->code);
         assert_string_equal(a->refusal->why, b->refusal->why);
         assert_uuid_equal(&a->refusal->cluster, &b->refusal->cluster);
+        assert_int_equal(a->refusal->is_copy, b->refusal->is_copy);
         assert_int_equal(a->refusal->index, b->refusal->index);
         return;
     case PEER_PROGRESS_ASK:

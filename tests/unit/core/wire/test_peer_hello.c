@@ -103,7 +103,7 @@ static void largest_hello(struct peer_hello *h)
     h->incarnation = INT64_MAX;
     h->process = UINT64_MAX;
     h->session = INT64_MAX;
-    h->disk_low = true;
+    h->disk_low = h->is_copy = true;
     h->disk = PEER_DISK_STALLED;
     h->election_timeout_ms = UINT32_MAX;
     h->protocol_max = UINT16_MAX;
@@ -166,6 +166,16 @@ static void test_largest_hellos_fit(void **arg)
 
     (void)snprintf(h.member_list, sizeof h.member_list, "1@h:1 2@h:2"); /* this one fits */
     assert_round_trip(&msg, &b);
+
+    struct peer_hello longest = h; /* with these, too, the last of `found` does not fit */
+    longest.membership_index = INT64_MAX;
+    longest.survivor = UINT32_MAX;
+    b.size = 0;
+    peer_encode(&(struct peer_msg){.type = PEER_HELLO, .hello = &longest}, &b);
+    f = sample_frame(&b, 0);
+    assert_int_equal(peer_decode(&f, &out), 0);
+    assert_true(out.hello->is_copy && out.hello->found_count == PEER_FOUND_MAX - 1);
+    peer_msg_done(&out);
 
     fill_text(h.member_list, sizeof h.member_list); /* the list is left out before the URL */
     fill_text(h.api_url, sizeof h.api_url);
