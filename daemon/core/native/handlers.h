@@ -46,7 +46,7 @@ call_step native_lock, native_unlock, native_enter, native_hold, native_note; /*
 call_step native_holder, native_watch_holder, native_evict;
 /* With the fence of the request, if it has one. False: there is none, and the call has ended. */
 bool native_find_holder(struct call *call, struct state_kv *holder);
-call_step native_move, native_drain;                                            /* moves.c */
+call_step native_move, native_drain, native_drain_member;                       /* moves.c */
 call_step native_pause, native_resume;                                          /* pauses.c */
 call_step native_last_run, native_begin_run, native_end_run, native_forget_run; /* once.c */
 call_step native_forget_lock;                                                   /* forget.c */

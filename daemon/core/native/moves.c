@@ -665,3 +665,34 @@ void native_drain(struct call *call)
 
     begin(call, removed ? removed : call->calls->config.id, removed != 0);
 }
+
+static void reply_mark(struct call *call)
+{
+    if (!call_failed(call)) {
+        struct jw json = jw_open(call_text(call));
+
+        jw_u64(&json, "revision",
+               own_leaving_since(call_state(call), native_request(call)->replaces));
+        jw_object_end(&json);
+        native_reply(call);
+    }
+}
+
+static void read_mark(struct call *call)
+{
+    if (!call_failed(call)) {
+        call_read(call, reply_mark);
+    }
+}
+
+void native_drain_member(struct call *call)
+{
+    struct own_key key;
+    const struct state_op mark = own_leaving_put(native_request(call)->replaces, call->lease, &key);
+
+    if (call_member_mark(call)) {
+        call_write(call, state_txn_of(NULL, &mark), read_mark);
+    } else {
+        call_fail(call, -RD_EINVALID, "a member runs raftd 0.2.0 or earlier: finish the upgrade");
+    }
+}

@@ -22,6 +22,7 @@ const struct method native_methods[NATIVE_OPS] = {
     [NATIVE_EVICT] = {native_evict, CALL_WRITE, 0},
     [NATIVE_MOVE] = {native_move, CALL_WRITE, 0},
     [NATIVE_DRAIN] = {native_drain, CALL_WRITE, 0},
+    [NATIVE_DRAIN_MEMBER] = {native_drain_member, CALL_WRITE, 0},
     [NATIVE_FORGET_LOCK] = {native_forget_lock, CALL_WRITE, 0},
     [NATIVE_PAUSE] = {native_pause, CALL_WRITE, 0},
     [NATIVE_RESUME] = {native_resume, CALL_WRITE, 0},

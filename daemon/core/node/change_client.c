@@ -99,6 +99,7 @@ static void begin_second_half(struct node *n, struct node_change_slot *s)
                                      .kind = PEER_CHANGE_REMOVE,
                                      .id = s->change.replaces,
                                      .grace_ms = s->change.grace_ms,
+                                     .drained_at = s->change.drained_at,
                                      .force = s->change.force};
     s->begun = s->was_asked = s->asked_others = false;
     s->told = (struct peer_change_reply){0};
@@ -200,6 +201,13 @@ void change_client_on_reply(struct node *n, raft_id from, const struct peer_chan
     }
 }
 
+void change_client_on_renewal(struct node *n, const struct peer_leases *reply)
+{
+    for (uint32_t i = 0; i < n->changes.count; i++) {
+        leaving_on_reply(n, &n->changes.slots[i].leaving, reply);
+    }
+}
+
 /* ---- Asking ---- */
 
 static void ask(struct node *n, struct node_change_slot *s, const struct raft_view *view)
@@ -221,9 +229,11 @@ static void ask(struct node *n, struct node_change_slot *s, const struct raft_vi
 }
 
 /* A hand-over ends one leadership: a later leader is not asked to step down as well. */
-static bool may_ask(const struct node_change_slot *s, const struct raft_view *view)
+static bool may_ask(const struct node *n, const struct node_change_slot *s,
+                    const struct raft_view *view)
 {
-    return s->change.term == 0 || s->change.term == view->term;
+    return (s->change.term == 0 || s->change.term == view->term) &&
+           !leaving_is_unsure(n, &s->change, &s->leaving);
 }
 
 static bool is_due(const struct node *n, const struct node_change_slot *s,
@@ -382,6 +392,13 @@ static void refuse_invitation(struct node *n, struct node_change_slot *s)
     slot_close(n, s);
 }
 
+static void refuse_undrained(struct node *n, struct node_change_slot *s)
+{
+    refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_ENO_LEASE,
+           "the drain of the member has ended, so it may hold locks again: repeat the command");
+    slot_close(n, s);
+}
+
 static void turn_slot(struct node *n, struct node_change_slot *s, const struct raft_view *view)
 {
     if (s->told.step == PEER_CHANGE_DONE && !finish_when_known(n, s)) {
@@ -390,12 +407,15 @@ static void turn_slot(struct node *n, struct node_change_slot *s, const struct r
     if (removed_itself(n, s) || handed_over(n, s, view)) {
         return;
     }
+    leaving_renew(n, &s->change, &s->leaving);
     if (n->now >= s->deadline) {
         expire(n, s);
     } else if (node_is_removed(n)) {
         refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EREMOVED, "%s", node_removed_text);
         slot_close(n, s);
-    } else if (!self_reaches_leader(n, view) || !may_ask(s, view) || !is_due(n, s, view)) {
+    } else if (leaving_has_lapsed(n, &s->change)) {
+        refuse_undrained(n, s);
+    } else if (!self_reaches_leader(n, view) || !may_ask(n, s, view) || !is_due(n, s, view)) {
         return;
     } else if (!leader_knows(n, s, view->leader)) {
         refuse_older(n, s, view->leader);
@@ -445,10 +465,12 @@ mono_ms change_client_deadline(const struct node *n)
 
     for (uint32_t i = 0; i < n->changes.count; i++) {
         const struct node_change_slot *s = &n->changes.slots[i];
-        bool waits = s->retry_at > n->now || (self_reaches_leader(n, &view) && may_ask(s, &view));
+        bool waits =
+            s->retry_at > n->now || (self_reaches_leader(n, &view) && may_ask(n, s, &view));
         mono_ms at = waits && s->retry_at < s->deadline ? s->retry_at : s->deadline;
         /* If this time has passed, that leader is gone again, and the next one causes a turn. */
         at = s->over_at > n->now && s->over_at < at ? s->over_at : at;
+        at = mono_earlier(at, leaving_deadline(n, &s->leaving));
         deadline = mono_earlier(at, deadline);
     }
     return deadline;

@@ -3,7 +3,7 @@
 #ifndef RAFTD_CORE_NODE_CHANGE_CLIENT_H
 #define RAFTD_CORE_NODE_CHANGE_CLIENT_H
 
-#include "core/node/types.h"
+#include "core/node/leaving.h"
 
 struct node;
 
@@ -24,6 +24,7 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
      * other node leads yet */
     mono_ms over_at;
     struct peer_change_reply told; /* the leader's last progress, or its DONE */
+    struct leaving leaving;
 };
 
 struct change_client {
@@ -34,6 +35,7 @@ struct change_client {
 
 void change_client_turn(struct node *n);
 void change_client_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply);
+void change_client_on_renewal(struct node *n, const struct peer_leases *reply);
 void change_client_lost(struct node *n, raft_id peer);
 bool change_client_cancel(struct node *n, uint64_t token);
 void change_client_free(struct node *n);

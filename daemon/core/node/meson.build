@@ -10,7 +10,7 @@ node_sources = files(
   # Requests of clients
   'requests.c', 'task.c', 'change_leader.c',
   'change_client.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
-  'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
+  'stopwatches.c', 'leases.c', 'leaving.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
   # The history of locks

@@ -153,6 +153,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
     case PEER_LEASES:
         if (msg->leases->is_reply) {
             keepalives_on_reply(n, msg->leases);
+            change_client_on_renewal(n, msg->leases);
         } else {
             leases_on_ask(n, from, msg->leases);
         }

@@ -395,7 +395,9 @@ struct peer_change {
     raft_term term;
     uint32_t patience_ms; /* until the deadline of its client; 0: not told, as before 0.6.0 */
     uint32_t grace_ms;    /* the client waits so much longer if the leader stops a program */
-    bool learner;         /* ADD: it stays a learner */
+    /* A removal needs the drain that has begun at this revision (leaving.h); 0: none. Not sent */
+    uint64_t drained_at;
+    bool learner; /* ADD: it stays a learner */
     bool no_wait; /* ADD: done when it is a learner. TRANSFER: done when the hand-over has begun */
     bool force;   /* as in struct raft_change */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS, INVITE: host:port */

@@ -141,12 +141,22 @@ struct state_op own_leaving_put(uint32_t member, uint64_t lease, struct own_key 
         .type = STATE_OP_PUT, .key = memory->bytes, .key_size = memory->size, .lease = lease};
 }
 
-uint64_t own_leaving_lease(const struct state *s, uint32_t member)
+static struct state_kv find_leaving(const struct state *s, uint32_t member)
 {
     const struct own_key key = leaving_key(member);
     struct state_kv kv;
 
-    return state_get(s, key.bytes, key.size, &kv) ? kv.lease : 0;
+    return state_get(s, key.bytes, key.size, &kv) ? kv : (struct state_kv){0};
+}
+
+uint64_t own_leaving_lease(const struct state *s, uint32_t member)
+{
+    return find_leaving(s, member).lease;
+}
+
+uint64_t own_leaving_since(const struct state *s, uint32_t member)
+{
+    return find_leaving(s, member).create_revision;
 }
 
 /* ---- A loss of entries ---- */

@@ -90,6 +90,7 @@ struct span own_marks_span(uint64_t lease, struct own_key memory[2]);
 
 struct state_op own_leaving_put(uint32_t member, uint64_t lease, struct own_key *memory);
 uint64_t own_leaving_lease(const struct state *s, uint32_t member); /* 0: it is not leaving */
+uint64_t own_leaving_since(const struct state *s, uint32_t member); /* a revision, or that 0 */
 
 /* ---- A loss of entries ---- */
 

@@ -175,6 +175,11 @@ static const char *check_remove_lease(const struct admin_request *r)
     return r->fence_set ? native_check_contestant(r) : native_check_lease(r);
 }
 
+static const char *check_drain_member(const struct admin_request *r)
+{
+    return r->replaces ? native_check_lease(r) : "replaces: the id of a member is required";
+}
+
 #define ROW(name, kind, check, op) {name, ADMIN_CHANGE, kind, check, NULL, &native_methods[op]}
 
 /* Writes with a lease or a lock have names of their own, because an earlier raftd ignores unknown
@@ -195,6 +200,7 @@ const struct admin_command admin_native_commands[] = {
     ROW("evict", ADMIN_ONCE, native_check_name, NATIVE_EVICT),
     ROW("move-lock", ADMIN_ONCE, native_check_name, NATIVE_MOVE),
     ROW("drain-lock", ADMIN_ONCE, native_check_name, NATIVE_DRAIN),
+    ROW("drain-member", ADMIN_ONCE, check_drain_member, NATIVE_DRAIN_MEMBER),
     ROW("pause-lock", ADMIN_ONCE, native_check_name, NATIVE_PAUSE),
     ROW("resume-lock", ADMIN_ONCE, native_check_name, NATIVE_RESUME),
     ROW("enter-lock", ADMIN_CONTESTANT, native_check_contestant, NATIVE_ENTER),

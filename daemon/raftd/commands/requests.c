@@ -85,6 +85,7 @@ void request_change(const struct admin_request *r, enum peer_change_kind kind, u
         .replaces = uses & REQUEST_REPLACES ? r->replaces : 0,
         .term = uses & REQUEST_TERM && r->fence_set ? min_u64(r->fence, INT64_MAX) : 0,
         .grace_ms = r->grace_ms,
+        .drained_at = r->if_revision_set ? r->if_revision : 0,
         .learner = uses & REQUEST_LEARNER && r->learner,
         .no_wait = uses & REQUEST_NO_WAIT && r->no_wait,
         .force = uses & REQUEST_FORCE && r->force,

@@ -235,7 +235,8 @@ static void test_each_command_checks_its_request(void **state)
          "bootstrap, add-server, invite, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
-         "holder, evict, move-lock, drain-lock, pause-lock, resume-lock, enter-lock, hold-lock, "
+         "holder, evict, move-lock, drain-lock, drain-member, "
+         "pause-lock, resume-lock, enter-lock, hold-lock, "
          "note-lock, last-run, "
          "begin-run, "
          "end-run, "
@@ -320,7 +321,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 57);
+    assert_int_equal(count, 58);
 }
 
 static void test_a_member_is_named(void **state)

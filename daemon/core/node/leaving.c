@@ -1,0 +1,58 @@
+#include "core/node/internal.h"
+#include "core/state/own.h"
+
+/* 0: the change removes no member. */
+static raft_id leaver_of(const struct peer_change *c)
+{
+    return c->kind == PEER_CHANGE_REMOVE ? c->id : c->replaces;
+}
+
+static bool needs_drain(const struct node *n, const struct peer_change *c)
+{
+    return c->drained_at && membership_find(raft_membership_committed(n->raft), leaver_of(c));
+}
+
+bool leaving_has_lapsed(const struct node *n, const struct peer_change *c)
+{
+    return needs_drain(n, c) && own_leaving_since(n->state, leaver_of(c)) != c->drained_at;
+}
+
+/* This node may not have applied the end of the lease yet, so only the leader's answer counts. */
+bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct leaving *l)
+{
+    return needs_drain(n, c) && n->now >= l->sure_until;
+}
+
+mono_ms leaving_deadline(const struct node *n, const struct leaving *l)
+{
+    const mono_ms due = l->sent_at + n->config.raft.election_timeout_ms;
+
+    return l->seq && due > n->now ? due : UINT64_MAX;
+}
+
+/* Also without `drained_at`, for a forced removal and for a raftctl before 0.8.0. */
+void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l)
+{
+    const uint64_t lease = own_leaving_lease(n->state, leaver_of(c));
+    const struct raft_view view = view_of(n);
+    const bool is_due = l->term != view.term || leaving_deadline(n, l) == UINT64_MAX;
+
+    if (!lease || !is_due || !self_reaches_leader(n, &view)) {
+        return;
+    }
+    struct peer_leases *ask = mem_zalloc(peer_leases_size(1));
+    l->seq = ++n->keepalives.seq;
+    l->term = view.term;
+    l->sent_at = n->now;
+    ask->process = n->config.process;
+    ask->items[ask->count++] = (struct peer_lease){.seq = l->seq, .id = lease, .keep = true};
+    *output_send(n, view.leader) = (struct peer_msg){.type = PEER_LEASES, .leases = ask};
+}
+
+/* A TTL has at least four election timeouts, and a leader works on a question for three. */
+void leaving_on_reply(const struct node *n, struct leaving *l, const struct peer_leases *reply)
+{
+    if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq) {
+        l->sure_until = l->sent_at + reply->items[0].remaining_ms / 4;
+    }
+}
