@@ -36,6 +36,7 @@ struct planned_removal { /* the last command that has taken a voter out */
     uint32_t acts;            /* since its last pause */
     bool is_asked;            /* a holder with units on that member, to stop */
     sim_us stops_at;          /* that holder */
+    sim_us drain_ends;        /* unless it is renewed; 0: the member is not drained */
 };
 
 enum work_phase { WORK_NONE, WORK_AHEAD, WORK_STOPPING, WORK_DOWN, WORK_PHASES };

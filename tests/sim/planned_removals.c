@@ -1,9 +1,11 @@
 /* `raftctl remove-server`, `replace-server` and `demote`, as in raftctl/maintain/take_out.c, and
- * invariant 37. The member's lock and the key of the intent exist only in the operator's mind. */
+ * invariant 37. The member's lock, its drain and the key of the intent exist only in the operator's
+ * mind. */
 #include "operator.h"
 #include "planned.h"
 
 enum { ACTS_WITHOUT_A_PAUSE = 20 };
+enum { DRAIN_TTL = 2 }; /* in T */
 
 static void decide(struct site *site);
 
@@ -57,6 +59,26 @@ static bool holder_runs(const struct site *site)
     return site->sim->now < site->removal.stops_at;
 }
 
+/* The lock prefers the member, so it returns when the drain ends. */
+static bool drain_lapses(struct site *site)
+{
+    struct planned_removal *r = &site->removal;
+
+    if (!r->drain_ends || site->sim->now < r->drain_ends) {
+        return false;
+    }
+    r->drain_ends = 0;
+    r->is_asked = false;
+    r->stops_at = SIM_NEVER;
+    return true;
+}
+
+static void fail_lapsed(struct site *site)
+{
+    site->removal.facts.outcome = REMOVAL_LAPSED;
+    site->command.next = decide;
+}
+
 static void list(struct site *site)
 {
     struct planned_removal *r = &site->removal;
@@ -74,6 +96,13 @@ static void list_if_answered(struct site *site)
     if (!command_has_succeeded(site)) {
         take_answer(site);
         return;
+    }
+    if (drain_lapses(site) && r->m.last == REMOVAL_MOVE) {
+        fail_lapsed(site);
+        return;
+    }
+    if (r->m.last == REMOVAL_MOVE) {
+        r->drain_ends = site->sim->now + sim_timeouts(site->sim, DRAIN_TTL);
     }
     if (r->m.last == REMOVAL_MOVE && !r->is_asked && holder_runs(site)) {
         r->is_asked = true;
@@ -121,6 +150,10 @@ static void order(struct site *site)
     const struct removal *m = &r->m;
     const bool is_removal = m->step == PLANNED_REMOVE;
 
+    if (drain_lapses(site) && removal_needs_drain(m)) {
+        fail_lapsed(site);
+        return;
+    }
     if (is_removal && holder_runs(site) && cluster_view_find(&r->view, m->member) &&
         r->view.voters > 1) {
         sim_breaks(site->sim, site->host, 37, "removes node %u while its units run", m->member);
@@ -216,7 +249,10 @@ static void decide(struct site *site)
     if (r->acts > ACTS_WITHOUT_A_PAUSE) {
         sim_breaks(site->sim, site->host, 37, "does not come to an end");
     }
-    site->command.wakes_at = planned_soon(site->sim, r->m.waits ? 0.3 : 0);
+    const bool stands_still = r->m.is_drained && sim_dice(site->sim, 2);
+    site->command.wakes_at = planned_soon(site->sim, stands_still ? 2 * DRAIN_TTL
+                                                     : r->m.waits ? 0.3
+                                                                  : 0);
     command_await(site, SIM_NEVER, carry_out);
 }
 
@@ -236,7 +272,8 @@ void command_repeat_removal(struct site *site)
                             .was_begun = r->has_intent,
                             .timeout_ms = timeout_ms,
                             .stop_ms = 2 * timeout_ms};
-    r->facts = (struct removal_facts){0};
+    r->facts = (struct removal_facts){.has_leases = true};
+    r->drain_ends = 0;
     r->acts = 0;
     site->command = (struct planned_command){.late_at = SIM_NEVER, .signal_at = SIM_NEVER};
     look(site);

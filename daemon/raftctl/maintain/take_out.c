@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/units.h"
+#include "client/answer.h"
 #include "client/call.h"
 #include "client/interruption.h"
 #include "client/output.h"
@@ -27,6 +28,7 @@ static int look(struct take_out *t)
     if (!status) {
         return t->error.code;
     }
+    t->facts.has_leases = answer_number(status, "level", 0) >= 2;
     cluster_view_take(t->cluster, status);
     return 0;
 }
@@ -36,9 +38,10 @@ static void read_list(struct take_out *t)
     const struct locks_view *list = &t->drain->list;
     struct removal_facts *f = &t->facts;
 
-    f->holds_units = f->ends_service = f->takes_last_standby = false;
+    f->holds_units = f->awaits_units = f->ends_service = f->takes_last_standby = false;
     for (const struct listed_lock *l = list->locks; l && l < list->locks + list->count; l++) {
         f->holds_units |= l->holder == t->machine.member && l->has_units;
+        f->awaits_units |= listed_waiting_on(l, t->machine.member) && l->has_units;
         f->ends_service |= listed_copies_without(l, t->machine.member) == 0;
         f->takes_last_standby |= listed_copies_without(l, t->machine.member) == 1;
     }
@@ -65,6 +68,7 @@ static enum removal_outcome outcome_of(int code)
     return code == 0                ? REMOVAL_SUCCEEDED
            : ctl_may_pass(code)     ? REMOVAL_UNHEARD
            : code == -RD_ETOO_LARGE ? REMOVAL_NO_PLACE
+           : code == -RD_ENO_LEASE  ? REMOVAL_LAPSED
                                     : REMOVAL_REFUSED;
 }
 
@@ -120,18 +124,76 @@ int take_out_survey(struct take_out *t)
     return t->unlisted;
 }
 
+static int fail_lapsed(struct take_out *t)
+{
+    return ctl_fail(&t->error, -RD_ENO_LEASE,
+                    "the drain of the member has ended too early: repeat the command");
+}
+
+/* A raftd before 0.8.0 refuses the request. There, only `drain-lock` writes the mark. */
+static int mark(struct take_out *t)
+{
+    struct drain *d = t->drain;
+    const struct admin_request req = {
+        .command = "drain-member", .replaces = d->member, .lease = d->lease};
+    json_t *answer = drain_ask(d, req, &t->error);
+
+    if (!answer && t->error.code != -RD_EINVALID) {
+        return t->error.code;
+    }
+    const uint64_t revision = answer_number(answer, "revision", 0);
+    const bool has_lapsed = answer && !revision;
+
+    json_decref(answer);
+    t->drained_at = t->marked_with ? t->drained_at : revision;
+    t->marked_with = d->lease;
+    return has_lapsed ? fail_lapsed(t) : 0;
+}
+
+static int keep_lease(struct take_out *t)
+{
+    if (drain_keep_lease(t->drain, &t->error)) {
+        return t->error.code;
+    }
+    return t->marked_with && t->marked_with != t->drain->lease ? fail_lapsed(t) : 0;
+}
+
+static int keep_drained(struct take_out *t)
+{
+    const int code = keep_lease(t);
+
+    return code || t->marked_with ? code : mark(t);
+}
+
+/* Contestants that were passed may have entered again. */
+static void forget_drain(struct take_out *t)
+{
+    t->marked_with = t->drained_at = t->drain->renew_at = 0;
+    DRAIN_FOREACH (row, t->drain) {
+        row->departure.was_passed = false;
+    }
+}
+
+static int keep_and_look(struct take_out *t)
+{
+    return t->marked_with && keep_lease(t) ? t->error.code : look(t);
+}
+
+/* A trial needs a new entry, and a renewal writes none. */
 static int probe(struct take_out *t)
 {
-    return drain_keep_lease(t->drain, &t->error) ? t->error.code : look(t);
+    const bool lacks_entry = t->marked_with && !t->machine.trial;
+
+    return keep_lease(t) || (lacks_entry && mark(t)) ? t->error.code : look(t);
 }
 
 /* The lease is renewed also while no holder is asked, so that the member stays drained. */
 static int move(struct take_out *t)
 {
-    int code = t->drain->is_set ? look(t) : 0;
+    int code = look(t);
 
     t->drain->is_set = true;
-    code = code || why_unasked(t) ? code : drain_keep_lease(t->drain, &t->error);
+    code = code || why_unasked(t) ? code : keep_drained(t);
     code = code ? code : take_out_survey(t);
     if (code == 0) {
         take_out_tell_locks(t);
@@ -153,6 +215,8 @@ static int order(struct take_out *t)
 {
     const struct drain *d = t->drain;
 
+    t->req.if_revision = removal_needs_drain(&t->machine) ? t->drained_at : 0;
+    t->req.if_revision_set = t->req.if_revision != 0;
     t->answer = command_ask_json(d->ctl, d->inv->command, &t->req, &t->error);
     if (t->error.code == -RD_EWOULD_LOSE_QUORUM &&
         !t->answer) { /* for the names of silent voters */
@@ -191,7 +255,7 @@ static void mind_signals(struct take_out *t, enum removal_act act)
 /* Returns the end. */
 static enum removal_act run(struct take_out *t)
 {
-    static int (*const acts[REMOVAL_ACTS])(struct take_out *) = {[REMOVAL_LOOK] = look,
+    static int (*const acts[REMOVAL_ACTS])(struct take_out *) = {[REMOVAL_LOOK] = keep_and_look,
                                                                  [REMOVAL_CATCH_UP] = catch_up,
                                                                  [REMOVAL_LIST] = list,
                                                                  [REMOVAL_ADD] = add,
@@ -217,6 +281,9 @@ static enum removal_act run(struct take_out *t)
             return act;
         }
         t->facts.outcome = outcome_of(acts[act](t));
+        if (t->facts.outcome == REMOVAL_LAPSED) {
+            forget_drain(t);
+        }
     }
 }
 
@@ -354,7 +421,9 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
         const enum removal_act end = run(&t);
 
         code = end == REMOVAL_FINISH ? 0 : take_out_explain(&t, end);
-        (void)undrain(&t);
+        if (code != -RD_EUNKNOWN_OUTCOME) { /* else the leader may still remove the member */
+            (void)undrain(&t);
+        }
         if (code == 0) {
             intent_drop(&t.intent, t.drain);
         }

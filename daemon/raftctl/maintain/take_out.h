@@ -15,6 +15,8 @@ struct take_out { /* set `look`, and zero the others */
     struct removal machine;
     struct removal_facts facts;
     struct intent intent;
+    uint64_t marked_with;     /* the lease with which it has drained the member; 0: none */
+    uint64_t drained_at;      /* the revision at which that drain has begun; 0: not known */
     struct ctl_error error;   /* of the last act */
     int unlisted;             /* the error for which the locks could not be moved; 0: none */
     json_t *answer;           /* of the leader */

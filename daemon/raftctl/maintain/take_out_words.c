@@ -118,8 +118,10 @@ static void put_unmoved(const struct take_out *t, struct buf *out)
 
     for (uint32_t i = 0; i < list->count; i++) {
         const struct listed_lock *lock = &list->locks[i];
+        const bool takes_part =
+            lock->holder == t->machine.member || listed_waiting_on(lock, t->machine.member);
 
-        label = lock->holder == t->machine.member && lock->has_units ? lock->label : label;
+        label = takes_part && lock->has_units ? lock->label : label;
     }
     buf_put_str(out, "the other voters have not shown that they can write without that member (");
     (void)verdict_of(t->cluster->status, out);
@@ -202,7 +204,7 @@ static void tell_plan(struct take_out *t)
 {
     take_out_tell_locks(t);
     take_out_warn_of_last_standbys(t);
-    if (t->machine.last == REMOVAL_MOVE) {
+    if (t->machine.last == REMOVAL_MOVE && t->facts.takes_part) {
         ctl_note(t->drain->ctl, "taking the locks from %s ...", leaver(t).text);
     }
 }

@@ -1,13 +1,17 @@
 """The commands that take a member out first move its locks."""
+import contextlib
 import json
 import signal
 import subprocess
+import threading
 
 import pytest
-from exec_jobs import LOST
+from admin_socket import relayed
+from exec_jobs import LOST, Exec
 from gateway import Client
-from harness import CALM, RAFTCTL, as_nobody, wait_until
-from lock_jobs import holding, leases, until_file, waiting
+from harness import AFTER_WRITES, CALM, RAFTCTL, as_nobody, wait_until
+from lock_jobs import LONG, holding, leases, until_file, waiting
+from maintenance import Command
 from new_hosts import found, grow, host, run
 from releases import VERSIONS, make_old, with_each
 
@@ -126,6 +130,86 @@ def test_no_contestant_or_job_gets_in_until_the_command_ends(three, start, tmp_p
         finally:
             command.kill()
     holding(late)
+
+
+@contextlib.contextmanager
+def slow_hand_over(leader, asked, directory):
+    """The removal of the leader waits for its exec until the block ends."""
+    script = f"trap 'touch {directory}/stops' TERM; touch {directory}/leads; {until_file(directory / 'go')}"
+    with Exec(leader, "sh", "-c", script, options=("--grace", "100s")):
+        wait_until((directory / "leads").exists, 30, "the trap is set")
+        command = Command(asked, "remove-server", leader.id, "--timeout", "5m")
+        try:
+            wait_until((directory / "stops").exists, 30, "the hand-over has begun")
+            yield command
+            (directory / "go").touch()
+            command.ends()
+        finally:
+            command.kill()
+
+
+def outlast_the_drain(node):
+    """This lease is younger than that of the drain, and has the same TTL."""
+    lease = node.ok("add-lease", "--ttl", "10s")["lease"]
+    wait_until(lambda: lease not in leases(node), 60, "the lease has expired")
+
+
+def runs_a_job(node):
+    return node.run("once", "job", "--every", "1000h", "--", "echo", "ran").stdout != b""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("asked", [0, 1])
+def test_a_leader_stays_drained_through_its_hand_over_while_raftctl_is_stopped(three, start, tmp_path, asked):
+    a, b, _ = three
+    holding(start(a))
+    waiting(start(b))
+    with slow_hand_over(a, three[asked], tmp_path) as command:
+        command.process.send_signal(signal.SIGSTOP)
+        outlast_the_drain(a)
+        preferred = start(a, *LONG, "--prefer", f"n{a.id}")
+        wait_until(lambda: "drained" in preferred.err or a.id in lines(a)["m"], 30, "it has tried to enter")
+        assert (lines(a), runs_a_job(a)) == ({"m": [b.id]}, False)
+        command.process.send_signal(signal.SIGCONT)
+
+
+def test_a_leader_without_locks_starts_no_job_during_its_hand_over(three, tmp_path):
+    with slow_hand_over(three[0], three[1], tmp_path):
+        assert not runs_a_job(three[0])
+
+
+@pytest.mark.parametrize("order", ["remove-server", "replace-server"])
+def test_a_lock_that_comes_after_the_last_look_is_moved(three, start, order):
+    """raftctl stands still just before its order, and the drain ends."""
+    a, b, c = three
+    holding(start(a))
+    waiting(start(c))
+    successor = [a.cluster.add_node().address] if order == "replace-server" else []
+    stalls, goes_on = threading.Event(), threading.Event()
+
+    def delay(data):
+        if order.encode() in data:
+            stalls.set()
+            goes_on.wait(60)
+
+    with relayed(a.sock, delay) as path:
+        command = Command(a, "-s", path, order, c.id, *successor, "--json", "--timeout", "60s")
+        wait_until(stalls.is_set, 60, "the order is on its way")
+        a.ok("remove-lease", min(a.ok("leases")["leases"], key=lambda each: each["ttl_ms"])["lease"])
+        holding(start(c, name="late"))
+        waiting(start(b, name="late"))
+        goes_on.set()
+        command.ends()
+    assert lines(a) == {"late": [b.id], "m": [a.id]}
+
+
+def test_the_drain_outlasts_a_removal_that_may_still_happen(three, start):
+    a, _, c = three
+    holding(start(a))
+    waiting(start(c))
+    with relayed(a.sock, lambda data: b"remove-server" in data) as path:
+        Command(a, "-s", path, "remove-server", c.id, "--timeout", AFTER_WRITES).ends(5)
+    assert not runs_a_job(c)
 
 
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])

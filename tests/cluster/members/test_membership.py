@@ -396,7 +396,7 @@ def test_one_five_three_five_under_load(make_cluster):
         count = load.count()
         wait_until(lambda: load.count() > count + 50, 10, "writes continue")
     cluster.agree_on({n.id: "voter" for n in members}, among=members, seconds=30)
-    load.check(members)
+    load.check(members, other_revisions=5)  # two drains begin and end, and the leader makes a trial
 
 
 def test_an_advertised_address_that_is_not_in_use_is_logged(make_cluster):

@@ -3,6 +3,8 @@
 #include "base/minmax.h"
 #include "raftctl/maintain/rules/quorum.h"
 
+enum { LAPSES_MAX = 2 };
+
 /* ---- The cluster ---- */
 
 static bool is_silent(const struct removal *m, const struct cluster_view *v)
@@ -58,6 +60,12 @@ bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_vie
 bool removal_can_ask(const struct removal *m, const struct cluster_view *v)
 {
     return !is_silent(m, v) && v->can_drain_others;
+}
+
+/* raftd needs a quorum to confirm the drain, and a forced removal has to work without one. */
+bool removal_needs_drain(const struct removal *m)
+{
+    return m->is_drained && !m->force;
 }
 
 uint32_t removal_outlook(const struct removal *m, const struct cluster_view *v)
@@ -183,18 +191,14 @@ static enum removal_act check_absent(struct removal *m, const struct removal_fac
 
 static enum removal_act check(struct removal *m, const struct removal_facts *f)
 {
+    const bool has_moves_ahead = m->phase == REMOVAL_CHECKING && m->step == PLANNED_REMOVE;
     const enum removal_act act =
-        check_absent(m, f, m->step == PLANNED_DEMOTE ? REMOVAL_SPARING : REMOVAL_SURVEYING);
+        check_absent(m, f, has_moves_ahead ? REMOVAL_SURVEYING : REMOVAL_SPARING);
 
     if (act == REMOVAL_GO_ON && looks_acceptable(m, f->view)) {
         m->noticed |= removal_outlook(m, f->view);
     }
     return act;
-}
-
-static enum removal_act recheck(struct removal *m, const struct removal_facts *f)
-{
-    return check_absent(m, f, REMOVAL_SPARING);
 }
 
 /* ---- The trial ---- */
@@ -209,6 +213,7 @@ static enum removal_act run_trial(struct removal *m, const struct removal_facts 
     *passes = false;
     if (m->last == REMOVAL_GO_ON) {
         m->has_probed = true;
+        m->trial = 0;
         return REMOVAL_PROBE;
     }
     if (f->outcome) {
@@ -245,7 +250,7 @@ static enum removal_act spare(struct removal *m, const struct removal_facts *f)
         return enter(m, f, REMOVAL_ORDERING);
     }
     const enum removal_act act = run_trial(m, f, &passes);
-    return act ? act : REMOVAL_UNDRAIN;
+    return act ? act : m->is_drained ? enter(m, f, REMOVAL_ORDERING) : REMOVAL_UNDRAIN;
 }
 
 /* ---- The locks ---- */
@@ -270,8 +275,11 @@ static enum removal_act survey(struct removal *m, const struct removal_facts *f)
         notice(m, REMOVAL_UNLISTED);
         return enter(m, f, REMOVAL_STAYING);
     }
-    if (!f->takes_part) {
-        return enter(m, f, REMOVAL_RECHECKING);
+    if (!f->takes_part) { /* a contestant or a job may still come */
+        const bool can_drain = f->has_leases && removal_can_ask(m, f->view) &&
+                               quorum_in(f->view, (struct quorum_case){0}).writes;
+
+        return enter(m, f, can_drain ? REMOVAL_MOVING : REMOVAL_RECHECKING);
     }
     if (refuses_stuck(m, f, f->is_stuck)) {
         return REMOVAL_REFUSE_STUCK;
@@ -295,18 +303,27 @@ static enum removal_act move(struct removal *m, const struct removal_facts *f)
         notice(m, REMOVAL_PLAN);
         return removal_can_ask(m, f->view) ? REMOVAL_MOVE : enter(m, f, REMOVAL_RECHECKING);
     }
+    m->is_drained = f->outcome ? m->is_drained : removal_can_ask(m, f->view);
     if (is_within(m, f, move_limit_ms(m, f))) {
+        m->has_probed = false;
         return after_a_pause(m, REMOVAL_MOVE);
     }
     if (refuses_stuck(m, f, f->is_stuck || f->holds_units)) {
         return REMOVAL_REFUSE_STUCK;
     }
     notice(m, REMOVAL_UNFINISHED);
-    return enter(m, f, REMOVAL_RECHECKING);
+    return enter(m, f, m->is_drained ? REMOVAL_RECHECKING : REMOVAL_STAYING);
+}
+
+/* The command has stood still, or was cut off. So all of its facts are old. */
+static enum removal_act start_again(struct removal *m, const struct removal_facts *f)
+{
+    m->is_drained = false;
+    return ++m->lapses > LAPSES_MAX ? REMOVAL_FAIL : enter(m, f, REMOVAL_TRYING);
 }
 
 /* The leader may accept a removal although no lock has moved. Units could then get stuck when it is
- * too late. */
+ * too late. The member is not drained, so a standby there may also become the holder. */
 static enum removal_act stay(struct removal *m, const struct removal_facts *f)
 {
     if (is_silent(m, f->view) || f->view->voters == 1) {
@@ -318,7 +335,7 @@ static enum removal_act stay(struct removal *m, const struct removal_facts *f)
     if (f->outcome == REMOVAL_UNHEARD) {
         return REMOVAL_FAIL;
     }
-    return f->holds_units && refuses(m, OBSTACLE_STUCK, REMOVAL_FORCES_UNMOVED)
+    return (f->holds_units || f->awaits_units) && refuses(m, OBSTACLE_STUCK, REMOVAL_FORCES_UNMOVED)
                ? REMOVAL_REFUSE_UNMOVED
                : enter(m, f, REMOVAL_RECHECKING);
 }
@@ -345,14 +362,14 @@ enum removal_act removal_next(struct removal *m, const struct removal_facts *f)
                                                             const struct removal_facts *) = {
         [REMOVAL_BEGINNING] = begin, [REMOVAL_ADDING] = add,       [REMOVAL_WELCOMING] = welcome,
         [REMOVAL_CHECKING] = check,  [REMOVAL_SURVEYING] = survey, [REMOVAL_TRYING] = try_quorum,
-        [REMOVAL_MOVING] = move,     [REMOVAL_STAYING] = stay,     [REMOVAL_RECHECKING] = recheck,
+        [REMOVAL_MOVING] = move,     [REMOVAL_STAYING] = stay,     [REMOVAL_RECHECKING] = check,
         [REMOVAL_SPARING] = spare,   [REMOVAL_ORDERING] = order};
-    enum removal_act act;
+    enum removal_act act = f->outcome == REMOVAL_LAPSED ? start_again(m, f) : REMOVAL_GO_ON;
 
     m->waits = false;
-    do {
+    while (act == REMOVAL_GO_ON) {
         act = phases[m->phase](m, f);
-    } while (act == REMOVAL_GO_ON);
+    }
     m->last = act;
     return act;
 }

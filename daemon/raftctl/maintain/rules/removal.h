@@ -3,7 +3,7 @@
  *
  * The caller carries out the act, updates the facts by what it has learnt, and asks again. Facts
  * stay as they are if an act fails. Only `was_begun` outlasts a command: a repeat begins from the facts.
- * docs/design/maintenance.md has the rules R1 to R8.
+ * docs/design/maintenance.md has the rules R1 to R10.
  *
  * Pure: the time is a fact. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_REMOVAL_H
@@ -34,8 +34,8 @@ enum removal_act {
     REMOVAL_LIST,        /* the locks */
     REMOVAL_ADD,         /* the successor, and wait until it votes */
     REMOVAL_SURVEY,      /* check whether each lock could move */
-    REMOVAL_PROBE,       /* write the lease that will drain the member, and look */
-    REMOVAL_MOVE,        /* look, and ask the holders of the member to step down */
+    REMOVAL_PROBE,       /* write the lease or the mark of the drain, and look */
+    REMOVAL_MOVE,        /* look, drain the member, and ask its holders to step down */
     REMOVAL_UNDRAIN,     /* remove that lease */
     REMOVAL_ORDER,       /* the change itself, from the leader */
     REMOVAL_CLEAR_LINES, /* of the contestants that the removed member has left there */
@@ -67,6 +67,7 @@ enum removal_outcome {
     REMOVAL_UNHEARD,  /* the next attempt may succeed */
     REMOVAL_NO_PLACE, /* for one more voter */
     REMOVAL_REFUSED,
+    REMOVAL_LAPSED, /* the drain has ended, so the member may have taken locks again */
 };
 
 enum removal_moves { REMOVAL_NONE_AWAITED, REMOVAL_ONE_AWAITED, REMOVAL_ONE_STOPPING };
@@ -76,8 +77,10 @@ struct removal_facts {
     enum removal_outcome outcome;    /* of the last act */
     const struct cluster_view *view; /* the last one */
 
+    bool has_leases;                       /* the level of the cluster allows them */
     bool takes_part;                       /* the member holds a lock, or waits for one */
     bool holds_units;                      /* it holds a lock with units */
+    bool awaits_units;                     /* it waits for such a lock */
     bool is_stuck;                         /* one of its holders cannot stop */
     bool ends_service, takes_last_standby; /* of a lock, if it went now */
     enum removal_moves moves;
@@ -96,7 +99,9 @@ struct removal {                /* set those before the blank line, and zero the
     enum removal_act last; /* in this phase */
     uint64_t since;        /* the phase has begun */
     uint64_t trial;        /* only voters with the entry at this index count; 0: none yet */
-    bool has_probed;
+    bool has_probed;       /* since its last wait for locks */
+    bool is_drained;       /* the member, by the last move */
+    uint32_t lapses;
     uint32_t noticed; /* a bit for each notice so far */
     bool waits;       /* the act polls, so the caller pauses first */
 };
@@ -108,6 +113,8 @@ enum removal_act removal_next(struct removal *m, const struct removal_facts *f);
 bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v);
 /* Can raftd ask the holders of the member to step down? */
 bool removal_can_ask(const struct removal *m, const struct cluster_view *v);
+/* Is the order valid only while the drain of the moves lasts? */
+bool removal_needs_drain(const struct removal *m);
 /* The notices about the voters that would be left, as bits. */
 uint32_t removal_outlook(const struct removal *m, const struct cluster_view *v);
 

@@ -60,7 +60,10 @@ static struct removal_facts facts_in(const char *line)
                                   .outcome = has(line, "unheard")    ? REMOVAL_UNHEARD
                                              : has(line, "no-place") ? REMOVAL_NO_PLACE
                                              : has(line, "refused")  ? REMOVAL_REFUSED
+                                             : has(line, "lapsed")   ? REMOVAL_LAPSED
                                                                      : REMOVAL_SUCCEEDED,
+                                  .has_leases = !has(line, "level-1"),
+                                  .awaits_units = has(line, "standby-of-units"),
                                   .takes_part = has(line, "holds") || has(line, "units") ||
                                                 has(line, "stuck"),
                                   .holds_units = has(line, "units"),
@@ -108,6 +111,7 @@ static void run_line(const char *line, const char *text, struct buf *right)
         }
     }
     buf_printf(right, " %s%s", act_names[act], machine.waits ? " later" : "");
+    buf_put_str(right, act == REMOVAL_ORDER && removal_needs_drain(&machine) ? " if drained" : "");
 }
 
 int main(int argc, char **argv)
