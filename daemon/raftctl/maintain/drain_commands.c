@@ -12,6 +12,21 @@
 
 /* ---- drain ---- */
 
+/* `undrain`, or the end of a maintenance, may come while this command waits. */
+static int check_flag(struct drain *d, struct ctl_error *e)
+{
+    json_t *status = drain_ask(d, (struct admin_request){.command = "status"}, e);
+
+    if (!status) {
+        return e->code;
+    }
+    d->is_set = answer_says(json_object_get(status, "node"), "drained");
+    json_decref(status);
+    return d->is_set ? 0
+                     : ctl_fail(e, -RD_ECONFLICT,
+                                "this member was undrained meanwhile, so it takes locks again");
+}
+
 /* Without --timeout, a program may take as long as it needs to stop or to start. */
 static int await_empty(struct drain *d, struct ctl_error *e)
 {
@@ -21,6 +36,7 @@ static int await_empty(struct drain *d, struct ctl_error *e)
 
     do {
         code = drain_look(d, e);
+        code = code ? code : check_flag(d, e);
         if (d->status == DRAIN_UNDER_WAY && !d->inv->set[OPT_TIMEOUT]) {
             deadline = ctl_deadline(limit_ms + DRAIN_LOOK_MS);
         }

@@ -21,6 +21,7 @@
 #include "supervisor/rules/supervisor.h"
 
 enum { LOOK_MS = 250, SLOW_MS = 1000, BACK_OFF_MAX_MS = 60000, REMIND_MS = 600000 };
+enum { CHECK_OLD_MS = 3000 };
 
 struct run {
     struct ctl *ctl;
@@ -32,9 +33,10 @@ struct run {
     bool has_stored;  /* the record */
     bool has_drained; /* in this attempt */
     bool is_back;     /* so it has tried to return the permit */
-    bool has_clients; /* the wait for them has ended */
+    bool has_warned;  /* of clients that have not returned */
     uint32_t passed;  /* the obstacles of which it has warned */
     mono_ms late_at, began_at, remind_at;
+    mono_ms checked_at; /* for `is_check_old` */
     uint32_t back_off_ms;
     struct buf reason, told; /* of the last wait; the same without its numbers */
     int status;              /* of the last program */
@@ -320,6 +322,7 @@ static bool reboot(struct run *r)
 static bool check(struct run *r)
 {
     if (host_passes(&r->look.drain, answer_text(r->record, "check"), &r->reason)) {
+        r->checked_at = mono_now_ms();
         return true;
     }
     if (!interruption_signal()) {
@@ -495,7 +498,8 @@ static const struct act {
     [MAINTENANCE_FINISH] = {.end = finish},
 };
 
-static void look_for_clients(struct run *r)
+/* False: the wait for them goes on. */
+static bool look_for_clients(struct run *r)
 {
     struct leased *clients = &r->look.clients;
     struct buf text = BUF_INIT;
@@ -506,13 +510,15 @@ static void look_for_clients(struct run *r)
     r->facts.is_current =
         leased_look(clients, &r->look.drain, look_finds_exec(&r->look), &r->look.error) == 0;
     r->facts.lacks_clients = clients->worst && clients->worst->verdict > ABSENCE_OVERDUE;
-    r->has_clients = r->facts.is_current && !r->facts.lacks_clients;
-    if (r->has_clients && clients->worst) {
+    const bool has_clients = r->facts.is_current && !r->facts.lacks_clients;
+    if (has_clients && clients->worst && !r->has_warned) {
+        r->has_warned = true;
         leased_put_worst(clients, &text);
         ctl_warn("maintain", "%s. That may have been a job, so this command waits no longer",
                  buf_str(&text));
     }
     buf_done(&text);
+    return has_clients;
 }
 
 static void warn_of_passed(struct run *r)
@@ -531,17 +537,33 @@ static void warn_of_passed(struct run *r)
     buf_done(&text);
 }
 
-static void look_closely(struct run *r)
+static bool is_check_old(const struct run *r)
 {
-    const bool returns = r->m.phase == MAINTENANCE_RETURNING;
+    return mono_now_ms() >= r->checked_at + CHECK_OLD_MS;
+}
 
-    if (returns && !r->has_clients) {
-        look_for_clients(r);
+/* The standing checks may take long, and no later look precedes the return of the permit. */
+static void look_before_return(struct run *r)
+{
+    if (!look_for_clients(r)) {
+        return;
     }
-    if (!returns || r->has_clients) {
-        look_at_host(&r->look, &r->m, &r->facts);
+    look_at_host(&r->look, &r->m, &r->facts);
+    if (r->facts.obstacles) {
+        return;
     }
-    if (!returns && r->m.force) {
+    look_at_cluster(&r->look, r->m.phase, &r->facts);
+    if (r->facts.is_current) {
+        (void)look_for_clients(r);
+    }
+    r->facts.is_check_old = is_check_old(r);
+}
+
+static void look_before_work(struct run *r)
+{
+    look_at_host(&r->look, &r->m, &r->facts);
+    r->checked_at = mono_now_ms();
+    if (r->m.force) {
         warn_of_passed(r);
     }
 }
@@ -567,8 +589,9 @@ static void collect_facts(struct run *r)
         look_at_cluster(&r->look, r->m.phase, &r->facts);
     }
     look_at_command(r);
+    r->facts.is_check_old = is_check_old(r);
     if (maintenance_needs_close_look(r->m, &r->facts)) {
-        look_closely(r);
+        (r->m.phase == MAINTENANCE_RETURNING ? look_before_return : look_before_work)(r);
         look_at_command(r);
     }
 }

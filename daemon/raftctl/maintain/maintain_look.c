@@ -300,6 +300,7 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
     l->drain.is_set = f->is_drained = v->is_drained;
     f->lacks_peers = v->is_voter && v->voters < 3;
     f->lacks_clients = false;
+    f->obstacles = 0;
     if (v->status && !v->can_drain) {
         code = ctl_fail(&l->error, -RD_EINVALID,
                         "this raftd is older than 0.4.0, so it cannot be drained. upgrading.md has "
@@ -370,23 +371,34 @@ static bool finds_no_return(struct look *l, bool reboots)
     return l->no_return.size;
 }
 
-/* The command may have stopped an application for the reboot, so no check runs between the two. */
+static bool finds_work(struct look *l, const struct maintenance_facts *f)
+{
+    struct ctl_error e;
+
+    if (!f->is_down && drain_list(&l->drain, &e)) {
+        buf_printf(&l->busy, "raftd has not said whether a lock is paused: %s", e.message);
+        return true;
+    }
+    return finds_repair(l, &l->busy) || host_is_busy(&l->busy);
+}
+
+/* The command may have stopped an application for the reboot, so no check runs between the two.
+ * The slowest facts come first, so that the others are not old at the end. */
 void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f)
 {
     const bool returns = m->phase == MAINTENANCE_RETURNING;
 
     l->busy.size = l->check.size = 0;
-    if (m->reboots && !returns) {
-        f->obstacles |=
-            obstacle_if(finds_repair(l, &l->busy) || host_is_busy(&l->busy), OBSTACLE_BUSY);
-    }
-    if (!returns) {
-        f->obstacles |= obstacle_if(finds_no_return(l, m->reboots), OBSTACLE_NO_RETURN);
-    }
     if (returns || !m->has_run) {
         const bool passes = host_passes_checks(&l->drain, returns ? "after" : "before", &l->check);
 
         f->obstacles |= obstacle_if(!passes, OBSTACLE_CHECK);
+    }
+    if (!returns && !f->is_down) {
+        f->obstacles |= obstacle_if(finds_no_return(l, m->reboots), OBSTACLE_NO_RETURN);
+    }
+    if (m->reboots && !returns) {
+        f->obstacles |= obstacle_if(finds_work(l, f), OBSTACLE_BUSY);
     }
 }
 

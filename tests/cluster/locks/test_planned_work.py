@@ -263,6 +263,60 @@ def test_a_reboot_waits_for_the_package_manager(trio, tmp_path, begins):
     command.ends(0, "after the boot")
 
 
+def inhibit(node):
+    """A line for sh."""
+    return f"""echo 's "shutdown"' >{node.dir}/fakes/logind"""
+
+
+def test_a_reboot_sees_an_inhibitor_that_comes_during_the_hand_over(trio, tmp_path):
+    """With --force, no wait for the next copy follows, and the obstacle is a warning."""
+    leader = trio.leader()
+    script = f"stop() {{ {inhibit(leader)}; exit; }}; trap stop TERM; touch {tmp_path}/runs; {until_file('/none')}"
+    with Exec(leader, "sh", "-c", script, options=("--grace", "30s")):
+        wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+        maintain(leader, "--reboot", "--force").ends(0, "--force: a program blocks the shutdown")
+
+
+def test_a_reboot_sees_an_inhibitor_that_comes_during_the_last_check(trio, tmp_path):
+    node = next(node for node in trio.nodes if node is not trio.leader())
+    add_check(node, f"mkdir {tmp_path}/first || {inhibit(node)}")
+    maintain(node, "--reboot", *AT_ONCE).ends(124)
+    assert not (node.dir / "fakes/calls").exists()
+
+
+def test_a_reboot_sees_an_inhibitor_after_a_command_that_stops_raftd(trio, tmp_path):
+    node = trio[1]
+    command = maintain(node, "--reboot", "--", "sh", "-c", f"{until_file(tmp_path / 'go')}; {inhibit(node)}")
+    command.says("running sh")
+    node.kill()
+    (tmp_path / "go").touch()
+    command.says("a program blocks the shutdown")
+    assert not (node.dir / "fakes/calls").exists()
+    (node.dir / "fakes/logind").unlink()
+    command.ends()
+
+
+def test_a_client_that_ends_during_the_last_check_keeps_the_permit(trio):
+    node = trio[1]
+    lease = node.ok("add-lease", "--ttl", "1h")["lease"]
+    node.ok("put", "app/one", "up", "--lease", lease)
+    add_check(node, f'[ "$1" = before ] || {RAFTCTL} -s {node.sock} del app/one || :')
+    command = maintain(node, "--", "true").says("'app/' is missing")
+    assert holder(node) == node.id
+    command.kill()
+
+
+def test_drain_fails_if_the_member_is_undrained_while_it_waits(trio, start, tmp_path):
+    one, two, _ = trio
+    start(one, command=("sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; {until_file(tmp_path / 'end')}"))
+    wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+    waiting(start(two))
+    command = Command(one, "drain", "--json").says("its holder is stopping")
+    one.ok("undrain")
+    (tmp_path / "end").touch()
+    command.ends(1, '"conflict"')
+
+
 def test_a_reboot_waits_for_an_inhibitor(trio):
     environment(trio[1])
     (trio[1].dir / "fakes/logind").write_text('s "shutdown:sleep"\n')

@@ -12,12 +12,29 @@ static bool has_to_undrain(const struct maintenance *m, const struct maintenance
     return f->is_drained && !m->was_drained;
 }
 
+/* The command has stopped raftd, so the reboot takes nothing more from the cluster. */
+static bool is_gone(const struct maintenance *m, const struct maintenance_facts *f)
+{
+    return m->phase == MAINTENANCE_EMPTYING && m->has_run && f->is_down;
+}
+
+static bool rechecks(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const bool is_due = f->is_check_old && !m->has_rechecked;
+
+    m->has_rechecked |= is_due;
+    return is_due;
+}
+
 /* Neither a doubt nor a job that may still end in time is a reason to undo a drain. */
 uint32_t maintenance_obstacles(const struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool has_begun = m->phase == MAINTENANCE_EMPTYING;
     const uint32_t few = obstacle_if(f->lacks_peers, OBSTACLE_FEW_VOTERS);
 
+    if (is_gone(m, f)) {
+        return f->obstacles & obstacle_if(true, OBSTACLE_BUSY);
+    }
     if (!f->is_current) {
         return few | obstacle_if(true, OBSTACLE_OUT_OF_TOUCH);
     }
@@ -167,6 +184,7 @@ static enum maintenance_act let_go(struct maintenance *m, const struct maintenan
         return for_exec;
     }
     if (!m->is_confirmed) {
+        m->has_rechecked = false;
         return MAINTENANCE_CONFIRM;
     }
     if (f->quorum != MAINTENANCE_SPARE && !m->force) {
@@ -174,8 +192,13 @@ static enum maintenance_act let_go(struct maintenance *m, const struct maintenan
     }
     if (f->leads && !m->has_handed_over) {
         m->has_handed_over = true;
+        m->is_confirmed = false;
         m->has_heir = f->other_has_exec;
         return MAINTENANCE_HAND_OVER;
+    }
+    if (rechecks(m, f)) {
+        m->is_confirmed = false;
+        return MAINTENANCE_CONFIRM;
     }
     return begin_work(m);
 }
@@ -186,8 +209,11 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
 
     m->is_confirmed |= m->last == MAINTENANCE_CONFIRM && f->succeeded;
     m->has_exec |= f->has_exec;
-    if (m->has_run && f->is_down) { /* the reboot takes nothing more from the cluster */
-        return begin_work(m);
+    if (is_gone(m, f)) {
+        m->is_confirmed = false;
+        return f->must_end                    ? retreat(m, f)
+               : obstacle == MAINTENANCE_LOOK ? begin_work(m)
+                                              : obstacle;
     }
     if (f->is_current && f->locks == MAINTENANCE_LOST) {
         return rescue(m, f);
@@ -244,7 +270,8 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
 /* A drained contestant does not say whether it is ready, so the lines come after the undrain. */
 static enum maintenance_act come_back(struct maintenance *m, const struct maintenance_facts *f)
 {
-    m->has_passed_check |= m->last == MAINTENANCE_CHECK && f->succeeded;
+    m->has_passed_check = m->last == MAINTENANCE_CHECK ? f->succeeded : m->has_passed_check;
+    m->has_rechecked &= m->last == MAINTENANCE_CHECK;
     if (f->must_end) {
         return MAINTENANCE_ABANDON;
     }
@@ -266,8 +293,10 @@ static enum maintenance_act come_back(struct maintenance *m, const struct mainte
     if (f->lacks_clients) {
         return MAINTENANCE_AWAIT_CLIENTS;
     }
-    return obstacle_is_in(f->obstacles, OBSTACLE_CHECK) ? MAINTENANCE_AWAIT_HOST
-                                                        : MAINTENANCE_RETURN;
+    if (obstacle_is_in(f->obstacles, OBSTACLE_CHECK)) {
+        return MAINTENANCE_AWAIT_HOST;
+    }
+    return m->has_check && rechecks(m, f) ? MAINTENANCE_CHECK : MAINTENANCE_RETURN;
 }
 
 enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f)
@@ -285,9 +314,12 @@ enum maintenance_act maintenance_next(struct maintenance *m, const struct mainte
 /* The second look comes before the confirmation, so that the verdict on the quorum is the newest. */
 bool maintenance_needs_close_look(struct maintenance m, const struct maintenance_facts *f)
 {
+    if (is_gone(&m, f)) {
+        return true;
+    }
     const enum maintenance_act act = maintenance_next(&m, f);
-
     return act == MAINTENANCE_TAKE || act == MAINTENANCE_CONFIRM ||
+           (act == MAINTENANCE_CHECK && m.has_passed_check) ||
            (act == MAINTENANCE_RETURN && m.phase == MAINTENANCE_RETURNING);
 }
 

@@ -2,7 +2,7 @@
  *
  * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
  * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
- * the rules M1 to M12.
+ * the rules M1 to M13.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_MAINTENANCE_H
@@ -27,13 +27,15 @@ enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_IN_DOUBT, MAINTENANCE_
 enum maintenance_locks { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST };
 
 struct maintenance_facts {
-    bool is_late;     /* --wait-timeout has passed, or in a rescue, --timeout */
-    bool must_end;    /* after a signal, or an error that will not pass */
-    bool succeeded;   /* the last act */
-    bool was_killed;  /* its program */
-    bool shuts_down;  /* a shutdown of the host is scheduled or under way */
-    bool is_down;     /* its raftd does not answer */
-    bool is_drained;  /* false if raftd does not answer */
+    bool is_late;    /* --wait-timeout has passed, or in a rescue, --timeout */
+    bool must_end;   /* after a signal, or an error that will not pass */
+    bool succeeded;  /* the last act */
+    bool was_killed; /* its program */
+    bool shuts_down; /* a shutdown of the host is scheduled or under way */
+    bool is_down;    /* its raftd does not answer */
+    bool is_drained; /* false if raftd does not answer */
+    bool
+        is_check_old; /* seconds have passed since the standing checks, or on the way back since --check */
     bool lacks_peers; /* it is one of fewer than three voters */
 
     bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
@@ -101,11 +103,12 @@ struct maintenance {
     enum maintenance_phase phase;
     enum maintenance_act last;
     bool has_handed_over, is_confirmed, has_run, has_passed_check;
-    bool has_exec;     /* it was seen here. It is away for a moment after a hand-over */
-    bool has_heir;     /* another voter had one at the hand-over */
-    bool tries_exec;   /* here, because that of the leader has not lasted */
-    bool waives_exec;  /* it has not lasted here either */
-    bool lacks_reboot; /* systemd has refused it */
+    bool has_rechecked; /* an old check, since the last wait. So slow steps cause no loop */
+    bool has_exec;      /* it was seen here. It is away for a moment after a hand-over */
+    bool has_heir;      /* another voter had one at the hand-over */
+    bool tries_exec;    /* here, because that of the leader has not lasted */
+    bool waives_exec;   /* it has not lasted here either */
+    bool lacks_reboot;  /* systemd has refused it */
 };
 
 enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f);

@@ -452,6 +452,7 @@ static void m12_the_next_exec_has_to_last(void **state)
     struct world w = handed_over((struct maintenance){.force = true});
 
     (void)state;
+    NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
     for (enum exec_verdict v = EXEC_UNKNOWN; v < EXEC_RESTARTS; v++) {
         w = handed_over((struct maintenance){0});
@@ -495,6 +496,7 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
     NEXT(&w, CONFIRM);
     NEXT(&w, HAND_OVER);
     w.f.leads = false;
+    NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
     w = drained((struct maintenance){0}); /* another member has led all the time */
     w.f.has_exec = w.f.other_has_exec = true;

@@ -41,6 +41,7 @@ static struct maintenance_facts facts_in(const char *line)
                                       .succeeded = !has(line, "failed"),
                                       .shuts_down = has(line, "shutdown"),
                                       .is_down = is_down,
+                                      .is_check_old = has(line, "old-check"),
                                       .is_drained = has(line, "drained"),
                                       .is_current = !is_down && !has(line, "cut-off"),
                                       .can_write = true,
