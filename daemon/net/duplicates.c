@@ -12,7 +12,7 @@
  *     after the other's hello, both are alive.
  *
  * A known copy is also refused while the link is down. Otherwise it would take the place of an
- * original that restarts. The link knows only the process; core/node/copies.c has what outlasts
+ * original that restarts. The link knows only the process; core/node/peers/copies.c has what outlasts
  * it. */
 #include <inttypes.h>
 #include <stdio.h>

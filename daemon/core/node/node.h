@@ -14,7 +14,7 @@
 #define RAFTD_CORE_NODE_NODE_H
 
 #include "base/human.h"
-#include "core/node/leader_history.h"
+#include "core/node/leadership/leader_history.h"
 #include "core/node/types.h"
 #include "core/raft/raft.h"
 #include "core/state/answer.h"

@@ -1,5 +1,5 @@
 /* lease.h - the key leases of the state, by id. They have no time here: the leader measures it
- * (core/node/leases.c). kv.h finds their keys. Only for this directory.
+ * (core/node/leases/leases.c). kv.h finds their keys. Only for this directory.
  *
  * Threads: one set, one thread. Ownership: leases are copied in; results borrow until the next
  * change. */

@@ -4,7 +4,7 @@
 #define RAFTD_RAFTD_SHOW_LOCK_CHANGES_H
 
 #include "base/jw.h"
-#include "core/node/leader_history.h"
+#include "core/node/leadership/leader_history.h"
 #include "core/node/locks/lock_history.h"
 #include "core/node/node.h"
 

@@ -4,7 +4,7 @@
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_VERDICT_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_VERDICT_H
 
-#include "core/node/leader_history.h"
+#include "core/node/leadership/leader_history.h"
 #include "core/node/locks/lock_history.h"
 
 enum { /* conf/prometheus/raftd.rules.yml has the same numbers */

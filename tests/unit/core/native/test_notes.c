@@ -1,7 +1,7 @@
 /* What a holder says about itself, and what others see of that. */
 #include "../call/desk.h"
-#include "core/node/known.h"
 #include "core/node/locks/contest.h"
+#include "core/node/peers/known.h"
 #include "core/state/notes.h"
 #include "core/state/own.h"
 

@@ -1,7 +1,7 @@
 /* The record of a pause, its refusals, and what contestants are told. */
 #include "../call/desk.h"
-#include "core/node/known.h"
 #include "core/node/locks/contest.h"
+#include "core/node/peers/known.h"
 #include "core/state/notes.h"
 #include "core/state/own.h"
 

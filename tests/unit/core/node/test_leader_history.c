@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "core/node/leader_history.h"
+#include "core/node/leadership/leader_history.h"
 
 enum { T = 500, SELF = 3, EPOCH = 1000000 };
 

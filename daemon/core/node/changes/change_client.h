@@ -1,0 +1,44 @@
+/* change_client.h - clients' changes of the membership and of the leader, on the node that the
+ * client talks to. The leader's part is in change_leader.h. */
+#ifndef RAFTD_CORE_NODE_CHANGES_CHANGE_CLIENT_H
+#define RAFTD_CORE_NODE_CHANGES_CHANGE_CLIENT_H
+
+#include "core/node/changes/leaving.h"
+
+struct node;
+
+struct node_change_slot { /* one client's change, sent to the leader until it is done */
+    uint64_t token;
+    mono_ms deadline;
+    struct peer_change change; /* as it is sent to the leader */
+    /* the second half of a replacement: the server that was added; 0: this is none */
+    raft_id replaced_by;
+    raft_id asked; /* the leader that was asked last; 0: none, or it refused */
+    raft_term asked_term;
+    bool was_asked;    /* a leader was asked, so the change may have begun */
+    bool begun;        /* a leader reported that it has begun */
+    bool asked_others; /* an earlier leader was asked, too, and sent no final answer */
+    mono_ms retry_at;  /* when to ask again; if `told` is DONE: when to answer at the latest */
+    raft_id ends;      /* TRANSFER: the leader that was asked first; its leadership ends */
+    /* TRANSFER: another node leads. Wait for the old leader's answer until this time; 0: no
+     * other node leads yet */
+    mono_ms over_at;
+    struct peer_change_reply told; /* the leader's last progress, or its DONE */
+    struct leaving leaving;
+};
+
+struct change_client {
+    struct node_change_slot *slots;
+    uint32_t count, capacity;
+    uint64_t seq; /* of the last change */
+};
+
+void change_client_turn(struct node *n);
+void change_client_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply);
+void change_client_on_renewal(struct node *n, const struct peer_leases *reply);
+void change_client_lost(struct node *n, raft_id peer);
+bool change_client_cancel(struct node *n, uint64_t token);
+void change_client_free(struct node *n);
+mono_ms change_client_deadline(const struct node *n);
+
+#endif

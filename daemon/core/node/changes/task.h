@@ -1,0 +1,60 @@
+/* task.h - one change that this leader works on (change_leader.h), and its answers to the node that
+ * asks. The functions return whether the task goes on. */
+#ifndef RAFTD_CORE_NODE_CHANGES_TASK_H
+#define RAFTD_CORE_NODE_CHANGES_TASK_H
+
+#include "base/err.h"
+#include "core/node/types.h"
+
+struct node;
+
+enum {
+    TASK_PROGRESS_MS = 200, /* between two reports of growing numbers */
+    /* election timeouts for which a final answer, or a task that has not begun, is kept */
+    TASK_KEEP_TIMEOUTS = 10,
+};
+
+enum node_task_state {
+    NODE_TASK_NEW,
+    NODE_TASK_DIALLING, /* a server that is to be added */
+    NODE_TASK_BEGUN,    /* the entry is appended, or the hand-over has begun */
+    NODE_TASK_OVER,     /* `told` is the final answer */
+};
+
+struct node_task {
+    raft_id origin; /* the node that asks */
+    struct peer_change change;
+    enum node_task_state state;
+    raft_index trial;   /* see raft_change */
+    raft_term leads_in; /* the term in which this node was asked */
+    mono_ms asked_at;
+    mono_ms alive_until; /* the origin asks again before this time; if not, the task stops */
+    mono_ms retry_at;    /* when to look at it again; UINT64_MAX: when its hand-over ends */
+    mono_ms dial_since;
+    /* the member to change is the leader: it hands over, and its successor makes the change */
+    bool hands_over;
+    struct peer_change_reply told; /* the last answer */
+    mono_ms told_at;
+};
+
+/* The asking node repeats its question after its own election timeout, which may be longer. */
+mono_ms task_interval(const struct node *n, raft_id origin);
+
+void task_tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply);
+bool task_finish(struct node *n, struct node_task *t, struct peer_change_reply *reply);
+bool task_done(struct node *n, struct node_task *t, raft_index index, enum raft_role role);
+bool task_refuse(struct node *n, struct node_task *t, int code, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+bool task_progress(struct node *n, struct node_task *t, enum peer_change_step step,
+                   raft_index match, raft_index last);
+bool task_tell_handing_over(struct node *n, struct node_task *t);
+
+/* Does this refusal of a change that was begun mean that it was undone? A learner that is not
+ * promoted yet stays a member. */
+static inline bool task_is_undone(const struct peer_change *c, int code)
+{
+    return c->kind != PEER_CHANGE_TRANSFER &&
+           !(c->kind == PEER_CHANGE_ADD && code == -RD_ENOT_CAUGHT_UP);
+}
+
+#endif

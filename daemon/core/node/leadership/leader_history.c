@@ -1,0 +1,383 @@
+#include "core/node/leadership/leader_history.h"
+
+#include "base/crc.h"
+#include "base/human.h"
+#include "base/minmax.h"
+
+enum {
+    FORMAT = 1,
+    CHANGE_BYTES = 3 * 8 + 2 * 4 + 1,
+    LINK_TIMEOUTS = 3, /* a node that was absent gets this many T to reach the others */
+};
+
+/* ---- Words ---- */
+
+static const struct {
+    const char *word;
+    const char *reason; /* # is the previous leader */
+} causes[LEADER_HISTORY_CAUSES] = {
+    [LEADER_HISTORY_STARTED] = {"started", "this node started"},
+    [LEADER_HISTORY_STARTED_UNCLEAN] = {"started", "this node started; no stop was recorded"},
+    [LEADER_HISTORY_STOPPED] = {"stopped", "this node stopped"},
+    [LEADER_HISTORY_PAUSED] = {"paused", "this node was paused"},
+    [LEADER_HISTORY_REMOVED] = {"removed", "this node was removed"},
+    [LEADER_HISTORY_LOST] = {"leader_lost", "the connection to # was lost"},
+    [LEADER_HISTORY_SILENT] = {"leader_silent", "no more heartbeats came from #"},
+    [LEADER_HISTORY_EXPIRED] = {"lease_expired", "no majority answered # in time"},
+    [LEADER_HISTORY_STALLED] = {"disk_stalled", "the disk of # stalled"},
+    [LEADER_HISTORY_ELECTING] = {"electing", "the leadership of # ended"},
+    [LEADER_HISTORY_NO_QUORUM] = {"no_quorum", "this node reached no majority"},
+    [LEADER_HISTORY_FORMED] = {"formation", "the cluster was formed"},
+    [LEADER_HISTORY_FOUND] = {"leader_found", "this node found the leader"},
+    [LEADER_HISTORY_RESUMED] = {"same_leader", "# was still the leader"},
+    [LEADER_HISTORY_ELECTED] = {"election", "the voters elected a leader"},
+    [LEADER_HISTORY_REPLACED] = {"election", "elected; this node did not see why"},
+    [LEADER_HISTORY_HANDED] = {"hand_over", "# handed over"},
+    [LEADER_HISTORY_HANDED_TO_STOP] = {"hand_over", "# handed over before it stopped"},
+    [LEADER_HISTORY_HANDED_AND_LEFT] = {"hand_over", "# handed over and disconnected"},
+    [LEADER_HISTORY_HANDED_LOW] = {"hand_over", "# handed over; its disk space was low"},
+    [LEADER_HISTORY_HANDED_STALLED] = {"hand_over", "# handed over; its disk was stalled"},
+    [LEADER_HISTORY_NOT_HANDED] = {"hand_over_failed", "a hand-over by # failed"},
+    [LEADER_HISTORY_GONE] = {"leader_lost", "# disconnected, and could not be dialled"},
+};
+
+const char *leader_history_word(const struct leader_history_change *change)
+{
+    return causes[change->cause].word;
+}
+
+void leader_history_put_reason(const struct leader_history_change *change, const char *name,
+                               struct buf *out)
+{
+    static const char *const motives[MOTIVES] = {[MOTIVE_LINKS] = "; it lacked a link",
+                                                 [MOTIVE_ABSENT] = "; it had no application",
+                                                 [MOTIVE_STOPPED] = "; its application stopped",
+                                                 [MOTIVE_FAILED] = "; its application failed"};
+
+    for (const char *c = causes[change->cause].reason; *c; c++) {
+        if (*c == '#') {
+            human_node(out, change->previous, name);
+        } else {
+            buf_put_u8(out, (uint8_t)*c);
+        }
+    }
+    buf_put_str(out, motives[change->motive] ? motives[change->motive] : "");
+}
+
+/* ---- The ring ---- */
+
+static uint32_t place(const struct leader_history *c, uint32_t number)
+{
+    return (c->first + number) % LEADER_HISTORY_MAX;
+}
+
+const struct leader_history_change *leader_history_get(const struct leader_history *c,
+                                                       uint32_t number)
+{
+    return &c->ring[place(c, number)];
+}
+
+static const struct leader_history_change *newest(const struct leader_history *c)
+{
+    return leader_history_get(c, c->count - 1);
+}
+
+static void push(struct leader_history *c, struct leader_history_change change)
+{
+    c->ring[place(c, c->count)] = change;
+    if (c->count < LEADER_HISTORY_MAX) {
+        c->count++;
+    } else {
+        c->first = place(c, 1);
+    }
+    if (change.leader) {
+        c->leader = change.leader;
+        c->term = change.term;
+    }
+    c->edits++;
+}
+
+static struct leader_history_change vacancy(const struct leader_history *c,
+                                            enum leader_history_cause cause, raft_term term,
+                                            uint64_t at_ms)
+{
+    return (struct leader_history_change){.at_ms = at_ms,
+                                          .gap_ms = LEADER_HISTORY_NO_GAP,
+                                          .term = term,
+                                          .previous = c->leader,
+                                          .cause = cause};
+}
+
+/* ---- No leader ---- */
+
+/* A loss or a pause is noticed later than it began. The two clocks do not tick together, so the
+ * result could lie just before the newest change. */
+static void push_since(struct leader_history *c, const struct leader_history_facts *f,
+                       enum leader_history_cause cause, mono_ms since)
+{
+    uint64_t at_ms = f->wall_ms - min_u64(f->now - since, f->wall_ms);
+
+    if (at_ms < newest(c)->at_ms && newest(c)->at_ms <= f->wall_ms) {
+        at_ms = newest(c)->at_ms;
+    }
+    push(c, vacancy(c, cause, newest(c)->term, at_ms));
+    c->changed_at = f->now;
+}
+
+static void push_once(struct leader_history *c, const struct leader_history_facts *f,
+                      enum leader_history_cause cause)
+{
+    if (newest(c)->cause != cause) {
+        push(c, vacancy(c, cause, f->term, f->wall_ms));
+    }
+}
+
+static bool was_offered(const struct leader_history *c, const struct leader_history_facts *f)
+{
+    return f->offer.to && f->offer.term == c->term;
+}
+
+static enum leader_history_cause why_lost(const struct leader_history *c,
+                                          const struct leader_history_facts *f)
+{
+    if (was_offered(c, f)) {
+        return LEADER_HISTORY_ELECTING;
+    }
+    if (f->disk == PEER_DISK_STALLED && f->is_linked) {
+        return LEADER_HISTORY_STALLED;
+    }
+    if (c->leader == f->self) {
+        return f->has_expired ? LEADER_HISTORY_EXPIRED : LEADER_HISTORY_ELECTING;
+    }
+    if (f->is_gone) {
+        return LEADER_HISTORY_GONE;
+    }
+    if (f->now < c->led_at + f->timeout_ms) {
+        return LEADER_HISTORY_ELECTING;
+    }
+    return f->is_linked ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST;
+}
+
+/* A leader that follows the previous one within T is one change, not two. */
+static void note_loss(struct leader_history *c, const struct leader_history_facts *f)
+{
+    enum leader_history_cause cause = why_lost(c, f);
+
+    if (cause == LEADER_HISTORY_SILENT && !f->leader && c->seen_at < c->led_at + f->timeout_ms) {
+        return; /* if this node was late, the next turn reads the heartbeats */
+    }
+    if (cause != LEADER_HISTORY_ELECTING || (!f->leader && f->now >= c->led_at + f->timeout_ms)) {
+        push_since(c, f, cause, c->led_at);
+    }
+}
+
+static void note_quorum(struct leader_history *c, const struct leader_history_facts *f)
+{
+    bool had_time = c->led_at || f->now >= c->changed_at + LINK_TIMEOUTS * (mono_ms)f->timeout_ms;
+
+    if (f->lacks_quorum && had_time && !newest(c)->leader) {
+        push_once(c, f, LEADER_HISTORY_NO_QUORUM);
+    }
+}
+
+/* A short pause counts only if the node finds no leader after it. */
+static bool was_paused(const struct leader_history *c, const struct leader_history_facts *f)
+{
+    return f->late_ms > (newest(c)->leader && !f->leader ? f->timeout_ms / 2 : f->timeout_ms);
+}
+
+static void note_absence(struct leader_history *c, const struct leader_history_facts *f)
+{
+    if (c->seen_at == 0) {
+        bool is_clean = c->count == 0 || newest(c)->cause == LEADER_HISTORY_STOPPED;
+
+        push(c, vacancy(c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN,
+                        f->term, f->wall_ms));
+        c->changed_at = f->now;
+    } else if (was_paused(c, f)) {
+        push_since(c, f, LEADER_HISTORY_PAUSED, c->seen_at);
+        c->led_at = 0;
+    }
+}
+
+void leader_history_stop(struct leader_history *c, uint64_t wall_ms)
+{
+    if (c->seen_at) {
+        push(c, vacancy(c, LEADER_HISTORY_STOPPED, newest(c)->term, wall_ms));
+    }
+}
+
+/* ---- A leader ---- */
+
+static enum leader_history_cause why_handed(const struct leader_history *c,
+                                            const struct leader_history_facts *f)
+{
+    if (c->leader == f->self && f->is_stopping) {
+        return LEADER_HISTORY_HANDED_TO_STOP;
+    }
+    if (f->disk == PEER_DISK_STALLED) {
+        return LEADER_HISTORY_HANDED_STALLED;
+    }
+    return f->disk == PEER_DISK_LOW ? LEADER_HISTORY_HANDED_LOW : LEADER_HISTORY_HANDED;
+}
+
+static enum leader_history_cause why_leads(const struct leader_history *c,
+                                           const struct leader_history_facts *f)
+{
+    if (f->term == c->term && f->leader == c->leader) {
+        return LEADER_HISTORY_RESUMED;
+    }
+    if (f->is_formation) {
+        return LEADER_HISTORY_FORMED;
+    }
+    if (was_offered(c, f) && f->term == c->term + 1) {
+        bool has_moved = f->leader != c->leader;
+
+        if (!has_moved || f->leader == f->offer.to) {
+            return has_moved ? why_handed(c, f) : LEADER_HISTORY_NOT_HANDED;
+        }
+    }
+    if (newest(c)->leader) {
+        return LEADER_HISTORY_REPLACED;
+    }
+    /* A node that was absent or cut off does not know when the election was. */
+    bool was_there = c->led_at && newest(c)->cause != LEADER_HISTORY_NO_QUORUM;
+    return was_there || f->has_voted ? LEADER_HISTORY_ELECTED : LEADER_HISTORY_FOUND;
+}
+
+static bool may_leave(const struct leader_history *c, mono_ms now)
+{
+    return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->motive &&
+           now < c->changed_at + LEADER_HISTORY_LEAVE_MS;
+}
+
+raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft_id leader)
+{
+    return leader == c->leader && may_leave(c, now) ? newest(c)->previous : c->leader;
+}
+
+static void note_leader(struct leader_history *c, const struct leader_history_facts *f)
+{
+    if (f->leader != newest(c)->leader || f->term != c->term) {
+        const enum leader_history_cause cause = why_leads(c, f);
+
+        push(c, (struct leader_history_change){
+                    .at_ms = f->wall_ms,
+                    .gap_ms = c->led_at ? f->now - c->led_at : LEADER_HISTORY_NO_GAP,
+                    .term = f->term,
+                    .leader = f->leader,
+                    .previous = c->leader,
+                    .cause = cause,
+                    .motive = cause == LEADER_HISTORY_HANDED ? f->offer.motive : MOTIVE_NONE});
+        c->changed_at = f->now;
+    } else if (may_leave(c, f->now) && !f->is_linked) {
+        /* No message says that a leader stops. This is what the other members see of it. */
+        c->ring[place(c, c->count - 1)].cause = LEADER_HISTORY_HANDED_AND_LEFT;
+        c->edits++;
+    }
+    c->led_at = f->leader == f->self ? f->now : f->heard;
+}
+
+/* ---- The turn ---- */
+
+static void note_leadership(struct leader_history *c, const struct leader_history_facts *f)
+{
+    if (newest(c)->leader && f->leader != c->leader) {
+        if (was_offered(c, f) && c->offered != c->term) {
+            c->offered = c->term;
+            c->led_at = f->now; /* it led until its offer, not only until its last heartbeat */
+        }
+        note_loss(c, f);
+    }
+    if (f->leader) {
+        note_leader(c, f);
+    } else {
+        note_quorum(c, f);
+    }
+}
+
+void leader_history_note(struct leader_history *c, const struct leader_history_facts *f)
+{
+    note_absence(c, f);
+    if (f->is_removed) {
+        push_once(c, f, LEADER_HISTORY_REMOVED);
+    } else {
+        note_leadership(c, f);
+    }
+    c->seen_at = f->now;
+}
+
+/* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster.
+ * The motives follow with a sum of their own, where earlier releases ignore them ---- */
+
+static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
+{
+    return crc32c(crc32c(FORMAT, cluster, sizeof *cluster), data, size);
+}
+
+void leader_history_encode(const struct leader_history *c, const struct uuid *cluster,
+                           struct buf *out)
+{
+    size_t start = out->size;
+
+    buf_put_u16(out, (uint16_t)c->count);
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct leader_history_change *change = leader_history_get(c, i);
+
+        buf_put_u64(out, change->at_ms);
+        buf_put_u64(out, change->gap_ms);
+        buf_put_u64(out, change->term);
+        buf_put_u32(out, change->leader);
+        buf_put_u32(out, change->previous);
+        buf_put_u8(out, (uint8_t)change->cause);
+    }
+    buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
+    for (uint32_t i = 0; i < c->count; i++) {
+        buf_put_u8(out, (uint8_t)leader_history_get(c, i)->motive);
+    }
+    buf_put_u32(out, (uint32_t)hash64(FORMAT, out->data + start, out->size - start));
+}
+
+/* Takes the motives at `rest`, if they belong to the changes at `data`. */
+static void decode_motives(struct leader_history *c, const uint8_t *data, struct cursor rest)
+{
+    const uint8_t *motives = cursor_bytes(&rest, c->count);
+    const uint32_t stored = cursor_u32(&rest);
+
+    if (rest.bad || stored != (uint32_t)hash64(FORMAT, data, (size_t)(motives - data) + c->count)) {
+        return;
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        c->ring[place(c, i)].motive = motives[i] < MOTIVES ? motives[i] : MOTIVE_NONE;
+    }
+}
+
+bool leader_history_decode(struct leader_history *c, const struct uuid *cluster, const void *data,
+                           size_t size)
+{
+    struct cursor all = cursor_over(data, size);
+    size_t bytes = cursor_u16(&all) * (size_t)CHANGE_BYTES;
+    struct cursor changes = cursor_over(cursor_bytes(&all, bytes), bytes);
+    uint32_t stored = cursor_u32(&all);
+
+    if (all.bad || stored != sum(cluster, data, sizeof(uint16_t) + bytes)) {
+        return false;
+    }
+    while (changes.left > 0) {
+        struct leader_history_change change = {0};
+
+        change.at_ms = cursor_u64(&changes);
+        change.gap_ms = cursor_u64(&changes);
+        change.term = cursor_u64(&changes);
+        change.leader = cursor_u32(&changes);
+        change.previous = cursor_u32(&changes);
+        change.cause = cursor_u8(&changes);
+        if (change.cause >= LEADER_HISTORY_CAUSES) { /* of a later version */
+            *c = (struct leader_history){0};
+            return false;
+        }
+        push(c, change);
+    }
+    decode_motives(c, data, all);
+    return true;
+}

@@ -1,0 +1,38 @@
+/* motives.h - when a leader hands over without a request. Each motive only names the voters that
+ * would be better. core/raft/successor.h chooses among them. */
+#ifndef RAFTD_CORE_NODE_LEADERSHIP_MOTIVES_H
+#define RAFTD_CORE_NODE_LEADERSHIP_MOTIVES_H
+
+#include "core/node/leadership/handover.h"
+
+struct node;
+
+struct motive_pause { /* it doubles while the hand-overs for one motive do not help */
+    mono_ms until;
+    uint32_t doublings;
+};
+
+struct motives {
+    mono_ms space_retry_at;          /* a hand-over for lack of disk space may begin at this time */
+    struct motive_pause application; /* after a hand-over that has failed */
+    raft_term drawn_in;              /* this node was to lead this term for its application */
+    struct {
+        raft_id id;     /* it has handed over to this node on request, or to stop; 0: none has */
+        raft_term term; /* of this node's leadership */
+        mono_ms spared_until;
+    } predecessor;
+    struct {
+        raft_id member; /* another voter reaches it, and this leader does not; 0: none */
+        mono_ms since, look_at;
+        struct motive_pause pause;
+    } links;
+};
+
+void motives_note_offer(struct node *n, const struct raft_msg *m); /* a TimeoutNow for this node */
+void motives_handed_over(struct node *n, const struct handover_end *end);
+void motives_turn(struct node *n);
+/* Will a voter with disk space lead soon? Then a write that needs space can wait. */
+bool motives_find_space(const struct node *n);
+mono_ms motives_deadline(const struct node *n);
+
+#endif

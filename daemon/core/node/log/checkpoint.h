@@ -1,0 +1,20 @@
+/* checkpoint.h - changed rows of the state on their way to disk. They are collected here until the
+ * caller takes them with node_checkpoint_take(). */
+#ifndef RAFTD_CORE_NODE_LOG_CHECKPOINT_H
+#define RAFTD_CORE_NODE_LOG_CHECKPOINT_H
+
+#include "core/node/node.h"
+
+struct checkpoint {
+    struct state_rows rows;      /* changed since the checkpoint under way, or since the last one */
+    struct node_checkpoint hand; /* the checkpoint under way */
+    bool under_way;
+    uint64_t rows_limit; /* above this size, older versions of a row are dropped */
+    raft_index index;    /* the rows on disk are as of this entry; 0: there are none */
+};
+
+/* where to add changed rows; NULL: they are not stored */
+struct state_rows *checkpoint_rows(struct node *n);
+void checkpoint_free(struct node *n);
+
+#endif

@@ -1,0 +1,55 @@
+/* snapshot_send.h - snapshots that this leader sends to members whose next entries are no longer in
+ * the log. snapshot_send.c explains how. */
+#ifndef RAFTD_CORE_NODE_LOG_SNAPSHOT_SEND_H
+#define RAFTD_CORE_NODE_LOG_SNAPSHOT_SEND_H
+
+#include "core/node/node.h"
+
+enum { NODE_PIECES_MAX = 8 }; /* of one snapshot, sent and not acknowledged */
+
+struct node_piece {
+    uint64_t offset;
+    bool done;
+    uint64_t seq;      /* sender: of the last message with this piece */
+    struct blob *data; /* one reference */
+};
+
+struct node_outgoing { /* the snapshot for one member */
+    raft_id to;
+    bool begun;
+    bool all_sent;
+    void *snapshot;     /* opened at the source; NULL: all rows were read */
+    struct buf history; /* follows the rows */
+    size_t history_sent;
+    struct node_mark mark;
+    struct blob *head;    /* the first piece. Sent again, it asks the receiver how much it has */
+    uint64_t sent, acked; /* bytes */
+    uint64_t seq;         /* of the last message */
+    uint64_t first_seq;   /* of the first message: lower ones belong to an earlier attempt */
+    uint64_t acked_seq;   /* of the last message when `acked` last grew */
+    struct node_piece pieces[NODE_PIECES_MAX]; /* sent and not acknowledged */
+    uint32_t count;
+    mono_ms began, moved; /* start, and last progress */
+    /* messages to the receiver may be lost: wait for its answer first; 0: it has answered */
+    mono_ms lost_at;
+    mono_ms heard;       /* last answer or question */
+    mono_ms patience_ms; /* without an answer for this time, ask again */
+    mono_ms again_at;    /* not begun: no attempt before this time */
+    uint32_t refused;    /* how often the receiver refused */
+};
+
+struct snapshot_send {
+    struct node_source source;
+    struct node_outgoing *items;
+    uint32_t count, capacity;
+};
+
+void snapshot_send_turn(struct node *n);
+void snapshot_send_answered(struct node *n, const struct raft_msg *m);
+void snapshot_send_lost(struct node *n, raft_id peer);
+/* entries after this one are needed by receivers of snapshots */
+raft_index snapshot_send_needed(const struct node *n);
+mono_ms snapshot_send_deadline(const struct node *n);
+void snapshot_send_free(struct node *n);
+
+#endif

@@ -1,0 +1,27 @@
+/* trim.h - how many applied entries stay in the log, for followers that lag. */
+#ifndef RAFTD_CORE_NODE_LOG_TRIM_H
+#define RAFTD_CORE_NODE_LOG_TRIM_H
+
+#include "core/raft/types.h"
+
+struct node;
+
+struct node_segment { /* consecutive applied entries */
+    raft_index last;
+    uint64_t entries, bytes;
+};
+
+struct trim {
+    struct node_segment *segments; /* a ring, oldest first */
+    uint32_t head, count, capacity;
+    uint64_t entries, bytes; /* of all segments */
+};
+
+void trim_count(struct node *n, const struct raft_entry *e); /* the entry was applied */
+/* entries after this one were not applied */
+void trim_forget_after(struct node *n, raft_index index);
+void trim_forget(struct node *n); /* a snapshot replaced the log */
+void trim_turn(struct node *n);
+void trim_free(struct node *n);
+
+#endif

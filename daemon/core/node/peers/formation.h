@@ -1,0 +1,26 @@
+/* formation.h - the first start of a cluster: from the `member` lines, or by `raftctl
+ * bootstrap`. */
+#ifndef RAFTD_CORE_NODE_PEERS_FORMATION_H
+#define RAFTD_CORE_NODE_PEERS_FORMATION_H
+
+#include "core/node/types.h"
+
+struct node;
+
+struct formation {
+    struct uuid cluster;                     /* the id if this node founds a cluster */
+    char member_list[PEER_MEMBER_LIST_SIZE]; /* the `member` lines, as hellos have them */
+    uint64_t token; /* the request of the client that waits for `bootstrap`; 0: none */
+    mono_ms deadline;
+};
+
+void formation_init(struct node *n, const struct uuid *fresh_cluster); /* random */
+void formation_turn(struct node *n);
+void bootstrap_turn(struct node *n);
+bool bootstrap_cancel(struct node *n, uint64_t token);
+mono_ms formation_deadline(const struct node *n);
+/* Why this node is in no cluster, and what to do: a node refused it, it waits for a node, or
+ * nothing is configured. */
+void formation_reason(const struct node *n, char *text, size_t size);
+
+#endif

@@ -1,0 +1,61 @@
+/* known.h - the table of nodes that this one knows: their last hello, and whether our link to them
+ * is up.
+ *
+ * Each node has one row (struct node_peer). These files change the rows, each of them the fields
+ * that it is responsible for: hello.c, links.c, targets.c, contact.c, hosts.c, promises.c and
+ * slowness.c. */
+#ifndef RAFTD_CORE_NODE_PEERS_KNOWN_H
+#define RAFTD_CORE_NODE_PEERS_KNOWN_H
+
+#include "core/node/peers/slowness.h"
+#include "core/node/types.h"
+
+struct node;
+
+struct node_peer {
+    struct peer_hello hello;        /* the last one */
+    bool up;                        /* our link to it is up */
+    char linked[RAFT_ADDRESS_SIZE]; /* the address of that link, or of the last one */
+    mono_ms lost;                   /* when that link last went down */
+    mono_ms met_first;              /* when its first hello came */
+    mono_ms met;                    /* when its last hello came */
+    mono_ms heard;                  /* when its last Raft message came; 0: never */
+    mono_ms answered; /* when it last answered a leader, as that leader reported; 0: not known */
+    struct peer_memory seen; /* what its data directory has promised to this node (promises.c) */
+    struct slowness slowness;
+    struct peer_host host;
+    mono_ms host_at;     /* when that was told */
+    raft_term host_term; /* the term in which this node led then; 0: it did not lead */
+};
+
+struct known {
+    struct node_peer *items;
+    uint32_t count, capacity;
+    uint64_t mark; /* changes with every hello */
+};
+
+struct node_peer *known_find(const struct node *n, raft_id id); /* NULL: it never sent a hello */
+/* A row for a new node. NULL: the table is full of members and founders. */
+struct node_peer *known_add(struct node *n);
+void known_free(struct node *n);
+/* The address in our membership, or else in our configuration; NULL: none. */
+const char *known_address(const struct node *n, raft_id id);
+bool known_is_founder(const struct node *n, raft_id id);
+/* The id's data directory in the membership of the hello's sender, or NULL. Borrowed. */
+const struct peer_binding *known_binding(const struct peer_hello *hello, raft_id id);
+/* Does the sender list this node, with this data directory, as a member? */
+bool known_names_us(const struct node *n, const struct peer_hello *hello);
+/* Is the sender a member of our cluster, by its own membership, with the data directory that it
+ * shows? A node that lost its data does not say so. */
+bool known_is_member(const struct node *n, const struct peer_hello *hello);
+/* The shortest election timeout of the members limits every lease. */
+struct known_timeouts { /* the election timeouts of the members, as far as their hellos are known */
+    uint32_t shortest, longest;
+};
+
+struct known_timeouts known_timeouts(const struct node *n);
+void known_update_lease_base(struct node *n);
+/* A member that is known to run a release before 0.3.0; 0: none. */
+raft_id known_earlier_member(const struct node *n);
+
+#endif

@@ -1,0 +1,45 @@
+/* names.h - the names of the members, also of those that are down, invited or removed.
+ *
+ * A name is no part of the membership or of the state. A node learns it from the member's hello,
+ * from an invitation, or from the hellos of other members, and the caller keeps the table in a
+ * file. node.h declares the functions that look names up, and that save and restore them.
+ *
+ * Only a restart renames a member. So of two names, the one of the higher incarnation is the newer
+ * one, and an old name cannot replace it. While our link to a member is up, only its own hello
+ * counts.
+ *
+ * The histories mention removed members. So such a row stays as long as the membership has its
+ * tombstone, and no member needs its place. */
+#ifndef RAFTD_CORE_NODE_PEERS_NAMES_H
+#define RAFTD_CORE_NODE_PEERS_NAMES_H
+
+#include "core/node/types.h"
+
+struct node;
+
+struct member_name {
+    raft_id id;
+    struct uuid store;
+    struct peer_name name;
+};
+
+enum { NAMES_MAX = 2 * RAFT_MEMBERS_MAX }; /* the membership in force, and the committed one */
+
+struct names {
+    struct member_name rows[NAMES_MAX];
+    uint32_t count;
+    uint64_t edits;    /* counts the changes of the rows */
+    uint64_t reviewed; /* a hash of the hellos and memberships that the rows are up to date with */
+};
+
+void names_turn(struct node *n);
+/* Enters the name in a change if that is an invitation in force. A name that is known stays. */
+void names_note_change(struct node *n, const struct peer_change *change);
+/* On the leader: may an invitation have its name? 0, also for other changes; -RD_ENOT_READY: it is
+ * not known yet; or -RD_EALREADY_MEMBER and the reason. */
+int names_check_change(const struct node *n, const struct peer_change *change,
+                       char why[PEER_WHY_SIZE]);
+/* Fills in what our hello tells of this member. */
+void names_tell(const struct node *n, const struct raft_member *member, struct peer_binding *out);
+
+#endif
