@@ -95,7 +95,7 @@ static bool is_saving_its_removal(const struct server *s)
     return s->batch_in_flight && node_is_removed(s->node);
 }
 
-static bool is_drained(struct server *s)
+static bool may_exit(struct server *s)
 {
     return s->draining &&
            (s->now >= s->drain_until ||
@@ -271,7 +271,7 @@ int raftd_run(struct server *s)
 {
     int code = turn(s);
 
-    while (code == 0 && !is_drained(s)) {
+    while (code == 0 && !may_exit(s)) {
         mono_ms at = next_turn(s);
         bool is_due = at <= s->now;
         if (!is_due) {

@@ -124,7 +124,7 @@ static int check_protocol(const struct node *n, const struct peer_hello *hello,
     return 0;
 }
 
-/* Is the peer among those that raft_leaving() or change_leader_candidate() lists? */
+/* Is the peer among those that raft_leaving() or change_server_candidate() lists? */
 typedef bool each_peer(const struct node *n, uint32_t number, raft_id *id, const char **address);
 static bool is_among(const struct node *n, each_peer *each, raft_id peer)
 {
@@ -150,7 +150,7 @@ const struct raft_tombstone *admission_removal(const struct node *n, const struc
 {
     const struct raft_membership *committed = raft_membership_committed(n->raft);
 
-    if (is_among(n, leaving, hello->id) && !is_among(n, change_leader_candidate, hello->id)) {
+    if (is_among(n, leaving, hello->id) && !is_among(n, change_server_candidate, hello->id)) {
         return NULL;
     }
     return membership_find(committed, hello->id) &&

@@ -84,7 +84,7 @@ uint64_t hello_mark(const struct node *n)
     for (uint32_t i = 0; raft_leaving(n->raft, i, &id, &address); i++) {
         mark = hash64_mix(mark, id);
     }
-    for (uint32_t i = 0; change_leader_candidate(n, i, &id, &address); i++) {
+    for (uint32_t i = 0; change_server_candidate(n, i, &id, &address); i++) {
         mark = hash64(hash64_mix(mark, id), address, strlen(address));
     }
     mark = address_mark(n, hash64_mix(mark, n->promises.met));

@@ -19,7 +19,7 @@
 #include "base/err.h"
 #include "core/node/admission.h"
 #include "core/node/changes/change_client.h"
-#include "core/node/changes/change_leader.h"
+#include "core/node/changes/change_server.h"
 #include "core/node/changes/invitations.h"
 #include "core/node/changes/task.h"
 #include "core/node/core.h"
@@ -113,7 +113,7 @@ struct node {
     struct applications applications;
     struct handover handover;
     struct motives motives;
-    struct change_leader tasks;
+    struct change_server tasks;
     struct change_client changes;
     struct level levels[STATE_LEVEL_MAX + 1];
     struct quota quota;

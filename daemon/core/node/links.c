@@ -80,6 +80,6 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why)
         membership_find(raft_membership(n->raft), peer)) {
         refusals_note_conflict(n, &n->refusals.estranged, peer);
     }
-    change_leader_unreachable(n, peer, code, why);
+    change_server_unreachable(n, peer, code, why);
     address_failed(n, peer);
 }

@@ -40,7 +40,7 @@ void node_free(struct node *n)
     keepalives_free(n);
     reads_free(n);
     change_client_free(n);
-    change_leader_free(n);
+    change_server_free(n);
     report_free(n);
     refusals_free(n);
     known_free(n);
@@ -145,7 +145,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
         report_on_answer(n, from, msg->progress);
         break;
     case PEER_CHANGE:
-        change_leader_on_ask(n, from, msg->change);
+        change_server_on_ask(n, from, msg->change);
         break;
     case PEER_CHANGE_REPLY:
         change_client_on_reply(n, from, msg->change_reply);
@@ -208,7 +208,7 @@ static void hand_on(struct node *n)
 
     hand_on_effects(n);
     if (handover_take_end(n, &end)) {
-        change_leader_handed_over(n, &end);
+        change_server_handed_over(n, &end);
         motives_handed_over(n, &end);
     }
     hand_on_own_messages(n);
@@ -414,7 +414,7 @@ static turn_step *const steps[] = {
     formation_turn,
     tick,               /* before requests are sent to a leader whose time is over */
     change_client_turn, /* sends changes to the leader, which may be this node */
-    change_leader_turn, /* the leader's next step for each change */
+    change_server_turn, /* the leader's next step for each change */
     address_turn,       /* only while no change is under way */
     invitations_turn,
     handover_retire_turn,
@@ -485,7 +485,7 @@ mono_ms node_deadline(const struct node *n)
     deadline = mono_earlier(deadline, keepalives_deadline(n));
     deadline = mono_earlier(deadline, report_deadline(n));
     deadline = mono_earlier(deadline, change_client_deadline(n));
-    deadline = mono_earlier(deadline, change_leader_deadline(n));
+    deadline = mono_earlier(deadline, change_server_deadline(n));
     deadline = mono_earlier(deadline, handover_deadline(n));
     deadline = mono_earlier(deadline, motives_deadline(n));
     deadline = mono_earlier(deadline, applications_deadline(n));

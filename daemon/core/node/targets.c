@@ -58,7 +58,7 @@ static void member_targets(const struct node *n, struct targets *t)
         raft_id member = m->members[i].id;
         (void)add_target(n, t, member, address_to_dial(n, member, m->members[i].address));
     }
-    for (uint32_t i = 0; change_leader_candidate(n, i, &id, &address); i++) {
+    for (uint32_t i = 0; change_server_candidate(n, i, &id, &address); i++) {
         struct node_target *target = add_target(n, t, id, address);
         if (target) {
             target->now = true;

@@ -2,15 +2,15 @@
 
 #include <stddef.h>
 
-enum { MARKS = 12 };
+enum { SCORES = 12 };
 
-struct marks { /* the first one that differs decides, and the higher one is better */
-    uint64_t of[MARKS];
+struct scores { /* the first one that differs decides, and the higher one is better */
+    uint64_t of[SCORES];
 };
 
-static struct marks marks_of(const struct successor *v, bool had_application)
+static struct scores scores_of(const struct successor *v, bool had_application)
 {
-    return (struct marks){{
+    return (struct scores){{
         v->can_be_elected,
         v->has_space, /* a leader with a low disk would hand over again */
         had_application || !v->host.is_drained,
@@ -27,11 +27,11 @@ static struct marks marks_of(const struct successor *v, bool had_application)
     }};
 }
 
-static bool is_better(const struct marks *ours, const struct marks *theirs)
+static bool is_better(const struct scores *ours, const struct scores *theirs)
 {
     uint32_t at = 0;
 
-    while (at < MARKS - 1 && ours->of[at] == theirs->of[at]) {
+    while (at < SCORES - 1 && ours->of[at] == theirs->of[at]) {
         at++;
     }
     return ours->of[at] > theirs->of[at];
@@ -41,14 +41,14 @@ const struct successor *successor_choose(const struct successor *voters, uint32_
                                          bool had_application)
 {
     const struct successor *best = NULL;
-    struct marks highest = {{0}};
+    struct scores highest = {{0}};
 
     for (const struct successor *v = voters; v < voters + count; v++) {
-        const struct marks marks = marks_of(v, had_application);
+        const struct scores scores = scores_of(v, had_application);
 
-        if (!best || is_better(&marks, &highest)) {
+        if (!best || is_better(&scores, &highest)) {
             best = v;
-            highest = marks;
+            highest = scores;
         }
     }
     return best;

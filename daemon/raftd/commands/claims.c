@@ -19,7 +19,7 @@ static void tell_claim(struct server *s, struct admin_call *call, const struct n
                      admin_call_application(call)->grace_ms)) {
         node_claim_held(s->node);
     } else {
-        show_told(s, p);
+        show_record_claim(s, p);
     }
 }
 

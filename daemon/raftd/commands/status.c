@@ -17,7 +17,7 @@ static void answer_status(struct server *s, struct slot *slot)
         report_status(&shown->status, &status);
         shown->public = status.public;
     }
-    show_told(s, &shown->public); /* each client that gets the status gets its claim */
+    show_record_claim(s, &shown->public); /* each client that gets the status gets its claim */
     commands_reply(s, slot, &shown->status);
 }
 

@@ -22,7 +22,7 @@ void show_members(const struct server *s, struct report_members *out);
  * claim, for which the successor would have to wait. */
 void show_steady(struct node_public *p);
 /* Call this with every state that leaves the process: a claim in it counts as told. */
-void show_told(struct server *s, const struct node_public *p);
+void show_record_claim(struct server *s, const struct node_public *p);
 void show_status(struct server *s, struct report_status *out);
 struct report_date show_date(int64_t seconds); /* since 1970 */
 void show_certs(const struct server *s, struct report_tls *out);

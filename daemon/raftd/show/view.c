@@ -491,7 +491,7 @@ static void view_verdict(struct server *s, struct report_status *out)
     judge(s, &now, &links, out);
 }
 
-void show_told(struct server *s, const struct node_public *p)
+void show_record_claim(struct server *s, const struct node_public *p)
 {
     if (p->is_leader) {
         node_claim_told(s->node);

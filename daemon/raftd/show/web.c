@@ -150,7 +150,7 @@ static void put_leader(void *server, struct buf *out)
     struct report_web web;
 
     look(server, &p, &web);
-    show_told(server, &p);
+    show_record_claim(server, &p);
     report_web(out, &p, &web);
 }
 
@@ -161,7 +161,7 @@ static void put_health(void *server, bool claim, struct buf *out)
 
     node_public_get(s->node, s->now, &p);
     p.is_leader = p.is_leader && claim;
-    show_told(server, &p);
+    show_record_claim(server, &p);
     buf_put_str(out, node_state_text(p.state));
     if (p.is_leader) {
         buf_printf(out, ", fence %" PRIu64 ", may act for %" PRIu32 " ms", p.fence,
@@ -220,7 +220,7 @@ void show_metrics(void *server, bool with_names, struct buf *out)
         lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
     }
     show_status(s, &view.status);
-    show_told(s, &view.status.public);
+    show_record_claim(s, &view.status.public);
     monitor_stats_get(s->monitor, &view.http);
     api_stats_get(s->api, &view.api);
     metrics_put(out, &view);

@@ -1,5 +1,5 @@
 /* change_client.h - clients' changes of the membership and of the leader, on the node that the
- * client talks to. The leader's part is in change_leader.h. */
+ * client talks to. The leader's part is in change_server.h. */
 #ifndef RAFTD_CORE_NODE_CHANGES_CHANGE_CLIENT_H
 #define RAFTD_CORE_NODE_CHANGES_CHANGE_CLIENT_H
 

@@ -1,4 +1,4 @@
-/* task.h - one change that this leader works on (change_leader.h), and its answers to the node that
+/* task.h - one change that this leader works on (change_server.h), and its answers to the node that
  * asks. The functions return whether the task goes on. */
 #ifndef RAFTD_CORE_NODE_CHANGES_TASK_H
 #define RAFTD_CORE_NODE_CHANGES_TASK_H

@@ -20,7 +20,7 @@ enum {
     PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
 };
 
-void change_leader_free(struct node *n)
+void change_server_free(struct node *n)
 {
     mem_free(n->tasks.items);
 }
@@ -265,7 +265,7 @@ static int code_of_refusal(int code)
     return fits ? code : -RD_EINVALID;
 }
 
-void change_leader_unreachable(struct node *n, raft_id peer, int code, const char *why)
+void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why)
 {
     code = code_of_refusal(code);
     for (uint32_t i = n->tasks.count; i > 0; i--) {
@@ -283,7 +283,7 @@ void change_leader_unreachable(struct node *n, raft_id peer, int code, const cha
     }
 }
 
-bool change_leader_candidate(const struct node *n, uint32_t number, raft_id *id,
+bool change_server_candidate(const struct node *n, uint32_t number, raft_id *id,
                              const char **address)
 {
     for (uint32_t i = 0; i < n->tasks.count; i++) {
@@ -489,7 +489,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     const struct raft_view view = view_of(n);
 
     if (t->state == NODE_TASK_BEGUN) {
-        return true; /* change_leader_handed_over() ends it */
+        return true; /* change_server_handed_over() ends it */
     }
     if (t->change.id == n->config.raft.id && !view.transfer_waits) { /* it leads, and goes on */
         applications_note_named(n, view.term);
@@ -540,7 +540,7 @@ static bool transfer_is_over(struct node *n, struct node_task *t, const struct h
     return task_finish(n, t, &reply);
 }
 
-void change_leader_handed_over(struct node *n, const struct handover_end *end)
+void change_server_handed_over(struct node *n, const struct handover_end *end)
 {
     for (uint32_t i = n->tasks.count; i > 0; i--) {
         struct node_task *t = &n->tasks.items[i - 1];
@@ -689,7 +689,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
     return make_space(n) ? 0 : -RD_ENOT_READY;
 }
 
-void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change *change)
+void change_server_on_ask(struct node *n, raft_id from, const struct peer_change *change)
 {
     struct node_task *t = task_find(n, from, change);
     mono_ms alive_until = n->now + ALIVE_TIMEOUTS * task_interval(n, from);
@@ -716,7 +716,7 @@ void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change
     }
 }
 
-void change_leader_turn(struct node *n)
+void change_server_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
@@ -731,7 +731,7 @@ void change_leader_turn(struct node *n)
     }
 }
 
-mono_ms change_leader_deadline(const struct node *n)
+mono_ms change_server_deadline(const struct node *n)
 {
     mono_ms deadline = UINT64_MAX;
 

@@ -1,0 +1,28 @@
+/* change_server.h - changes of the membership and of the leader, on the leader that was asked for
+ * them. The asking node's part is in change_client.h. */
+#ifndef RAFTD_CORE_NODE_CHANGES_CHANGE_SERVER_H
+#define RAFTD_CORE_NODE_CHANGES_CHANGE_SERVER_H
+
+#include "core/node/changes/task.h"
+#include "core/node/leadership/handover.h"
+
+struct node;
+
+struct change_server {
+    struct node_task *items;
+    uint32_t count, capacity;
+};
+
+void change_server_on_ask(struct node *n, raft_id from, const struct peer_change *change);
+void change_server_turn(struct node *n);
+/* A connection to this peer failed. */
+void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why);
+void change_server_handed_over(struct node *n, const struct handover_end *end);
+/* The servers that are dialled because they are to be added, by number from 0. False: there are
+ * no more. */
+bool change_server_candidate(const struct node *n, uint32_t number, raft_id *id,
+                             const char **address);
+void change_server_free(struct node *n);
+mono_ms change_server_deadline(const struct node *n);
+
+#endif
