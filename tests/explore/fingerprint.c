@@ -175,9 +175,8 @@ static void hash_host(const host *h)
         idle = MIX(idle, masked(&of_read, x), x->from ? 0 : x->token);
     }
     if (r->transfer.phase) {
-        idle =
-            MIX(idle, masked(&of_transfer, &r->transfer), !r->transfer.seq, !r->transfer.stop_began,
-                until(transfer_deadline(r)), until(r->transfer.claims_end));
+        idle = MIX(idle, masked(&of_transfer, &r->transfer), !r->transfer.seq, !r->transfer.stop_by,
+                   until(transfer_deadline(r)), until(r->transfer.claims_end));
     }
     w.of[h->id].idle = options[O_timed] ? MIX(idle, busy, hash_times(h)) : idle;
     w.of[h->id].busy = busy;

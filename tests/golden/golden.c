@@ -269,7 +269,7 @@ static void trace_view(struct golden *g, struct golden_core *c)
         golden_say(g, "%" PRIu32 " commit %" PRIu64 " -> %" PRIu64, c->id, c->view.commit,
                    v.commit);
     }
-    if (v.transfer_holds && !c->view.transfer_holds) {
+    if (v.phase >= TRANSFER_HOLD && c->view.phase < TRANSFER_HOLD) {
         golden_say(g, "%" PRIu32 " holds new writes", c->id);
     }
     c->view = v;
@@ -552,12 +552,9 @@ void golden_settle(struct golden *g)
 static void status_more(const struct golden *g, const struct raft_view *v, struct buf *out)
 {
     if (v->transfer) {
-        buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer,
-                   v->transfer_sent    ? ",told"
-                   : v->transfer_holds ? ",holding"
-                   : v->transfer_stops ? ",stopping"
-                   : v->transfer_waits ? ",waiting"
-                                       : "");
+        static const char *const phases[] = {"", ",waiting", "", ",stopping", ",holding", ",told"};
+
+        buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer, phases[v->phase]);
     }
     if (v->claims_after > g->now) {
         buf_printf(out, " no-claim-for=%" PRIu64, v->claims_after - g->now);

@@ -148,7 +148,7 @@ static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_v
     if (lease > 0 && h->stalled && !only_probes(h, v)) {
         sim_violation(s, h, "trap 44: a lease of %u ms while its disk hangs", lease);
     }
-    if (lease > 0 && (v->transfer_sent || s->handed_over[v->term])) {
+    if (lease > 0 && (v->phase == TRANSFER_SENT || s->handed_over[v->term])) {
         sim_violation(s, h, "trap 50: a lease of %u ms in term %llu, which was handed over", lease,
                       (ull)v->term);
     }

@@ -34,7 +34,7 @@ static struct sim_op *keepalive_of(struct sim *s, const struct sim_host *h, uint
 /* A proposal that a hand-over holds back is repeated after a heartbeat. */
 static void note_hand_over(const struct sim *s, struct sim_host *h)
 {
-    if (h->view.transfer_holds) {
+    if (h->view.phase >= TRANSFER_HOLD) {
         h->expiry.held_until = h->expiry.ran + s->config.raft.heartbeat_ms;
     }
 }

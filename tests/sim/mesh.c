@@ -78,7 +78,7 @@ static void step_down(struct sim *s, struct sim_host *leader)
     node_retire(leader->node, host_clock(s, leader) + s->knobs.timeout_ms * 4);
     host_end(s, leader);
     const sim_us claims_end = s->now + sim_timeouts(s, 1);
-    while (leader->view.transfer_waits && s->now < claims_end) {
+    while (transfer_is_waiting(leader->view.phase) && s->now < claims_end) {
         (void)sim_run_until(s, s->now + 1000, NULL);
     }
     (void)sim_run_until(s, s->now + sim_timeouts(s, 0.5), NULL);

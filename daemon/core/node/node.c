@@ -351,7 +351,7 @@ static void note_own_offer(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
-    if (view.transfer_sent) {
+    if (view.phase == TRANSFER_SENT) {
         n->offer =
             (struct leader_history_offer){view.term, view.transfer, n->handover.current.motive};
     }

@@ -140,7 +140,8 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
                        view->disk_stalled  ? "disk: a log commit is overdue, "
                        : n->disk.space.low ? "disk: low on space, "
                                            : "",
-                       view->transfer, view->transfer_stops ? " when its program has stopped" : "");
+                       view->transfer,
+                       view->phase == TRANSFER_STOP ? " when its program has stopped" : "");
     } else if (!view->leader_committed) {
         (void)snprintf(text, size,
                        "leader, not yet entitled to act: no entry of its term is committed");

@@ -151,26 +151,16 @@ struct pending_read {
     uint64_t need_seq;
 };
 
-enum transfer_phase {
-    TRANSFER_NONE,
-    /* until almost all entries are on their way to the target; writes are accepted */
-    TRANSFER_CATCH_UP,
-    TRANSFER_HOLD, /* until the target has all entries; new writes are refused */
-    TRANSFER_SENT, /* TimeoutNow was sent: no lease and no claim, and it cannot be taken back */
-};
-
 struct transfer {
     enum transfer_phase phase;
     raft_id target;
-    mono_ms deadline; /* CATCH_UP and HOLD share one deadline; SENT has its own */
-    uint64_t seq;     /* of the TimeoutNow to this target; 0: it has not been sent */
-    /* Until then, the leader stays in CATCH_UP and waits for the end of its claims, and then
-     * for its programs. */
-    mono_ms waits_until;
-    mono_ms claims_end; /* of all claims to clients that do not report back; 0: no such limit */
-    bool is_named;      /* a request has named the target, so no other voter replaces it */
-    mono_ms stop_began; /* the wait for the programs of holders; 0: it has not begun */
-    mono_ms stop_by;    /* the requests leave time for it until then */
+    mono_ms deadline;    /* CATCH_UP and HOLD share one deadline; SENT has its own */
+    uint64_t seq;        /* of the TimeoutNow to this target; 0: it has not been sent */
+    mono_ms waits_until; /* the end of WAIT or STOP */
+    mono_ms claims_end;  /* of all claims to clients that do not report back; 0: no such limit */
+    bool is_named;       /* a request has named the target, so no other voter replaces it */
+    mono_ms stop_began;
+    mono_ms stop_by;                       /* the requests leave time for STOP until then */
     raft_id among[RAFT_VOTERS_MAX], asker; /* as in struct raft_transfer */
     uint32_t tried_count;
     raft_id tried[RAFT_VOTERS_MAX]; /* the earlier targets of this hand-over */
@@ -486,6 +476,16 @@ int change_gate(const struct raft *r, struct raft_reason *why);
 void change_request(struct raft *r, const struct raft_change *c);
 void change_auto_promote(struct raft *r);
 
+/* target.c. The checks give -RD_ENOT_READY while a voter may still answer. */
+mono_ms target_window(const struct raft *r); /* a target has answered within this time */
+int target_check_silence(const struct raft *r, const struct progress *p, struct raft_reason *why);
+int target_check(const struct raft *r, raft_id id, struct raft_reason *why);
+int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
+                  struct raft_reason *why);
+/* Would `next` lead sooner than `p`, and is it as good otherwise? */
+bool target_is_quicker(const struct raft *r, const struct progress *next, const struct progress *p);
+bool target_keeps_up(const struct raft *r, const struct progress *p);
+
 /* transfer.c */
 void transfer_request(struct raft *r, const struct raft_transfer *request);
 /* This leader cannot commit: hand over to a voter that has all entries. Writes are refused from
@@ -494,8 +494,7 @@ bool transfer_give_way(struct raft *r, const char *reason, uint64_t number);
 /* Steps down without a successor, because nothing is committed. The others stand first. */
 void transfer_stand_back(struct raft *r, const char *reason);
 void transfer_advance(struct raft *r);
-bool transfer_waits(const struct raft *r); /* for the end of its claims, or for its programs */
-bool transfer_stops(const struct raft *r); /* for its programs */
+void transfer_follow_clock(struct raft *r); /* before each step */
 void transfer_tick(struct raft *r);
 void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m);
 void transfer_on_reply(struct raft *r, const struct raft_msg *m);

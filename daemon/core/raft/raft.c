@@ -461,6 +461,7 @@ int raft_step(struct raft *r, mono_ms now, const struct raft_event *event, struc
     rd_assert(!r->fx); /* the core is never called during a step (trap 49) */
     r->now = mono_later(now, r->now);
     r->fx = fx;
+    transfer_follow_clock(r);
     int rc = event_table[event->type](r, event);
     r->fx = NULL;
     return rc;
@@ -498,14 +499,11 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .removed = r->removed,
         .change_pending = raft_in_force(r)->index > r->commit,
         .transfer = r->transfer.phase ? r->transfer.target : 0,
-        .transfer_waits = transfer_waits(r),
-        .transfer_stops = transfer_stops(r),
+        .phase = r->transfer.phase,
         .transfer_stop_ms =
-            transfer_stops(r)
+            r->transfer.phase == TRANSFER_STOP
                 ? (uint32_t)min_u64(r->transfer.stop_by - r->transfer.stop_began, UINT32_MAX)
                 : 0,
-        .transfer_holds = r->transfer.phase >= TRANSFER_HOLD,
-        .transfer_sent = r->transfer.phase == TRANSFER_SENT,
         .claims_after = claims_after(r),
         .claims_from = r->now < r->claims_received.until ? r->claims_received.peer : 0,
         .votes_are_slow = patience_is_tried(r),

@@ -294,6 +294,21 @@ enum raft_state {
     RAFT_LEADER
 };
 
+/* The phases of a hand-over, in their order. Until HOLD, the leader serves everything. */
+enum transfer_phase {
+    TRANSFER_NONE,
+    TRANSFER_WAIT,     /* until the claims of sidecars are about to end */
+    TRANSFER_CATCH_UP, /* until almost all entries are on their way. It follows STOP once more */
+    TRANSFER_STOP,     /* until the holders have stopped their programs */
+    TRANSFER_HOLD,     /* until the target has all entries. Proposals get -RD_ETRANSFER */
+    TRANSFER_SENT,     /* TimeoutNow was sent: no lease, no claim, and it cannot be taken back */
+};
+
+static inline bool transfer_is_waiting(enum transfer_phase phase) /* for the applications */
+{
+    return phase == TRANSFER_WAIT || phase == TRANSFER_STOP;
+}
+
 struct raft_view {
     enum raft_state state;
     struct uuid cluster;
@@ -315,11 +330,8 @@ struct raft_view {
     bool removed;        /* another member proved it, and no leader has contacted this node since */
     bool change_pending; /* the membership in force is not committed yet */
     raft_id transfer;    /* leader: the target of a hand-over; 0: there is none */
-    bool transfer_waits; /* for the end of its claims. The leader still serves everything */
-    bool transfer_stops; /* the target is ready, and the wait is for the programs of holders */
-    uint32_t transfer_stop_ms; /* which have this time in all */
-    bool transfer_holds;       /* proposals get -RD_ETRANSFER until the hand-over has ended */
-    bool transfer_sent; /* TimeoutNow was sent: no lease, no claim, and it cannot be taken back */
+    enum transfer_phase phase;
+    uint32_t transfer_stop_ms; /* STOP: the programs have this time in all */
     /* no claim before this time, because claims of earlier leaders may be valid; 0: none are */
     mono_ms claims_after;
     raft_id claims_from;  /* the former leader that may still shorten this time; 0: none */

@@ -2,6 +2,8 @@
 
 #include <stddef.h>
 
+#include "base/check.h"
+
 enum { SCORES = 12 };
 
 struct scores { /* the first one that differs decides, and the higher one is better */
@@ -43,13 +45,17 @@ const struct successor *successor_choose(const struct successor *voters, uint32_
     const struct successor *best = NULL;
     struct scores highest = {{0}};
 
+    rd_assert(count < RAFT_VOTERS_MAX); /* the leader is none of them */
     for (const struct successor *v = voters; v < voters + count; v++) {
         const struct scores scores = scores_of(v, had_application);
 
+        rd_assert(v->id != 0 && (!best || v->id != best->id));
         if (!best || is_better(&scores, &highest)) {
+            rd_assert(!best || v->can_be_elected || !best->can_be_elected); /* that comes first */
             best = v;
             highest = scores;
         }
     }
+    rd_assert(best || count == 0);
     return best;
 }

@@ -312,6 +312,15 @@ def test_no_include_leads_up(tmp_path, room, header):
     assert done.returncode == 1 and finding.startswith(f"daemon/{room}/planted.c:2: ") and "is not below" in finding
 
 
+def test_no_folder_of_the_node_calls_a_higher_one(tmp_path):
+    for folder, other in (("peers", "log"), ("log", "peers")):
+        (room := tmp_path / "daemon/core/node" / folder).mkdir(parents=True)
+        (room / "planted.c").write_text(f"/* {other}() */\nvoid {folder}(void)\n{{\n    {other}();\n}}\n")
+    done = subprocess.run([ROOT / "scripts/check-includes", tmp_path], check=False, capture_output=True, text=True)
+    finding, _ = done.stdout.splitlines()
+    assert done.returncode == 1 and finding.startswith("daemon/core/node/peers/planted.c:4: log()")
+
+
 def check_circles(build, **files):
     """What scripts/check-circles finds in a room of these C files."""
     objects = build / "daemon/planted/libplanted.a.p"

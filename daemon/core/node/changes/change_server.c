@@ -72,7 +72,7 @@ static bool refused_by_core(struct node *n, struct node_task *t)
 
     if (may_pass(n, t, code)) {
         task_retry_soon(n, t);
-        return !view_of(n).transfer_stops || task_tell_handing_over(n, t);
+        return view_of(n).phase != TRANSFER_STOP || task_tell_handing_over(n, t);
     }
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
         core_no_place_text(n, t->change.replaces, why);
@@ -491,7 +491,8 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     if (t->state == NODE_TASK_BEGUN) {
         return true; /* change_server_handed_over() ends it */
     }
-    if (t->change.id == n->config.raft.id && !view.transfer_waits) { /* it leads, and goes on */
+    if (t->change.id == n->config.raft.id &&
+        !transfer_is_waiting(view.phase)) { /* it leads, and goes on */
         applications_note_named(n, view.term);
         reply = handed_to(n, n->config.raft.id, view.term);
         return task_finish(n, t, &reply);
@@ -625,7 +626,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     if (is_waiting_for_handover(t)) {
         /* the end of the hand-over ends it, even if no client waits any more */
         t->retry_at = UINT64_MAX;
-        if (view->transfer_stops) {
+        if (view->phase == TRANSFER_STOP) {
             (void)task_tell_handing_over(n, t);
         }
         return;

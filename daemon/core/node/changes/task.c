@@ -78,7 +78,7 @@ bool task_tell_handing_over(struct node *n, struct node_task *t)
     struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
                                       .from = n->config.raft.id,
                                       .to = n->handover.current.target,
-                                      .stopping = view_of(n).transfer_stops};
+                                      .stopping = view_of(n).phase == TRANSFER_STOP};
 
     if (t->told.step != reply.step || (reply.stopping && !t->told.stopping)) {
         t->told = reply;

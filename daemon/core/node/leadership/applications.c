@@ -106,7 +106,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
 {
     struct applications *a = &n->applications;
     const struct raft_view view = view_of(n);
-    const bool ran = view.state == RAFT_LEADER && !view.transfer_sent;
+    const bool ran = view.state == RAFT_LEADER && view.phase != TRANSFER_SENT;
     const bool has_failed = ran && how == APPLICATION_FAILED;
 
     if (!app->is_present) {
@@ -129,7 +129,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     if (has_failed || (ran && was_short)) {
         note_crash(n, has_failed);
     }
-    if (ran && !view.transfer_stops) {
+    if (ran && view.phase != TRANSFER_STOP) {
         note_loss(n, has_failed);
     }
 }

@@ -17,6 +17,7 @@ static mono_ms patience(const struct node *n)
 
 static void follow(struct node *n, raft_term term, raft_id target)
 {
+    rd_assert(target != 0 && target != n->config.raft.id);
     if (n->handover.current.phase != NODE_HANDOVER_UNDER_WAY) {
         n->handover.current = (struct node_handover){
             .phase = NODE_HANDOVER_UNDER_WAY, .term = term, .host = applications_of_host(n)};
@@ -55,6 +56,7 @@ int handover_try(struct node *n, enum handover_motive motive, const struct raft_
     const bool joins = n->handover.current.phase == NODE_HANDOVER_UNDER_WAY;
     const int code = begin(n, request);
 
+    rd_assert(motive != MOTIVE_NONE && request->target == 0); /* a motive only limits the choice */
     if (code == 0 && !joins) {
         n->handover.current.motive = n->out.began.motive = motive;
         n->out.began.to = n->handover.current.target;
@@ -92,6 +94,8 @@ static void end(struct node *n, int code, raft_id to, raft_term term, const char
     struct handover *h = &n->handover;
     const struct raft_view view = view_of(n);
 
+    rd_assert(h->current.phase != NODE_HANDOVER_NONE);
+    rd_assert(code || (h->current.phase == NODE_HANDOVER_GIVEN && term > h->current.term));
     h->end = (struct handover_end){
         .code = code,
         .to = to,
@@ -204,7 +208,7 @@ void node_retire(struct node *n, mono_ms deadline)
     n->handover.stop_ms = time_ms - min_u32(n->config.raft.election_timeout_ms, time_ms / 2);
     n->handover.stop_by = n->now + n->handover.stop_ms;
     core_step(n, &(struct raft_event){.type = RAFT_EV_RETIRE});
-    if (view.transfer && !view.transfer_holds) { /* its waits may be too long now */
+    if (view.transfer && view.phase < TRANSFER_HOLD) { /* its waits may be too long now */
         (void)begin(n, &(struct raft_transfer){.patience_ms = time_ms});
     }
 }
@@ -213,8 +217,9 @@ bool node_waits_to_hand_over(const struct node *n)
 {
     const struct raft_view view = view_of(n);
 
-    return view.transfer_waits || (n->applications.grace_ms && view.state == RAFT_LEADER &&
-                                   !view.transfer_holds && n->now < n->handover.stop_by);
+    return transfer_is_waiting(view.phase) ||
+           (n->applications.grace_ms && view.state == RAFT_LEADER && view.phase < TRANSFER_HOLD &&
+            n->now < n->handover.stop_by);
 }
 
 struct node_stop node_stop_of_holders(const struct node *n)
@@ -222,10 +227,10 @@ struct node_stop node_stop_of_holders(const struct node *n)
     const struct raft_view view = view_of(n);
     const bool is_shutdown = n->handover.retiring;
 
-    return (struct node_stop){.is_asked = view.transfer_stops || (is_shutdown && !view.transfer),
-                              .is_shutdown = is_shutdown,
-                              .time_ms = view.transfer_stops ? view.transfer_stop_ms
-                                                             : n->handover.stop_ms};
+    return (struct node_stop){
+        .is_asked = view.phase == TRANSFER_STOP || (is_shutdown && !view.transfer),
+        .is_shutdown = is_shutdown,
+        .time_ms = view.phase == TRANSFER_STOP ? view.transfer_stop_ms : n->handover.stop_ms};
 }
 
 /* Does this node lead, and is there another voter? */
@@ -280,7 +285,7 @@ void handover_turn(struct node *n)
 {
     if (n->handover.current.phase == NODE_HANDOVER_UNDER_WAY) {
         handover_notice(n); /* the target may have declined */
-        bool begins = view_of(n).transfer_holds && n->handover.current.held_since == 0;
+        bool begins = view_of(n).phase >= TRANSFER_HOLD && n->handover.current.held_since == 0;
         n->handover.current.held_since = begins ? n->now : n->handover.current.held_since;
     } else if (n->handover.current.phase == NODE_HANDOVER_GIVEN) {
         turn_given(n);

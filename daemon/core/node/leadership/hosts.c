@@ -75,7 +75,7 @@ enum application_state hosts_application_state(const struct node *n)
                    ? APPLICATION_MOVING
                    : APPLICATION_NOWHERE;
     }
-    if (view.transfer_stops) {
+    if (view.phase == TRANSFER_STOP) {
         return APPLICATION_MOVING;
     }
     if (peer_host_count(own, APPLICATION_RANKS)) {

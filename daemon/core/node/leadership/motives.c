@@ -299,7 +299,7 @@ void motives_turn(struct node *n)
     if (view.state != RAFT_LEADER || !view.leader_committed) {
         n->motives.predecessor.spared_until = n->now + SPARED_MS;
     }
-    if (view.transfer_stops && n->disk.space.low) { /* writes cannot wait for a program */
+    if (view.phase == TRANSFER_STOP && n->disk.space.low) { /* writes cannot wait for a program */
         (void)handover_try(n, MOTIVE_SPACE, &(struct raft_transfer){0});
     }
     if (!handover_may_begin(n) || n->handover.retiring) {

@@ -428,7 +428,7 @@ void leases_serve(struct node *n)
         }
         ask.items = answer(n, &ask);
         if (ask.items && kept < ASKS_MAX / 2) {
-            l->has_to_log = l->logged <= applied && !view_of(n).transfer_holds;
+            l->has_to_log = l->logged <= applied && view_of(n).phase < TRANSFER_HOLD;
             ask.index = max_u64(l->logged, applied);
             l->asks[kept++] = ask;
         } else {

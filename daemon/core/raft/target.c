@@ -1,0 +1,229 @@
+/* The target of a hand-over: whether a voter can be one, and the facts by which successor.c chooses. */
+#include "base/minmax.h"
+#include "core/raft/internal.h"
+
+enum {
+    /* election timeouts for which a voter that did not take over is avoided */
+    TRANSFER_FAILED_TIMEOUTS = 5,
+    /* a target must have answered within this many heartbeat intervals */
+    TRANSFER_HEARD_BEATS = 3,
+};
+
+mono_ms target_window(const struct raft *r)
+{
+    return TRANSFER_HEARD_BEATS * (mono_ms)r->config.heartbeat_ms;
+}
+
+static bool was_heard(const struct raft *r, const struct progress *p)
+{
+    return progress_answers(p) && r->now <= p->contact + target_window(r);
+}
+
+/* Is this leader too young to have heard all others? */
+static bool is_young(const struct raft *r)
+{
+    return r->now < r->leader_since + target_window(r);
+}
+
+/* Could the member still answer? A leader that was paused sent nothing and heard nothing
+ * meanwhile, so a member is only silent if it was sent enough heartbeats. These are counted, not
+ * timed, so the wait ends however late they are sent. */
+static bool may_answer_yet(const struct raft *r, const struct progress *p)
+{
+    return is_young(r) || p->beats < TRANSFER_HEARD_BEATS;
+}
+
+int target_check_silence(const struct raft *r, const struct progress *p, struct raft_reason *why)
+{
+    if (was_heard(r, p)) {
+        return 0;
+    }
+    if (p->contact == 0) {
+        return may_answer_yet(r, p)
+                   ? raft_refuse(why, -RD_ENOT_READY, "node # has not been heard yet in term #",
+                                 p->id, r->term, 0)
+                   : raft_refuse(why, -RD_EUNREACHABLE, "node # has not been heard in this term",
+                                 p->id, 0, 0);
+    }
+    if (!progress_answers(p)) {
+        return raft_refuse(why, -RD_EUNREACHABLE,
+                           "the link to node # is down, it was last heard # ms ago", p->id,
+                           r->now - p->contact, 0);
+    }
+    if (may_answer_yet(r, p)) {
+        return raft_refuse(why, -RD_ENOT_READY,
+                           "node # was last heard # ms ago, but only # heartbeats were sent since: "
+                           "try again",
+                           p->id, r->now - p->contact, p->beats);
+    }
+    return raft_refuse(why, -RD_EUNREACHABLE,
+                       "node # was last heard # ms ago, more than the # ms that count as reachable",
+                       p->id, r->now - p->contact, target_window(r));
+}
+
+/* A hand-over to such a voter would hold the writes back, and then fail. */
+static int check_ability(const struct raft *r, const struct progress *p, struct raft_reason *why)
+{
+    static const char *const texts[RAFT_ABILITY_COUNT] = {
+        [RAFT_BEHIND] = "node # has # of # entries, and is far behind: wait until it has caught up",
+        [RAFT_NEEDS_SNAPSHOT] =
+            "node # has # of # entries, and needs a snapshot: wait until it has caught up",
+        [RAFT_STALLED] = "node # has # of # entries, and its disk is stalled: repair it first",
+    };
+    enum raft_ability ability = ability_to_store(r, p, r->now);
+
+    return raft_can_write(ability)
+               ? 0
+               : raft_refuse(why, -RD_ENOT_CAUGHT_UP, texts[ability], p->id, p->match, r->log.last);
+}
+
+int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
+{
+    const struct raft_member *member = membership_find(raft_in_force(r), id);
+
+    if (!member) {
+        return raft_refuse(why, -RD_ENOT_FOUND, "node # is no member", id, 0, 0);
+    }
+    if (id == r->config.id) {
+        return raft_refuse(why, -RD_ENO_TARGET, "node # leads already", id, 0, 0);
+    }
+    if (member->role != RAFT_VOTER) {
+        return raft_refuse(why, -RD_ENO_TARGET, "node # is a learner: only voters can lead", id, 0,
+                           0);
+    }
+    int code = target_check_silence(r, peers_find(r, id), why);
+    code = code ? code : check_ability(r, peers_find(r, id), why);
+    return code ? code : reach_check_successor(r, id, why);
+}
+
+/* A node that has just failed to take over is chosen last, because it may be failing itself. */
+static bool has_failed(const struct raft *r, raft_id id)
+{
+    return id == r->transfer_failed &&
+           r->now < r->transfer_failed_at +
+                        TRANSFER_FAILED_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
+}
+
+/* Time for the missing entries, at the speed of its last round. */
+static mono_ms time_for_rest(const struct raft *r, const struct progress *p)
+{
+    uint64_t rest = r->log.last - p->match;
+
+    return p->round_size > 0 ? rest * (p->round_took + 1) / p->round_size : rest;
+}
+
+/* Time to store an entry, or how long the current one has taken if that is longer. */
+static mono_ms time_to_store(const struct raft *r, const struct progress *p)
+{
+    mono_ms waits = p->window_count ? r->now - p->moved : 0;
+
+    return max_u64(waits, p->append_ms);
+}
+
+/* The time to catch up and to store an entry, in steps, so that small differences do not count. */
+static uint64_t slowness(const struct raft *r, const struct progress *p)
+{
+    return (time_to_store(r, p) + time_for_rest(r, p)) / (r->config.election_timeout_ms / 4 + 1);
+}
+
+void raft_set_host(struct raft *r, raft_id id, struct successor_host host)
+{
+    struct progress *p = peers_find(r, id);
+
+    if (p) {
+        p->host = host;
+    }
+}
+
+static struct successor facts_of(const struct raft *r, const struct transfer *t,
+                                 const struct progress *p)
+{
+    struct raft_reason why;
+
+    return (struct successor){.id = p->id,
+                              .can_be_elected = reach_check_successor(r, p->id, &why) == 0,
+                              .has_space = p->disk != RAFT_LOW,
+                              .host = p->host,
+                              .reach = reach_of(r, p->id),
+                              .has_declined = has_failed(r, p->id),
+                              .strands = reach_strands(r, p->id),
+                              .has_asked = p->id == t->asker,
+                              .slowness = slowness(r, p),
+                              .match = p->match};
+}
+
+static bool is_listed(const raft_id ids[RAFT_VOTERS_MAX], raft_id id)
+{
+    for (uint32_t i = 0; i < RAFT_VOTERS_MAX && ids[i]; i++) {
+        if (ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* May `t` go to this voter next? */
+static bool is_left(const struct transfer *t, const struct progress *p)
+{
+    return p->id != t->target && !is_listed(t->tried, p->id) &&
+           (!t->among[0] || is_listed(t->among, p->id));
+}
+
+int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
+                  struct raft_reason *why)
+{
+    const struct raft_membership *m = raft_in_force(r);
+    struct successor voters[RAFT_VOTERS_MAX];
+    uint32_t others = membership_voters(m) - 1, count = 0;
+    bool soon = is_young(r) && others > 0;
+    struct raft_reason silent, unable = {0};
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const struct progress *p = peers_find(r, m->members[i].id);
+        if (!p || m->members[i].role != RAFT_VOTER || !is_left(t, p)) {
+            continue;
+        }
+        int silence = target_check_silence(r, p, &silent);
+        soon = soon || silence == -RD_ENOT_READY;
+        if (silence == 0 && check_ability(r, p, &unable) == 0) {
+            voters[count++] = facts_of(r, t, p);
+        }
+    }
+    const struct successor *best = successor_choose(voters, count, r->had_application);
+    if (!best && !soon && unable.text) {
+        *why = unable;
+        return -RD_ENOT_CAUGHT_UP;
+    }
+    const int unlinked = best ? reach_check_successor(r, best->id, why) : 0;
+    if (unlinked) {
+        return unlinked;
+    }
+    if (!best) {
+        return raft_refuse(why, soon ? -RD_ENOT_READY : -RD_ENO_TARGET,
+                           others ? "0 of # other voters were heard within # ms"
+                                  : "there is no other voter to hand over to",
+                           others, target_window(r), 0);
+    }
+    *out = best->id;
+    return 0;
+}
+
+bool target_is_quicker(const struct raft *r, const struct progress *next, const struct progress *p)
+{
+    if (slowness(r, next) >= slowness(r, p)) {
+        return false;
+    }
+    const struct successor both[] = {facts_of(r, &r->transfer, p), facts_of(r, &r->transfer, next)};
+    return successor_choose(both, 2, r->had_application)->id == next->id;
+}
+
+/* If more is under way than the window holds, some entries are always left to send, however fast
+ * the target is. So it is enough if it could store the rest well before the deadline, at the
+ * speed of its last round. That round must have brought entries, and the current one must not be
+ * much slower. */
+bool target_keeps_up(const struct raft *r, const struct progress *p)
+{
+    mono_ms left = left_until(r, r->transfer.deadline) * 3 / 4;
+
+    return p->round_size > 0 && r->now - p->round_began <= left && time_for_rest(r, p) <= left;
+}
