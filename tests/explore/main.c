@@ -151,6 +151,16 @@ static void try_step(uint32_t state, struct action a)
     }
 }
 
+static bool is_spent(void)
+{
+    uint32_t i = O_writes;
+
+    while (i < BUDGETS && (w.left[i] == 0 || w.left[i] == ANY)) {
+        i++;
+    }
+    return i == BUDGETS;
+}
+
 /* False: `steps` has ended it. */
 static bool search(void)
 {
@@ -168,7 +178,7 @@ static bool search(void)
         longer = state == longer ? s.count : longer;
         rd_assert(s.steps < STEPS_MAX);
         go_to(state, s.steps);
-        s.has_spent |= memcmp(&w.left[O_writes], (uint8_t[BUDGETS]){0}, BUDGETS - O_writes) == 0;
+        s.has_spent |= is_spent();
         if (is_quiet()) {
             continue_fairly(state);
         }
@@ -183,6 +193,17 @@ static bool search(void)
     return !s.steps || s.steps != options[O_steps];
 }
 
+static uint32_t checked(enum option option, const char *name, uint64_t value)
+{
+    const uint64_t min = option == O_voters || option == O_batch || option == O_millions;
+    const uint64_t max = option < BUDGETS ? ANY : option == O_millions ? 1000 : MILLION;
+
+    if (value < min || value > max) {
+        bad(value < min ? "this option must not be 0" : "this option is too large", name);
+    }
+    return (uint32_t)value;
+}
+
 static void run_line(const char *line)
 {
     const clock_t began = clock();
@@ -191,8 +212,11 @@ static void run_line(const char *line)
     uint32_t known = 1;
 
     split(head, &words);
+    if (words.count == 0 || strchr(words.word[0], '=')) {
+        bad("the search has no name", line);
+    }
 #define OPTION_READ(name, value)                                                                   \
-    options[O_##name] = (uint32_t)number_of(&words, #name, value);                                 \
+    options[O_##name] = checked(O_##name, #name, number_of(&words, #name, value));                 \
     known += value_of(&words, #name) != NULL;
     OPTIONS(OPTION_READ)
     if (known != words.count ||
