@@ -54,8 +54,9 @@ static int duplicate_say_stores(const struct link *l, struct peer_refusal *refus
 static int duplicate_say_known_copy(const struct link *l, struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
-                   "node %" PRIu32 " ran at %.*s from another copy of this data directory; if this "
-                   "process replaces that one, restart it and run raftctl set-address",
+                   "node %" PRIu32
+                   " ran at %.*s from another copy of this data directory; stop this "
+                   "process. To move the node, stop it and copy its data again",
                    l->id, ADDRESS_SHOWN, l->address);
     refusal->is_copy = true;
     refusal->code = -RD_EINVALID;

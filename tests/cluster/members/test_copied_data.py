@@ -159,6 +159,22 @@ def test_set_address_makes_the_copy_the_member(trio):
     wait_until(lambda: addresses(others[0])[copy.id] == copy.address, 15, "the members find it")
 
 
+def test_a_new_copy_moves_the_member_after_a_refusal(trio):
+    """The first copy lacks a write, so it would end with status 79 after set-address."""
+    original, others = follower_and_others(trio)
+    copy = copy_of(original)
+    is_member(original, others)
+    original.stop()
+    is_kept_out(copy.start())
+    assert "set-address" not in copy.log_text()
+    copy.stop()
+    shutil.rmtree(copy.data)
+    shutil.copytree(original.data, copy.data)
+    copy.start()
+    wait_until(lambda: addresses(others[0])[copy.id] == copy.address, 15, "the members find it")
+    is_member(copy, others)
+
+
 def test_recover_makes_the_copy_the_member(make_cluster):
     """Without the original, there is no majority for set-address."""
     original, (other,) = follower_and_others(make_cluster(2, options=CALM).formed())

@@ -182,8 +182,8 @@ static void ends_as_known_copy(struct stage *s, int fd)
 
     (void)snprintf(
         why, sizeof why,
-        "node 2 ran at 127.0.0.1:%u from another copy of this data directory; if this process "
-        "replaces that one, restart it and run raftctl set-address",
+        "node 2 ran at 127.0.0.1:%u from another copy of this data directory; stop this process. "
+        "To move the node, stop it and copy its data again",
         s->port);
     ends_as(s, fd, true, why);
 }

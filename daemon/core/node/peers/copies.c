@@ -114,7 +114,7 @@ int node_copy_check(const struct node *n, const struct peer_hello *hello, const 
     *refusal = (struct peer_refusal){.code = -RD_EINVALID, .is_copy = true};
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32 " at %.80s has run from another copy of this data directory; "
-                   "stop this process, or run raftctl set-address if it replaces that one",
+                   "stop this process. To move the node, stop it and copy its data again",
                    hello->id, member->address);
     return refusal->code;
 }
