@@ -110,12 +110,14 @@ static void hello_get(struct sim *s, const struct sim_host *h, struct peer_hello
  * chance, hardly any message is late by just that time. */
 static void repeat_heartbeat(struct sim *s, struct sim_host *h, const struct raft_msg *m)
 {
-    struct raft_msg *last = &s->links[h->id - 1][m->to - 1].heartbeat;
+    struct sim_link *l = &s->links[h->id - 1][m->to - 1];
+    struct raft_msg *last = &l->heartbeat;
 
     if (last->type && last->term < m->term && last->session == m->session &&
-        !network_is_blocked(s, h->id - 1, m->to - 1)) {
+        l->heartbeat_from == h->store && l->up && !l->blocked) {
         post(s, h, m->to - 1, &(struct peer_msg){.type = PEER_RAFT, .raft = *last});
     }
+    l->heartbeat_from = h->store;
     *last = m->entries_count == 0 ? *m : last->term == m->term ? *last : (struct raft_msg){0};
 }
 

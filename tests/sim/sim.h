@@ -254,6 +254,7 @@ struct sim_link { /* a connection that `from` opened to `to` */
     sim_us blocked_since;   /* of an up link in either direction; SIM_NEVER: not */
     uint64_t hello_version; /* the last hello of `from` that `to` has seen */
     struct raft_msg heartbeat; /* the last one; type 0: none */
+    const struct sim_store *heartbeat_from;
 };
 
 /* ---- Clients and the model ---- */
