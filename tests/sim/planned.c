@@ -156,7 +156,7 @@ static void change(struct site *site, struct peer_change want, enum raft_role ro
                          (struct removal){.step = want.kind == PEER_CHANGE_DEMOTE ? PLANNED_DEMOTE
                                                                                   : PLANNED_REMOVE,
                                           .member = want.replaces ? want.replaces : want.id,
-                                          .successor = want.replaces ? want.id : 0});
+                                          .newcomer = want.replaces ? want.id : 0});
     } else if (want.id != want.replaces) {
         s->stats.changes++;
         operator_ask(s, site->host, want, 2 * request_patience(s));

@@ -32,7 +32,7 @@ struct planned_removal { /* the last command that has taken a voter out */
     struct removal m;
     struct removal_facts facts;
     struct cluster_view view; /* the last one */
-    bool has_intent;          /* one of its runs has begun to add the successor */
+    bool has_intent;          /* one of its runs has begun to add the newcomer */
     uint32_t acts;            /* since its last pause */
     bool is_asked;            /* a holder with units on that member, to stop */
     sim_us stops_at;          /* that holder */

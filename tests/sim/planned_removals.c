@@ -140,8 +140,7 @@ static void ask_leader(struct site *site, struct peer_change want)
 static void add(struct site *site)
 {
     site->removal.has_intent = true;
-    ask_leader(site,
-               (struct peer_change){.kind = PEER_CHANGE_ADD, .id = site->removal.m.successor});
+    ask_leader(site, (struct peer_change){.kind = PEER_CHANGE_ADD, .id = site->removal.m.newcomer});
 }
 
 static void order(struct site *site)
@@ -158,11 +157,11 @@ static void order(struct site *site)
         r->view.voters > 1) {
         sim_breaks(site->sim, site->host, 37, "removes node %u while its units run", m->member);
     }
-    ask_leader(site, (struct peer_change){.kind = m->successor ? PEER_CHANGE_ADD
+    ask_leader(site, (struct peer_change){.kind = m->newcomer  ? PEER_CHANGE_ADD
                                                   : is_removal ? PEER_CHANGE_REMOVE
                                                                : PEER_CHANGE_DEMOTE,
-                                          .id = m->successor ? m->successor : m->member,
-                                          .replaces = m->successor ? m->member : 0});
+                                          .id = m->newcomer ? m->newcomer : m->member,
+                                          .replaces = m->newcomer ? m->member : 0});
 }
 
 static void refuse_newcomer(struct site *site)
@@ -188,14 +187,14 @@ static const struct act {
     [REMOVAL_LOOK] = {"looks", look},
     [REMOVAL_CATCH_UP] = {"catches up", catch_up},
     [REMOVAL_LIST] = {"lists the locks", list},
-    [REMOVAL_ADD] = {"adds the successor", add},
+    [REMOVAL_ADD] = {"adds the newcomer", add},
     [REMOVAL_SURVEY] = {"surveys the locks", survey},
     [REMOVAL_PROBE] = {"probes", probe},
     [REMOVAL_MOVE] = {"moves the locks", survey},
     [REMOVAL_UNDRAIN] = {"undrains", list},
     [REMOVAL_ORDER] = {"asks the leader", order},
     [REMOVAL_CLEAR_LINES] = {"clears the queues", list},
-    [REMOVAL_REFUSE_NEWCOMER] = {"refuses the successor", refuse_newcomer},
+    [REMOVAL_REFUSE_NEWCOMER] = {"refuses the newcomer", refuse_newcomer},
     [REMOVAL_REFUSE_ABSENT] = {"refuses for a maintenance", NULL},
     [REMOVAL_REFUSE_STUCK] = {"refuses for a holder", NULL},
     [REMOVAL_REFUSE_UNMOVED] = {"refuses for a lock", NULL},
@@ -217,14 +216,14 @@ static void carry_out(struct site *site)
     }
 }
 
-/* The first view shows whether the successor is a mistake: a voter that was there before. */
+/* The first view shows whether the newcomer is a mistake: a voter that was there before. */
 static void check_begin(struct site *site)
 {
     struct planned_removal *r = &site->removal;
     const struct member_view *old = cluster_view_find(&r->view, r->m.member),
-                             *successor = cluster_view_find(&r->view, r->m.successor);
+                             *newcomer = cluster_view_find(&r->view, r->m.newcomer);
 
-    if (r->m.last == REMOVAL_ADD && old->is_voter && successor && successor->is_voter &&
+    if (r->m.last == REMOVAL_ADD && old->is_voter && newcomer && newcomer->is_voter &&
         !r->has_intent && (!old->is_silent || r->view.voters % 2)) {
         sim_breaks(site->sim, site->host, 37, "gives up one of %u voters for a wrong address",
                    r->view.voters);
@@ -263,11 +262,10 @@ void command_repeat_removal(struct site *site)
     struct planned_removal *r = &site->removal;
     const uint64_t timeout_ms = request_patience(site->sim) / 1000;
 
-    sim_trace(site->sim, site->host, "takes node %u out, successor %u", r->m.member,
-              r->m.successor);
+    sim_trace(site->sim, site->host, "takes node %u out, newcomer %u", r->m.member, r->m.newcomer);
     r->m = (struct removal){.step = r->m.step,
                             .member = r->m.member,
-                            .successor = r->m.successor,
+                            .newcomer = r->m.newcomer,
                             .is_identified = true,
                             .was_begun = r->has_intent,
                             .timeout_ms = timeout_ms,

@@ -40,7 +40,7 @@ static enum endpoint_match by_address(const char *word, const struct member_view
 }
 
 /* A plain word is not resolved. It is the name of a member, which may have gone, and its name in
- * DNS may belong to the successor by now. */
+ * DNS may belong to the newcomer by now. */
 static enum endpoint_match by_resolver(const char *word, const struct member_view *m)
 {
     return m->address && strpbrk(word, ".:") ? endpoint_resolves_to(word, m->address)

@@ -28,7 +28,7 @@ static int ask(struct intent *i, struct drain *d, struct admin_request req, stru
 }
 
 /* The value has the store of the member, because its id may be used again. */
-int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t successor,
+int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
                 struct ctl_error *e)
 {
     const struct member_view *member = cluster_view_find(v, d->member);
@@ -38,7 +38,7 @@ int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v,
         return 0;
     }
     (void)snprintf(i->text, sizeof i->text, "node %" PRIu32 " replaces node %" PRIu32 " %s",
-                   successor, member->id, member->store ? member->store : "-");
+                   newcomer, member->id, member->store ? member->store : "-");
     return ask(i, d, (struct admin_request){.command = "get"}, e);
 }
 

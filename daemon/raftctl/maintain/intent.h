@@ -15,8 +15,8 @@ struct intent {
     uint64_t lease; /* 0: the key does not have that value */
 };
 
-/* Looks whether an earlier run has stored that `successor` is to replace the member of the drain. */
-int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t successor,
+/* Looks whether an earlier run has stored that `newcomer` is to replace the member of the drain. */
+int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
                 struct ctl_error *e);
 int intent_store(struct intent *i, struct drain *d, struct ctl_error *e); /* after the read */
 void intent_drop(struct intent *i, struct drain *d);

@@ -148,11 +148,11 @@ static int count_clients(struct run *r, struct ctl_error *e)
     if (r->m.is_resumed && json_object_get(r->record, "clients")) {
         return 0;
     }
-    if (leased_count(&r->look.clients, &r->look.drain, r->m.has_exec || look_finds_exec(&r->look),
-                     e)) {
+    if (clients_count(&r->look.clients, &r->look.drain, r->m.has_exec || look_finds_exec(&r->look),
+                      e)) {
         return e->code;
     }
-    (void)json_object_set_new(r->record, "clients", leased_encode(&r->look.clients));
+    (void)json_object_set_new(r->record, "clients", clients_encode(&r->look.clients));
     return 0;
 }
 
@@ -257,7 +257,7 @@ static bool back_off(struct run *r)
 
 static void warn_without_check(const struct run *r)
 {
-    const char *directory = leased_of_application(&r->look.clients);
+    const char *directory = clients_of_application(&r->look.clients);
 
     if (directory && !r->m.has_check && !host_has_checks()) {
         ctl_warn("maintain",
@@ -501,19 +501,19 @@ static const struct act {
 /* False: the wait for them goes on. */
 static bool look_for_clients(struct run *r)
 {
-    struct leased *clients = &r->look.clients;
+    struct clients *clients = &r->look.clients;
     struct buf text = BUF_INIT;
 
     if (!clients->began) {
-        leased_decode(clients, json_object_get(r->record, "clients"));
+        clients_decode(clients, json_object_get(r->record, "clients"));
     }
     r->facts.is_current =
-        leased_look(clients, &r->look.drain, look_finds_exec(&r->look), &r->look.error) == 0;
+        clients_look(clients, &r->look.drain, look_finds_exec(&r->look), &r->look.error) == 0;
     r->facts.lacks_clients = clients->worst && clients->worst->verdict > ABSENCE_OVERDUE;
     const bool has_clients = r->facts.is_current && !r->facts.lacks_clients;
     if (has_clients && clients->worst && !r->has_warned) {
         r->has_warned = true;
-        leased_put_worst(clients, &text);
+        clients_put_worst(clients, &text);
         ctl_warn("maintain", "%s. That may have been a job, so this command waits no longer",
                  buf_str(&text));
     }

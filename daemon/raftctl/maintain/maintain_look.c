@@ -15,7 +15,7 @@ void look_done(struct look *l)
 {
     drain_done(&l->drain);
     permit_view_done(&l->view);
-    leased_done(&l->clients);
+    clients_done(&l->clients);
     buf_done(&l->busy);
     buf_done(&l->no_return);
     buf_done(&l->check);
@@ -569,7 +569,7 @@ void look_put_lost_exec(const struct look *l, struct buf *out)
 
 void look_put_clients(const struct look *l, struct buf *out)
 {
-    leased_put_worst(&l->clients, out);
+    clients_put_worst(&l->clients, out);
     if (l->clients.worst->verdict == ABSENCE_AWAY) {
         buf_printf(out, ". The wait ends after %s, or with raftctl undrain",
                    human_duration_text(ABSENCE_LIMIT_MS).text);

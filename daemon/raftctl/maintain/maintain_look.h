@@ -3,13 +3,13 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_MAINTAIN_LOOK_H
 #define RAFTD_RAFTCTL_MAINTAIN_MAINTAIN_LOOK_H
 
-#include "raftctl/maintain/leased.h"
+#include "raftctl/maintain/clients.h"
 #include "raftctl/maintain/permit.h"
 
 struct look {
     struct drain drain;
     struct permit_view view;
-    struct leased clients;
+    struct clients clients;
     struct exec_proof exec;
     uint32_t failed_leader; /* the last one whose exec has not lasted */
     json_t *lines;          /* borrowed: the standing to return to, by the name of each line */

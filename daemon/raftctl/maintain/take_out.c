@@ -312,7 +312,7 @@ static int mind_namesake(struct take_out *t, struct ctl_error *e)
     return 0;
 }
 
-/* After a finished replacement, the name of the old member may mean its successor. Then the command
+/* After a finished replacement, the name of the old member may mean the newcomer. Then the command
  * is about the removed member of that name, for which the leader has the answer. */
 static void take_former_namesake(struct take_out *t)
 {
@@ -358,7 +358,7 @@ int take_out_open(struct take_out *t, struct ctl_error *e)
     d->member = *member;
     t->machine = (struct removal){.step = d->step,
                                   .member = *member,
-                                  .successor = t->req.replaces ? t->req.member_id : 0,
+                                  .newcomer = t->req.replaces ? t->req.member_id : 0,
                                   .force = d->inv->set[OPT_FORCE],
                                   .is_identified = !t->req.member_id,
                                   .is_replaced = d->inv->set[OPT_REPLACE],
@@ -379,11 +379,11 @@ int take_out_open(struct take_out *t, struct ctl_error *e)
     return t->machine.is_replaced ? 0 : mind_namesake(t, e);
 }
 
-int take_out_identify(struct take_out *t, uint32_t successor)
+int take_out_identify(struct take_out *t, uint32_t newcomer)
 {
-    const int code = intent_read(&t->intent, t->drain, t->cluster, successor, &t->error);
+    const int code = intent_read(&t->intent, t->drain, t->cluster, newcomer, &t->error);
 
-    t->machine.successor = successor;
+    t->machine.newcomer = newcomer;
     t->machine.was_begun = t->intent.lease;
     return code;
 }

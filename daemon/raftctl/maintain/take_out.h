@@ -28,8 +28,8 @@ struct take_out { /* set `look`, and zero the others */
 /* Reads the command line, finds the member, and looks at the cluster. 0, or the error. */
 int take_out_open(struct take_out *t, struct ctl_error *e);
 void take_out_close(struct take_out *t);
-/* These two return 0, or the code of `error`. The first is for a successor without a given id. */
-int take_out_identify(struct take_out *t, uint32_t successor);
+/* These two return 0, or the code of `error`. The first is for a newcomer without a given id. */
+int take_out_identify(struct take_out *t, uint32_t newcomer);
 int take_out_survey(struct take_out *t);
 
 /* ---- take_out_words.c ---- */

@@ -15,13 +15,13 @@ static const struct member_view *member_at(const struct cluster_view *v, const c
     return NULL;
 }
 
-/* The successor of replace-server counts as a sound voter. */
+/* The newcomer of replace-server counts as a sound voter. */
 static uint32_t obstacles_of_quorum(const struct take_out *t)
 {
     struct cluster_view v = *t->cluster;
-    const struct member_view *successor = cluster_view_find(&v, t->machine.successor);
+    const struct member_view *newcomer = cluster_view_find(&v, t->machine.newcomer);
 
-    if (t->req.replaces && !(successor && successor->is_voter) &&
+    if (t->req.replaces && !(newcomer && newcomer->is_voter) &&
         v.count < CLUSTER_VIEW_MEMBERS_MAX) {
         v.members[v.count++] =
             (struct member_view){.id = UINT32_MAX, .is_voter = true, .can_write = true};
@@ -38,7 +38,7 @@ static int check_newcomer(struct take_out *t)
     if (m->is_identified && owner && !owner->is_silent && take_out_identify(t, owner->id)) {
         return t->error.code;
     }
-    const struct member_view *namesake = cluster_view_find(t->cluster, m->successor);
+    const struct member_view *namesake = cluster_view_find(t->cluster, m->newcomer);
     if (removal_mistakes_newcomer(m, t->cluster)) {
         return take_out_explain(t, REMOVAL_REFUSE_NEWCOMER);
     }

@@ -270,9 +270,9 @@ void take_out_warn_of_interruption(struct take_out *t)
 static void refuse_newcomer(struct take_out *t)
 {
     const struct removal *m = &t->machine;
-    const struct member_view *found = cluster_view_find(t->cluster, m->successor);
+    const struct member_view *found = cluster_view_find(t->cluster, m->newcomer);
 
-    if (m->successor == m->member) {
+    if (m->newcomer == m->member) {
         (void)ctl_fail(&t->error, -RD_EINVALID,
                        "the node at %s has the id of the old member, %" PRIu32
                        ": check the address, or give the new node another id in its raftd.conf",
@@ -283,7 +283,7 @@ static void refuse_newcomer(struct take_out *t)
                    "the node at %s has the id of a voter, %" PRIu32
                    " (%s): check the address. If an earlier try has added it, finish with "
                    "raftctl remove-server %" PRIu32,
-                   t->req.address, m->successor, found->name ? found->name : "-", m->member);
+                   t->req.address, m->newcomer, found->name ? found->name : "-", m->member);
 }
 
 static void name_silent_voters(struct take_out *t)
@@ -312,7 +312,7 @@ static void advise_of_failure(struct take_out *t)
 
     if (e->code == -RD_EWOULD_LOSE_QUORUM) {
         name_silent_voters(t);
-    } else if (t->machine.successor && e->code == -RD_ENOT_CAUGHT_UP) {
+    } else if (t->machine.newcomer && e->code == -RD_ENOT_CAUGHT_UP) {
         (void)ctl_fail(e, e->code, "%s. The old member stays until you repeat this command",
                        e->message);
     }

@@ -184,7 +184,7 @@ def test_a_lock_that_comes_after_the_last_look_is_moved(three, start, order):
     a, b, c = three
     holding(start(a))
     waiting(start(c))
-    successor = [a.cluster.add_node().address] if order == "replace-server" else []
+    newcomer = [a.cluster.add_node().address] if order == "replace-server" else []
     stalls, goes_on = threading.Event(), threading.Event()
 
     def delay(data):
@@ -193,7 +193,7 @@ def test_a_lock_that_comes_after_the_last_look_is_moved(three, start, order):
             goes_on.wait(60)
 
     with relayed(a.sock, delay) as path:
-        command = Command(a, "-s", path, order, c.id, *successor, "--json", "--timeout", "60s")
+        command = Command(a, "-s", path, order, c.id, *newcomer, "--json", "--timeout", "60s")
         wait_until(stalls.is_set, 60, "the order is on its way")
         a.ok("remove-lease", min(a.ok("leases")["leases"], key=lambda each: each["ttl_ms"])["lease"])
         holding(start(c, name="late"))

@@ -35,15 +35,15 @@ static bool looks_acceptable(const struct removal *m, const struct cluster_view 
 }
 
 /* Do the members look as an earlier run leaves them, and would an error about that cost nothing?
- * Its successor is the newest voter, and the member is a learner, or a dead voter that adds nothing
+ * The newcomer is the newest voter, and the member is a learner, or a dead voter that adds nothing
  * to the tolerance. */
 static bool is_half_done(const struct removal *m, const struct cluster_view *v)
 {
-    const struct member_view *successor = cluster_view_find(v, m->successor);
-    const uint64_t added_at = successor ? successor->added_at : 0;
+    const struct member_view *newcomer = cluster_view_find(v, m->newcomer);
+    const uint64_t added_at = newcomer ? newcomer->added_at : 0;
 
     for (const struct member_view *o = v->members; o < v->members + v->count; o++) {
-        if (o->id != m->successor && (o->is_voter || o->id == m->member) &&
+        if (o->id != m->newcomer && (o->is_voter || o->id == m->member) &&
             o->added_at >= added_at) {
             return false;
         }
@@ -53,8 +53,8 @@ static bool is_half_done(const struct removal *m, const struct cluster_view *v)
 
 bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v)
 {
-    return m->successor == m->member ||
-           (m->is_identified && is_voter(v, m->successor) && !m->was_begun && !is_half_done(m, v));
+    return m->newcomer == m->member ||
+           (m->is_identified && is_voter(v, m->newcomer) && !m->was_begun && !is_half_done(m, v));
 }
 
 bool removal_can_ask(const struct removal *m, const struct cluster_view *v)
@@ -71,7 +71,7 @@ bool removal_needs_drain(const struct removal *m)
 uint32_t removal_outlook(const struct removal *m, const struct cluster_view *v)
 {
     const struct quorum next = quorum_after(m, v, 0);
-    const bool shrinks = is_voter(v, m->member) && !m->successor && !m->is_replaced;
+    const bool shrinks = is_voter(v, m->member) && !m->newcomer && !m->is_replaced;
 
     if (!next.writes) {
         return 0;
@@ -122,7 +122,7 @@ static bool refuses(struct removal *m, enum obstacle obstacle, enum removal_noti
     return false;
 }
 
-/* ---- The successor ---- */
+/* ---- The newcomer ---- */
 
 /* The leader answers for a node that is no member here, because it may have been removed. */
 static enum removal_act begin(struct removal *m, const struct removal_facts *f)
@@ -130,13 +130,13 @@ static enum removal_act begin(struct removal *m, const struct removal_facts *f)
     if (!cluster_view_find(f->view, m->member)) {
         return enter(m, f, REMOVAL_ORDERING);
     }
-    if (m->successor && removal_mistakes_newcomer(m, f->view)) {
+    if (m->newcomer && removal_mistakes_newcomer(m, f->view)) {
         return REMOVAL_REFUSE_NEWCOMER;
     }
-    return enter(m, f, m->successor ? REMOVAL_ADDING : REMOVAL_CHECKING);
+    return enter(m, f, m->newcomer ? REMOVAL_ADDING : REMOVAL_CHECKING);
 }
 
-/* No lock moves before the successor votes, because that may fail or take long. If there is no
+/* No lock moves before the newcomer votes, because that may fail or take long. If there is no
  * place for it, the leader has better advice for the whole replacement. */
 static enum removal_act add(struct removal *m, const struct removal_facts *f)
 {
@@ -242,7 +242,7 @@ static enum removal_act try_quorum(struct removal *m, const struct removal_facts
  * voter that has just failed, and refuses by itself. */
 static enum removal_act spare(struct removal *m, const struct removal_facts *f)
 {
-    const bool is_due = m->member == f->view->leader && !m->successor && !m->force &&
+    const bool is_due = m->member == f->view->leader && !m->newcomer && !m->force &&
                         !m->has_probed && looks_acceptable(m, f->view);
     bool passes;
 

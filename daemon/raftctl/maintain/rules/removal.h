@@ -14,7 +14,7 @@
 
 enum removal_phase {
     REMOVAL_BEGINNING,
-    REMOVAL_ADDING,     /* the successor */
+    REMOVAL_ADDING,     /* the newcomer */
     REMOVAL_WELCOMING,  /* its contestants enter their queues */
     REMOVAL_CHECKING,   /* for a maintenance */
     REMOVAL_SURVEYING,  /* the locks of the member */
@@ -32,7 +32,7 @@ enum removal_act {
     REMOVAL_LOOK,        /* at the cluster */
     REMOVAL_CATCH_UP,    /* a linearizable read, and a look */
     REMOVAL_LIST,        /* the locks */
-    REMOVAL_ADD,         /* the successor, and wait until it votes */
+    REMOVAL_ADD,         /* the newcomer, and wait until it votes */
     REMOVAL_SURVEY,      /* check whether each lock could move */
     REMOVAL_PROBE,       /* write the lease or the mark of the drain, and look */
     REMOVAL_MOVE,        /* look, drain the member, and ask its holders to step down */
@@ -86,13 +86,13 @@ struct removal_facts {
     enum removal_moves moves;
 };
 
-struct removal {                /* set those before the blank line, and zero the others */
-    enum planned_step step;     /* PLANNED_REMOVE or PLANNED_DEMOTE */
-    uint32_t member, successor; /* 0: it has none */
+struct removal {               /* set those before the blank line, and zero the others */
+    enum planned_step step;    /* PLANNED_REMOVE or PLANNED_DEMOTE */
+    uint32_t member, newcomer; /* 0: it has none */
     bool force;
-    bool is_identified; /* the user has given only the address of the successor */
-    bool was_begun;   /* an earlier run has stored that it replaces the member by this successor */
-    bool is_replaced; /* by a node that the caller adds afterwards */
+    bool is_identified; /* the user has given only the address of the newcomer */
+    bool was_begun;     /* an earlier run has stored that it replaces the member by this newcomer */
+    bool is_replaced;   /* by a node that the caller adds afterwards */
     uint64_t timeout_ms, stop_ms, notice_ms; /* for a request, a holder, and a new contestant */
 
     enum removal_phase phase;
@@ -109,7 +109,7 @@ struct removal {                /* set those before the blank line, and zero the
 /* The caller tells the notices that are new in `noticed`, and then carries out the act. */
 enum removal_act removal_next(struct removal *m, const struct removal_facts *f);
 
-/* Would the command refuse the successor, because its address looks like a mistake? */
+/* Would the command refuse the newcomer, because its address looks like a mistake? */
 bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v);
 /* Can raftd ask the holders of the member to step down? */
 bool removal_can_ask(const struct removal *m, const struct cluster_view *v);

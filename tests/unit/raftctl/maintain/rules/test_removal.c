@@ -1,7 +1,7 @@
 /* Runs the traces of `remove-server`, `replace-server` and `demote`. With --write, it writes their
  * right sides anew.
  *
- *   remove|demote [member=3] [successor=N [given] [begun]] [force] [replaced] [voters=3]
+ *   remove|demote [member=3] [newcomer=N [given] [begun]] [force] [replaced] [voters=3]
  *                                       a command begins. Node 1 leads, and the voters have joined
  *                                       in the order of their ids
  *   FACTS [at=MS] -> [NOTICES] ACT      one step. `later` marks an act after a pause
@@ -81,7 +81,7 @@ static void begin(const char *line)
     voters = number(line, "voters=", 3);
     machine = (struct removal){.step = has(line, "demote") ? PLANNED_DEMOTE : PLANNED_REMOVE,
                                .member = (uint32_t)number(line, "member=", 3),
-                               .successor = (uint32_t)number(line, "successor=", 0),
+                               .newcomer = (uint32_t)number(line, "newcomer=", 0),
                                .force = has(line, "force"),
                                .is_identified = !has(line, "given"),
                                .was_begun = has(line, "begun"),

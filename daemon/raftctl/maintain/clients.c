@@ -1,4 +1,4 @@
-#include "raftctl/maintain/leased.h"
+#include "raftctl/maintain/clients.h"
 
 #include <string.h>
 
@@ -10,36 +10,36 @@
 
 static const char exec_name[] = "exec";
 
-void leased_done(struct leased *l)
+void clients_done(struct clients *c)
 {
-    for (uint32_t i = 0; i < l->count; i++) {
-        mem_free(l->groups[i].name);
+    for (uint32_t i = 0; i < c->count; i++) {
+        mem_free(c->groups[i].name);
     }
-    mem_free(l->groups);
-    json_decref(l->places);
-    *l = (struct leased){0};
+    mem_free(c->groups);
+    json_decref(c->places);
+    *c = (struct clients){0};
 }
 
-static struct leased_group *find_group(const struct leased *l, const char *name)
+static struct client_group *find_group(const struct clients *c, const char *name)
 {
-    const uint64_t place = answer_number(l->places, name, l->count);
+    const uint64_t place = answer_number(c->places, name, c->count);
 
-    return place < l->count ? &l->groups[place] : NULL;
+    return place < c->count ? &c->groups[place] : NULL;
 }
 
-static struct leased_group *add_group(struct leased *l, const char *name)
+static struct client_group *add_group(struct clients *c, const char *name)
 {
-    l->places = l->places ? l->places : json_object();
-    (void)json_object_set_new(l->places, name, ctl_number(l->count));
-    l->groups = mem_grow(l->groups, l->count, &l->capacity, sizeof *l->groups);
-    l->groups[l->count] = (struct leased_group){.name = mem_strdup(name)};
-    return &l->groups[l->count++];
+    c->places = c->places ? c->places : json_object();
+    (void)json_object_set_new(c->places, name, ctl_number(c->count));
+    c->groups = mem_grow(c->groups, c->count, &c->capacity, sizeof *c->groups);
+    c->groups[c->count] = (struct client_group){.name = mem_strdup(name)};
+    return &c->groups[c->count++];
 }
 
 /* ---- Counting ---- */
 
 /* NULL: the key does not count. */
-static struct leased_group *group_of(struct leased *l, const json_t *listed, const char *lease)
+static struct client_group *group_of(struct clients *c, const json_t *listed, const char *lease)
 {
     struct buf key = BUF_INIT, name = BUF_INIT;
 
@@ -48,18 +48,18 @@ static struct leased_group *group_of(struct leased *l, const json_t *listed, con
     }
     const char *text = buf_str(&key), *slash = memrchr(text, '/', key.size);
     terminal_label(&name, text, slash ? (size_t)(slash + 1 - text) : 0);
-    struct leased_group *group = find_group(l, buf_str(&name));
+    struct client_group *group = find_group(c, buf_str(&name));
     if (lease_is_contestant(text, key.size, lease)) {
         group = group && group->is_queue ? group : NULL;
-    } else if (!group && !l->began) {
-        group = add_group(l, buf_str(&name));
+    } else if (!group && !c->began) {
+        group = add_group(c, buf_str(&name));
     }
     buf_done(&key);
     buf_done(&name);
     return group;
 }
 
-static void count_lease(struct leased *l, const json_t *lease, uint64_t waited_ms)
+static void count_lease(struct clients *c, const json_t *lease, uint64_t waited_ms)
 {
     const char *text = answer_or_dash(lease, "lease");
     const uint64_t ttl_ms = answer_number(lease, "ttl_ms", 0);
@@ -67,11 +67,11 @@ static void count_lease(struct leased *l, const json_t *lease, uint64_t waited_m
 
     if (units_parse_hex_id(text, &id) ||
         !presence_is_shown(ttl_ms, answer_number(lease, "remaining_ms", 0),
-                           l->began ? waited_ms : ttl_ms)) {
+                           c->began ? waited_ms : ttl_ms)) {
         return;
     }
     ANSWER_FOREACH (key, json_object_get(lease, "keys")) {
-        struct leased_group *group = group_of(l, key, text);
+        struct client_group *group = group_of(c, key, text);
 
         if (group) {
             presence_add(&group->found, id, ttl_ms);
@@ -79,20 +79,20 @@ static void count_lease(struct leased *l, const json_t *lease, uint64_t waited_m
     }
 }
 
-static int count_all(struct leased *l, struct drain *d, bool has_exec, struct ctl_error *e)
+static int count_all(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e)
 {
     const struct invocation all = {.command = command_find(d->ctl->commands, "leases")};
-    const uint64_t waited_ms = mono_now_ms() - l->began;
+    const uint64_t waited_ms = mono_now_ms() - c->began;
     struct buf text = BUF_INIT;
     const int code = leases_list(d->ctl, &all, &text, e);
     json_t *answer = answer_parse(&text);
 
-    for (uint32_t i = 0; i < l->count; i++) {
-        l->groups[i].found =
-            (struct presence){.count = has_exec && strcmp(l->groups[i].name, exec_name) == 0};
+    for (uint32_t i = 0; i < c->count; i++) {
+        c->groups[i].found =
+            (struct presence){.count = has_exec && strcmp(c->groups[i].name, exec_name) == 0};
     }
     ANSWER_FOREACH (lease, json_object_get(answer, "leases")) {
-        count_lease(l, lease, waited_ms);
+        count_lease(c, lease, waited_ms);
     }
     json_decref(answer);
     buf_done(&text);
@@ -101,29 +101,29 @@ static int count_all(struct leased *l, struct drain *d, bool has_exec, struct ct
 
 /* ---- Before the work ---- */
 
-int leased_count(struct leased *l, struct drain *d, bool has_exec, struct ctl_error *e)
+int clients_count(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e)
 {
     struct buf name = BUF_INIT;
 
-    leased_done(l);
+    clients_done(c);
     if (has_exec) {
-        (void)add_group(l, exec_name);
+        (void)add_group(c, exec_name);
     }
     DRAIN_FOREACH (row, d) {
         if (row->state == DEPARTURE_STAYS || row->state == DEPARTURE_ALONE) {
             name.size = 0;
             buf_printf(&name, "%s/", row->label);
-            add_group(l, buf_str(&name))->is_queue = true;
+            add_group(c, buf_str(&name))->is_queue = true;
         }
     }
     buf_done(&name);
-    return count_all(l, d, has_exec, e);
+    return count_all(c, d, has_exec, e);
 }
 
-const char *leased_of_application(const struct leased *l)
+const char *clients_of_application(const struct clients *c)
 {
-    for (uint32_t i = 0; i < l->count; i++) {
-        const struct leased_group *g = &l->groups[i];
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct client_group *g = &c->groups[i];
 
         if (!g->is_queue && g->found.ttl_ms && g->found.ttl_ms <= ABSENCE_LIMIT_MS) {
             return g->name;
@@ -132,12 +132,12 @@ const char *leased_of_application(const struct leased *l)
     return NULL;
 }
 
-json_t *leased_encode(const struct leased *l)
+json_t *clients_encode(const struct clients *c)
 {
     json_t *groups = json_object();
 
-    for (uint32_t i = 0; i < l->count; i++) {
-        const struct leased_group *g = &l->groups[i];
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct client_group *g = &c->groups[i];
 
         (void)json_object_set_new(groups, g->name,
                                   json_pack("{s:o,s:o,s:b}", "count", ctl_number(g->found.count),
@@ -148,16 +148,16 @@ json_t *leased_encode(const struct leased *l)
 
 /* ---- After the work ---- */
 
-void leased_decode(struct leased *l, json_t *groups)
+void clients_decode(struct clients *c, json_t *groups)
 {
     const char *name;
     json_t *row;
 
-    leased_done(l);
-    l->began = mono_now_ms();
+    clients_done(c);
+    c->began = mono_now_ms();
     json_object_foreach(groups, name, row)
     {
-        struct leased_group *g = add_group(l, name);
+        struct client_group *g = add_group(c, name);
 
         g->is_queue = answer_says(row, "queue");
         g->absence.before = (struct presence){.count = (uint32_t)answer_number(row, "count", 0),
@@ -165,25 +165,25 @@ void leased_decode(struct leased *l, json_t *groups)
     }
 }
 
-int leased_look(struct leased *l, struct drain *d, bool has_exec, struct ctl_error *e)
+int clients_look(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e)
 {
-    l->worst = NULL;
-    if (l->count && count_all(l, d, has_exec, e)) {
+    c->worst = NULL;
+    if (c->count && count_all(c, d, has_exec, e)) {
         return e->code;
     }
-    for (uint32_t i = 0; i < l->count; i++) {
-        struct leased_group *g = &l->groups[i];
+    for (uint32_t i = 0; i < c->count; i++) {
+        struct client_group *g = &c->groups[i];
 
         g->found.ttl_ms = g->is_queue ? 0 : g->found.ttl_ms; /* its place is proof enough */
-        g->verdict = absence_judge(&g->absence, g->found, mono_now_ms() - l->began);
-        l->worst = g->verdict > (l->worst ? l->worst->verdict : ABSENCE_BACK) ? g : l->worst;
+        g->verdict = absence_judge(&g->absence, g->found, mono_now_ms() - c->began);
+        c->worst = g->verdict > (c->worst ? c->worst->verdict : ABSENCE_BACK) ? g : c->worst;
     }
     return 0;
 }
 
-void leased_put_worst(const struct leased *l, struct buf *out)
+void clients_put_worst(const struct clients *c, struct buf *out)
 {
-    const struct leased_group *g = l->worst;
+    const struct client_group *g = c->worst;
 
     if (strcmp(g->name, exec_name) == 0) {
         buf_put_str(out, "an application of the leader ran here before, and is not back");

@@ -1,0 +1,39 @@
+/* clients.h - the clients that a maintenance may end, and that raftd knows only by their keys with
+ * a lease, or by the connection of `exec`. raftctl/maintain/rules/absence.h judges their return.
+ *
+ * Threads: one. Errors: 0, or a negative code and the error. */
+#ifndef RAFTD_RAFTCTL_MAINTAIN_CLIENTS_H
+#define RAFTD_RAFTCTL_MAINTAIN_CLIENTS_H
+
+#include "raftctl/maintain/drain.h"
+#include "raftctl/maintain/rules/absence.h"
+
+struct client_group {
+    char *name; /* a directory with its slash, or "", or "exec" */
+    bool is_queue;
+    struct presence found;
+    struct absence absence;
+    enum absence_verdict verdict;
+};
+
+struct clients { /* all zeros: there are none */
+    struct client_group *groups;
+    uint32_t count, capacity;
+    json_t *places;                   /* in `groups`, by name */
+    mono_ms began;                    /* the wait for their return; 0: it has not */
+    const struct client_group *worst; /* in the last look. NULL: all are back */
+};
+
+void clients_done(struct clients *c);
+
+/* Before the work. Contestants count only in the queues in which the drain has left one. */
+int clients_count(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e);
+const char *clients_of_application(const struct clients *c); /* a directory; NULL: there is none */
+json_t *clients_encode(const struct clients *c);             /* for the record */
+void clients_decode(struct clients *c, json_t *groups);
+
+/* After the work. Sets `worst`. */
+int clients_look(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e);
+void clients_put_worst(const struct clients *c, struct buf *out);
+
+#endif
