@@ -1,5 +1,6 @@
 #include "raftctl/maintain/rules/absence.h"
 
+#include "base/check.h"
 #include "base/crc.h"
 #include "base/minmax.h"
 
@@ -20,6 +21,7 @@ enum absence_verdict absence_judge(struct absence *a, struct presence found, uin
 {
     const uint64_t proof_ms = min_u64(found.ttl_ms, ABSENCE_PROOF_MS);
 
+    rd_assert(now >= a->changed_at);
     if (found.sum != a->last.sum) {
         a->changed_at = now;
     }

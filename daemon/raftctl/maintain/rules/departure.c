@@ -1,5 +1,7 @@
 #include "raftctl/maintain/rules/departure.h"
 
+#include "base/check.h"
+
 /* ---- On the member that goes ---- */
 
 /* A holder that has left by itself meanwhile counts as stopping. The next look finds its
@@ -21,6 +23,7 @@ static enum departure_state by_reply(const struct departure_facts *f, enum depar
 
 static enum departure_state move(struct departure *d, const struct departure_facts *f)
 {
+    rd_assert(!f->reply_to_force || f->reply == DEPARTURE_NO_STANDBY);
     if (!f->reply) {
         return d->was_held && f->is_stopping ? DEPARTURE_STOPPING : DEPARTURE_ASK;
     }
@@ -90,6 +93,7 @@ static bool needs_proof(const struct departure *d, const struct departure_facts 
 
 static enum departure_state of_successor(struct departure *d, const struct departure_facts *f)
 {
+    rd_assert(d->was_held && f->now && d->runs_since <= f->now);
     if (f->fence != d->fence) {
         take_successor(d, f);
     }

@@ -1,5 +1,6 @@
 #include "raftctl/maintain/rules/exec_proof.h"
 
+#include "base/check.h"
 #include "base/minmax.h"
 
 enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
@@ -7,6 +8,7 @@ enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
     if (f.term != p->last.term) {
         *p = (struct exec_proof){.last = f};
     }
+    rd_assert(f.now >= p->last.now);
     const uint64_t watched_ms = min_u64(f.now - p->last.now, EXEC_PROOF_GAP_MS);
 
     p->steady_ms = f.runs == p->last.runs ? p->steady_ms + watched_ms : 0;

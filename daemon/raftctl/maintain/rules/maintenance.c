@@ -1,5 +1,7 @@
 #include "raftctl/maintain/rules/maintenance.h"
 
+#include "base/check.h"
+
 static enum maintenance_act enter(struct maintenance *m, enum maintenance_phase phase,
                                   enum maintenance_act act)
 {
@@ -79,6 +81,7 @@ static enum maintenance_act retreat(struct maintenance *m, const struct maintena
 {
     const bool ends = f->is_late || f->must_end;
 
+    rd_assert(m->phase <= MAINTENANCE_RETREATING);
     m->phase = MAINTENANCE_RETREATING;
     if (m->is_resumed) {
         return ends ? MAINTENANCE_GIVE_UP : enter(m, MAINTENANCE_WAITING, MAINTENANCE_LOOK);
@@ -101,6 +104,7 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
     const enum maintenance_act obstacle = face_obstacles(m, f);
     const bool is_own = f->is_current && f->permit == MAINTENANCE_OWN;
 
+    rd_assert(m->last < MAINTENANCE_TAKE || m->last == MAINTENANCE_BACK_OFF);
     m->is_resumed = m->is_resumed && !maintenance_has_ended(f);
     m->is_by_hand = m->is_by_hand && m->is_resumed;
     m->was_drained = m->is_resumed ? m->was_drained : f->is_drained;
@@ -121,6 +125,7 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
 /* After the undrain, this member is last in the queue, behind the standbys that have failed. */
 static enum maintenance_act rescue(struct maintenance *m, const struct maintenance_facts *f)
 {
+    rd_assert(m->phase == MAINTENANCE_EMPTYING || (m->phase == MAINTENANCE_RESCUING && m->stays));
     m->phase = MAINTENANCE_RESCUING;
     m->stays = true;
     if (has_to_undrain(m, f) && m->last != MAINTENANCE_UNDRAIN) {
@@ -134,6 +139,7 @@ static enum maintenance_act rescue(struct maintenance *m, const struct maintenan
 
 static enum maintenance_act begin_work(struct maintenance *m)
 {
+    rd_assert(m->phase == MAINTENANCE_EMPTYING && (m->is_confirmed || m->has_run));
     m->phase = MAINTENANCE_WORKING;
     m->is_by_hand |= !m->has_command && !m->reboots;
     m->stays = m->is_by_hand;
@@ -146,6 +152,7 @@ static enum maintenance_act begin_work(struct maintenance *m)
  * here, too. */
 static enum maintenance_act try_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
+    rd_assert(m->has_exec && !m->waives_exec && !m->force);
     if (!f->leads || f->exec == EXEC_LASTS) {
         return rescue(m, f);
     }
@@ -207,6 +214,7 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
 {
     const enum maintenance_act obstacle = face_obstacles(m, f);
 
+    rd_assert(!m->has_run || (m->has_command && m->reboots));
     m->is_confirmed |= m->last == MAINTENANCE_CONFIRM && f->succeeded;
     m->has_exec |= f->has_exec;
     if (is_gone(m, f)) {
@@ -241,6 +249,7 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
     const bool has_rebooted = m->last == MAINTENANCE_REBOOT;
     const bool may_go_down = f->succeeded || f->shuts_down || f->must_end || f->was_killed;
 
+    rd_assert(has_rebooted ? m->reboots : m->last == MAINTENANCE_RUN && m->has_command);
     if (has_rebooted && !may_go_down && !m->is_by_hand) {
         m->lacks_reboot = true;
         return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
@@ -270,6 +279,7 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
 /* A drained contestant does not say whether it is ready, so the lines come after the undrain. */
 static enum maintenance_act come_back(struct maintenance *m, const struct maintenance_facts *f)
 {
+    rd_assert(m->last != MAINTENANCE_CHECK || m->has_check);
     m->has_passed_check = m->last == MAINTENANCE_CHECK ? f->succeeded : m->has_passed_check;
     m->has_rechecked &= m->last == MAINTENANCE_CHECK;
     if (f->must_end) {
@@ -307,6 +317,7 @@ enum maintenance_act maintenance_next(struct maintenance *m, const struct mainte
         [MAINTENANCE_RETREATING] = retreat, [MAINTENANCE_RESCUING] = rescue,
         [MAINTENANCE_WORKING] = after_work, [MAINTENANCE_RETURNING] = come_back};
 
+    rd_assert(m->last < MAINTENANCE_REFUSE); /* it has not ended */
     m->last = phases[m->phase](m, f);
     return m->last;
 }

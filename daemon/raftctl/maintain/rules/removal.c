@@ -1,5 +1,6 @@
 #include "raftctl/maintain/rules/removal.h"
 
+#include "base/check.h"
 #include "base/minmax.h"
 #include "raftctl/maintain/rules/quorum.h"
 
@@ -127,6 +128,7 @@ static bool refuses(struct removal *m, enum obstacle obstacle, enum removal_noti
 /* The leader answers for a node that is no member here, because it may have been removed. */
 static enum removal_act begin(struct removal *m, const struct removal_facts *f)
 {
+    rd_assert(m->last == REMOVAL_GO_ON && !m->lapses);
     if (!cluster_view_find(f->view, m->member)) {
         return enter(m, f, REMOVAL_ORDERING);
     }
@@ -140,6 +142,7 @@ static enum removal_act begin(struct removal *m, const struct removal_facts *f)
  * place for it, the leader has better advice for the whole replacement. */
 static enum removal_act add(struct removal *m, const struct removal_facts *f)
 {
+    rd_assert(m->newcomer && m->newcomer != m->member && !m->is_drained);
     if (m->last != REMOVAL_ADD) {
         return REMOVAL_ADD;
     }
@@ -156,6 +159,7 @@ static enum removal_act welcome(struct removal *m, const struct removal_facts *f
                               : f->takes_last_standby ? m->notice_ms
                                                       : 0;
 
+    rd_assert(m->newcomer && !m->is_drained);
     if (m->last == REMOVAL_LOOK) {
         return f->outcome ? REMOVAL_FAIL : enter(m, f, REMOVAL_CHECKING);
     }
@@ -195,6 +199,7 @@ static enum removal_act check(struct removal *m, const struct removal_facts *f)
     const enum removal_act act =
         check_absent(m, f, has_moves_ahead ? REMOVAL_SURVEYING : REMOVAL_SPARING);
 
+    rd_assert(m->last == REMOVAL_GO_ON || (m->last == REMOVAL_CATCH_UP && !m->force));
     if (act == REMOVAL_GO_ON && looks_acceptable(m, f->view)) {
         m->noticed |= removal_outlook(m, f->view);
     }
@@ -235,6 +240,7 @@ static enum removal_act try_quorum(struct removal *m, const struct removal_facts
     bool passes;
     const enum removal_act act = run_trial(m, f, &passes);
 
+    rd_assert(m->has_probed && !m->is_drained);
     return act ? act : enter(m, f, passes ? REMOVAL_MOVING : REMOVAL_STAYING);
 }
 
@@ -246,6 +252,7 @@ static enum removal_act spare(struct removal *m, const struct removal_facts *f)
                         !m->has_probed && looks_acceptable(m, f->view);
     bool passes;
 
+    rd_assert(m->last == REMOVAL_GO_ON || (m->has_probed && !m->force));
     if (m->last == REMOVAL_UNDRAIN || (m->last == REMOVAL_GO_ON && !is_due)) {
         return enter(m, f, REMOVAL_ORDERING);
     }
@@ -265,6 +272,7 @@ static bool refuses_stuck(struct removal *m, const struct removal_facts *f, bool
 /* It repeats the survey through an election, so that an error does not count as no locks. */
 static enum removal_act survey(struct removal *m, const struct removal_facts *f)
 {
+    rd_assert(m->step == PLANNED_REMOVE && !m->is_drained);
     if (m->last != REMOVAL_SURVEY) {
         return looks_acceptable(m, f->view) ? REMOVAL_SURVEY : enter(m, f, REMOVAL_STAYING);
     }
@@ -299,6 +307,7 @@ static uint64_t move_limit_ms(const struct removal *m, const struct removal_fact
 
 static enum removal_act move(struct removal *m, const struct removal_facts *f)
 {
+    rd_assert(m->step == PLANNED_REMOVE || m->lapses);
     if (m->last != REMOVAL_MOVE) {
         notice(m, REMOVAL_PLAN);
         return removal_can_ask(m, f->view) ? REMOVAL_MOVE : enter(m, f, REMOVAL_RECHECKING);
@@ -326,6 +335,7 @@ static enum removal_act start_again(struct removal *m, const struct removal_fact
  * too late. The member is not drained, so a standby there may also become the holder. */
 static enum removal_act stay(struct removal *m, const struct removal_facts *f)
 {
+    rd_assert(!m->is_drained);
     if (is_silent(m, f->view) || f->view->voters == 1) {
         return enter(m, f, REMOVAL_RECHECKING);
     }
@@ -346,6 +356,7 @@ static enum removal_act stay(struct removal *m, const struct removal_facts *f)
  * enter again. */
 static enum removal_act order(struct removal *m, const struct removal_facts *f)
 {
+    rd_assert(m->lapses <= LAPSES_MAX);
     if (m->last == REMOVAL_GO_ON) {
         return REMOVAL_ORDER;
     }
@@ -366,6 +377,7 @@ enum removal_act removal_next(struct removal *m, const struct removal_facts *f)
         [REMOVAL_SPARING] = spare,   [REMOVAL_ORDERING] = order};
     enum removal_act act = f->outcome == REMOVAL_LAPSED ? start_again(m, f) : REMOVAL_GO_ON;
 
+    rd_assert(m->last < REMOVAL_REFUSE_NEWCOMER); /* it has not ended */
     m->waits = false;
     while (act == REMOVAL_GO_ON) {
         act = phases[m->phase](m, f);

@@ -115,7 +115,7 @@ static void m2_it_waits_for_a_sure_quorum(void **state)
     NEXT(&w, AWAIT_QUORUM);
     w.f.lacks_peers = true;
     NEXT(&w, REFUSE);
-    w.m.force = true;
+    w.m = (struct maintenance){.force = true};
     NEXT(&w, TAKE);
 }
 
@@ -270,6 +270,7 @@ static void m6_a_reboot_ends_only_in_the_next_boot(void **state)
     NEXT(&w, CONFIRM);
     NEXT(&w, REBOOT);
     NEXT(&w, LEAVE_TO_BOOT);
+    w.m = (struct maintenance){.is_resumed = true, .stays = w.m.stays};
     assert_false(maintenance_after_boot(&w.m, false));
     assert_true(maintenance_after_boot(&w.m, true));
     expect_return(&w);
