@@ -26,6 +26,10 @@ with open("calls", "a") as calls:
 print("output of", call, "with policy", os.sched_getscheduler(0), flush=True)
 rules = [line.split(": ") for line in pathlib.Path("rules").read_text().splitlines()]
 action = next((action for text, action in rules if text in call), "0")
+if action != "0" and os.path.exists("failures"):
+    os.makedirs("build/test-logs", exist_ok=True)
+    with open("build/test-logs/step.log" if call.startswith("test ") else "/dev/stdout", "w") as log:
+        log.write(pathlib.Path("failures").read_text())
 if action == "edit":
     pathlib.Path("daemon/main.c").write_text("edited")
 elif action == "hang":
@@ -42,10 +46,11 @@ else:
     sys.exit(int(action))
 """
 PROGRAMS = ("scripts/fuzz", "scripts/build-sim", "build-sim/tests/sim/sim", "tests/campaigns/exec_rounds.py",
-            "tests/campaigns/lock_rounds.py", "tests/campaigns/endless.py")
+            "tests/campaigns/lock_rounds.py", "tests/campaigns/endless.py", "scripts/test")
 CAMPAIGNS = ("--only", "exec", "--only", "lock", "--only", "endless", "--rounds", "8", "--seed", "5")
 EXEC, LOCK = (f"{name}_rounds.py --seed 5 --rounds 8" for name in ("exec", "lock"))
 ENDLESS = "endless.py --writes 80000"
+OPEN, MENDED = "not mended", "passed after a change"
 
 
 class Tree:
@@ -95,6 +100,10 @@ def ending(done):
     return done.returncode, done.stdout.splitlines()[-1]
 
 
+def named(done):
+    return dict(re.findall(r"^failed in \S+: (.*) \((.*)\)$", done.stdout, re.M))
+
+
 @pytest.fixture
 def tree(tmp_path):
     made = Tree(tmp_path)
@@ -112,13 +121,63 @@ def test_continue_repeats_only_what_has_not_passed(tree):
         "exec-rounds", "endless"]
 
     done = tree.run("--continue")
-    assert ending(done) == (0, "3 passed, 0 failed, 0 skipped")
+    assert ending(done) == (1, "2 passed, 1 failed, 0 skipped")
     assert tree.lines("calls") == [EXEC, ENDLESS]
-    assert re.search(r"\ds +waits +exec-rounds +passed; an earlier attempt failed", done.stdout)
+    assert named(done) == {f"/usr/bin/python3 tests/campaigns/{EXEC}": OPEN}
+    assert re.search(r"\ds +waits +exec-rounds +FAILED", done.stdout)
     assert sum(line.startswith("output of") for line in tree.lines("build/soak-logs/exec-rounds.log")) == 2
 
-    assert ending(tree.run("--continue")) == (0, "3 passed, 0 failed, 0 skipped")
-    assert not tree.lines("calls")
+    tree.write("daemon/main.c", "mended")
+    for calls in ([EXEC], []):
+        assert tree.run("--continue").returncode == 0
+        assert tree.lines("calls") == calls
+
+
+def test_each_test_that_has_failed_once_is_named(tree):
+    tree.write("build/test-logs/earlier.log", "FAILED tests/test_old.py::test_old\n")
+    tree.write("failures", "[gw1] [ 5%] FAILED a.py::test_a[x - y] \nFAILED a.py::test_a[x - y] - assert [1]\n"
+                           "[gw1] [ 6%] PASSED a.py::test_good \nERROR b.py\n")
+    tree.run("--only", "stalled", rules=["stalled: 1"])
+    tree.write("failures", " 3/12 raftd:unit / store/ring   FAIL   0.1s\n[  FAILED  ] test_wrap\n")
+    tree.run("--continue", rules=["stalled: 1"])
+    tests = ["a.py::test_a[x - y]", "b.py", "store/ring", "test_wrap"]
+    for words in (["--continue"], ["--only", "stalled"]):
+        done = tree.run(*words)
+        assert (done.returncode, named(done)) == (1, dict.fromkeys(tests, OPEN))
+
+    tree.write("daemon/main.c", "mended")
+    assert tree.run("--continue", rules=["stalled: 77"]).returncode == 1
+    done = tree.run("--continue")
+    assert (done.returncode, named(done)) == (0, dict.fromkeys(tests, MENDED))
+    assert not named(tree.run("--only", "stalled"))
+
+
+def test_a_new_run_repeats_the_seeds_that_have_failed(tree):
+    dense, bad = ("--only", "sim-dense", "--seeds", "10", "--seed"), ["1000000..: 1"]
+    tree.write("failures", "FAILED seed 1000003: two leaders\n")
+    tree.run(*dense, "0", rules=bad)
+    done = tree.run(*CAMPAIGNS)
+    assert (done.returncode, named(done)) == (0, {"seed 1000003": OPEN})
+    tree.write("daemon/main.c", "changed")
+    assert tree.run(*dense, "1", rules=bad).returncode == 1
+    assert tree.lines("build/soak-logs/sim-dense.log").count(*tree.lines("failures")) == 2
+    tree.write("daemon/main.c", "mended")
+    assert tree.run(*dense, "2").returncode == 0
+
+
+def test_an_interruption_keeps_the_failures_so_far(tree):
+    tree.write("failures", "[gw1] [ 5%] FAILED a.py::test_a \n")
+    process = tree.start("--only", "stalled", rules=["stalled: hang"])
+    tree.hanging(1)
+    process.terminate()
+    finish(process)
+    done = tree.run("--continue")
+    assert (done.returncode, named(done)) == (1, {"a.py::test_a": OPEN})
+
+
+def test_a_change_after_the_build_mends_nothing(tree):
+    tree.run(*CAMPAIGNS, rules=["lock: 1"])
+    assert tree.run("--continue", rules=["lock: edit"]).returncode == 1
 
 
 def test_a_new_run_takes_no_result_of_the_last_one(tree):
