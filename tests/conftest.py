@@ -87,9 +87,9 @@ def brisk(make_cluster):
 
 
 @pytest.fixture
-def single(make_cluster):
-    """One node that formed a cluster of its own."""
-    return make_cluster(1).formed()
+def single(make_cluster, request):
+    """One node that formed a cluster of its own. An indirect parameter has its options."""
+    return make_cluster(1, options=getattr(request, "param", {})).formed()
 
 
 @pytest.fixture

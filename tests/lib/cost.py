@@ -4,10 +4,12 @@ import os
 import pathlib
 import time
 
-from harness import SLOWDOWN, wait_until
+from harness import RAFTD, SLOWDOWN, wait_until
 
 MIB = 1 << 20
-KEPT_BY_SANITIZER = 0 if SLOWDOWN == 1 else 384 * MIB  # of what was freed
+HAS_SANITIZER = SLOWDOWN > 1 and b"san_init" in RAFTD.read_bytes()  # __asan_init or __tsan_init
+MEMORY_FACTOR = SLOWDOWN if HAS_SANITIZER else 1
+KEPT_BY_SANITIZER = 384 * MIB if HAS_SANITIZER else 0  # of what was freed
 
 
 def _status_bytes(node, name):
@@ -45,7 +47,7 @@ class Cost:
     def __init__(self, nodes, memory=4 * MIB, space=32 * MIB):
         self.nodes = nodes
         self.memory = memory + KEPT_BY_SANITIZER
-        self.space = space if SLOWDOWN == 1 else 1 << 40  # sanitizers map a lot of memory
+        self.space = 1 << 40 if HAS_SANITIZER else space  # sanitizers map a lot of memory
         self.most = self.most_space = 0
         self.before = []
 

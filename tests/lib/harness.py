@@ -35,6 +35,8 @@ SLOWDOWN = float(os.environ.get("RAFTD_TEST_SLOWDOWN", "1"))
 ELECTION_TIMEOUT_S = 0.5 * SLOWDOWN  # raft.election_timeout, T, unless a test sets it; 500ms is raftd's default
 # For tests that need one leader all the time: no load of the machine ends its leadership this soon.
 CALM = {"raft.election_timeout": "5s", "raft.heartbeat_interval": "500ms", "raft.shutdown_transfer_timeout": "500ms"}
+# For tests that need a TTL of 2 s whatever the slowdown is. raftd raises a TTL to 4 T.
+DEFAULT_TIMING = {"raft.election_timeout": "500ms", "raft.heartbeat_interval": "100ms"}
 ANSWER_TIMEOUT = f"{10 * SLOWDOWN:g}s" if SLOWDOWN > 1 else None  # of raftctl; None: its default, 10 s
 # The --timeout of a command that has to time out, but only after its first writes. A busy disk has stored them by then.
 AFTER_WRITES = f"{4 + SLOWDOWN:g}s"

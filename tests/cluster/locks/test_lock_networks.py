@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from exec_jobs import FAILED
-from harness import enter_network, new_network, wait_until
+from harness import DEFAULT_TIMING, SLOWDOWN, enter_network, new_network, wait_until
 from lan import AnsweringSwitch, ip
 from sites import ADDRESS, V4, V6, stays_true
 
@@ -147,7 +147,8 @@ def add_interface(site, number, then=":"):
     run(site, number, f"ip address add 10.7.0.{number}/24 dev new; {then}; ip link set new up")
 
 
-@pytest.mark.no_sanitizer("with slower elections, the TTL is so long that the address ends before it")
+@pytest.mark.no_sanitizer("raftctl has to renew a TTL of 2 s")
+@pytest.mark.parametrize("single", [DEFAULT_TIMING], ids=["2s"], indirect=True)
 def test_an_unrelated_qdisc_stops_nothing_and_its_interface_falls_silent(site):
     def answers():
         client.sendto(b"?", (V4, 7))
@@ -164,7 +165,7 @@ def test_an_unrelated_qdisc_stops_nothing_and_its_interface_falls_silent(site):
     client, server = site.enter_context(socket.socket(type=socket.SOCK_DGRAM)), udp(site, 1)
     server.bind((V4, 7))
     server.settimeout(0.1)
-    stays_true(lambda: site.owners() == ([1], 1), 1.5, "the holder keeps the address")
+    stays_true(lambda: site.owners() == ([1], 1), 1.5 / SLOWDOWN, "the holder keeps the address")
     wait_until(answers, 10, "the address is reached through that interface")
     job.signal(signal.SIGSTOP)
     run(site, 1, f"ip address replace {V4}/24 dev eth1 valid_lft 60 preferred_lft 60")

@@ -10,7 +10,7 @@ import time
 import pytest
 from address_hosts import V4, V6, Lan
 from exec_jobs import FAILED, Exec
-from harness import CALM, wait_until
+from harness import CALM, DEFAULT_TIMING, wait_until
 from lan import ip
 from lock_jobs import holding, leases, waiting
 from needs import needs_program
@@ -81,8 +81,8 @@ def signs_of_life(group, lan, address, fault):
     return None if signs and is_late else signs
 
 
-@pytest.mark.no_sanitizer("with slower elections, the TTL is so long that the address ends before it")
-@pytest.mark.parametrize("lan", [{}], ids=["2s"], indirect=True)
+@pytest.mark.no_sanitizer("raftctl has to renew a TTL of 2 s")
+@pytest.mark.parametrize("lan", [DEFAULT_TIMING], ids=["2s"], indirect=True)
 @pytest.mark.parametrize("address", [V4, V6])
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, lan, address, fault):

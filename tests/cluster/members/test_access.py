@@ -9,6 +9,7 @@ import time
 import harness
 import pytest
 from admin_socket import frame
+from cost import MEMORY_FACTOR
 from harness import SLOWDOWN, as_nobody, wait_until
 from peer import is_closed
 
@@ -131,7 +132,7 @@ def test_random_garbage(single):
                 continue
             is_closed(s)
     assert node.ok("put", "k", "v")
-    assert node.status()["process"]["rss_bytes"] < rss + (64 << 20) * SLOWDOWN
+    assert node.status()["process"]["rss_bytes"] < rss + (64 << 20) * MEMORY_FACTOR
 
 
 def test_client_that_leaves_in_the_middle(trio):
@@ -229,4 +230,4 @@ def test_slow_reader_does_not_grow_the_daemon(single):
                 taken += len(s.recv(16384))
             except BlockingIOError:
                 pass
-        assert node.status()["process"]["rss_bytes"] < rss + (4 << 20) * SLOWDOWN
+        assert node.status()["process"]["rss_bytes"] < rss + (4 << 20) * MEMORY_FACTOR

@@ -138,16 +138,18 @@ def test_import_takes_large_json_by_force(make_cluster):
 
 
 def test_a_list_above_the_size_of_a_reply(single):
-    """JSON writes each of these bytes as six, so two of the large values exceed a reply."""
-    node = single[1]
+    """JSON writes each of these bytes as six, so two of the large values exceed a reply. On a busy machine, a reply
+    of megabytes can take longer than raftctl's default timeout."""
+    node, timeout = single[1], f"{60 * SLOWDOWN:g}s"
     values = {**{f"a/{i:04}": "v" for i in range(1500)}, **{f"b/{i}": "\1" * (VALUE_MAX * 2 // 3) for i in range(3)}}
     node.ok("import", stdin="".join(f"{key}\t{value}\n" for key, value in values.items()).encode())
-    listed = node.ok("list")
+    listed = node.ok("list", timeout=timeout)
     assert [(kv["key"], kv["value"]) for kv in listed["kvs"]] == list(values.items())
     assert list(listed) == ["revision", "kvs", "more"] and not listed["more"]
-    part = node.ok("list", "--from", "a/0100", "--limit", "1402")
+    part = node.ok("list", "--from", "a/0100", "--limit", "1402", timeout=timeout)
     assert [kv["key"] for kv in part["kvs"]] == list(values)[100:-1] and (part["more"], part["next"]) == (True, "b/2")
-    assert node.run("list", "b/").stdout.count(b"\n") == node.run("--json", "export", "b/").stdout.count(b"\n") == 3
+    for words in (["list"], ["--json", "export"]):
+        assert node.run(*words, "b/", timeout=timeout).stdout.count(b"\n") == 3
 
 
 def test_del_prefix(single):

@@ -5,6 +5,7 @@ import random
 import struct
 
 import pytest
+from cost import MEMORY_FACTOR
 from harness import SLOWDOWN
 from peer import (BINDINGS, CLUSTER, CLUSTER_NAME, EMPTY, FORWARD, HELLO, ID, MEMBER_LIST, PROGRESS_ASK, RAFT, REFUSAL,
                   URI, closed_at_once, cluster_id, connect, frame, frame_head, greeted, hello, is_closed, raw_frame,
@@ -153,4 +154,4 @@ def test_a_flood_of_hellos_costs_nothing(steady):
                 s.settimeout(10 * SLOWDOWN)
                 send(s, data)
                 assert is_closed(s), name
-    assert leader.status()["process"]["rss_bytes"] < before + (16 << 20) * SLOWDOWN
+    assert leader.status()["process"]["rss_bytes"] < before + (16 << 20) * MEMORY_FACTOR

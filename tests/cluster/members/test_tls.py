@@ -8,6 +8,7 @@ import time
 
 import pytest
 from certs import Certs, without
+from cost import MEMORY_FACTOR
 from far_behind import bench, write_until
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
@@ -199,7 +200,7 @@ def test_a_thousand_idle_handshakes(secure, certs):
     follower.restart()
     secure.settled()
     status = leader.status()["process"]
-    assert status["fds"] < 300 and status["rss_bytes"] < rss + (64 << 20) * SLOWDOWN
+    assert status["fds"] < 300 and status["rss_bytes"] < rss + (64 << 20) * MEMORY_FACTOR
     for s in idle:
         s.close()
     assert secure.leader() is leader

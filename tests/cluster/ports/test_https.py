@@ -1,8 +1,11 @@
 """[http] https = yes: HTTPS gives the same answers as HTTP, and other connections cost little."""
+import contextlib
 import http.client
 import json
+import os
 import random
 import re
+import shutil
 import socket
 import ssl
 import subprocess
@@ -10,8 +13,8 @@ import time
 
 import pytest
 from certs import Certs, secured
-from cost import anonymous_bytes, descriptors
-from example_sidecars import Shell, load_sidecar
+from cost import HAS_SANITIZER, anonymous_bytes, descriptors
+from example_sidecars import Python, Shell
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
 from needs import needs_program
@@ -201,35 +204,40 @@ def test_clients_that_leave(one):
     wait_until(lambda: metrics(one)["raftd_http_connections"] == 1, 5, "all clients have left")
 
 
-def test_sidecars(one, monkeypatch):
-    for name in ("SSL_CERT_FILE", "CURL_CA_BUNDLE"):
-        monkeypatch.setenv(name, str(one.cluster.certs.path("ca.crt")))
-    told = []
-    sidecar = load_sidecar()(f"https://{one.http}", told.append)
-    sidecar.start()
-    shell = Shell(f"https://{one.http}")
-    try:
-        wait_until(sidecar.fence, 5, "the Python sidecar acts")
-        wait_until(shell.runs, 5, "the shell sidecar acts")
-        wait_until(lambda: told, 5, "the Python sidecar calls its application")
-        assert told == [sidecar.fence()]
-    finally:
-        shell.close()
+@pytest.fixture(name="sidecars")
+def _sidecars(tmp_path, monkeypatch):
+    """Starts sidecar.py and sidecar.sh, which trust one authority. On a busy machine, a new curl needs more time for
+    TLS than the 2 s that sidecar.sh gives it. So its curl gets a second limit, which replaces the first."""
+    patient = tmp_path / "curl"
+    patient.write_text(f'#!/bin/sh\nexec {shutil.which("curl")} "$@" --max-time {20 * SLOWDOWN:g}\n')
+    patient.chmod(0o755)
+
+    def start(url, certs):
+        for name in ("SSL_CERT_FILE", "CURL_CA_BUNDLE"):
+            monkeypatch.setenv(name, str(certs.path("ca.crt")))
+        return [stack.enter_context(contextlib.closing(sidecar))
+                for sidecar in (Python(url), Shell(url, path=f"{tmp_path}:{os.environ['PATH']}"))]
+    with contextlib.ExitStack() as stack:
+        yield start
 
 
-def test_sidecars_without_the_authority(one, caplog):
+def test_sidecars(make_cluster, tmp_path, sidecars):
+    """A claim has to outlast the request of sidecar.sh."""
+    cluster = claiming(make_cluster(1, options={**CALM, "raft.election_timeout": f"{5 * SLOWDOWN:.0f}s"}), tmp_path)
+    fence = cluster[1].get("/v1/leader").obj["fence"]
+    python, shell = sidecars(f"https://{cluster[1].http}", cluster.certs)
+    wait_until(lambda: f"gain {fence}\n" in python.said, 30, "the Python sidecar calls its application")
+    wait_until(lambda: f"started, fence {fence}\n" in shell.said, 30, "the shell sidecar acts")
+
+
+def test_sidecars_without_the_authority(one, tmp_path, sidecars):
     """They say why the connection fails."""
-    load_sidecar()(f"https://{one.http}").start()
-    load_sidecar()(one.http).start()
-    shells = [Shell(f"{scheme}://{one.http}") for scheme in ("https", "http")]
-    try:
-        wait_until(lambda: "certificate verify failed" in caplog.text, 10, "the Python sidecar refuses it")
-        wait_until(lambda: "this port speaks HTTPS" in caplog.text, 10, "the Python sidecar asks for https://")
-        wait_until(lambda: "certificate" in shells[0].said, 30, "the shell sidecar refuses it")
-        wait_until(lambda: "this port speaks HTTPS" in shells[1].said, 30, "the shell sidecar asks for https://")
-    finally:
-        for shell in shells:
-            shell.close()
+    other = Certs(tmp_path / "other", ids="1")
+    python, shell = sidecars(f"https://{one.http}", other)
+    plain = sidecars(f"http://{one.http}", other)
+    wait_until(lambda: "certificate verify failed" in python.said, 30, "the Python sidecar refuses it")
+    wait_until(lambda: "certificate" in shell.said, 30, "the shell sidecar refuses it")
+    wait_until(lambda: all("this port speaks HTTPS" in sidecar.said for sidecar in plain), 30, "both ask for https://")
 
 
 # ---- Certificates ----
@@ -379,4 +387,4 @@ def test_slow_clients_cost_little(secure):
     wait_until(lambda: descriptors(leader) <= fds, 15, "their descriptors are closed")
     print(f"\n{IDLE} idle: {each} bytes each; /v1/leader by HTTPS {len(took)} times, max {1000 * max(took):.0f} ms; "
           f"anonymous memory {(anonymous_bytes(leader) - memory) // 1024:+d} KiB after")
-    assert each < 64 * 1024 or SLOWDOWN > 1
+    assert each < 64 * 1024 or HAS_SANITIZER

@@ -17,6 +17,7 @@ import threading
 import time
 
 import pytest
+from cost import MEMORY_FACTOR
 from harness import BUILD, RAFTCTL, SLOWDOWN, as_nobody, process_state, wait_until
 from offline import assert_from_the_clock, data_of, numbers_now, restored
 from views import leads
@@ -414,7 +415,7 @@ def test_a_client_that_stops_reading_costs_nothing(make_cluster):
     while time.monotonic() < end:
         leader.ok("put", "meanwhile", str(written))
         written += 1
-    assert rss(leader) - before < (8 << 20) * SLOWDOWN  # a sanitizer keeps freed memory for a while
+    assert rss(leader) - before < (8 << 20) * MEMORY_FACTOR  # a sanitizer keeps freed memory for a while
     assert leader.status()["is_leader"] and leader.status()["term"] == term
     answer = read_all(client)
     assert len(answer) > 40 << 20 and re.search(rb'{"index":\d+,"revision":\d+,"bytes":\d+}$', answer)
