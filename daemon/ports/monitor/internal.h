@@ -4,6 +4,7 @@
 
 #include <sys/queue.h>
 
+#include "base/err.h"
 #include "ports/monitor/monitor.h"
 
 enum { MONITOR_ANSWERS_MAX = 16 }; /* per turn, so that many requests do not block the loop */
@@ -59,8 +60,7 @@ void monitor_routes_run(struct monitor_call *call);
 void monitor_reply(struct monitor_call *call, int status, const char *type, const struct buf *body);
 void monitor_reply_json(struct monitor_call *call, int status); /* `body`, and a line end */
 /* An error as raftd-http(7) describes it, {"error":{"code","message"}}. */
-void monitor_reply_error(struct monitor_call *call, int status, const char *code,
-                         const char *message);
+void monitor_reply_error(struct monitor_call *call, int status, int code, const char *message);
 int monitor_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out);
 void monitor_reply_leader(struct monitor_call *call);    /* of /v1/leader */
 void monitor_reply_unchanged(struct monitor_call *call); /* the client has this state */

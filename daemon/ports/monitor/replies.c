@@ -52,19 +52,18 @@ void monitor_reply_json(struct monitor_call *call, int status)
     monitor_reply(call, status, HTTP_TYPE_JSON, &call->monitor->body);
 }
 
-static void put_error(struct buf *out, const char *code, const char *message)
+static void put_error(struct buf *out, int code, const char *message)
 {
     struct jw j = jw_open(out);
 
     jw_object(&j, "error");
-    jw_str(&j, "code", code);
+    jw_str(&j, "code", err_name(code));
     jw_str(&j, "message", message);
     jw_object_end(&j);
     jw_object_end(&j);
 }
 
-void monitor_reply_error(struct monitor_call *call, int status, const char *code,
-                         const char *message)
+void monitor_reply_error(struct monitor_call *call, int status, int code, const char *message)
 {
     call->monitor->body.size = 0;
     put_error(&call->monitor->body, code, message);
@@ -74,7 +73,7 @@ void monitor_reply_error(struct monitor_call *call, int status, const char *code
 int monitor_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out)
 {
     (void)begin;
-    put_error(out, err_name(refusal->code), refusal->why);
+    put_error(out, refusal->code, refusal->why);
     buf_put_u8(out, '\n');
     return refusal->status;
 }

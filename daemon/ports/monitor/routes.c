@@ -95,7 +95,7 @@ static void run_health_lock(struct monitor *m, struct monitor_call *call)
 
     http_unescape(rest + (*rest == '/'), &m->body);
     if (m->body.size == 0 || m->body.size > MONITOR_NAME_MAX || http_has_fragment(call->request)) {
-        monitor_reply_error(call, 400, "invalid",
+        monitor_reply_error(call, 400, -RD_EINVALID,
                             "write " LOCK_PATH "/NAME: the name of a lock has 1 to 463 bytes, with "
                             "%23 for # and %3F for ?");
     } else if (m->checks == MONITOR_CHECKS_MAX) {
@@ -207,7 +207,7 @@ static void run_leader(struct monitor *m, struct monitor_call *call)
     const char *wrong = parse_wish(call, m->state.etag, &wish);
 
     if (wrong) {
-        monitor_reply_error(call, 400, "invalid", wrong);
+        monitor_reply_error(call, 400, -RD_EINVALID, wrong);
     } else if (!wish.is_known) {
         monitor_reply_leader(call);
     } else if (wish.wait_ms == 0) {
@@ -225,7 +225,7 @@ static void run_watch(struct monitor *m, struct monitor_call *call)
     if (has_flag(call, "overview")) {
         monitor_watchers_view(m, call);
     } else if (is_application && !http_is_local(call->request)) {
-        monitor_reply_error(call, 403, "permission",
+        monitor_reply_error(call, 403, -RD_EPERMISSION,
                             "only a sidecar on this host can announce an application: connect "
                             "through loopback or a Unix socket, or leave out ?application");
     } else {
@@ -252,12 +252,12 @@ static void run_history(struct monitor *m, struct monitor_call *call)
         m->ops.put_history(m->ops.server, &m->body);
         monitor_reply_json(call, 200);
     } else if (name.size == 0) {
-        monitor_reply_error(call, 400, "invalid", "lock: the name of a lock, as in lock=mail");
+        monitor_reply_error(call, 400, -RD_EINVALID, "lock: the name of a lock, as in lock=mail");
     } else if (m->ops.put_lock_history(m->ops.server, cursor_over(name.data, name.size),
                                        &m->body)) {
         monitor_reply_json(call, 200);
     } else {
-        monitor_reply_error(call, 403, "permission_denied",
+        monitor_reply_error(call, 403, -RD_EPERMISSION,
                             "this port shows no locks: see show_locks in [http]");
     }
     buf_done(&key);
@@ -358,7 +358,7 @@ static const struct monitor_route routes[] = {
      "The state of /v1/leader now and at each change, with a heartbeat three times per lease. It has "
      "Server-Sent Events, or lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers.",
      OUTCOMES({200, "", "The stream has begun.", "Leadership Overview Beat"},
-              {403, "Refusal", .help = "`permission`: `application` from another host."},
+              {403, "Refusal", .help = "`permission_denied`: `application` from another host."},
               {503, "Refusal", .help = "`too_large`: max_watchers clients wait or stream."}),
      PARAMETERS({"overview", HTTP_FLAG,
                  .help = "The stream has /v1/overview instead, at least once a second."},
@@ -435,7 +435,7 @@ static void refuse_path(struct monitor_call *call)
         used += (size_t)snprintf(text + used, sizeof text - used, "%s %s", i ? "," : "",
                                  routes[i].path);
     }
-    monitor_reply_error(call, 404, "not_found", text);
+    monitor_reply_error(call, 404, -RD_ENOT_FOUND, text);
 }
 
 /* Elsewhere, a check could take the answer for one about that lock. */
@@ -456,10 +456,10 @@ void monitor_routes_run(struct monitor_call *call)
     if (!route) {
         refuse_path(call);
     } else if (method >= HTTP_POST || method == HTTP_OTHER) {
-        monitor_reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
+        monitor_reply_error(call, 405, -RD_EINVALID, "this is read-only: GET, HEAD, OPTIONS");
     } else if (!may_name_lock(route, http_path(call->request)) &&
                http_query_has(call->request, "lock")) {
-        monitor_reply_error(call, 400, "invalid",
+        monitor_reply_error(call, 400, -RD_EINVALID,
                             "this path takes no ?lock=: ask " LOCK_PATH "/NAME whether the lock "
                             "is held through this node");
     } else {

@@ -36,7 +36,7 @@ static bool admit(struct monitor_call *call)
                        "%" PRIu32 " clients wait or stream, the limit ([http] max_watchers)",
                        m->watchers);
     }
-    monitor_reply_error(call, 503, "too_large", why);
+    monitor_reply_error(call, 503, -RD_ETOO_LARGE, why);
     return false;
 }
 
@@ -167,7 +167,7 @@ static bool admit_viewer(struct monitor_call *call)
         return true;
     }
     m->refused++;
-    monitor_reply_error(call, 503, "too_large",
+    monitor_reply_error(call, 503, -RD_ETOO_LARGE,
                         "no more streams of the overview are allowed: poll /v1/overview");
     return false;
 }

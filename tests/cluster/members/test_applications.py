@@ -1,5 +1,7 @@
 """The leadership follows the application, and a planned hand-over lets its program finish."""
 import contextlib
+import http.client
+import json
 import os
 import signal
 import socket
@@ -148,7 +150,10 @@ def test_only_a_local_sidecar_announces_itself(make_cluster, listen):
     def status_from(address):
         with socket.create_connection((address, 7480), timeout=10, source_address=(address, 0)) as stream:
             stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: here\r\n\r\n")
-            return int(stream.recv(12)[9:])
+            with http.client.HTTPResponse(stream) as answer:
+                answer.begin()
+                assert answer.status == 200 or json.load(answer)["error"]["code"] == "permission_denied"
+                return answer.status
 
     with new_network():
         for address in ("192.0.2.1/32", "2001:db8::1/128"):
