@@ -25,17 +25,32 @@ int command_unanswered(struct ctl *ctl, const struct command *command, int code,
     return code;
 }
 
+/* An earlier raftd sends only a sentence, and a later one passes on that of an earlier member. */
+static struct ctl_facts facts_of(const struct admin_reply *reply, const char *message)
+{
+    json_t *told = client_json(reply);
+    const char *why = told ? "" : message;
+    char *ids = (char *)strstr(why, ", but node"); /* 0.7.0 */
+    struct ctl_facts f = {
+        .is_unknown = answer_says(told, "unknown") || strstr(why, "unknown command '") == why,
+        .lacks_tls = answer_says(told, "no_tls") || strstr(why, "speaks no TLS; "),
+        .is_emptied = answer_says(told, "emptied") || strstr(why, "lacks its data")}; /* 0.7.0 */
+
+    for (size_t i = 0; i < CTL_LACKING_MAX; i++) {
+        const json_t *id = json_array_get(json_object_get(told, "lacking"), i);
+        f.lacking[i] = (uint32_t)(ids ? strtoll(ids + strcspn(ids, "0123456789"), &ids, 10)
+                                      : json_integer_value(id));
+    }
+    json_decref(told);
+    return f;
+}
+
 int command_refused(const struct command *command, const struct admin_reply *reply,
                     struct ctl_error *e)
 {
-    static const char unknown[] = "unknown command '";
     const struct blob *m = reply->message;
 
-    if (m && m->size > strlen(unknown) && memcmp(m->data, unknown, strlen(unknown)) == 0) {
-        (void)ctl_fail(
-            e, reply->code,
-            "raftd is older than raftctl, and does not know this request: upgrade and restart it");
-    } else if (m && m->size) {
+    if (m && m->size) {
         (void)ctl_fail(e, reply->code, "%.*s", (int)m->size, (const char *)m->data);
     } else {
         (void)ctl_fail(e, reply->code, "%s%s", err_text(reply->code),
@@ -43,10 +58,16 @@ int command_refused(const struct command *command, const struct admin_reply *rep
                            ? ": needs root, raftd's own user or the group in [admin] group"
                            : "");
     }
-    if (reply->code == -RD_EPERMISSION && command->instead) {
+    const struct ctl_facts facts = facts_of(reply, e->message);
+    if (facts.is_unknown) {
+        (void)ctl_fail(
+            e, reply->code,
+            "raftd is older than raftctl, and does not know this request: upgrade and restart it");
+    } else if (reply->code == -RD_EPERMISSION && command->instead) {
         (void)ctl_fail(e, e->code, "%s. Try %s", e->message, command->instead);
     }
     e->leader = reply->leader;
+    e->facts = facts;
     return reply->code;
 }
 

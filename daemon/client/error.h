@@ -11,6 +11,12 @@
 #include "base/err.h"
 
 enum { CTL_MESSAGE_SIZE = 4200 }; /* holds the longest message of raftd */
+enum { CTL_LACKING_MAX = 8 };
+
+struct ctl_facts { /* of a refusal by raftd: see "Results" in proto/PROTOCOL.md */
+    bool is_unknown, lacks_tls, is_emptied;
+    uint32_t lacking[CTL_LACKING_MAX]; /* the rest is 0 */
+};
 
 struct ctl_error {
     int code;                       /* negative RD_E... or -errno */
@@ -19,6 +25,8 @@ struct ctl_error {
     bool is_routine;                /* people are not shown the code */
     char message[CTL_MESSAGE_SIZE]; /* one sentence, UTF-8 without control characters */
     uint64_t line;                  /* of a batch; 0: none */
+    uint64_t example_size;          /* of an example at the end of the message */
+    struct ctl_facts facts;
 };
 
 /* Fill in the error. Returns `code`, so that a caller can return it at once. An argument may be

@@ -307,6 +307,7 @@ static void conn_tls_broken(struct conn *c)
 {
     char why[CONN_WHY_SIZE];
 
+    c->signs = tls_signs(c->tls);
     c->speaks_plain = tls_is_plain(c->tls);
     c->is_foreign = tls_is_foreign(c->tls);
     bool is_told = c->speaks_plain && !c->is_dialled;

@@ -89,6 +89,7 @@ struct conn {
     bool has_begun;              /* the TCP connection exists, or has existed */
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
     bool is_foreign;             /* a raftd has dialled whose TLS does not fit ours */
+    struct peer_signs signs;     /* of a failed handshake */
     char peer[SOCKET_TEXT_SIZE]; /* ip:port */
     char host[SOCKET_HOST_SIZE]; /* ip */
 };

@@ -169,7 +169,9 @@ static void address_failed(void *arg, int code, const char *why)
     struct dial *d = a->dial;
     const bool goes_plain = a->conn->speaks_plain && d->manner.plain_too;
 
-    d->is_mute = d->is_mute || (code == -ETIMEDOUT && a->conn->has_begun);
+    d->signs.is_mute |= code == -ETIMEDOUT && a->conn->has_begun;
+    d->signs.lacks_tls |= a->conn->signs.lacks_tls && !goes_plain;
+    d->signs.foreign = d->signs.foreign ? d->signs.foreign : a->conn->signs.foreign;
     a->conn = NULL;
     if (!goes_plain) {
         note_no_connection(a, code, why);

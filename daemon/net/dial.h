@@ -60,7 +60,7 @@ struct dial {
     bool is_hurried;            /* that connection has a short deadline, because others wait */
     struct dial_address winner; /* the last accepted address. It is dialled first */
     int code;                   /* of the first failure; 0: no address has failed */
-    bool is_mute;               /* an address has accepted the connection, and then timed out */
+    struct peer_signs signs;    /* of all addresses */
     char why[DIAL_WHY_SIZE];
     char silent[SOCKET_TEXT_SIZE]; /* an address that a later one has overtaken, or "" */
 };

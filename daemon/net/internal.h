@@ -110,11 +110,11 @@ struct link {
     bool has_failed;    /* an attempt or the link has ever ended */
     bool refused;       /* the last attempt was refused; a changed hello may be accepted */
     bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
-    bool is_mute;       /* see net_is_mute() */
     bool report_gone;   /* net_ops.gone has to be called, if that is still true */
     bool report_down;   /* net_ops.link_down has to be called */
     bool report_failed; /* net_ops.failed has to be called, with: */
     int failed_code;
+    struct peer_signs failed_signs;
     char failed[NET_WHY_SIZE];
     char why[NET_WHY_SIZE]; /* why there is no link; "" while it is up */
 };

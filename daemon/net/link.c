@@ -61,6 +61,7 @@ static void link_owe_failed(struct link *l, int code, const char *sentence)
 {
     l->report_failed = true;
     l->failed_code = code;
+    l->failed_signs = l->dial.signs;
     (void)snprintf(l->failed, sizeof l->failed, "%s", sentence);
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
@@ -119,7 +120,6 @@ static void link_lost(struct link *l, int code)
     link_let_go(l);
     link_set_state(l, LINK_WAITING);
     l->has_failed = true;
-    l->is_mute = !was_up && l->dial.is_mute;
     link_log(l, was_up ? "link down" : "no link", code);
     if (was_up) {
         link_owe_down(l);
@@ -215,6 +215,7 @@ static void link_refused_by_peer(struct link *l, const struct peer_refusal *refu
 
     link_set_why(l, "refused by %s (%s): %s", l->conn->peer, err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer, refusal->why);
+    l->dial.signs.is_emptied |= refusal->is_emptied;
     link_refused(l, &(struct verdict){*refusal, true}, sentence);
 }
 
@@ -454,7 +455,7 @@ static void link_failed(void *arg, int code, const char *why)
     if (code == -RD_ETLS) { /* the peer checks our certificate after our side of the handshake */
         link_set_why(l, "%s %s", c->peer, why);
     } else if (l->state == LINK_HELLO) {
-        l->dial.is_mute = l->dial.is_mute || code == -ETIMEDOUT;
+        l->dial.signs.is_mute |= code == -ETIMEDOUT;
         bool foreign = code == -RD_EPROTOCOL || code == -RD_ETOO_LARGE;
         link_set_why(l, "no hello from %s: %s", c->peer,
                      foreign ? "what it sends is not raftd's protocol" : why);
@@ -529,7 +530,7 @@ void link_dial(struct link *l)
     }
     (void)event_del(&l->timer);
     l->tries++;
-    l->dial.is_mute = false;
+    l->dial.signs = (struct peer_signs){0};
     l->refused = l->unreachable = false;
     link_set_state(l, LINK_RESOLVING);
     struct resolver_request *request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
@@ -733,7 +734,8 @@ struct net_found net_probe_result(const struct link *probe)
     const bool has_failed =
         probe->refused || (probe->unreachable && probe->since >= probe->opened + NET_PROBE_MS);
 
-    return (struct net_found){probe->found, has_failed ? probe->failed_code : 0, probe->failed};
+    return (struct net_found){probe->found, has_failed ? probe->failed_code : 0, probe->failed,
+                              probe->failed_signs};
 }
 
 void net_probe_close(struct link *probe)

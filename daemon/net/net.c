@@ -40,7 +40,7 @@ static void net_report(evutil_socket_t fd, short what, void *arg)
         }
         if (l->report_failed) {
             l->report_failed = false;
-            n->ops.failed(n->ops.arg, l->id, l->failed_code, l->failed);
+            n->ops.failed(n->ops.arg, l->id, l->failed_code, l->failed, l->failed_signs);
         }
         if (l->report_gone && l->unreachable && !inbound_find(n, l->id)) {
             n->ops.gone(n->ops.arg, l->id);
@@ -260,13 +260,6 @@ bool net_may_connect(const struct net *n, raft_id id)
 bool net_is_plain(const struct net *n, raft_id id)
 {
     return net_is_connected(n, id) && !link_find(n, id)->conn->tls;
-}
-
-bool net_is_mute(const struct net *n, raft_id id)
-{
-    const struct link *l = link_find(n, id);
-
-    return l && l->is_mute;
 }
 
 const char *net_address(const struct net *n, raft_id id)

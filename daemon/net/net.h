@@ -66,7 +66,7 @@ struct net_ops {
      * link_down is; after several attempts it reports the last one. code: -RD_EUNREACHABLE, or
      * the code of the refusal, ours or the peer's (so -RD_EREMOVED may mean that we told the
      * peer). `why` is one sentence for an operator, with the address; borrowed. */
-    void (*failed)(void *arg, raft_id peer, int code, const char *why);
+    void (*failed)(void *arg, raft_id peer, int code, const char *why, struct peer_signs signs);
     /* The last dial to this target has failed, and no connection from it is left: its process has
      * probably ended. Called as link_down is, after the peer's last messages, and again after each
      * further dial. */
@@ -118,6 +118,7 @@ struct net_found {
     raft_id id;      /* 0: not known */
     int code;        /* as for net_ops.failed; 0: the probe has not failed */
     const char *why; /* borrowed from the probe */
+    struct peer_signs signs;
 };
 struct link *net_probe_open(struct net *n, const char *address);
 struct net_found net_probe_result(const struct link *probe);
@@ -149,8 +150,6 @@ bool net_is_connected(const struct net *n, raft_id id);
 bool net_may_connect(const struct net *n,
                      raft_id id);                   /* it is up, or its first dial is under way */
 bool net_is_plain(const struct net *n, raft_id id); /* that link is up, and has no TLS */
-/* In the last attempt that has failed, a listener accepted the connection and did not answer. */
-bool net_is_mute(const struct net *n, raft_id id);
 /* The address of that link; "": there is none. */
 const char *net_address(const struct net *n, raft_id id);
 /* The IP address of a member, at which it was dialled. It stays unchanged if there is no link. */

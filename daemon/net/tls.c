@@ -23,6 +23,7 @@ struct tls {
     bool looked; /* the first byte was checked, and is TLS */
     bool plain;
     bool foreign;
+    struct peer_signs signs;
     bool wants_write;
     char why[TLS_WHY_SIZE];
 };
@@ -100,6 +101,14 @@ static int refuse(struct tls *t, const char *what, const char *detail)
     return -RD_ETLS;
 }
 
+static raft_id id_in(const char *uri)
+{
+    const char *slash = strrchr(uri, '/');
+    uint64_t id = 0;
+
+    return slash && units_parse_number(slash + 1, 1, UINT32_MAX, &id) == 0 ? (raft_id)id : 0;
+}
+
 /* Refuses a certificate of an unknown authority. That of a dialled node is named, because another
  * id at a member's address shows a second cluster. */
 static int refuse_authority(struct tls *t)
@@ -109,11 +118,11 @@ static int refuse_authority(struct tls *t)
 
     if (sk_X509_num(chain) > 0) {
         tls_name_of(sk_X509_value(chain, 0), uri);
+        t->signs.foreign = id_in(uri);
     }
     (void)snprintf(t->why, sizeof t->why,
                    "shows a certificate that is not signed by an authority in %s%s%.120s",
-                   t->end == TLS_SERVES ? "api.client_ca" : "tls.ca",
-                   uri[0] ? PEER_FOREIGN_NAME : "", uri);
+                   t->end == TLS_SERVES ? "api.client_ca" : "tls.ca", uri[0] ? ", for " : "", uri);
     return -RD_ETLS;
 }
 
@@ -177,7 +186,7 @@ static int refused_by_alert(struct tls *t, int alert)
 
 static int refuse_plain(struct tls *t)
 {
-    t->plain = true;
+    t->plain = t->signs.lacks_tls = true;
     return refuse(t, words_of(t)->plain, "");
 }
 
@@ -352,6 +361,11 @@ const char *tls_why(const struct tls *t)
     return t->why;
 }
 
+struct peer_signs tls_signs(const struct tls *t)
+{
+    return t->signs;
+}
+
 bool tls_is_plain(const struct tls *t)
 {
     return t->plain;
@@ -382,11 +396,9 @@ static void peer_name(const struct tls *t, char uri[TLS_URI_SIZE])
 raft_id tls_peer_id(const struct tls *t)
 {
     char uri[TLS_URI_SIZE];
-    uint64_t id = 0;
 
     peer_name(t, uri);
-    const char *slash = strrchr(uri, '/');
-    return slash && units_parse_number(slash + 1, 1, UINT32_MAX, &id) == 0 ? (raft_id)id : 0;
+    return id_in(uri);
 }
 
 int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size)

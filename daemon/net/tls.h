@@ -118,6 +118,7 @@ void tls_finish(struct tls *t);
 
 /* After -RD_ETLS: what the other side did, as a phrase after its name: "shows no certificate". */
 const char *tls_why(const struct tls *t);
+struct peer_signs tls_signs(const struct tls *t);
 /* Did the other side not speak TLS at all? Then it may understand plain text. */
 bool tls_is_plain(const struct tls *t);
 /* Has a raftd dialled, and refused our certificate because it has another authority? */

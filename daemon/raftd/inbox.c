@@ -24,6 +24,7 @@ enum inbox_kind {
 struct inbox_item {
     enum inbox_kind kind;
     raft_id from;
+    struct peer_signs signs; /* UNREACHABLE */
     union {
         struct peer_msg message;      /* owned */
         struct peer_hello *hello;     /* owned */
@@ -98,7 +99,8 @@ static int peer_check_copy_cb(void *arg, const struct peer_hello *hello, const c
 }
 
 /* Only the last failure of each peer in a turn counts. */
-static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why)
+static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why,
+                           struct peer_signs signs)
 {
     struct inbox_item *item = inbox_find(arg, INBOX_UNREACHABLE, peer);
 
@@ -106,6 +108,7 @@ static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why)
         item = inbox_push(arg, INBOX_UNREACHABLE, peer);
         item->refusal = mem_zalloc(sizeof *item->refusal);
     }
+    item->signs = signs;
     item->refusal->code = code;
     (void)snprintf(item->refusal->why, sizeof item->refusal->why, "%s", why);
 }
@@ -253,10 +256,10 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         mem_free(item->refusal);
         break;
     case INBOX_UNREACHABLE:
-        if (net_is_mute(s->net, item->from)) {
+        if (item->signs.is_mute) {
             node_peer_mute(n, item->from);
         }
-        node_unreachable(n, item->from, item->refusal->code, item->refusal->why);
+        node_unreachable(n, item->from, item->refusal->code, item->refusal->why, item->signs);
         mem_free(item->refusal);
         break;
     case INBOX_CALLED:

@@ -33,10 +33,8 @@ uint64_t reader_stamp(const char *path)
 /* The example for a missing file has several lines. */
 void reader_put_why(const struct ctl_error *e, char *why)
 {
-    const char *example = strstr(e->message, ", with lines such as:\n");
-
-    (void)snprintf(why, READER_WHY_SIZE, "%.*s",
-                   example ? (int)(example - e->message) : READER_WHY_SIZE - 1, e->message);
+    (void)snprintf(why, READER_WHY_SIZE, "%.*s", (int)(strlen(e->message) - e->example_size),
+                   e->message);
 }
 
 /* ---- In the subprocess ---- */

@@ -253,7 +253,7 @@ bool call_failed(struct call *call)
 
     if (code) {
         call_end(call,
-                 &(struct call_error){.code = code, .why = call->why, .leader = call->leader});
+                 &(struct call_error){code, call->why, call->leader, .lacking = call->lacking});
     }
     return code != 0;
 }

@@ -60,6 +60,7 @@ struct call_error { /* everything is borrowed */
     raft_id leader;   /* the node to ask instead; 0: not known */
     const char *json; /* an object with more facts; may be NULL */
     unsigned detail;  /* a vocabulary's own number for the failure; 0: the code says all */
+    struct peer_lacking lacking; /* as in struct node_answer */
 };
 
 /* A transport. Messages have the type of the method's vocabulary. After end() or cut() the client
@@ -194,6 +195,7 @@ struct call {
     struct peer_leases *times;
     struct peer_lease time; /* the first of them */
     char why[NODE_MESSAGE_SIZE];
+    struct peer_lacking lacking;
 };
 
 enum { CALLS_ENTRANCES_MAX = 2 };

@@ -122,7 +122,8 @@ static bool lacks_answer(const struct call *call, const struct state_kv *contest
 
 static const char *consequence(const struct call *call)
 {
-    return move_of(call)->is_removal ? "so the service stops" : "so the holder keeps the lock";
+    const bool stops = move_of(call)->is_removal || native_request(call)->will_force;
+    return stops ? "so the service stops" : "so the holder keeps the lock";
 }
 
 struct outsider {

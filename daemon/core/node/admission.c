@@ -64,7 +64,7 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
                        "run raftctl remove-server %" PRIu32 ", then add-server (store %s, was %s)",
                        n->config.raft.id, n->config.raft.id, UUID_TEXT(&n->config.raft.store),
                        UUID_TEXT(ours));
-        refusal->lacks_data = true;
+        refusal->lacks_data = refusal->is_emptied = true;
         return -RD_EINVALID;
     }
     return 0;

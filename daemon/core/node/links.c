@@ -1,7 +1,5 @@
 /* Links that go up or down, and peers that refuse this node. */
-#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "core/node/internal.h"
 
@@ -64,22 +62,14 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
     refusals_add(n, peer, refusal);
 }
 
-/* Does the reason name a certificate of an unknown authority for another node? With the member's own
- * id, it may be a change of the authority that has gone wrong. */
-static bool shows_foreign_node(raft_id peer, const char *why)
+/* A foreign certificate with the member's own id may be a failed change of the authority. */
+void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
+                      struct peer_signs signs)
 {
-    char own[16];
-
-    (void)snprintf(own, sizeof own, "/%" PRIu32, peer);
-    return strstr(why, PEER_FOREIGN_NAME "raftd://") && strcmp(strrchr(why, '/'), own) != 0;
-}
-
-void node_unreachable(struct node *n, raft_id peer, int code, const char *why)
-{
-    if ((code == -RD_EWRONG_CLUSTER || shows_foreign_node(peer, why)) &&
+    if ((code == -RD_EWRONG_CLUSTER || (signs.foreign && signs.foreign != peer)) &&
         membership_find(raft_membership(n->raft), peer)) {
         refusals_note_conflict(n, &n->refusals.estranged, peer);
     }
-    change_server_unreachable(n, peer, code, why);
+    change_server_unreachable(n, peer, code, why, signs);
     address_failed(n, peer);
 }

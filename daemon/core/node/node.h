@@ -86,6 +86,8 @@ struct node_answer { /* each request gets exactly one final answer, unless it wa
     struct peer_change_reply *change; /* a change: its result or its progress; else NULL */
     struct state_answer *found;       /* node_transact(), if it was applied; else NULL */
     struct peer_leases *leases;       /* node_renew_lease() and node_time_leases(), with code 0 */
+    struct peer_lacking lacking;      /* the members that prevent the level of a write */
+    bool lacks_tls;                   /* as in struct peer_change_reply */
     char message[NODE_MESSAGE_SIZE];  /* refusals: the reason, with numbers */
 };
 
@@ -273,7 +275,8 @@ void node_peer_gone(struct node *n, raft_id peer);
 void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refusal);
 /* A connection to this peer at its address failed: a server that does not answer cannot be
  * added. `why` is one sentence. */
-void node_unreachable(struct node *n, raft_id peer, int code, const char *why);
+void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
+                      struct peer_signs signs);
 /* Call it before that if a listener has accepted the connection, and has not answered. */
 void node_peer_mute(struct node *n, raft_id peer);
 /* Do the founders only wait until no earlier cluster has called? Requests then wait, too. */
@@ -498,10 +501,12 @@ enum { NODE_REASON_SIZE = 640 }; /* with an address and the text of a refusal */
 
 struct node_public { /* what an application beside raftd needs */
     enum node_state_name state;
-    enum raft_role role; /* 0: not a member */
-    bool is_leader;      /* this node may claim to lead, at the time of the call */
-    bool is_behind;      /* node_is_behind() */
-    bool is_cut_off;     /* node_is_cut_off() */
+    enum raft_role role;     /* 0: not a member */
+    bool is_leader;          /* this node may claim to lead, at the time of the call */
+    bool is_behind;          /* node_is_behind() */
+    bool is_cut_off;         /* node_is_cut_off() */
+    bool has_two_clusters;   /* this member has contact with another cluster */
+    const char *called_from; /* formation_reason(); borrowed from the node */
     /* 0: none known. Known is a leader that has committed an entry of its term, while its lease
      * is valid (on the leader) or its last message is recent (on a follower) */
     raft_id leader;

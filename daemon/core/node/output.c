@@ -122,11 +122,12 @@ void output_fail(struct node *n, int code, const char *why)
     (void)snprintf(n->out.fatal_why, sizeof n->out.fatal_why, "%s", why);
 }
 
-void output_refuse(struct node *n, uint64_t token, int code, const char *message)
+struct node_answer *output_refuse(struct node *n, uint64_t token, int code, const char *message)
 {
     struct node_answer *a = output_answer(n, token, code);
 
     (void)snprintf(a->message, sizeof a->message, "%s", message);
+    return a;
 }
 
 struct node_answer *output_answer(struct node *n, uint64_t token, int code)

@@ -27,7 +27,7 @@ void output_batch_left(struct node *n); /* the next batch is being written now *
 void output_release(struct node *n);    /* that batch is durable: its messages may leave */
 
 struct node_answer *output_answer(struct node *n, uint64_t token, int code);
-void output_refuse(struct node *n, uint64_t token, int code, const char *message);
+struct node_answer *output_refuse(struct node *n, uint64_t token, int code, const char *message);
 void output_fail(struct node *n, int code, const char *why); /* the process has to stop */
 void output_free(struct node *n);
 

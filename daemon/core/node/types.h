@@ -236,13 +236,16 @@ enum peer_msg_type {
  * dial may first wait for a name server, and then for 3 s at an address that drops packets. */
 enum { PEER_DIAL_MS = 500, PEER_CALL_MS = 750, PEER_SLOW_CALL_MS = 5000 };
 
-/* In the reason of a node that has contact with another cluster. raftctl looks for it. */
+/* In the reason of a node. raftctl 0.7.0 looks for both, and reads the host up to a semicolon. */
 #define PEER_TWO_CLUSTERS "two clusters: "
-
-/* In the reason of a node without a cluster, before the host and a semicolon. raftctl looks for it. */
 #define PEER_CALLED_BY "a member of a cluster calls this host from "
-/* In the reason why a dial has failed, before the name in a certificate of an unknown authority. */
-#define PEER_FOREIGN_NAME ", for "
+
+struct peer_signs { /* what a failed dial has shown of the other side */
+    bool lacks_tls;
+    bool is_mute;    /* a listener has accepted the connection, and has not answered */
+    bool is_emptied; /* as in its refusal */
+    raft_id foreign; /* the id in its certificate, if the authority is unknown; else 0 */
+};
 
 /* Sent before a connection is closed because the hello does not fit. */
 struct peer_refusal {
@@ -253,6 +256,7 @@ struct peer_refusal {
     struct uuid cluster;
     raft_index index; /* of the entry that removed it */
     bool is_copy;     /* another process has run from a copy of the receiver's data directory */
+    bool is_emptied;  /* the receiver lists the sender with a data directory that it has lost */
     bool lacks_data;  /* not sent: the peer lists the refusing node with another data directory */
     bool is_survivor; /* not sent: the same, and the peer is in another cluster */
 };
@@ -430,6 +434,7 @@ struct peer_change_reply {
     raft_term term;          /* TRANSFER, DONE: the new leader's term; 0: not known yet (no_wait) */
     uint32_t gap_ms;         /* TRANSFER, DONE: how long writes waited, or PEER_GAP_UNKNOWN */
     bool stopping;           /* HANDING_OVER: the leader waits for its programs to stop */
+    bool lacks_tls;          /* REFUSED: the new node speaks no TLS */
     char why[PEER_WHY_SIZE]; /* REFUSED: one sentence, with numbers */
 };
 

@@ -172,13 +172,13 @@ static void joining_reason(const struct node *n, const struct raft_view *view, c
     }
 }
 
-static void reason_text(const struct node *n, const struct raft_view *view,
-                        const struct node_public *p, mono_ms now, char *text, size_t size)
+static void reason_text(const struct node *n, const struct raft_view *view, struct node_public *p,
+                        mono_ms now, char *text, size_t size)
 {
     switch (p->state) {
     case NODE_UNCONFIGURED:
     case NODE_FORMING:
-        formation_reason(n, text, size);
+        p->called_from = formation_reason(n, text, size);
         break;
     case NODE_JOINING:
         if (!refusals_reason(n, "joining: ", text, size)) {
@@ -237,7 +237,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     out->fence = out->leader ? view.term : 0;
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
     if (out->role) {
-        refusals_append_conflict(n, now, out->reason, sizeof out->reason);
+        out->has_two_clusters = refusals_append_conflict(n, now, out->reason, sizeof out->reason);
     }
     node_add_names(n, out->reason, sizeof out->reason);
 }

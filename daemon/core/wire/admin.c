@@ -115,6 +115,7 @@ static ProtobufCBinaryData blob_view(const struct blob *b)
     return b ? field_view(b->data, b->size) : field_view(NULL, 0);
 }
 
+/* A codec, with one line for each field. */
 int admin_request_encode(const struct admin_request *r, struct buf *out)
 {
     Raftd__Admin__Request m;
@@ -164,6 +165,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.reason = r->reason;
     m.grace_ms = r->grace_ms;
     m.timed = r->timed;
+    m.will_force = r->will_force;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
         m.after = r->after;
@@ -224,6 +226,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .reason = m->reason,
         .grace_ms = m->grace_ms,
         .timed = m->timed != 0,
+        .will_force = m->will_force != 0,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,
         .if_revision_set =

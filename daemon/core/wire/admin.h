@@ -69,7 +69,7 @@ struct admin_request {
     uint32_t member_id; /* membership commands */
     uint32_t replaces;  /* replace-server, drain-lock: the member that leaves */
     char address[270];  /* membership commands */
-    bool learner, no_wait, force;
+    bool learner, no_wait, force, will_force;
     char text[65];            /* log-level; a member's name; a cluster id; remove-lease: why */
     uint64_t lease;           /* 0: none */
     uint64_t ttl_ms;          /* of a new lease; 0: none */
@@ -97,7 +97,7 @@ struct admin_reply {
     bool more;            /* more replies to this id follow (watch, changes) */
     uint32_t leader;      /* with errors: the leader; 0: unknown */
     struct blob *message; /* with errors: one sentence; NULL: none */
-    struct blob *json;    /* with results: one JSON value; NULL: none */
+    struct blob *json;    /* the result, or facts about an error; NULL: none */
 };
 void admin_reply_done(struct admin_reply *r);
 

@@ -119,6 +119,7 @@ static void refusal_encode(const struct peer_refusal *r, struct buf *out)
     m.code = (uint32_t)-r->code;
     m.why = field_mended(copy.why, sizeof copy.why);
     m.is_copy = r->is_copy;
+    m.is_emptied = r->is_emptied;
     if (r->code == -RD_EREMOVED) {
         m.cluster = field_uuid(&r->cluster);
         m.index = r->index;
@@ -138,6 +139,7 @@ static int refusal_decode(const Raftd__Peer__Refusal *m, const struct frame *fra
     r->code = field_is_code(m->code) ? -(int)m->code : -RD_EPROTOCOL;
     field_copy_text(&m->why, r->why);
     r->is_copy = m->is_copy;
+    r->is_emptied = m->is_emptied;
     if (r->code == -RD_EREMOVED) { /* with other codes they have no meaning */
         r->cluster = field_copy_uuid(&m->cluster);
         r->index = m->index;

@@ -71,7 +71,8 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
 /* ---- The reply ---- */
 
 #define REPLY_FIELDS(X)                                                                            \
-    X(incarnation) X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms) X(stopping)
+    X(incarnation)                                                                                 \
+    X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms) X(stopping) X(lacks_tls)
 
 static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
 {

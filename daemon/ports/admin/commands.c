@@ -36,7 +36,7 @@ static void refuse_unknown(struct admin_conn *c, const struct admin_request *r)
         }
     }
     text.size--; /* the last comma */
-    admin_conn_reply(c, r->id, -RD_EINVALID, buf_str(&text));
+    admin_conn_reply(c, r->id, -RD_EINVALID, buf_str(&text), "{\"unknown\":true}");
     buf_done(&text);
 }
 
@@ -55,7 +55,7 @@ static void refuse_permission(struct admin_conn *c, const struct admin_request *
         "this command needs root, raftd's own user or a member of [admin] group; uid %u is "
         "none of them",
         (unsigned)c->who.uid);
-    admin_conn_reply(c, r->id, -RD_EPERMISSION, text);
+    admin_conn_reply(c, r->id, -RD_EPERMISSION, text, "");
 }
 
 static uint32_t timeout_of(const struct admin_request *r)
@@ -86,17 +86,17 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
     }
     if (c->admin->draining && c->spared && command->kind != ADMIN_HOLDER) {
         admin_conn_reply(c, request->id, -RD_ENOT_READY,
-                         "this raftd is stopping, nothing was done: ask another member");
+                         "this raftd is stopping, nothing was done: ask another member", "");
         return;
     }
     const char *wrong = command->check ? command->check(request) : NULL;
     if (wrong) {
-        admin_conn_reply(c, request->id, -RD_EINVALID, wrong);
+        admin_conn_reply(c, request->id, -RD_EINVALID, wrong, "");
         return;
     }
     if (command->kind == ADMIN_WATCH && c->watches_open == ADMIN_WATCHES_MAX) {
         admin_conn_reply(c, request->id, -RD_ETOO_LARGE,
-                         "4 watches are open on this connection, the limit");
+                         "4 watches are open on this connection, the limit", "");
         return;
     }
     places_note_request(c, command->kind == ADMIN_RENEWAL);

@@ -135,7 +135,8 @@ struct admin {
 struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind);
 void admin_call_close(struct admin_call *call);
 /* A reply to a request that has no call. */
-void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *message);
+void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *why,
+                      const char *json);
 /* The input cannot be parsed further: send the reason, then close the connection. */
 void admin_conn_end(struct admin_conn *c, int code, const char *why);
 /* The same without a line in the log. */

@@ -43,14 +43,20 @@ static void refuse(void *client, const struct call_error *error)
     struct admin *a = call->conn->admin;
     const char *why = error->why;
     char text[ADMIN_REFUSAL_SIZE];
+    struct buf facts = BUF_INIT;
 
     if (why == too_many) {
         places_reach(a, ADMIN_LIMIT_WATCHES);
         (void)snprintf(text, sizeof text, "%" PRIu32 " %s", a->ops.entrance->held.max, too_many);
         why = text;
     }
+    for (uint32_t i = 0; i < error->lacking.count; i++) {
+        buf_printf(&facts, "%s%" PRIu32, i ? "," : "{\"lacking\":[", error->lacking.ids[i]);
+    }
+    buf_put_str(&facts, facts.size ? "]}" : error->json ? error->json : "");
     admin_answer(client, error->code == -RD_ETOO_MANY ? -RD_ETOO_LARGE : error->code, error->leader,
-                 why, error->json, error->json ? strlen(error->json) : 0);
+                 why, facts.data, facts.size);
+    buf_done(&facts);
 }
 
 /* Only an error ends a stream. */

@@ -145,7 +145,7 @@ void places_refuse_sidecar(struct admin_conn *c, uint64_t id)
                    is_user ? counts_of_user(c)->residents : p->all.residents,
                    p->limits[limit].advice);
     if (c->calls_open > 0) { /* their outcome would be unknown if the connection ended */
-        admin_conn_reply(c, id, -RD_ETOO_LARGE, why);
+        admin_conn_reply(c, id, -RD_ETOO_LARGE, why, "");
     } else {
         admin_conn_dismiss(c, -RD_ETOO_LARGE, why);
     }

@@ -170,9 +170,10 @@ static void conn_put(struct admin_conn *c, uint64_t id, int code, bool more, uin
     }
 }
 
-void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *message)
+void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *why,
+                      const char *json)
 {
-    conn_put(c, id, code, false, 0, message, NULL, 0);
+    conn_put(c, id, code, false, 0, why, json, strlen(json));
 }
 
 void admin_answer(struct admin_call *call, int code, uint32_t leader, const char *message,
@@ -213,7 +214,7 @@ static void conn_wait_writable(struct admin_conn *c)
 
 void admin_conn_dismiss(struct admin_conn *c, int code, const char *why)
 {
-    admin_conn_reply(c, 0, code, why);
+    admin_conn_reply(c, 0, code, why, "");
     c->ending = true;
     c->ends_at = mono_now_ms() + ADMIN_ENDING_MS;
     (void)event_del(c->read_event);

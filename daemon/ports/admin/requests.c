@@ -60,7 +60,7 @@ static void conn_request(struct admin_conn *c, const struct frame *frame)
     request.id = 0;
     int code = admin_request_decode(frame, &request);
     if (code == -RD_ETOO_LARGE) {
-        admin_conn_reply(c, request.id, code, request.text);
+        admin_conn_reply(c, request.id, code, request.text, "");
     } else if (code) {
         admin_conn_end(c, -RD_EINVALID, "the request cannot be decoded");
     } else {

@@ -104,6 +104,8 @@ const struct schema node_schemas[] = {
         ALL_OF("Claim", 0)
         FIELD("role", STRING_OR_NULL, "`voter` or `learner`, or null if the node is no member.")
         FIELD("reason", STRING_OR_NULL, "A sentence for people, if something hinders the node.")
+        FIELD("two_clusters", F_BOOLEAN, "Whether this member has contact with a second cluster of its nodes.")
+        FIELD("called_from", STRING_OR_NULL, "The host of a member that dials this node, if the node is in no cluster and should found none.")
         FIELD("health", F_OBJECT, "The verdict of `raftctl health`.")
         FIELD("health.status", F_STRING, "`healthy`, `fragile`, `degraded`, `no_leader`, `no_quorum` or `not_member`.")
         FIELD("health.summary", F_STRING, "The verdict as a line for people.")

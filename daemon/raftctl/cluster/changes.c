@@ -97,11 +97,11 @@ static const char *advice_on(const struct ctl_error *e)
     if (e->code == -RD_EUNREACHABLE || e->code == -RD_ETIMEOUT) {
         return ". Check that raftd runs there, and that no firewall blocks its port";
     }
-    if (strstr(e->message, "lacks its data")) {
+    if (e->facts.is_emptied) {
         return ". But if that member still runs on another host, keep it, and give the new node "
                "another id in its raftd.conf";
     }
-    return strstr(e->message, "older than raftctl") ? ", or give the id before the address" : "";
+    return e->facts.is_unknown ? ", or give the id before the address" : "";
 }
 
 int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
@@ -115,8 +115,10 @@ int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_erro
     memcpy(ask.address, req->address, sizeof ask.address);
     json_t *answer = command_ask_json(ctl, &identify, &ask, e);
     if (!answer) {
+        const struct ctl_facts facts = e->facts;
         (void)ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
                        e->message, advice_on(e));
+        e->facts = facts;
         return invite_line_advise(ctl, req, e);
     }
     req->member_id = (uint32_t)answer_number(answer, "id", 0);

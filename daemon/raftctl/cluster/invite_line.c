@@ -53,16 +53,15 @@ static bool has_tls(struct ctl *ctl)
 
 int invite_line_advise(struct ctl *ctl, const struct admin_request *req, struct ctl_error *e)
 {
-    const bool is_plain = strstr(e->message, "speaks no TLS; ") != NULL;
     struct buf line = BUF_INIT;
     struct host_port a;
 
     if (units_parse_host_port(req->address, &a) ||
-        !(is_plain || (e->code == -RD_EUNREACHABLE && has_tls(ctl)))) {
+        !(e->facts.lacks_tls || (e->code == -RD_EUNREACHABLE && has_tls(ctl)))) {
         return e->code;
     }
     put_line(req, &a, &line);
-    if (is_plain) {
+    if (e->facts.lacks_tls) {
         (void)ctl_fail(e, e->code,
                        "%s speaks no TLS, and this cluster needs it. Give that host a certificate, "
                        "and add it, with: %s",

@@ -108,11 +108,10 @@ static bool is_too_old_here(const struct raising *r)
     return answer_number(protocol, "max", 0) < peer_protocol_for(r->wanted);
 }
 
-/* `named`: the end of raftd's refusal, whose only numbers are the ids of members. */
-static bool is_named(const char *named, uint64_t id)
+static bool is_named(const uint32_t *named, uint64_t id)
 {
-    for (char *end; (named = strpbrk(named, "0123456789")) != NULL; named = end) {
-        if (strtoull(named, &end, 10) == id) {
+    for (size_t i = 0; i < CTL_LACKING_MAX; i++) {
+        if (named[i] == id) {
             return true;
         }
     }
@@ -120,7 +119,7 @@ static bool is_named(const char *named, uint64_t id)
 }
 
 /* If the leader is too old, raftd names no other member. So the links count, too. */
-static void put_obstacle(const struct raising *r, const json_t *member, const char *named,
+static void put_obstacle(const struct raising *r, const json_t *member, const uint32_t *named,
                          struct buf *out)
 {
     const uint64_t id = answer_number(member, "id", 0);
@@ -144,11 +143,10 @@ static void put_obstacle(const struct raising *r, const json_t *member, const ch
 /* raftd's refusal is about the write, and has only ids. This one is about the level. */
 static int explain_refusal(struct raising *r, struct ctl_error *e)
 {
-    static const char members_begin[] = ", but node";
-    const char *named = strstr(e->message, members_begin);
+    const uint32_t *named = e->facts.lacking;
     struct buf obstacles = BUF_INIT;
 
-    if (!named) {
+    if (!named[0]) {
         return e->code;
     }
     (void)read_status(r, &(struct ctl_error){0});
@@ -158,7 +156,9 @@ static int explain_refusal(struct raising *r, struct ctl_error *e)
     if (obstacles.size) {
         buf_put_str(&obstacles, ". Start, upgrade or remove each such member");
     } else {
-        buf_put_str(&obstacles, named + strlen(", but "));
+        buf_printf(&obstacles,
+                   "node %" PRIu32 " is down or runs an earlier raftd: start, upgrade or remove it",
+                   named[0]);
     }
     (void)ctl_fail(e, -RD_ENOT_READY,
                    "level %u needs all members to be up and to run %s or later, but %s", r->wanted,

@@ -259,7 +259,11 @@ static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_erro
  * beside a second cluster. */
 static bool is_good(const struct invocation *inv, const json_t *status, const struct health *h)
 {
-    if (!inv->set[OPT_TOLERATES] || strstr(answer_or_dash(status, "reason"), PEER_TWO_CLUSTERS)) {
+    const json_t *told = json_object_get(status, "two_clusters");
+    const char *reason = answer_or_dash(status, "reason");
+    bool has_two = told ? json_is_true(told) : !!strstr(reason, PEER_TWO_CLUSTERS); /* 0.7.0 */
+
+    if (!inv->set[OPT_TOLERATES] || has_two) {
         return h->status == HEALTH_HEALTHY;
     }
     return h->status <= HEALTH_DEGRADED && h->tolerates >= inv->number[OPT_TOLERATES];

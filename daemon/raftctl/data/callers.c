@@ -100,15 +100,15 @@ static int ask_once(struct ctl *ctl, struct ctl_error *e)
 {
     json_t *status =
         command_query(ctl, "status", (struct admin_request){0}, &(struct ctl_error){0});
-    const char *reason = answer_text(status, "reason");
-    const char *host = reason ? strstr(reason, PEER_CALLED_BY) : NULL;
+    const char *host = answer_text(status, "called_from");
+    const char *said = strstr(answer_or_dash(status, "reason"), PEER_CALLED_BY); /* 0.7.0 */
     const uint64_t up_ms =
         answer_number(json_object_get(status, "process"), "uptime_ms", UINT64_MAX);
     const uint32_t needed_ms = call_ms(answer_text(json_object_get(status, "node"), "address"));
     int result = 0;
 
-    if (host) {
-        host += strlen(PEER_CALLED_BY);
+    if (host || (said && !json_object_get(status, "called_from"))) {
+        host = host ? host : said + strlen(PEER_CALLED_BY);
         result = refuse(host, strcspn(host, ";"), e);
     } else if (answer_is(status, "state", "unconfigured") && up_ms < needed_ms) {
         result = (int)(needed_ms - up_ms);

@@ -215,6 +215,7 @@ static enum departure_reply ask_to_move(struct drain *d, const struct listed_loc
                                       .fence_set = true,
                                       .fence = lock->fence,
                                       .force = force,
+                                      .will_force = d->inv->set[OPT_FORCE],
                                       .replaces = is_removal ? d->member : 0,
                                       .lease = marks ? d->lease : 0};
     return reply_of(drain_order(d, req, e));
@@ -306,11 +307,11 @@ static void note_fence(struct drain_row *row, const struct listed_lock *lock)
     buf_done(&holder);
 }
 
-/* raftd gives its reason only if it is asked without force, and then words it for that case. */
+/* An earlier raftd ignores `will_force`. */
 static void put_refusal(const struct drain *d, const char *refusal, struct buf *out)
 {
     static const char unforced[] = "so the holder keeps the lock";
-    const char *at = d->inv->set[OPT_FORCE] ? strstr(refusal, unforced) : NULL;
+    const char *at = d->inv->set[OPT_FORCE] ? strstr(refusal, unforced) : NULL; /* 0.7.0 */
 
     if (at) {
         buf_printf(out, "%.*sso the service stops", (int)(at - refusal), refusal);

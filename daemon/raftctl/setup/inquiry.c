@@ -63,10 +63,11 @@ static int on_check(void *arg, const struct peer_hello *hello, struct peer_refus
     return -RD_EINVALID;
 }
 
-static void on_failed(void *arg, raft_id peer, int code, const char *why)
+static void on_failed(void *arg, raft_id peer, int code, const char *why, struct peer_signs signs)
 {
     struct asked *asked = asked_of(arg, peer);
 
+    (void)signs;
     (void)code;
     (void)snprintf(asked->why, sizeof asked->why, "%s", why);
 }

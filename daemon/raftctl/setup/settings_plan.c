@@ -62,6 +62,7 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
     }
     const char *variable = getenv(s.place);       /* NOLINT(concurrency-mt-unsafe): one thread */
     const char *value = variable ? variable : ""; /* raftd takes it literally, unless it is empty */
+    s.is_in_file = line != 0;
     s.is_given = line || *value;
     if (line) {
         (void)snprintf(s.place, sizeof s.place, "line %u", line);
@@ -71,11 +72,6 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
     (void)snprintf(s.value, sizeof s.value, "%s", value);
     buf_done(&typed);
     return s;
-}
-
-static bool is_in_file(const struct setting *s)
-{
-    return strncmp(s->place, "line", strlen("line")) == 0;
 }
 
 void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value)
@@ -89,7 +85,7 @@ void plan_set(struct settings_plan *p, const char *section, const char *key, con
     buf_done(&change);
 
     const struct setting old = plan_get(p, section, key, TYPED_TEXT);
-    if (strcmp(old.value, value) != 0 || !is_in_file(&old)) {
+    if (strcmp(old.value, value) != 0 || !old.is_in_file) {
         conf_text_set(&p->after, section, key, value);
     }
 }
@@ -99,8 +95,7 @@ void plan_record(struct settings_plan *p, const char *section, const char *key)
     const struct setting given = plan_get(p, section, key, TYPED_TEXT);
     struct buf planned = BUF_INIT;
 
-    if (given.is_given && !is_in_file(&given) &&
-        !conf_text_get(&p->after, section, key, &planned)) {
+    if (given.is_given && !given.is_in_file && !conf_text_get(&p->after, section, key, &planned)) {
         plan_set(p, section, key, given.value);
     }
     buf_done(&planned);

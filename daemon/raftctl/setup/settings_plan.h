@@ -22,6 +22,7 @@ struct settings_plan {
 
 struct setting {
     bool is_given; /* in the file or in the environment; it may be empty */
+    bool is_in_file;
     char value[PLAN_VALUE_SIZE];
     char place[64]; /* "line 7", or the name of the variable */
 };

@@ -586,7 +586,7 @@ int site_begin(struct site *s, const char *command, struct ctl_error *e)
     struct buf text = BUF_INIT;
     int code = s->lock < 0 ? lock_new_dir(s, e) : 0;
 
-    buf_printf(&text, "raftctl %s was interrupted. Repeat the command.\n", command);
+    buf_printf(&text, "raftctl %s was interrupted. Repeat it.\ncommand=%s\n", command, command);
     code = code ? code : site_write(s, SITE_MARK, &text, e);
     buf_done(&text);
     return code;
@@ -597,7 +597,8 @@ bool site_was_joining(const struct site *s)
     struct buf text = BUF_INIT;
     struct ctl_error ignored;
     const bool was = site_read(s->files[SITE_MARK], &text, NULL, &ignored) == 0 &&
-                     strstr(buf_str(&text), "raftctl join");
+                     (strstr(buf_str(&text), "\ncommand=join\n") ||
+                      strstr(buf_str(&text), "raftctl join")); /* 0.7.0 */
 
     secret_done(&text);
     return was;

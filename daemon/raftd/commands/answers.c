@@ -1,5 +1,7 @@
 /* Answers clients on the admin socket and over HTTP. The slot of a request has the function that
  * answers it. */
+#include <string.h>
+
 #include "core/call/calls.h"
 #include "raftd/commands/commands.h"
 
@@ -26,17 +28,21 @@ void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
     commands_slot_close(s, slot);
 }
 
-/* `leader`: 0, or the node to ask instead. */
-static void refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why)
+void commands_refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why,
+                     struct peer_signs signs)
 {
+    const char *facts = signs.lacks_tls    ? "{\"no_tls\":true}"
+                        : signs.is_emptied ? "{\"emptied\":true}"
+                                           : "";
+
     s->counts.changes.failed += slot->is_change;
-    admin_answer(slot->call, code, leader, why, NULL, 0);
+    admin_answer(slot->call, code, leader, why, facts, strlen(facts));
     commands_slot_close(s, slot);
 }
 
 void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why)
 {
-    refuse(s, slot, code, 0, why);
+    commands_refuse(s, slot, code, 0, why, (struct peer_signs){0});
 }
 
 static void run_answer(struct server *s, struct slot *slot, const struct node_answer *answer)
@@ -59,7 +65,8 @@ static void answer_one(struct server *s, const struct node_answer *a)
         char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
         node_add_names(s->node, why, sizeof why);
-        refuse(s, slot, a->code, a->leader, why);
+        commands_refuse(s, slot, a->code, a->leader, why,
+                        (struct peer_signs){.lacks_tls = a->lacks_tls});
         return;
     }
     run_answer(s, slot, a);

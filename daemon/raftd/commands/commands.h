@@ -74,7 +74,9 @@ void commands_queue(struct server_tokens *queue, uint64_t token);
 
 /* answers.c: the last reply to a request, which closes the slot. */
 void commands_reply(struct server *s, struct slot *slot, const struct buf *json);
-/* Not for views. */
+/* Not for views. `leader`: 0, or the node to ask instead. */
+void commands_refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why,
+                     struct peer_signs signs);
 void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why);
 void commands_text_reset(struct buf *text); /* empties it */
 /* Answers the requests that the node has finished. */

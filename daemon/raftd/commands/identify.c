@@ -21,7 +21,7 @@ static void answer_if_ended(struct server *s, struct slot *slot)
     if (found.id) {
         reply(s, slot, found.id);
     } else if (found.code) {
-        commands_reply_error(s, slot, found.code, found.why);
+        commands_refuse(s, slot, found.code, 0, found.why, found.signs);
     }
 }
 

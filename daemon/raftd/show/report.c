@@ -184,6 +184,8 @@ static void put_public(struct jw *j, const struct report_status *s)
     jw_bool(j, "is_leader", p->is_leader);
     jw_str(j, "role", report_role_text(p->role));
     jw_str_or_null(j, "reason", p->reason);
+    jw_bool(j, "two_clusters", p->has_two_clusters);
+    jw_str_or_null(j, "called_from", p->called_from);
     jw_u64(j, "term", p->term);
     put_nonzero(j, "fence", p->fence);
     put_leader(j, p, &s->leader);

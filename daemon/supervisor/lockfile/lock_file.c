@@ -14,8 +14,8 @@
 #include "supervisor/lockfile/foreign_keys.h"
 
 #define EXAMPLE                                                                                    \
-    "\n  address = 10.0.0.101/24\n  unit = var-lib-redis.mount\n  unit = redis-server.service\n  " \
-    "check = redis-cli -e ping"
+    ", with lines such as:\n  address = 10.0.0.101/24\n  unit = var-lib-redis.mount\n"             \
+    "  unit = redis-server.service\n  check = redis-cli -e ping"
 #define SEPARATORS ", \t\xc2\xa0"
 
 enum { LINKS_MAX = 40 };
@@ -27,9 +27,10 @@ static int fail_to_read(const char *path, int error, struct ctl_error *e)
     if (error != ENOENT) {
         return ctl_fail(e, -RD_EINVALID, "cannot read %s: %s", path, err_text(-error));
     }
-    (void)ctl_fail(e, -RD_EINVALID, "%s does not exist. Create it, with lines such as:", path);
+    (void)ctl_fail(e, -RD_EINVALID, "%s does not exist. Create it", path);
     const size_t used = strlen(e->message);
     (void)snprintf(e->message + used, sizeof e->message - used, EXAMPLE);
+    e->example_size = strlen(e->message + used);
     return e->code;
 }
 

@@ -180,10 +180,12 @@ static void member_gone(void *arg, raft_id peer)
     m->gones[peer < 8 ? peer : 0]++;
 }
 
-static void member_failed(void *arg, raft_id peer, int code, const char *why)
+static void member_failed(void *arg, raft_id peer, int code, const char *why,
+                          struct peer_signs signs)
 {
     struct member *m = arg;
 
+    (void)signs;
     m->fails[peer < 8 ? peer : 0]++;
     m->fail_code = code;
     (void)snprintf(m->fail_why, sizeof m->fail_why, "%s", why);

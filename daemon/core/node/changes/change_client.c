@@ -73,7 +73,7 @@ static struct node_answer *answer(struct node *n, const struct node_change_slot 
     return a;
 }
 
-__attribute__((format(printf, 4, 5))) static void
+__attribute__((format(printf, 4, 5))) static struct node_answer *
 refuse(struct node *n, const struct node_change_slot *s, int code, const char *format, ...)
 {
     struct node_answer *a = output_answer(n, s->token, code);
@@ -88,6 +88,7 @@ refuse(struct node *n, const struct node_change_slot *s, int code, const char *f
     va_start(args, format);
     (void)vsnprintf(a->message + used, sizeof a->message - used, format, args);
     va_end(args);
+    return a;
 }
 
 /* The new server was added. Now remove the one that it replaces. */
@@ -152,7 +153,8 @@ static void on_refused(struct node *n, struct node_change_slot *s,
 
     bool begun = (s->begun || code == -RD_ECONFLICT) && task_is_undone(&s->change, code);
     static const char changed[] = "it was begun, but undone or changed since: ";
-    refuse(n, s, begun ? -RD_ECONFLICT : code, "%s%s", begun ? changed : "", reply->why);
+    refuse(n, s, begun ? -RD_ECONFLICT : code, "%s%s", begun ? changed : "", reply->why)
+        ->lacks_tls = reply->lacks_tls;
     slot_close(n, s);
 }
 

@@ -265,7 +265,8 @@ static int code_of_refusal(int code)
     return fits ? code : -RD_EINVALID;
 }
 
-void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why)
+void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why,
+                               struct peer_signs signs)
 {
     code = code_of_refusal(code);
     for (uint32_t i = n->tasks.count; i > 0; i--) {
@@ -278,6 +279,7 @@ void change_server_unreachable(struct node *n, raft_id peer, int code, const cha
         if (code == -RD_EREMOVED) {
             (void)refuse_removed(n, t, why);
         } else {
+            t->lacks_tls = signs.lacks_tls;
             (void)task_refuse(n, t, code, "node %" PRIu32 " cannot be added: %s", peer, why);
         }
     }

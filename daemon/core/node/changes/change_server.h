@@ -16,7 +16,8 @@ struct change_server {
 void change_server_on_ask(struct node *n, raft_id from, const struct peer_change *change);
 void change_server_turn(struct node *n);
 /* A connection to this peer failed. */
-void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why);
+void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why,
+                               struct peer_signs signs);
 void change_server_handed_over(struct node *n, const struct handover_end *end);
 /* The servers that are dialled because they are to be added, by number from 0. False: there are
  * no more. */

@@ -48,7 +48,8 @@ bool task_refuse(struct node *n, struct node_task *t, int code, const char *form
     bool is_last = code != -RD_ENOT_LEADER && code != -RD_ENOT_READY;
     bool undone = is_last && t->state == NODE_TASK_BEGUN && task_is_undone(&t->change, code);
     struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED,
-                                      .code = undone ? -RD_ECONFLICT : code};
+                                      .code = undone ? -RD_ECONFLICT : code,
+                                      .lacks_tls = t->lacks_tls};
     va_list args;
 
     va_start(args, format);

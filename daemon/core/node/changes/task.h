@@ -31,6 +31,7 @@ struct node_task {
     mono_ms alive_until; /* the origin asks again before this time; if not, the task stops */
     mono_ms retry_at;    /* when to look at it again; UINT64_MAX: when its hand-over ends */
     mono_ms dial_since;
+    bool lacks_tls; /* for its refusal */
     /* the member to change is the leader: it hands over, and its successor makes the change */
     bool hands_over;
     struct peer_change_reply told; /* the last answer */

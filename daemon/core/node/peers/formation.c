@@ -107,14 +107,14 @@ static void called_reason(const struct node *n, const char *caller, char *text, 
     (void)refusals_reason(n, "; ", text + used, size - used);
 }
 
-void formation_reason(const struct node *n, char *text, size_t size)
+const char *formation_reason(const struct node *n, char *text, size_t size)
 {
     const char *caller = refusals_caller(n, n->now);
     bool forms = n->config.founders_count > 0;
 
     if (caller && !forms && !n->config.is_prepared) {
         called_reason(n, caller, text, size);
-        return;
+        return caller;
     }
     if (refusals_reason(n, forms ? "forming: " : "in no cluster: ", text, size)) {
         if (forms && refusals_witness(n)) {
@@ -124,7 +124,7 @@ void formation_reason(const struct node *n, char *text, size_t size)
                            ", and restart this one",
                            refusals_witness(n));
         }
-        return;
+        return NULL;
     }
     if (forms && caller) {
         (void)snprintf(text, size,
@@ -144,6 +144,7 @@ void formation_reason(const struct node *n, char *text, size_t size)
     } else {
         (void)snprintf(text, size, "in no cluster: bootstrap it, or add it from a member");
     }
+    return forms ? caller : NULL;
 }
 
 /* An empty transaction of version 2 raises the level. It is stored and sent together with the

@@ -20,7 +20,7 @@ void bootstrap_turn(struct node *n);
 bool bootstrap_cancel(struct node *n, uint64_t token);
 mono_ms formation_deadline(const struct node *n);
 /* Why this node is in no cluster, and what to do: a node refused it, it waits for a node, or
- * nothing is configured. */
-void formation_reason(const struct node *n, char *text, size_t size);
+ * nothing is configured. Returns the host of a member that calls, if that is the reason, or NULL. */
+const char *formation_reason(const struct node *n, char *text, size_t size);
 
 #endif

@@ -97,5 +97,6 @@ void level_refuse(struct node *n, uint64_t token, unsigned level,
     }
     buf_put_str(text, one ? " is down or runs an earlier raftd: start, upgrade or remove it"
                           : " are down or run an earlier raftd: start, upgrade or remove them");
-    output_refuse(n, token, level > 2 ? -RD_ETOO_LARGE : -RD_ENOT_READY, buf_str(text));
+    const int code = level > 2 ? -RD_ETOO_LARGE : -RD_ENOT_READY;
+    output_refuse(n, token, code, buf_str(text))->lacking = *lacking;
 }

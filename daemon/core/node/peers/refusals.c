@@ -203,7 +203,7 @@ static raft_id any_survivor(const struct node *n, mono_ms now)
     return survivor;
 }
 
-void refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
+bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
 {
     const struct conflict *estranged = &n->refusals.estranged;
     raft_id survivor = any_survivor(n, now);
@@ -230,5 +230,8 @@ void refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
                        "a member of another cluster keeps calling this host from "
                        "%s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, refusals_caller(n, now));
+    } else {
+        return false;
     }
+    return true;
 }

@@ -53,7 +53,8 @@ void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id pe
 /* The host from which a member of another cluster has just dialled; NULL: none has. */
 const char *refusals_caller(const struct node *n, mono_ms now);
 raft_id refusals_survivor(const struct node *n, mono_ms now); /* 0: none */
-void refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size);
+/* False: there is no contact with another cluster. */
+bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size);
 void refusals_free(struct node *n);
 
 #endif

@@ -259,6 +259,7 @@ static void sample_forward_reply(struct prng *p, struct peer_forward_reply *out)
 static void sample_refusal(struct prng *p, struct peer_refusal *out)
 {
     *out = (struct peer_refusal){.code = -RD_EWRONG_CLUSTER, .is_copy = prng_chance(p, 500000)};
+    out->is_emptied = !out->is_copy;
     if (prng_chance(p, 500000)) {
         out->code = -RD_EREMOVED;
         out->index = sample_number(p);
@@ -307,6 +308,7 @@ static void sample_change_reply(struct prng *p, struct peer_change_reply *out)
         .term = sample_number(p),
         .gap_ms = (uint32_t)prng_next(p),
         .stopping = prng_chance(p, 500000),
+        .lacks_tls = prng_chance(p, 500000),
     };
     while (out->step == PEER_CHANGE_REFUSED && out->code == 0) {
         out->code = sample_code(p);
@@ -581,6 +583,7 @@ static void assert_change_reply_equal(const struct peer_change_reply *a,
     assert_int_equal(a->term, b->term);
     assert_int_equal(a->gap_ms, b->gap_ms);
     assert_int_equal(a->stopping, b->stopping);
+    assert_int_equal(a->lacks_tls, b->lacks_tls);
     assert_string_equal(a->why, b->why);
 }
 
@@ -617,6 +620,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_string_equal(a->refusal->why, b->refusal->why);
         assert_uuid_equal(&a->refusal->cluster, &b->refusal->cluster);
         assert_int_equal(a->refusal->is_copy, b->refusal->is_copy);
+        assert_int_equal(a->refusal->is_emptied, b->refusal->is_emptied);
         assert_int_equal(a->refusal->index, b->refusal->index);
         return;
     case PEER_PROGRESS_ASK:
