@@ -399,7 +399,8 @@ static void link_changes(struct world *w, struct cursor *in)
         node_messages_lost(w->node, peer);
         break;
     default:
-        node_unreachable(w->node, peer, -RD_EUNREACHABLE, "it was not there");
+        node_unreachable(w->node, peer, -RD_EUNREACHABLE, "it was not there",
+                         (struct peer_signs){0});
     }
 }
 
