@@ -360,8 +360,8 @@ static void run_host(struct golden *g, const struct words *w)
     raft_set_host(running(g, w->word[1])->raft, core_id(g, w->word[2]),
                   (struct successor_host){.applications = number_of(w, "applications", 0),
                                           .is_drained = number_of(w, "drained", 0),
-                                          .has_failed = failed_ms > 0,
-                                          .failed_ms_ago = failed_ms});
+                                          .has_lost = failed_ms > 0,
+                                          .lost_ms_ago = failed_ms});
 }
 
 static void run_application(struct golden *g, const struct words *w)

@@ -199,6 +199,12 @@ void msgs_copy(const struct peer_msg *from, struct peer_msg *to)
         break;
     case PEER_PROGRESS:
         to->progress = mem_dup(from->progress, sizeof *from->progress);
+        for (uint32_t i = 0; i < to->progress->members_count; i++) {
+            (void)blob_ref(to->progress->members[i].row);
+        }
+        break;
+    case PEER_PROGRESS_ASK:
+        (void)blob_ref(to->progress_ask.row);
         break;
     case PEER_CHANGE:
         to->change = mem_dup(from->change, sizeof *from->change);
@@ -210,7 +216,6 @@ void msgs_copy(const struct peer_msg *from, struct peer_msg *to)
         to->change_reply = mem_dup(from->change_reply, sizeof *from->change_reply);
         break;
     case PEER_FORWARD_REPLY:
-    case PEER_PROGRESS_ASK:
     default:
         break;
     }

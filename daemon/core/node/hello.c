@@ -182,6 +182,8 @@ void node_hello(struct node *n, const struct peer_hello *hello)
             peer->up = false;
             peer->heard = 0;
             peer->host = (struct peer_host){0};
+            peer->host_term = 0;
+            blob_unref(blob_take(&peer->row));
             promises_meet(n, peer, hello);
             address_met(n, hello->id);
         }

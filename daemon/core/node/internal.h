@@ -29,6 +29,7 @@
 #include "core/node/leadership/hosts.h"
 #include "core/node/leadership/leader_report.h"
 #include "core/node/leadership/motives.h"
+#include "core/node/leadership/placement.h"
 #include "core/node/leases/keepalives.h"
 #include "core/node/leases/leases.h"
 #include "core/node/leases/stopwatches.h"
@@ -111,6 +112,7 @@ struct node {
     struct addresses addresses;
     struct copies copies;
     struct applications applications;
+    struct hosts hosts;
     struct handover handover;
     struct motives motives;
     struct change_server tasks;

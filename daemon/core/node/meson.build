@@ -1,8 +1,9 @@
 node_sources = files(
-  'types.c', 'output.c', 'core.c',
+  'types.c', 'cells.c', 'output.c', 'core.c',
   'peers/known.c', 'peers/names.c', 'peers/slowness.c', 'peers/contact.c', 'peers/self.c', 'peers/lag.c',
   'peers/promises.c', 'peers/link_reports.c', 'peers/address.c', 'peers/trust.c', 'peers/refusals.c', 'peers/level.c',
   'peers/formation.c', 'peers/copies.c',
+  'leadership/table.c', 'leadership/placement.c',
   'leadership/applications.c', 'leadership/hosts.c', 'leadership/handover.c', 'leadership/motives.c',
   'leadership/leader_history.c', 'leadership/leader_report.c', 'leadership/health.c',
   'requests/requests.c', 'requests/reads.c', 'requests/quota.c', 'requests/proposals.c', 'requests/writes.c',

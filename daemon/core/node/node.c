@@ -228,6 +228,7 @@ bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
     if (view_of(n).state != RAFT_LEADER) {
         n->led_since = n->now;
     }
+    applications_begin(n, gap);
     n->late_ms = n->now > n->wake_by ? n->now - n->wake_by : 0;
     /* Much later than the deadline: the process was stopped meanwhile (trap 33). */
     bool paused = n->late_ms > n->config.raft.election_timeout_ms;
@@ -410,7 +411,7 @@ static turn_step *const steps[] = {
     known_update_lease_base, /* first: leases depend on it, and the membership may have changed */
     contact_tell_disks,
     applications_turn,
-    hosts_tell_core,
+    hosts_turn,
     formation_turn,
     tick,               /* before requests are sent to a leader whose time is over */
     change_client_turn, /* sends changes to the leader, which may be this node */
@@ -436,6 +437,7 @@ static turn_step *const steps[] = {
     reads_serve,   /* from the state of this turn */
     leases_serve,
     link_reports_turn,
+    hosts_turn, /* again, for the views */
     report_turn,
     bootstrap_turn,
     names_turn,   /* after all changes of the membership */

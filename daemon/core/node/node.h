@@ -15,6 +15,7 @@
 
 #include "base/human.h"
 #include "core/node/leadership/leader_history.h"
+#include "core/node/leadership/table.h"
 #include "core/node/types.h"
 #include "core/raft/raft.h"
 #include "core/state/answer.h"
@@ -130,7 +131,8 @@ struct node_out {
     struct { /* this leader has begun a hand-over by itself, unless the motive is MOTIVE_NONE */
         enum handover_motive motive;
         raft_id to;
-        raft_id member; /* MOTIVE_LINKS: only the successor reaches it */
+        raft_id member;                          /* MOTIVE_LINKS: only the successor reaches it */
+        char application[APPLICATION_NAME_SIZE]; /* the one that it is for; "": it has no name */
     } began;
     struct {
         enum node_snapshot_end how; /* 0: none ended. If several ended in one turn: the last one */
@@ -363,10 +365,14 @@ void node_set_drained(struct node *n, bool is_drained);
 /* The longest time that a holder with a claim needs to stop its program; 0: no holder does so when
  * it is asked. */
 void node_set_grace(struct node *n, uint32_t grace_ms);
-/* An application has connected, or has ended. The caller keeps `app`, and sets its first three fields.
- * An end counts only once. Also between two turns. */
-void node_application_begin(struct node *n, struct application *app);
+/* An application has connected, or has ended. The caller keeps `app`, and sets its first five fields.
+ * An end counts only once. Also between two turns. -RD_EINVALID: that is no name. -RD_ETOO_LARGE: this
+ * member has too many names. */
+int node_application_begin(struct node *n, struct application *app);
 void node_application_end(struct node *n, struct application *app, enum application_end how);
+void node_set_applications(struct node *n, const struct application_list *expected);
+bool node_application_counts(const struct node *n,
+                             const struct application *app); /* by that list */
 /* Ends an exec that hangs: it has not asked for a claim that it could have had. After node_end(). */
 void node_application_check(struct node *n, struct application *app);
 /* A client received the claim that node_public_get() shows now, and may act on it until the
@@ -434,8 +440,9 @@ struct node_formers { /* the removed members whose names are known, and whose id
     } rows[RAFT_TOMBSTONES_MAX];
 };
 void node_former_members(const struct node *n, struct node_formers *out);
-struct peer_tls node_member_tls(const struct node *n, raft_id id);   /* as it has told last */
-struct peer_host node_member_host(const struct node *n, raft_id id); /* as it has told last */
+struct peer_tls node_member_tls(const struct node *n, raft_id id);       /* as it has told last */
+struct peer_host node_member_host(const struct node *n, raft_id id);     /* as it has told last */
+const struct application_table *node_applications(const struct node *n); /* as of the last turn */
 enum application_state node_application_state(const struct node *n); /* as the leader has told */
 /* The advertised address, or else the one in the membership; "": it has neither. Borrowed. */
 const char *node_address(const struct node *n);

@@ -163,5 +163,6 @@ void node_out_clear(struct node *n)
     out->reason[0] = 0;
     out->handover.over = false;
     out->began.motive = MOTIVE_NONE;
+    out->began.application[0] = '\0';
     out->snapshot.how = 0;
 }

@@ -21,52 +21,11 @@ const char *peer_disk_text(enum peer_disk disk)
     return names[disk];
 }
 
-struct peer_host peer_host_aged(struct peer_host host, mono_ms ms)
-{
-    const bool is_remembered = host.failures && host.failed_ms_ago + ms < APPLICATION_MEMORY_MS;
-
-    host.failures = is_remembered ? host.failures : 0;
-    host.failed_ms_ago = is_remembered ? (uint32_t)(host.failed_ms_ago + ms) : 0;
-    return host;
-}
-
-uint64_t peer_host_count(struct peer_host host, enum application_rank end)
-{
-    uint64_t count = 0;
-
-    for (uint32_t rank = 0; rank < end; rank++) {
-        count += host.applications[rank];
-    }
-    return count;
-}
-
-uint64_t peer_host_weight(struct peer_host host, enum application_rank end)
-{
-    uint64_t weight = 0;
-
-    for (uint32_t rank = 0; rank < end; rank++) {
-        weight = weight << 16 | min_u32(host.applications[rank], UINT16_MAX);
-    }
-    return weight;
-}
-
-const char *application_state_text(enum application_state state)
-{
-    static const char *const names[APPLICATION_STATES] = {
-        [APPLICATION_NONE] = "none",       [APPLICATION_RUNS] = "runs",
-        [APPLICATION_DONE] = "finished",   [APPLICATION_MOVING] = "moving",
-        [APPLICATION_FAILING] = "failing", [APPLICATION_NOWHERE] = "nowhere",
-    };
-
-    return names[state];
-}
-
 void peer_msg_done(struct peer_msg *m)
 {
     switch (m->type) {
     case PEER_HELLO:
     case PEER_REFUSAL:
-    case PEER_PROGRESS:
     case PEER_CHANGE:
     case PEER_CHANGE_REPLY:
     case PEER_LEASES:
@@ -80,8 +39,17 @@ void peer_msg_done(struct peer_msg *m)
         blob_unref(m->forward.txn);
         m->forward.txn = NULL;
         break;
-    case PEER_FORWARD_REPLY: /* owns nothing */
+    case PEER_PROGRESS:
+        for (uint32_t i = 0; m->progress && i < m->progress->members_count; i++) {
+            blob_unref(m->progress->members[i].row);
+        }
+        mem_free(m->progress);
+        m->progress = NULL;
+        break;
     case PEER_PROGRESS_ASK:
+        blob_unref(blob_take(&m->progress_ask.row));
+        break;
+    case PEER_FORWARD_REPLY: /* owns nothing */
         break;
     }
 }

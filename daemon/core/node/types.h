@@ -4,6 +4,7 @@
 #ifndef RAFTD_CORE_NODE_TYPES_H
 #define RAFTD_CORE_NODE_TYPES_H
 
+#include "core/node/cells.h"
 #include "core/raft/types.h"
 #include "core/state/state.h"
 
@@ -272,85 +273,12 @@ struct peer_links {
     raft_id ids[PEER_LINKS_MAX];
 };
 
-enum application_rank {
-    APPLICATION_TRUSTED, /* its user has the rights for changes */
-    APPLICATION_OTHER,
-    APPLICATION_TIMED, /* its wait for a claim has a limit, as that of a timer's job */
-    APPLICATION_RANKS,
-};
-
-enum {
-    APPLICATION_LASTS_MS = 10000,   /* a shorter run is part of a crash loop */
-    APPLICATION_MEMORY_MS = 600000, /* then the failures of a host are forgotten */
-};
-
-/* Whether the application of the leader could run on the host of a member. It has no padding. */
-struct peer_host {
-    bool is_told; /* false: nothing is known, as of a release before 0.6.0 */
-    bool is_drained;
-    bool has_exec;   /* a holder, such as raftctl exec, waits for a claim there or has one */
-    bool is_counted; /* false: as of 0.6.0, whose exec counts as one APPLICATION_OTHER */
-    uint32_t applications[APPLICATION_RANKS];
-    uint32_t failures;      /* the number of terms in which one has failed there lately */
-    uint32_t failed_ms_ago; /* the last time; 0 without failures */
-};
-
-struct peer_host peer_host_aged(struct peer_host host, mono_ms ms); /* so much later */
-/* The number of its applications whose ranks come before `end`. */
-uint64_t peer_host_count(struct peer_host host, enum application_rank end);
-/* The same as a weight, in which one application outweighs all of later ranks. */
-uint64_t peer_host_weight(struct peer_host host, enum application_rank end);
-
-struct application { /* on this host */
-    bool is_exec;
-    enum application_rank rank;
-    uint32_t grace_ms; /* of an exec: it stops within this time if it is asked; 0: it does not */
-    bool is_present;
-    mono_ms since;
-    mono_ms asked_at; /* the caller sets it at each `hold` */
-};
-
-enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FAILED };
-
-/* Does the application run? The leader judges that. The numbers are in the peer protocol. */
-enum application_state {
-    APPLICATION_UNKNOWN, /* there is no leader, or it runs an earlier release */
-    APPLICATION_NONE,    /* no member has one */
-    APPLICATION_RUNS,
-    APPLICATION_DONE,    /* a job has finished */
-    APPLICATION_MOVING,  /* it stops for a hand-over, or one to a voter that has it is under way */
-    APPLICATION_FAILING, /* at each start on the leader */
-    APPLICATION_NOWHERE,
-    APPLICATION_STATES,
-};
-const char *application_state_text(enum application_state state); /* NULL: unknown */
-
-static inline bool application_is_down(enum application_state state)
-{
-    return state == APPLICATION_FAILING || state == APPLICATION_NOWHERE;
-}
-
-/* Why a leader hands over by itself. The numbers are in the peer protocol, and are stored. */
-enum handover_motive {
-    MOTIVE_NONE, /* on request, before it stops, or not told */
-    MOTIVE_SPACE,
-    MOTIVE_LINKS,
-    MOTIVE_ABSENT, /* it has no application */
-    MOTIVE_STOPPED,
-    MOTIVE_FAILED,
-    MOTIVES,
-};
-
-static inline bool motive_is_application(uint32_t motive)
-{
-    return motive >= MOTIVE_ABSENT && motive <= MOTIVE_FAILED;
-}
-
 /* Asks the leader for the state and the progress of the members. */
 struct peer_progress_ask {
     uint64_t seq; /* not 0; the answer repeats it */
     struct peer_links links;
     struct peer_host host;
+    struct blob *row; /* of its applications; one reference owned. NULL: not told */
 };
 
 /* The leader's answer to it. */
@@ -371,6 +299,7 @@ struct peer_progress {
         enum raft_ability ability;
         struct peer_links links;
         struct peer_host host;
+        struct blob *row; /* as in struct peer_progress_ask */
     } members[RAFT_MEMBERS_MAX];
 };
 

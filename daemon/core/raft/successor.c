@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-enum { SCORES = 12 };
+enum { SCORES = 14 };
 
 struct scores { /* the first one that differs decides, and the higher one is better */
     uint64_t of[SCORES];
@@ -19,7 +19,9 @@ static struct scores scores_of(const struct successor *v, bool had_application)
         v->host.applications,
         !v->host.is_drained,
         /* Otherwise two broken hosts would pass the leadership between them. */
-        v->host.has_failed ? v->host.failed_ms_ago : UINT64_MAX,
+        UINT32_MAX - v->host.suspicions,
+        v->host.has_lost ? v->host.lost_ms_ago : UINT64_MAX,
+        v->host.strays,
         v->reach,
         !v->has_declined,
         UINT32_MAX - v->strands,

@@ -10,8 +10,10 @@
 struct successor_host {    /* what a voter offers to the applications of the leader */
     uint64_t applications; /* a weight: more is better */
     bool is_drained;
-    bool has_failed; /* an application has failed there lately, */
-    uint32_t failed_ms_ago;
+    uint32_t suspicions; /* so many of them have failed there */
+    bool has_lost;       /* one has ended there lately while it led, */
+    uint32_t lost_ms_ago;
+    uint64_t strays; /* the weight of those that no other voter has */
 };
 
 struct successor { /* a voter that answers, and can write */

@@ -187,6 +187,7 @@ static struct peer_links links_decode(const Raftd__Peer__Links *m)
     return links;
 }
 
+enum { ROWS_BYTES_MAX = FRAME_HEADER_MAX - 512 * RAFT_MEMBERS_MAX }; /* of one message */
 enum { HOST_TOLD = 1, HOST_DRAINED = 2, HOST_EXEC = 4 };
 
 static uint32_t host_encode(struct peer_host host)
@@ -236,7 +237,9 @@ static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *o
     m.links = links_encode(&a->links, &links);
     m.host = host_encode(a->host);
     m.applications = applications_encode(a->host, &applications);
+    m.row = peer_row_encode(a->row, &(size_t){ROWS_BYTES_MAX});
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK, &m.base, 0, out));
+    mem_free(m.row);
 }
 
 static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct frame *frame,
@@ -246,9 +249,10 @@ static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct f
         !links_are_valid(m->links)) {
         return -RD_EPROTOCOL;
     }
-    *out = (struct peer_msg){
-        .type = PEER_PROGRESS_ASK,
-        .progress_ask = {m->seq, links_decode(m->links), host_decode(m->host, m->applications)}};
+    *out = (struct peer_msg){.type = PEER_PROGRESS_ASK,
+                             .progress_ask = {m->seq, links_decode(m->links),
+                                              host_decode(m->host, m->applications),
+                                              peer_row_decode(m->row)}};
     return 0;
 }
 
@@ -290,6 +294,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
     Raftd__Peer__MemberProgress *pointers[RAFT_MEMBERS_MAX];
     struct links_memory links[RAFT_MEMBERS_MAX];
     Raftd__Peer__Applications applications[RAFT_MEMBERS_MAX];
+    size_t room = ROWS_BYTES_MAX;
 
     rd_assert(p->members_count <= RAFT_MEMBERS_MAX);
     for (uint32_t i = 0; i < p->members_count; i++) {
@@ -304,6 +309,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].links = links_encode(&p->members[i].links, &links[i]);
         members[i].host = host_encode(p->members[i].host);
         members[i].applications = applications_encode(p->members[i].host, &applications[i]);
+        members[i].row = peer_row_encode(p->members[i].row, &room);
         pointers[i] = &members[i];
     }
     m.seq = p->seq;
@@ -314,6 +320,9 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
     m.members = pointers;
     rd_assert(progress_is_valid(&m));
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS, &m.base, 0, out));
+    for (uint32_t i = 0; i < p->members_count; i++) {
+        mem_free(members[i].row);
+    }
 }
 
 static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *frame,
@@ -336,6 +345,7 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
         p->members[i].disk = peer_disk_unpack(m->members[i]->disk);
         p->members[i].links = links_decode(m->members[i]->links);
         p->members[i].host = host_decode(m->members[i]->host, m->members[i]->applications);
+        p->members[i].row = peer_row_decode(m->members[i]->row);
         uint32_t ability = (uint32_t)m->members[i]->ability;
         p->members[i].ability = ability < RAFT_SILENT ? (enum raft_ability)ability : RAFT_BEHIND;
     }

@@ -56,4 +56,9 @@ int peer_leases_decode(const Raftd__Peer__Leases *m, const struct frame *frame,
 void peer_raft_encode(const struct raft_msg *msg, struct buf *out);
 int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct peer_msg *out);
 
+/* peer_row.c. The message borrows the names; mem_free() frees it. NULL: there is no row, or it needs
+ * more than the bytes in `room`, which it uses up. */
+Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room);
+struct blob *peer_row_decode(const Raftd__Peer__Row *m); /* one reference; NULL for NULL */
+
 #endif

@@ -81,7 +81,7 @@ static void answer_hold(struct server *s, struct slot *slot)
     node_public_for_holder(s->node, s->now, &now);
     if (s->draining) {
         withhold_claim(&now, "this raftd is stopping");
-    } else if (stop.is_asked && now.is_leader &&
+    } else if ((stop.is_asked || now.state == NODE_HANDING_OVER) && now.is_leader &&
                !commands_holds(s, admin_call_client(slot->call))) {
         withhold_claim(&now, "its leadership is about to end");
     } else if (stop.is_asked && now.is_leader) {

@@ -116,7 +116,10 @@ static void log_motive(const struct server *s, const struct node_out *out)
     static const char *const texts[MOTIVES] = {
         [MOTIVE_ABSENT] = "this leader has no application: handing over to a voter that has one",
         [MOTIVE_STOPPED] = "the application was stopped here: handing over to a voter that has it",
-        [MOTIVE_FAILED] = "the application has failed here: handing over to a voter that has it"};
+        [MOTIVE_FAILED] = "the application has failed here: handing over to a voter that has it",
+        [MOTIVE_MAJORITY] =
+            "this leader lost the majority, so its program was stopped: handing over",
+        [MOTIVE_DRAINED] = "this leader is drained: handing over to a voter that is not"};
 
     if (out->began.motive == MOTIVE_LINKS) {
         log_warning("raft", "no link to a member: handing over to a voter that reaches it",

@@ -1,13 +1,31 @@
+#include <stdio.h>
+#include <string.h>
+
 #include "base/minmax.h"
 #include "core/node/internal.h"
+
+enum {
+    PENALTY_MS_MAX = 24 * 3600 * 1000,
+    AFTERMATH_MS = 2000, /* a copy that ends so soon after the leadership was not waiting */
+};
+
+#define RECORD_EACH(r, a)                                                                          \
+    for (__typeof__(&*(a)->records) r = (a)->records; (r) < (a)->records + (a)->count; (r)++)
 
 void node_set_drained(struct node *n, bool is_drained)
 {
     struct applications *a = &n->applications;
 
-    a->has_news |= !a->is_told || a->is_drained != is_drained;
+    a->changes += !a->is_told || a->is_drained != is_drained;
+    a->named_in = is_drained && !a->is_drained ? 0 : a->named_in; /* the later order counts */
     a->is_told = true;
     a->is_drained = is_drained;
+}
+
+void node_set_applications(struct node *n, const struct application_list *expected)
+{
+    n->applications.expected = *expected;
+    n->applications.changes++;
 }
 
 void node_set_grace(struct node *n, uint32_t grace_ms)
@@ -15,122 +33,329 @@ void node_set_grace(struct node *n, uint32_t grace_ms)
     n->applications.grace_ms = grace_ms;
 }
 
+void applications_note_named(struct node *n, raft_term term)
+{
+    n->applications.named_in = max_u64(n->applications.named_in, term);
+}
+
+/* ---- The row ---- */
+
 struct peer_host applications_of_host(const struct node *n)
 {
     const struct applications *a = &n->applications;
-    struct peer_host host = {.is_told = a->is_told,
-                             .is_counted = a->is_told,
+    struct peer_host host = {.is_told = true,
+                             .is_counted = true,
                              .is_drained = a->is_drained,
-                             .has_exec = a->execs > 0,
-                             .failures = a->failures};
+                             .failed_ms_ago = APPLICATION_NEVER};
 
-    for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
-        host.applications[rank] = a->counts[rank];
+    RECORD_EACH (r, a) {
+        if (application_list_counts(&a->expected, &r->told.key)) {
+            for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
+                host.applications[rank] += r->copies[rank];
+            }
+            host.has_exec |= r->execs > 0;
+            host.failures = max_u32(host.failures, r->told.cell.failures);
+            host.failed_ms_ago = min_u32(host.failed_ms_ago, r->told.cell.failed_ms);
+        }
     }
-    return a->is_told ? peer_host_aged(host, n->now - a->failed_at) : (struct peer_host){0};
+    return a->is_told ? peer_host_aged(host, 0) : (struct peer_host){0};
+}
+
+/* The number of applications of this kind that have a copy. */
+static uint32_t connected(const struct applications *a, enum application_kind kind)
+{
+    uint32_t count = 0;
+
+    RECORD_EACH (r, a) {
+        count += r->told.key.kind == kind && cell_is_connected(&r->told.cell);
+    }
+    return count;
+}
+
+static bool misses_a_command(const struct applications *a, enum application_kind kind)
+{
+    bool misses = false;
+
+    RECORD_EACH (r, a) {
+        misses |=
+            r->told.key.kind == kind && r->missed && r->told.cell.lost_ms < APPLICATION_MEMORY_MS;
+    }
+    return misses;
+}
+
+/* Finished jobs have the number after those that run. One that finishes again and again also counts
+ * as finished in its first seconds. No job hides the loss of another command. */
+static uint32_t finishes_of(const struct applications *a, const struct application_entry *e)
+{
+    const enum application_kind kind = e->key.kind;
+
+    if (kind == KIND_NAMED || !a->jobs[kind].finishes || misses_a_command(a, kind)) {
+        return 0;
+    }
+    const bool repeats = a->jobs[kind].runs_again && a->jobs[kind].finishes > 1 &&
+                         e->cell.since_ms < APPLICATION_LASTS_MS &&
+                         e->cell.gone_ms < e->cell.since_ms + APPLICATION_LASTS_MS;
+    return e->key.number + repeats == connected(a, kind) ? a->jobs[kind].finishes : 0;
+}
+
+/* On a leader, a copy is as old as its work. */
+static uint32_t since_ms(const struct node *n, const struct application_cell *c)
+{
+    const bool works = cell_is_connected(c) && view_of(n).state == RAFT_LEADER;
+
+    return works ? (uint32_t)min_u64(c->since_ms, n->now - n->led_since) : c->since_ms;
+}
+
+struct blob *applications_row(const struct node *n)
+{
+    const struct applications *a = &n->applications;
+    struct application_entry row[APPLICATION_ROW_MAX], *e = row;
+
+    RECORD_EACH (r, a) {
+        *e = r->told;
+        e->cell.is_trusted = r->copies[APPLICATION_TRUSTED] > 0;
+        e->cell.finishes = finishes_of(a, e);
+        e->cell.since_ms = since_ms(n, &e->cell);
+        e += application_list_counts(&a->expected, &e->key) &&
+             (cell_is_connected(&e->cell) || e->cell.finishes ||
+              cell_ended_ms(&e->cell) < APPLICATION_MEMORY_MS);
+    }
+    return a->is_told ? blob_copy(row, (size_t)(e - row) * sizeof *e) : NULL;
 }
 
 bool applications_take_news(struct node *n)
 {
-    const bool has_news = n->applications.has_news;
+    const bool has_news = n->applications.reported != n->applications.changes;
 
-    n->applications.has_news = false;
+    n->applications.reported = n->applications.changes;
     return has_news;
 }
 
-/* ---- Coming and going ---- */
+/* ---- Coming ---- */
 
-void node_application_begin(struct node *n, struct application *app)
+/* Finds or adds a record. A new name may replace the one that has been gone for the longest time. */
+static struct application_record *record_of(struct applications *a,
+                                            const struct application_key *key)
+{
+    struct application_record *oldest = NULL;
+    uint32_t names = 0;
+
+    RECORD_EACH (r, a) {
+        if (application_key_equal(&r->told.key, key)) {
+            return r;
+        }
+        names += r->told.key.kind == KIND_NAMED;
+        if (r->told.key.kind == KIND_NAMED && !cell_is_connected(&r->told.cell) &&
+            (!oldest || cell_ended_ms(&r->told.cell) > cell_ended_ms(&oldest->told.cell))) {
+            oldest = r;
+        }
+    }
+    const bool is_full = key->kind == KIND_NAMED && names == APPLICATION_NAMES_MAX;
+    rd_assert(is_full ? oldest != NULL : a->count < APPLICATION_ROW_MAX);
+    struct application_record *r = is_full ? oldest : &a->records[a->count++];
+    *r = (struct application_record){.told = {*key, application_cell_empty},
+                                     .repair_ms = APPLICATION_NEVER};
+    return r;
+}
+
+/* The record of the copy without a name that has this number. The last one takes all further copies. */
+static struct application_record *numbered(struct applications *a, enum application_kind kind,
+                                           uint32_t number)
+{
+    const uint32_t last = application_numbers(application_rank_of(kind)) - 1;
+
+    return record_of(a, &(struct application_key){.kind = kind, .number = min_u32(number, last)});
+}
+
+/* The last places are kept for expected names, and for users with rights. */
+static bool has_room(const struct applications *a, const struct application_key *key,
+                     bool is_trusted)
+{
+    RECORD_EACH (r, a) {
+        if (application_key_equal(&r->told.key, key) && cell_is_connected(&r->told.cell)) {
+            return true;
+        }
+    }
+    const bool is_expected = a->expected.is_set && application_list_counts(&a->expected, key);
+    return connected(a, KIND_NAMED) <
+           (is_trusted || is_expected ? APPLICATION_NAMES_MAX : APPLICATION_NAMES_OF_ANY_USER);
+}
+
+static struct application_record *come_without_name(struct applications *a,
+                                                    const struct application *app)
+{
+    const enum application_kind kind = application_kind_of(app->is_exec, app->rank);
+
+    RECORD_EACH (r, a) {
+        if (r->told.key.kind == kind && r->missed == (app->command | 1)) {
+            r->missed = 0;
+            break;
+        }
+    }
+    a->jobs[kind].runs_again = a->jobs[kind].command == app->command;
+    (void)numbered(a, kind, connected(a, kind) + 1); /* for finished jobs */
+    return numbered(a, kind, connected(a, kind));
+}
+
+static void repair_if_due(struct applications *a, struct application_record *r)
+{
+    struct application_cell *c = &r->told.cell;
+
+    if (cell_is_connected(c) && c->since_ms >= r->repair_ms) {
+        c->lost_ms = c->failed_ms = r->repair_ms = APPLICATION_NEVER;
+        c->suspect_ms = c->failures = c->crashes = 0;
+        r->doubles_until = 0;
+        a->changes++;
+    }
+}
+
+int node_application_begin(struct node *n, struct application *app)
 {
     struct applications *a = &n->applications;
+    const bool is_named = app->name && app->name[0] && app->rank != APPLICATION_TIMED;
+    struct application_key key = {.kind = KIND_NAMED};
 
+    (void)snprintf(key.name, sizeof key.name, "%s", is_named ? app->name : "");
+    if (is_named && !application_is_name(app->name, strlen(app->name))) {
+        return -RD_EINVALID;
+    }
+    if (is_named && !has_room(a, &key, app->rank == APPLICATION_TRUSTED)) {
+        return -RD_ETOO_LARGE;
+    }
+    struct application_record *r = is_named ? record_of(a, &key) : come_without_name(a, app);
     app->is_present = true;
     app->since = n->now;
-    a->counts[app->rank]++;
-    a->execs += app->is_exec;
-    a->has_news = true;
-    if (app->rank != APPLICATION_TIMED) {
-        a->tenure.missing -= a->tenure.missing > 0;
-        a->has_crashed = false;
-    }
+    app->record = (uint32_t)(r - a->records);
+    r->copies[app->rank]++;
+    r->execs += app->is_exec;
+    r->told.cell.since_ms = cell_is_connected(&r->told.cell) ? r->told.cell.since_ms : 0;
+    r->told.cell.has_crashed = false;
+    repair_if_due(a, r);
+    a->changes++;
+    return 0;
 }
+
+bool node_application_counts(const struct node *n, const struct application *app)
+{
+    const struct applications *a = &n->applications;
+
+    return app->is_present &&
+           application_list_counts(&a->expected, &a->records[app->record].told.key);
+}
+
+/* ---- Going ---- */
 
 /* Counts one failure in each term, so that the count grows with the moves that did not help. */
-static void note_failure(struct node *n, raft_term term)
+static void suspect(struct node *n, struct application_record *r, bool has_failed)
 {
-    struct applications *a = &n->applications;
-    const uint32_t before = applications_of_host(n).failures;
+    struct application_cell *c = &r->told.cell;
+    const raft_term term = view_of(n).term;
 
-    a->failures = before + (before == 0 || a->failed_in != term);
-    a->failed_in = term;
-    a->failed_at = n->now;
+    if (!c->suspect_ms) {
+        r->penalty_ms = n->now < r->doubles_until ? min_u32(2 * r->penalty_ms, PENALTY_MS_MAX)
+                                                  : APPLICATION_MEMORY_MS;
+    }
+    c->failures += !c->failures || r->failed_in != term;
+    c->suspect_ms = r->penalty_ms;
+    c->failed_ms = has_failed ? 0 : c->failed_ms;
+    r->failed_in = term;
+    r->doubles_until = n->now + 2 * (mono_ms)r->penalty_ms;
 }
 
-/* Notes a failure for the views. An exec also fails if its leader loses the majority, which is no
- * fault of the program. */
-static void note_crash(struct node *n, bool is_certain)
-{
-    struct applications *a = &n->applications;
+struct ending {
+    const struct application *app;
+    enum application_end how;
+    bool was_short; /* a stream does not say why it ends, so a short one has failed */
+    uint32_t worked_ms;
+};
 
-    if (raft_quorum_age(n->raft, n->now) < n->config.raft.election_timeout_ms / 2) {
-        a->crashed_at[1] = a->crashed_at[0];
-        a->crashed_at[0] = n->now;
-        a->has_crashed |= is_certain;
+/* A failure counts only once here. Else this host would always have the latest one, and never get
+ * its turn. */
+static void end_on_standby(struct node *n, struct application_record *r, struct ending e)
+{
+    const bool was_waiting = e.app->since > n->led_at || n->now >= n->led_at + AFTERMATH_MS;
+
+    if (e.was_short && !r->told.cell.suspect_ms) {
+        suspect(n, r, true);
+    }
+    if (e.how == APPLICATION_STOPPED && was_waiting) {
+        r->repair_ms = e.was_short ? APPLICATION_LASTS_MS : 0;
     }
 }
 
-static void note_finish(struct applications_tenure *t, enum application_rank rank)
+static void lose(struct node *n, struct application_record *r, struct ending e)
 {
-    t->finished = t->has_finished && t->finished < rank ? t->finished : rank;
-    t->has_finished = true;
+    struct application_cell *c = &r->told.cell;
+    const bool has_failed = e.how == APPLICATION_FAILED || e.was_short;
+
+    if (has_failed || c->lost_ms < APPLICATION_MEMORY_MS) {
+        suspect(n, r, has_failed);
+    }
+    c->has_crashed = e.how != APPLICATION_STOPPED;
+    c->crashes += c->has_crashed || (!e.app->is_exec && e.worked_ms < APPLICATION_LASTS_MS);
+    c->lost_ms = 0;
+    c->cause = e.how == APPLICATION_FAILED ? MOTIVE_FAILED : MOTIVE_STOPPED;
+    r->repair_ms = APPLICATION_NEVER;
+    r->missed = e.app->command | 1;
+    n->applications.named_in = 0; /* the order of an operator ends here */
 }
 
-/* A loss ends what kept the leadership here: a finished job, or the order of an operator. */
-static void note_loss(struct node *n, bool has_failed)
+static void end_on_leader(struct node *n, struct application_record *r, struct ending e)
 {
     struct applications *a = &n->applications;
+    const enum application_kind kind = r->told.key.kind;
+    const bool was_asked = view_of(n).phase >= TRANSFER_STOP && e.app->is_exec;
 
-    if (!a->tenure.lost_at || n->now >= a->tenure.lost_at + APPLICATION_LASTS_MS) {
-        a->tenure.lost_at = n->now;
+    if (e.how == APPLICATION_FAILED && n->now < a->starves_until) {
+        r->told.cell.cause = MOTIVE_MAJORITY;
+    } else if (was_asked && e.how != APPLICATION_FAILED) {
+        return;
+    } else if (e.how == APPLICATION_FINISHED && kind != KIND_NAMED) {
+        a->jobs[kind].finishes =
+            a->jobs[kind].command == e.app->command ? a->jobs[kind].finishes + 1 : 1;
+        a->jobs[kind].command = e.app->command;
+        a->jobs[kind].runs_again = false;
+        r->told.cell.crashes = 0;
+    } else if (kind != KIND_TIMED) {
+        lose(n, r, e);
+        if (kind != KIND_NAMED && a->jobs[kind].command == e.app->command) {
+            a->jobs[kind].finishes = 0; /* it was no job */
+        }
     }
-    a->tenure.missing++;
-    a->tenure.motive = has_failed ? MOTIVE_FAILED : MOTIVE_STOPPED;
-    a->tenure.has_finished = false;
-    a->named_in = 0;
 }
 
-/* The stream of a sidecar does not say why it ends. A short life counts as a failure, so that
- * sidecars that crash on all hosts do not keep the cluster electing. On a standby it counts only
- * once. Else that host would always have the latest failure, and never get its turn. */
+/* Copies without a name are only counted, so the one with the highest number ends. */
 void node_application_end(struct node *n, struct application *app, enum application_end how)
 {
     struct applications *a = &n->applications;
+    struct application_record *r = &a->records[app->record];
+    const enum application_kind kind = r->told.key.kind;
     const struct raft_view view = view_of(n);
-    const bool ran = view.state == RAFT_LEADER && view.phase != TRANSFER_SENT;
-    const bool has_failed = ran && how == APPLICATION_FAILED;
 
     if (!app->is_present) {
         return;
     }
+    r = kind == KIND_NAMED ? r : numbered(a, kind, connected(a, kind) - 1);
+    rd_assert(r->copies[app->rank] > 0);
     app->is_present = false;
-    a->counts[app->rank]--;
-    a->execs -= app->is_exec;
-    a->has_news = true;
-    if (ran && how == APPLICATION_FINISHED) {
-        note_finish(&a->tenure, app->rank);
-    }
-    if (app->rank == APPLICATION_TIMED || how == APPLICATION_FINISHED) {
+    r->copies[app->rank]--;
+    r->execs -= app->is_exec;
+    a->changes++;
+    if (r->copies[APPLICATION_TRUSTED] || r->copies[APPLICATION_OTHER] ||
+        r->copies[APPLICATION_TIMED]) {
         return;
     }
-    const bool was_short = !app->is_exec && n->now < app->since + APPLICATION_LASTS_MS;
-    if (has_failed || (was_short && (ran || !applications_of_host(n).failures))) {
-        note_failure(n, view.term);
-    }
-    if (has_failed || (ran && was_short)) {
-        note_crash(n, has_failed);
-    }
-    if (ran && view.phase != TRANSFER_STOP) {
-        note_loss(n, has_failed);
+    struct application_cell *c = &r->told.cell;
+    const mono_ms lived_ms = kind == KIND_NAMED ? c->since_ms : n->now - app->since;
+    const struct ending e = {app, how, !app->is_exec && lived_ms < APPLICATION_LASTS_MS,
+                             since_ms(n, c)};
+
+    c->gone_ms = cell_works(c) ? 0 : c->gone_ms;
+    c->since_ms = APPLICATION_NEVER;
+    if (view.state == RAFT_LEADER && view.phase != TRANSFER_SENT) {
+        end_on_leader(n, r, e);
+    } else {
+        end_on_standby(n, r, e);
     }
 }
 
@@ -145,32 +370,58 @@ void node_application_check(struct node *n, struct application *app)
     }
 }
 
-void applications_note_named(struct node *n, raft_term term)
-{
-    n->applications.named_in = max_u64(n->applications.named_in, term);
-}
-
 /* ---- The turn ---- */
 
-/* The tenure outlasts an election that this node wins again, so that a finished job stays
- * finished. */
+/* A claim runs out if the majority does not answer, or if this process stands still. */
+void applications_begin(struct node *n, mono_ms gap)
+{
+    struct applications *a = &n->applications;
+    const mono_ms timeout = n->config.raft.election_timeout_ms;
+
+    if (!gap || !a->count) {
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    const bool leads = view.state == RAFT_LEADER && view.leader_committed;
+    if (leads && max_u64(raft_quorum_age(n->raft, n->now), gap) >= timeout / 2) {
+        a->starves_until = n->now + timeout;
+    }
+    RECORD_EACH (r, a) {
+        struct application_cell *c = &r->told.cell;
+
+        application_cell_age(c, gap);
+        repair_if_due(a, r);
+        if (c->crashes && leads && cell_is_connected(c) && since_ms(n, c) >= APPLICATION_LASTS_MS) {
+            c->crashes = 0;
+        }
+    }
+}
+
+/* What has happened in this leadership outlasts an election that this node wins again, so that a
+ * finished job stays finished. */
 void applications_turn(struct node *n)
 {
     struct applications *a = &n->applications;
-    const struct raft_view view = view_of(n);
-    const bool has_claim = a->execs && raft_claim_remaining(n->raft, n->now) > 0;
 
+    if (!a->count) {
+        return;
+    }
+    const struct raft_view view = view_of(n);
+    const bool has_claim = raft_claim_remaining(n->raft, n->now) > 0;
     a->claims_since = !has_claim ? 0 : a->claims_since ? a->claims_since : n->now;
     if (view.state == RAFT_LEADER) {
-        a->tenure.had_timed |= a->counts[APPLICATION_TIMED] > 0;
-        a->tenure.had_one |=
-            a->tenure.missing || peer_host_weight(applications_of_host(n), APPLICATION_RANKS);
+        a->had_timed |= connected(a, KIND_TIMED) > 0;
     } else if (view.leader) {
-        a->tenure = (struct applications_tenure){0};
+        a->had_timed = false;
+        memset(a->jobs, 0, sizeof a->jobs);
+        RECORD_EACH (r, a) {
+            r->told.cell.cause = MOTIVE_NONE;
+            r->missed = 0;
+        }
     }
 }
 
 mono_ms applications_deadline(const struct node *n)
 {
-    return n->applications.has_news ? n->now : UINT64_MAX;
+    return n->applications.reported != n->applications.changes ? n->now : UINT64_MAX;
 }

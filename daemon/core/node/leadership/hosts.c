@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "core/node/internal.h"
 
 struct peer_host node_member_host(const struct node *n, raft_id id)
@@ -10,105 +12,106 @@ struct peer_host node_member_host(const struct node *n, raft_id id)
     return peer ? peer_host_aged(peer->host, n->now - peer->host_at) : (struct peer_host){0};
 }
 
-void hosts_take(struct node *n, raft_id id, struct peer_host host)
+void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row)
 {
     struct node_peer *peer = known_find(n, id);
 
     if (peer && host.is_told) {
         const struct raft_view view = view_of(n);
 
+        blob_unref(peer->row);
+        peer->row = blob_ref(row);
         peer->host = host;
+        n->hosts.taken++;
         peer->host_at = n->now;
         peer->host_term = view.state == RAFT_LEADER ? view.term : 0;
     }
 }
 
-/* The copies of a finished job still wait on the other hosts, and must not run. A member of 0.6.0
- * does not say whether its exec is timed. */
-enum application_rank hosts_counted_ranks(const struct node *n, struct peer_host host)
+struct blob *hosts_row(const struct node *n, raft_id id)
 {
-    const struct applications_tenure *t = &n->applications.tenure;
+    const struct node_peer *peer = known_find(n, id);
 
-    if (!host.is_counted && t->had_timed) {
-        return APPLICATION_TRUSTED;
+    if (id == n->config.raft.id) {
+        return applications_row(n);
     }
-    return t->has_finished ? t->finished : APPLICATION_TIMED;
+    if (!peer || !peer->row) {
+        return NULL;
+    }
+    struct blob *row = blob_copy(peer->row->data, peer->row->size);
+    struct application_entry *entries = (void *)row->data;
+    for (uint32_t i = 0; i < application_row_count(row); i++) {
+        application_cell_age(&entries[i].cell, n->now - peer->host_at);
+    }
+    return row;
 }
 
-/* ---- Does it run? ---- */
+const struct application_table *node_applications(const struct node *n)
+{
+    return &n->hosts.table;
+}
 
-/* Does a member have more applications than this leader? Then one of them runs nowhere. */
-static bool has_one_waiting(const struct node *n)
+/* A member of 0.6.0 does not say whether its exec is timed. */
+static struct table_member member_of(const struct node *n, const struct raft_member *member)
+{
+    const struct node_peer *peer = known_find(n, member->id);
+    struct table_member m = {.id = member->id,
+                             .is_voter = member->role == RAFT_VOTER,
+                             .host = node_member_host(n, member->id),
+                             .row = peer ? peer->row : NULL,
+                             .row_age_ms = peer ? n->now - peer->host_at : 0};
+
+    if (!m.host.is_counted && n->applications.had_timed) {
+        m.host.applications[APPLICATION_TIMED] = m.host.applications[APPLICATION_OTHER];
+        m.host.applications[APPLICATION_OTHER] = 0;
+    }
+    return m;
+}
+
+/* A follower knows only that a hand-over is under way, and not its target. */
+static void fill(struct node *n, const struct raft_view *view)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    const struct peer_host own = applications_of_host(n);
+    const bool is_told_to_move = view->state != RAFT_LEADER && n->report.told.term == view->term &&
+                                 n->report.told.application == APPLICATION_MOVING;
+    struct application_table *t = &n->hosts.table;
+    struct blob *own = applications_row(n);
 
+    t->leader = t->members_count = m->members_count;
+    t->targets = 0;
+    t->is_stopping = view->phase == TRANSFER_STOP || is_told_to_move;
     for (uint32_t i = 0; i < m->members_count; i++) {
-        const struct peer_host host = node_member_host(n, m->members[i].id);
-        const enum application_rank ranks = hosts_counted_ranks(n, host);
-
-        if (peer_host_count(host, ranks) > peer_host_count(own, ranks)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool keeps_failing(const struct node *n)
-{
-    const mono_ms *at = n->applications.crashed_at;
-
-    return at[1] && at[0] < at[1] + APPLICATION_LASTS_MS && n->now < at[0] + APPLICATION_LASTS_MS;
-}
-
-enum application_state hosts_application_state(const struct node *n)
-{
-    const struct applications *a = &n->applications;
-    const struct peer_host own = applications_of_host(n);
-    const struct raft_view view = view_of(n);
-
-    if (keeps_failing(n)) {
-        return APPLICATION_FAILING;
-    }
-    if (has_one_waiting(n)) {
-        return peer_host_count(node_member_host(n, view.transfer), APPLICATION_TIMED)
-                   ? APPLICATION_MOVING
-                   : APPLICATION_NOWHERE;
-    }
-    if (view.phase == TRANSFER_STOP) {
-        return APPLICATION_MOVING;
-    }
-    if (peer_host_count(own, APPLICATION_RANKS)) {
-        return APPLICATION_RUNS;
-    }
-    if (a->has_crashed && own.failures) {
-        return APPLICATION_NOWHERE;
-    }
-    return a->tenure.has_finished ? APPLICATION_DONE : APPLICATION_NONE;
-}
-
-/* ---- For the choice of a successor ---- */
-
-/* A release before 0.6.0 may have an exec, so it is better than a voter that surely has none. */
-static struct successor_host offer_of(const struct node *n, struct peer_host host)
-{
-    const bool may_have_one = !host.is_told && n->applications.tenure.had_one;
-
-    return (struct successor_host){.applications =
-                                       2 * peer_host_weight(host, APPLICATION_RANKS) + may_have_one,
-                                   .is_drained = host.is_drained,
-                                   .has_failed = host.failures > 0,
-                                   .failed_ms_ago = host.failed_ms_ago};
-}
-
-void hosts_tell_core(struct node *n)
-{
-    const struct raft_membership *m = raft_membership(n->raft);
-
-    raft_set_application(n->raft, n->applications.tenure.had_one, n->applications.grace_ms);
-    for (uint32_t i = 0; i < m->members_count && view_of(n).state == RAFT_LEADER; i++) {
         const raft_id id = m->members[i].id;
 
-        raft_set_host(n->raft, id, offer_of(n, node_member_host(n, id)));
+        t->members[i] = member_of(n, &m->members[i]);
+        t->members[i].row = id == n->config.raft.id ? own : t->members[i].row;
+        t->leader = id == view->leader ? i : t->leader;
+        t->targets |= (uint32_t)(id == view->transfer || is_told_to_move) << i;
     }
+    table_fill(t, &n->applications.expected);
+    blob_unref(own);
+}
+
+/* A busy node has many turns in a millisecond, and they share one table. */
+void hosts_turn(struct node *n)
+{
+    const struct raft_view view = view_of(n);
+    const struct application_table *t = &n->hosts.table;
+    const uint64_t sources[HOSTS_SOURCES] = {n->now,
+                                             n->hosts.taken + n->applications.changes +
+                                                 n->known.mark,
+                                             view.term,
+                                             view.leader,
+                                             view.transfer,
+                                             view.phase,
+                                             raft_membership(n->raft)->index};
+
+    if (memcmp(sources, n->hosts.sources, sizeof sources) != 0) {
+        memcpy(n->hosts.sources, sources, sizeof sources);
+        fill(n, &view);
+        for (uint32_t i = 0; i < t->members_count && view.state == RAFT_LEADER; i++) {
+            raft_set_host(n->raft, t->members[i].id, placement_offer(t, i));
+        }
+    }
+    raft_set_application(n->raft, placement_had_one(t), n->applications.grace_ms);
 }

@@ -1,17 +1,23 @@
-/* hosts.h - on which members the applications of the leader could run, and whether they run. A
- * follower tells the leader with each question for its report, and that report tells all
- * (leader_report.h). */
+/* hosts.h - gathers the table of the applications (table.h). A follower tells its row with each
+ * question for the leader's report, and that report tells all (leader_report.h). The last row of a
+ * silent member is kept. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_HOSTS_H
 #define RAFTD_CORE_NODE_LEADERSHIP_HOSTS_H
 
-#include "core/node/types.h"
+#include "core/node/leadership/table.h"
 
 struct node;
 
-void hosts_take(struct node *n, raft_id id, struct peer_host host);
-/* Leader: the ranks before this one count for a move to that member, and for the views. */
-enum application_rank hosts_counted_ranks(const struct node *n, struct peer_host host);
-enum application_state hosts_application_state(const struct node *n); /* leader */
-void hosts_tell_core(struct node *n); /* before a hand-over begins */
+enum { HOSTS_SOURCES = 7 };
+
+struct hosts {
+    struct application_table table;
+    uint64_t taken;                  /* rows so far */
+    uint64_t sources[HOSTS_SOURCES]; /* of the table */
+};
+
+void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row); /* borrowed */
+struct blob *hosts_row(const struct node *n, raft_id id); /* one reference; NULL: it tells none */
+void hosts_turn(struct node *n); /* before the table is read, and before a hand-over begins */
 
 #endif

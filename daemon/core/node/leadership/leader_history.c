@@ -52,7 +52,9 @@ void leader_history_put_reason(const struct leader_history_change *change, const
     static const char *const motives[MOTIVES] = {[MOTIVE_LINKS] = "; it lacked a link",
                                                  [MOTIVE_ABSENT] = "; it had no application",
                                                  [MOTIVE_STOPPED] = "; its application stopped",
-                                                 [MOTIVE_FAILED] = "; its application failed"};
+                                                 [MOTIVE_FAILED] = "; its application failed",
+                                                 [MOTIVE_MAJORITY] = "; it lost the majority",
+                                                 [MOTIVE_DRAINED] = "; it was drained"};
 
     for (const char *c = causes[change->cause].reason; *c; c++) {
         if (*c == '#') {

@@ -66,6 +66,7 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     out->members[at].ability = raft_ability_to_store(n->raft, id, n->now);
     out->members[at].links = link_reports_of(n, id);
     out->members[at].host = node_member_host(n, id);
+    out->members[at].row = hosts_row(n, id);
     out->members[at].id = id;
     out->members_count++;
 }
@@ -78,7 +79,8 @@ void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask 
         return;
     }
     link_reports_take(n, from, &ask->links);
-    hosts_take(n, from, ask->host);
+    hosts_take(n, from, ask->host, ask->row);
+    hosts_turn(n);
     const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER) {
         (void)link_reports_own(n, NULL); /* for its own row */
@@ -130,10 +132,11 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
         n->report.told = *p;
         n->report.told_at = n->now;
         for (uint32_t i = 0; i < p->members_count; i++) {
+            n->report.told.members[i].row = NULL; /* the message owns it */
             contact_told(n, p, i);
             if (p->members[i].id != n->config.raft.id) {
                 link_reports_take(n, p->members[i].id, &p->members[i].links);
-                hosts_take(n, p->members[i].id, p->members[i].host);
+                hosts_take(n, p->members[i].id, p->members[i].host, p->members[i].row);
             }
         }
     }
@@ -206,7 +209,7 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
             .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now)),
-                             applications_of_host(n)}};
+                             applications_of_host(n), applications_row(n)}};
     }
 }
 
@@ -314,7 +317,7 @@ enum application_state node_application_state(const struct node *n)
     const struct peer_progress *told = report_told(n, n->now);
 
     if (self_known_leader(n, n->now) == n->config.raft.id) {
-        return hosts_application_state(n);
+        return n->hosts.table.state;
     }
     return told ? told->application : APPLICATION_UNKNOWN;
 }

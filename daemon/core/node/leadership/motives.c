@@ -11,10 +11,10 @@ enum {
     /* A member that has just stepped down may be about to restart. The time counts from the first
      * commit of the term, because that member has to see that its hand-over has worked. */
     SPARED_MS = 5000,
-    /* For an application to come back, if a move would stop others. A unit restarts it after 1 s. */
-    RETURN_MS = 2000,
-    STAY_MS_MIN = 500, /* of a leader whose application fails, like those of all better voters */
-    STAY_MS_MAX = 60000,
+    /* Any local user can start and stop an application. So a node has four such moves in hand, and
+     * gets another one in this time. */
+    MOVE_MS = 10000,
+    MOVES_AHEAD = 3,
     DOUBLINGS_MAX = 8,
     CALM_LIMITS = 30, /* a pause is short again after so many times raft_lag_limit() */
 };
@@ -129,75 +129,71 @@ static bool takes_a_voter_out(const struct node *n)
     return false;
 }
 
-/* May a better voter draw the leadership? Never from a leader whose applications all run. */
-static bool misses_application(const struct node *n, raft_term term)
-{
-    const struct applications *a = &n->applications;
-    const bool lacks = !peer_host_count(applications_of_host(n), APPLICATION_RANKS) ||
-                       (a->tenure.missing && n->now >= a->tenure.lost_at + RETURN_MS);
-
-    return lacks && a->named_in != term && n->now >= n->motives.application.until &&
-           !takes_a_voter_out(n);
-}
-
-/* How long a leader with a failure in this term stays before it tries a host that had one, too.
- * That doubles with each move that did not help. */
-static mono_ms stay_ms(const struct node *n)
-{
-    const struct raft_membership *m = raft_membership(n->raft);
-    uint64_t failures = 0;
-
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        failures += node_member_host(n, m->members[i].id).failures;
-    }
-    return failures < 2
-               ? 0
-               : min_u64((mono_ms)STAY_MS_MIN << min_u64(failures - 2, DOUBLINGS_MAX), STAY_MS_MAX);
-}
-
-/* False: the application has failed lately on that host, and here in this term. One that has drawn
- * the leadership, and was gone before that came, has failed, too. */
-static bool needs_no_pause(const struct node *n, struct peer_host host)
-{
-    const raft_term term = view_of(n).term;
-    const bool came_in_vain = n->motives.drawn_in == term && !n->applications.tenure.had_one;
-
-    return !host.failures || (n->applications.failed_in != term && !came_in_vain);
-}
-
-static bool has_more(const struct node *n, struct peer_host host)
-{
-    const enum application_rank ranks = hosts_counted_ranks(n, host);
-
-    return peer_host_weight(host, ranks) > peer_host_weight(applications_of_host(n), ranks);
-}
-
 /* What a voter has told an earlier leader may be outdated, so it does not count. */
-static bool offers_application(const struct node *n, raft_id id)
+static bool could_take_over(const struct node *n, raft_id id, raft_term term)
 {
-    const struct peer_host host = node_member_host(n, id);
-
-    if (!has_more(n, host)) {
-        return false;
-    }
-    const raft_term term = view_of(n).term;
+    const struct node_peer *peer = known_find(n, id);
     const bool is_spared = id == n->motives.predecessor.id && term == n->motives.predecessor.term &&
                            n->now < n->motives.predecessor.spared_until;
-    const bool is_due = needs_no_pause(n, host) || n->now >= n->led_since + stay_ms(n);
 
-    return known_find(n, id)->host_term == term && !host.is_drained && !is_spared && is_due &&
+    return peer && peer->up && peer->host_term == term && !is_spared &&
            (has_space(n, id) || n->disk.space.low) && can_write(n, id);
 }
 
-/* True: a hand-over has begun. */
-static bool mind_application(struct node *n)
+/* Returns the better ones of these members of the table, unless the leadership has to stay. */
+static struct placement place(const struct node *n, uint32_t voters)
 {
-    const enum handover_motive lost = n->applications.tenure.motive;
-    struct raft_transfer request = {.patience_ms = NODE_GRACE_MS_MAX};
+    const struct motives *m = &n->motives;
+    const raft_term term = view_of(n).term;
+    const struct placement p = placement_decide(
+        &n->hosts.table, (struct placement_facts){.voters = voters,
+                                                  .led_ms = n->now - n->led_since,
+                                                  .was_drawn = m->drawn_in == term});
+    const bool is_too_often = p.application && p.application->rank != APPLICATION_TRUSTED &&
+                              m->moves_until > n->now + (mono_ms)MOVES_AHEAD * MOVE_MS;
+    const bool stays = n->applications.named_in == term || n->now < m->application.until ||
+                       is_too_often || takes_a_voter_out(n);
 
-    return misses_application(n, view_of(n).term) &&
-           list_voters(n, offers_application, request.among) &&
-           handover_try(n, lost ? lost : MOTIVE_ABSENT, &request) == 0;
+    return stays ? (struct placement){0} : p;
+}
+
+static int move(struct node *n, const struct placement *p)
+{
+    const struct application_table *t = &n->hosts.table;
+    struct raft_transfer request = {.patience_ms = NODE_GRACE_MS_MAX};
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        if (p->voters >> i & 1) {
+            request.among[count++] = t->members[i].id;
+        }
+    }
+    const int code = handover_try(n, p->motive, &request);
+    if (code == 0 && p->application) {
+        memcpy(n->out.began.application, p->application->key.name, APPLICATION_NAME_SIZE);
+        n->motives.moves_until = min_u64(mono_later(n->motives.moves_until, n->now) + MOVE_MS,
+                                         n->now + (mono_ms)(MOVES_AHEAD + 1) * MOVE_MS);
+    }
+    return code;
+}
+
+/* True: a hand-over has begun. If the best voters cannot be elected, the next ones are tried. */
+static bool mind_application(struct node *n, raft_term term)
+{
+    const struct application_table *t = &n->hosts.table;
+    uint32_t voters = 0;
+    int code = -RD_ENO_TARGET;
+
+    for (uint32_t i = 0; i < t->members_count && (t->count || n->applications.is_drained); i++) {
+        voters |= (uint32_t)(i != t->leader && could_take_over(n, t->members[i].id, term)) << i;
+    }
+    while (voters && code && code != -RD_ENOT_READY) {
+        const struct placement p = place(n, voters);
+
+        code = p.voters ? move(n, &p) : -RD_ENOT_READY;
+        voters &= ~p.voters;
+    }
+    return code == 0;
 }
 
 void motives_note_offer(struct node *n, const struct raft_msg *m)
@@ -215,30 +211,34 @@ void motives_note_offer(struct node *n, const struct raft_msg *m)
 
 void motives_handed_over(struct node *n, const struct handover_end *end)
 {
-    if (end->code && motive_is_application(end->motive)) {
-        pause_longer(n, &n->motives.application, STAY_MS_MAX);
+    if (end->code && (motive_is_application(end->motive) || end->motive == MOTIVE_DRAINED)) {
+        pause_longer(n, &n->motives.application, PLACEMENT_STAY_MS_MAX);
     }
 }
 
 /* ---- A member without a link to this leader ---- */
 
-/* Would the applications of this leader run as well on that voter? */
+static uint32_t place_in_table(const struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    return (uint32_t)(membership_find(m, id) - m->members);
+}
+
+/* Would the applications of this leader run as well on that voter? A drained one would hand back. */
 static bool keeps_application(const struct node *n, raft_id id)
 {
-    const struct peer_host host = node_member_host(n, id);
-    const uint64_t own = peer_host_weight(applications_of_host(n), APPLICATION_RANKS);
-
-    return !own || (!host.failures && peer_host_weight(host, APPLICATION_RANKS) >= own);
+    return placement_keeps_all(&n->hosts.table, place_in_table(n, id)) &&
+           (!node_member_host(n, id).is_drained || n->applications.is_drained);
 }
 
 /* Is this member, which the leader cannot reach, the better host for a lost application? Then the
  * way to it leads through a voter that reaches it. */
 static bool is_worth_a_detour(const struct node *n, raft_id id)
 {
-    const struct peer_host host = node_member_host(n, id);
+    const struct placement p = place(n, id ? 1U << place_in_table(n, id) : 0);
 
-    return misses_application(n, view_of(n).term) && has_more(n, host) && needs_no_pause(n, host) &&
-           !host.is_drained && membership_is_voter(raft_membership(n->raft), id);
+    return p.application && !p.is_a_try;
 }
 
 /* Lists the voters that would give the most members a leader. Returns one of those members; 0:
@@ -304,7 +304,10 @@ void motives_turn(struct node *n)
     }
     if (!handover_may_begin(n) || n->handover.retiring) {
         n->motives.links.member = 0;
-    } else if (!mind_space(n) && !mind_application(n)) {
+        return;
+    }
+    hosts_turn(n); /* this turn may have changed the members */
+    if (!mind_space(n) && !mind_application(n, view.term)) {
         mind_links(n);
     }
 }

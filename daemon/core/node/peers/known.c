@@ -35,11 +35,12 @@ const char *known_address(const struct node *n, raft_id id)
     return member ? member->address : founder_address(n, id);
 }
 
-/* The row of a node that is neither a member nor a founder, or NULL. */
-static struct node_peer *find_unwanted(struct node *n)
+/* Frees the row of a node that is neither a member nor a founder. NULL: there is none. */
+static struct node_peer *free_unwanted(struct node *n)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
         if (!known_address(n, n->known.items[i].hello.id)) {
+            blob_unref(blob_take(&n->known.items[i].row));
             return &n->known.items[i];
         }
     }
@@ -55,7 +56,7 @@ static struct node_peer *append(struct known *p)
 struct node_peer *known_add(struct node *n)
 {
     enum { PEERS_MAX = RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
-    struct node_peer *row = n->known.count < PEERS_MAX ? append(&n->known) : find_unwanted(n);
+    struct node_peer *row = n->known.count < PEERS_MAX ? append(&n->known) : free_unwanted(n);
 
     if (row) {
         *row = (struct node_peer){.met_first = n->now};
@@ -65,6 +66,9 @@ struct node_peer *known_add(struct node *n)
 
 void known_free(struct node *n)
 {
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        blob_unref(n->known.items[i].row);
+    }
     mem_free(n->known.items);
 }
 

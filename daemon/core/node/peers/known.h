@@ -24,7 +24,8 @@ struct node_peer {
     struct peer_memory seen; /* what its data directory has promised to this node (promises.c) */
     struct slowness slowness;
     struct peer_host host;
-    mono_ms host_at;     /* when that was told */
+    struct blob *row;    /* of its applications; one reference owned. NULL: not told */
+    mono_ms host_at;     /* when those were told */
     raft_term host_term; /* the term in which this node led then; 0: it did not lead */
 };
 

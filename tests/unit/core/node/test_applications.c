@@ -93,8 +93,8 @@ static void assert_all_say(struct rig *g, const char *state)
 
 static void the_successor_suits_the_application(void **state)
 {
-    static const char *const cases[] = {"e-e", "ebe", "e-b", "ed-", "-d-", "-b-", "e?e",
-                                        "e-?", "e?b", "s-s", "ee2", "e2r", "t-t", "ete"};
+    static const char *const cases[] = {"e-e", "ebe", "e-b", "ed-", "-d-", "-b-", "e?e", "e-?",
+                                        "e?b", "s-s", "ee2", "r2r", "ere", "t-t", "ete"};
     static struct rig g;
 
     (void)state;
@@ -146,12 +146,17 @@ static void it_leaves_an_application_that_stops_or_fails(void **state)
 
 static void a_rolling_restart_of_the_application_needs_no_pause(void **state)
 {
-    struct rig *g = with(state, "ee-");
+    struct rig *g = with(state, "rr-");
 
     for (raft_id round = 0; round < 10; round++) {
-        go(g, 1 + round % 2, 0, APPLICATION_STOPPED);
-        assert_leads(g, 2 - round % 2);
-        come(g, 1 + round % 2);
+        const raft_id leader = 1 + round % 2, standby = 2 - round % 2;
+
+        go(g, standby, 0, APPLICATION_STOPPED);
+        come_as(g, standby, 0, apps[standby][0]);
+        go(g, leader, 0, APPLICATION_STOPPED);
+        assert_leads(g, standby);
+        come_as(g, leader, 0, apps[leader][0]);
+        rig_run(g, 2000);
     }
 }
 
@@ -319,6 +324,7 @@ static bool tell_as_0_6_0(struct rig *g, raft_id from, raft_id to, const struct 
     if (msg->type != PEER_PROGRESS_ASK) {
         return false;
     }
+    earlier.progress_ask.row = NULL;
     struct peer_host *host = &earlier.progress_ask.host;
     *host = (struct peer_host){.is_told = true,
                                .has_exec = host->has_exec,

@@ -431,11 +431,15 @@ static void nor_does_it_go_to_a_host_on_which_that_fails(void **state)
 
     start_exec(g, 1);
     start_exec(g, 3);
+    node_application_begin(g->nodes[1], &(struct application){0});
     node_application_begin(g->nodes[3], &sidecar);
     node_application_end(g->nodes[3], &sidecar, APPLICATION_STOPPED);
+    node_application_begin(g->nodes[3], &sidecar);
     block(g, 1, 2);
-    rig_run(g, 12000);
+    rig_run(g, APPLICATION_LASTS_MS - 1000);
     assert_int_equal(rig_view(g, 1).term, term);
+    rig_run(g, 4000); /* now the second sidecar has lasted */
+    assert_int_equal(rig_view(g, 3).state, RAFT_LEADER);
 }
 
 static void a_lost_application_takes_a_detour(void **state)

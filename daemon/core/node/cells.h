@@ -1,0 +1,189 @@
+/* cells.h - the facts about the applications that follow the leader. A *cell* has those about one
+ * application on one member, and a *row* has the cells of a member.
+ *
+ * Plain data. */
+#ifndef RAFTD_CORE_NODE_CELLS_H
+#define RAFTD_CORE_NODE_CELLS_H
+
+#include <string.h>
+
+#include "base/minmax.h"
+#include "core/raft/types.h"
+
+enum application_rank {
+    APPLICATION_TRUSTED, /* its user has the rights for changes */
+    APPLICATION_OTHER,
+    APPLICATION_TIMED, /* its wait for a claim has a limit, as that of a timer's job */
+    APPLICATION_RANKS,
+};
+
+enum {
+    APPLICATION_LASTS_MS = 10000,   /* a shorter run is part of a crash loop */
+    APPLICATION_MEMORY_MS = 600000, /* then a loss is forgotten, and so is a first failure */
+    APPLICATION_NAME_SIZE = 256,    /* with the NUL */
+    APPLICATION_NAMES_MAX = 16,     /* on one member */
+    APPLICATION_NAMES_OF_ANY_USER = 12,
+    APPLICATION_NUMBERS_MAX = 8,
+    APPLICATION_ROW_MAX = APPLICATION_NAMES_MAX + 3 * APPLICATION_NUMBERS_MAX + 1,
+};
+
+/* The sums of a row, which are all that a release before 0.8.0 tells or reads. It has no padding. */
+struct peer_host {
+    bool is_told; /* false: nothing is known, as of a release before 0.6.0 */
+    bool is_drained;
+    bool has_exec;   /* a holder, such as raftctl exec, waits for a claim there or has one */
+    bool is_counted; /* false: as of 0.6.0, whose exec counts as one APPLICATION_OTHER */
+    uint32_t applications[APPLICATION_RANKS];
+    uint32_t failures;      /* the number of terms in which one has failed there lately */
+    uint32_t failed_ms_ago; /* the last time; 0 without failures */
+};
+
+struct peer_host peer_host_aged(struct peer_host host, mono_ms ms); /* so much later */
+/* The number of its applications whose ranks come before `end`. */
+uint64_t peer_host_count(struct peer_host host, enum application_rank end);
+
+struct application { /* a copy on this host */
+    bool is_exec;
+    enum application_rank rank;
+    uint32_t grace_ms; /* of an exec: it stops within this time if it is asked; 0: it does not */
+    const char *name;  /* NULL or empty: it has none. Only node_application_begin() reads it */
+    uint32_t command;  /* of an exec: a hash of its words; 0: not told */
+    bool is_present;
+    uint32_t record;
+    mono_ms since;
+    mono_ms asked_at; /* the caller sets it at each `hold` */
+};
+
+enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FAILED };
+
+/* Does the application run? The leader judges that. The numbers are in the peer protocol. */
+enum application_state {
+    APPLICATION_UNKNOWN, /* there is no leader, or it runs an earlier release */
+    APPLICATION_NONE,    /* no member has one */
+    APPLICATION_RUNS,
+    APPLICATION_DONE,    /* a job has finished */
+    APPLICATION_MOVING,  /* it stops for a hand-over, or one to a voter that has it is under way */
+    APPLICATION_FAILING, /* at each start on the leader */
+    APPLICATION_NOWHERE,
+    APPLICATION_STATES,
+};
+const char *application_state_text(enum application_state state); /* NULL: unknown */
+
+static inline bool application_is_down(enum application_state state)
+{
+    return state == APPLICATION_FAILING || state == APPLICATION_NOWHERE;
+}
+
+/* Why a leader hands over by itself. The numbers are in the peer protocol, and are stored. */
+enum handover_motive {
+    MOTIVE_NONE, /* on request, before it stops, or not told */
+    MOTIVE_SPACE,
+    MOTIVE_LINKS,
+    MOTIVE_ABSENT, /* it has no application */
+    MOTIVE_STOPPED,
+    MOTIVE_FAILED,
+    MOTIVE_MAJORITY, /* its program has ended, because the claim was not renewed in time */
+    MOTIVE_DRAINED,
+    MOTIVES,
+};
+
+static inline bool motive_is_application(uint32_t motive)
+{
+    return motive >= MOTIVE_ABSENT && motive <= MOTIVE_MAJORITY;
+}
+
+/* Copies without a name are counted, each kind apart. The numbers are in the peer protocol. */
+enum application_kind { KIND_TRUSTED_EXEC, KIND_EXEC, KIND_TIMED, KIND_STREAM, KIND_NAMED };
+
+enum application_kind application_kind_of(bool is_exec, enum application_rank rank);
+enum application_rank application_rank_of(enum application_kind kind);
+uint32_t application_numbers(enum application_rank rank); /* how many of a kind are told apart */
+
+struct application_key {
+    enum application_kind kind;
+    uint32_t number; /* among those of its kind, from 0 */
+    char name[APPLICATION_NAME_SIZE];
+};
+bool application_key_equal(const struct application_key *a, const struct application_key *b);
+
+/* Each name of a unit is one. */
+static inline bool application_is_name(const char *text, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        const bool is_letter = (text[i] | 0x20) >= 'a' && (text[i] | 0x20) <= 'z';
+
+        if (!is_letter && (!text[i] || !strchr("0123456789:_.-@\\", text[i]))) {
+            return false;
+        }
+    }
+    return size > 0 && size < APPLICATION_NAME_SIZE;
+}
+
+struct application_list { /* [cluster] applications */
+    bool is_set;          /* only these count, and each one is expected */
+    uint32_t count;
+    char names[APPLICATION_NAMES_MAX][APPLICATION_NAME_SIZE];
+};
+bool application_list_counts(const struct application_list *list,
+                             const struct application_key *key);
+
+#define APPLICATION_NEVER UINT32_MAX
+#define APPLICATION_LONG_AGO (UINT32_MAX - 1) /* or not known */
+
+/* A *loss* is the end of the last copy while its member leads, other than for a hand-over. */
+struct application_cell {
+    /* Ages, or APPLICATION_NEVER: */
+    uint32_t since_ms; /* it is connected. On the leader: and that has led */
+    uint32_t gone_ms;  /* the end of the last copy that cell_works() */
+    uint32_t lost_ms, failed_ms;
+
+    uint32_t suspect_ms; /* left, after a failure or a second loss */
+    uint32_t failures;   /* the terms with one of those, while it is suspect */
+    uint32_t crashes;  /* copies that have ended by themselves since one has lasted on the leader */
+    uint32_t finishes; /* it is a job that has finished so often in this leadership */
+    enum handover_motive cause; /* of its last end in this leadership */
+    bool is_trusted;            /* a user with rights has a copy */
+    bool has_crashed;           /* the last program has ended by itself */
+};
+extern const struct application_cell application_cell_empty;
+void application_cell_age(struct application_cell *c, mono_ms ms);
+
+static inline bool cell_is_connected(const struct application_cell *c)
+{
+    return c->since_ms != APPLICATION_NEVER;
+}
+
+/* After a loss on a suspect leader, a copy has to last first. */
+static inline bool cell_works(const struct application_cell *c)
+{
+    return cell_is_connected(c) &&
+           !(c->cause && c->suspect_ms && c->since_ms < APPLICATION_LASTS_MS);
+}
+
+static inline uint32_t cell_ended_ms(const struct application_cell *c)
+{
+    return min_u32(c->gone_ms, c->lost_ms);
+}
+
+static inline bool cell_is_recent(const struct application_cell *c) /* it may be restarting */
+{
+    return cell_is_connected(c) || cell_ended_ms(c) < APPLICATION_LASTS_MS;
+}
+
+struct application_entry { /* a row is a blob of these */
+    struct application_key key;
+    struct application_cell cell;
+};
+
+static inline uint32_t application_row_count(const struct blob *row)
+{
+    return row ? row->size / (uint32_t)sizeof(struct application_entry) : 0;
+}
+
+static inline const struct application_entry *application_row_entry(const struct blob *row,
+                                                                    uint32_t at)
+{
+    return (const struct application_entry *)(const void *)row->data + at;
+}
+
+#endif

@@ -1,0 +1,200 @@
+#include "core/node/leadership/placement.h"
+
+#include "base/check.h"
+#include "base/minmax.h"
+
+enum {
+    /* For an application to come back, if a move would stop others. A unit restarts it after 1 s. */
+    RETURN_MS = 2000,
+    STAY_MS_MIN = 500, /* of a leader whose application fails, as it has on all other voters */
+    DOUBLINGS_MAX = 8,
+};
+
+static bool is_offered(const struct application_cell *c)
+{
+    return cell_is_connected(c) && !c->suspect_ms;
+}
+
+/* ---- The leader ---- */
+
+struct standing {
+    bool runs_one;
+    bool has_copy;                  /* also one that has not lasted yet */
+    enum application_rank finished; /* the best rank of a finished job */
+    mono_ms led_ms;
+};
+
+static struct standing standing_of(const struct application_table *t, mono_ms led_ms)
+{
+    struct standing s = {.finished = APPLICATION_RANKS, .led_ms = led_ms};
+
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader];
+
+        s.runs_one |= cell_works(own);
+        s.has_copy |= cell_is_connected(own);
+        s.finished = own->finishes && a->rank < s.finished ? a->rank : s.finished;
+    }
+    return s;
+}
+
+/* Is this application a reason to move to that member? A new copy on the leader gets its chance. A
+ * stray must not start the waiting copies of a finished job, unless its user has more rights. */
+static bool is_gain(const struct application_table *t, const struct standing *s,
+                    const struct table_column *a, uint32_t member)
+{
+    const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
+
+    if (cell_is_connected(own) || own->finishes || a->rank == APPLICATION_TIMED ||
+        !cell_is_connected(other)) {
+        return false;
+    }
+    if (!s->runs_one) {
+        return !a->is_stray || (!s->has_copy && a->rank < s->finished);
+    }
+    return !a->is_stray && min_u64(own->gone_ms, s->led_ms) >= RETURN_MS &&
+           other->since_ms >= APPLICATION_LASTS_MS;
+}
+
+static bool keeps_what_works(const struct application_table *t, uint32_t member)
+{
+    TABLE_EACH (a, t) {
+        if (cell_works(&a->on[t->leader]) && !a->is_stray && !is_offered(&a->on[member])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* An application that has just ended may be restarting. A timed job has to run to its end. */
+bool placement_keeps_all(const struct application_table *t, uint32_t member)
+{
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader];
+
+        if (a->rank == APPLICATION_TIMED ? cell_is_connected(own)
+                                         : cell_is_recent(own) && !is_offered(&a->on[member])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* How long a leader stays before it tries a suspect voter. That doubles with each move in vain. */
+static mono_ms stay_ms(const struct application_table *t)
+{
+    uint64_t failures = 0;
+
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        uint32_t most = 0;
+
+        TABLE_EACH (a, t) {
+            most = max_u32(most, a->on[i].failures);
+        }
+        failures += most;
+    }
+    return failures < 2 ? 0
+                        : min_u64((mono_ms)STAY_MS_MIN << min_u64(failures - 2, DOUBLINGS_MAX),
+                                  PLACEMENT_STAY_MS_MAX);
+}
+
+/* ---- The decision ---- */
+
+/* The first two are better than each time since a loss. */
+#define HOPE_SOUND UINT64_MAX
+#define HOPE_AFTER_A_STOP (UINT64_MAX - 1)
+
+/* How likely the application is to work on that member; 0: it is not tried now. */
+static uint64_t hope_of(const struct application_cell *own, const struct application_cell *other,
+                        bool may_try)
+{
+    if (is_offered(other)) {
+        return HOPE_SOUND;
+    }
+    if (own->cause == MOTIVE_STOPPED && !own->suspect_ms) {
+        return HOPE_AFTER_A_STOP;
+    }
+    return may_try ? 1 + (uint64_t)min_u32(other->lost_ms, other->failed_ms) : 0;
+}
+
+static struct placement follow(const struct application_table *t, struct placement_facts f)
+{
+    const struct standing s = standing_of(t, f.led_ms);
+    const bool may_try = !s.runs_one && (f.led_ms >= stay_ms(t) || !f.was_drawn);
+    struct placement best = {0};
+    uint64_t most = 0;
+
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader];
+
+        for (uint32_t i = 0; i < t->members_count; i++) {
+            const bool is_better =
+                f.voters >> i & 1 && is_gain(t, &s, a, i) && keeps_what_works(t, i);
+            const uint64_t hope = is_better ? hope_of(own, &a->on[i], may_try) : 0;
+
+            if (hope > most) {
+                best = (struct placement){.motive = own->cause ? own->cause : MOTIVE_ABSENT,
+                                          .application = a,
+                                          .is_a_try = hope < HOPE_AFTER_A_STOP};
+                most = hope;
+            }
+            best.voters |= (uint32_t)(hope && hope == most) << i;
+        }
+    }
+    return best;
+}
+
+struct placement placement_decide(const struct application_table *t, struct placement_facts f)
+{
+    struct placement away = {.motive = MOTIVE_DRAINED};
+
+    rd_assert(t->leader < t->members_count && !(f.voters >> t->leader & 1));
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        if (!t->members[i].is_voter || t->members[i].host.is_drained) {
+            f.voters &= ~(1U << i);
+        } else if (t->members[t->leader].host.is_drained && placement_keeps_all(t, i)) {
+            away.voters |= f.voters & 1U << i;
+        }
+    }
+    const struct placement better = follow(t, f);
+    return better.voters || !away.voters ? better : away;
+}
+
+/* ---- The successor ---- */
+
+bool placement_had_one(const struct application_table *t)
+{
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader];
+
+        if (cell_is_recent(own) || own->cause || own->finishes) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One application outweighs all of later ranks. Within a rank, one that the leader has outweighs all
+ * others. A release before 0.6.0 may have an exec, so it is better than a voter that surely has none. */
+struct successor_host placement_offer(const struct application_table *t, uint32_t member)
+{
+    const struct peer_host *host = &t->members[member].host;
+    struct successor_host offer = {.applications = !host->is_told && placement_had_one(t),
+                                   .is_drained = host->is_drained};
+    uint32_t lost_ms = APPLICATION_NEVER;
+
+    TABLE_EACH (a, t) {
+        const struct application_cell *c = &a->on[member];
+        const uint32_t place =
+            2 * (APPLICATION_RANKS - a->rank) + cell_is_recent(&a->on[t->leader]);
+
+        if (cell_is_connected(c)) {
+            *(a->is_stray ? &offer.strays : &offer.applications) += UINT64_C(1) << 8 * place;
+            offer.suspicions += c->suspect_ms && !a->is_stray;
+            lost_ms = min_u32(lost_ms, min_u32(c->lost_ms, c->failed_ms));
+        }
+    }
+    offer.has_lost = lost_ms < APPLICATION_MEMORY_MS || offer.suspicions;
+    offer.lost_ms_ago = lost_ms;
+    return offer;
+}

@@ -1,0 +1,245 @@
+#include "core/node/leadership/table.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/minmax.h"
+
+/* Finds or adds an application. NULL: the table is full. */
+static struct table_column *column_of(struct application_table *t,
+                                      const struct application_key *key)
+{
+    TABLE_EACH (a, t) {
+        if (application_key_equal(&a->key, key)) {
+            return a;
+        }
+    }
+    if (t->count == TABLE_APPLICATIONS_MAX) {
+        return NULL;
+    }
+    struct table_column *a = &t->columns[t->count++];
+    *a = (struct table_column){.key = *key, .rank = application_rank_of(key->kind)};
+    for (uint32_t i = 0; i <= t->members_count; i++) {
+        a->on[i] = application_cell_empty;
+    }
+    return a;
+}
+
+static void add_row(struct application_table *t, uint32_t at,
+                    const struct application_list *expected)
+{
+    const struct table_member *m = &t->members[at];
+
+    for (uint32_t i = 0; i < application_row_count(m->row); i++) {
+        const struct application_entry *e = application_row_entry(m->row, i);
+        struct table_column *a =
+            application_list_counts(expected, &e->key) ? column_of(t, &e->key) : NULL;
+
+        if (a) {
+            a->on[at] = e->cell;
+            application_cell_age(&a->on[at], m->row_age_ms);
+            a->rank = e->cell.is_trusted ? APPLICATION_TRUSTED : a->rank;
+        }
+    }
+}
+
+/* Returns a bit for each member that has a copy. */
+static uint32_t members_with(const struct application_table *t, const struct table_column *a)
+{
+    uint32_t members = 0;
+
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        members |= (uint32_t)cell_is_connected(&a->on[i]) << i;
+    }
+    return members;
+}
+
+/* ---- Members that tell only counts ---- */
+
+/* Guesses the next application of such a member: one that runs on the leader, then one that is
+ * missed, and then a new one. So equal counts mean equal applications, as they do for that member. */
+static struct table_column *guess(struct application_table *t, uint32_t at,
+                                  enum application_rank rank, bool may_add)
+{
+    const bool is_stream = rank == APPLICATION_OTHER && !t->members[at].host.has_exec;
+    struct application_key next = {.kind = application_kind_of(!is_stream, rank)};
+    struct table_column *missed = NULL;
+
+    TABLE_EACH (a, t) {
+        if (cell_is_connected(&a->on[at])) {
+            next.number += a->key.kind == next.kind;
+        } else if (a->rank == rank || (a->is_expected && rank != APPLICATION_TIMED)) {
+            if (cell_is_connected(&a->on[t->leader])) {
+                return a;
+            }
+            if (!missed && (a->is_expected || a->on[t->leader].cause || members_with(t, a))) {
+                missed = a;
+            }
+        }
+    }
+    return missed || !may_add ? missed : column_of(t, &next);
+}
+
+static void add_counts(struct application_table *t, uint32_t at,
+                       const struct application_list *expected)
+{
+    const struct peer_host *host = &t->members[at].host;
+    struct application_cell cell = application_cell_empty;
+
+    cell.since_ms = APPLICATION_LONG_AGO;
+    if (host->failures) {
+        cell.failures = host->failures;
+        cell.lost_ms = cell.failed_ms = host->failed_ms_ago;
+        cell.suspect_ms = APPLICATION_MEMORY_MS - host->failed_ms_ago;
+    }
+    for (enum application_rank rank = 0; rank < APPLICATION_RANKS; rank++) {
+        for (uint32_t i = min_u32(host->applications[rank], application_numbers(rank)); i > 0;
+             i--) {
+            struct table_column *a = guess(t, at, rank, !expected->is_set);
+
+            if (a) {
+                a->on[at] = cell;
+            }
+        }
+    }
+}
+
+/* ---- What the facts mean ---- */
+
+/* An exec is gone for a moment after each hand-over. A timed job never counts for more. */
+static bool is_stray(const struct application_table *t, const struct table_column *a)
+{
+    uint32_t voters = 0;
+
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        voters += t->members[i].is_voter &&
+                  (cell_is_recent(&a->on[i]) || a->on[i].lost_ms < APPLICATION_MEMORY_MS);
+    }
+    return a->key.kind == KIND_TIMED || (a->key.kind != KIND_NAMED && voters < 2);
+}
+
+/* The copies of a finished job still wait on the other hosts, and a timer may add to them. */
+static void spread_finishes(struct application_table *t, const struct table_column *job)
+{
+    TABLE_EACH (a, t) {
+        if (a->key.kind == job->key.kind && a->key.number > job->key.number) {
+            a->on[t->leader].finishes = job->on[t->leader].finishes;
+        }
+    }
+}
+
+struct past {         /* of an application, on all members */
+    uint32_t members; /* that have had it lately */
+    uint32_t failed_ms;
+    bool has_crashed; /* its last copy has */
+};
+
+static struct past past_of(const struct application_table *t, const struct table_column *a)
+{
+    struct past past = {.failed_ms = APPLICATION_NEVER};
+    uint32_t last_ms = APPLICATION_MEMORY_MS;
+
+    for (const struct application_cell *c = a->on; c < a->on + t->members_count; c++) {
+        past.members += cell_ended_ms(c) < APPLICATION_MEMORY_MS;
+        past.failed_ms = min_u32(past.failed_ms, c->crashes ? c->lost_ms : APPLICATION_NEVER);
+        past.has_crashed = cell_ended_ms(c) < last_ms ? c->has_crashed : past.has_crashed;
+        last_ms = min_u32(last_ms, cell_ended_ms(c));
+    }
+    return past;
+}
+
+/* Judges an application that the leader lacks. One that was stopped on all hosts is shown for a
+ * while, but it is no fault. */
+static void judge_absent(const struct application_table *t, struct table_column *a, bool others_run)
+{
+    const struct past past = past_of(t, a);
+    const uint32_t waiting = members_with(t, a);
+    const bool is_named = a->key.kind == KIND_NAMED;
+
+    if (waiting & t->targets) {
+        a->state = APPLICATION_MOVING;
+        return;
+    }
+    a->is_down = a->is_expected || (waiting && !(a->is_stray && others_run)) ||
+                 (past.has_crashed && (is_named || !others_run));
+    a->state =
+        a->is_down || waiting || past.members > !is_named ? APPLICATION_NOWHERE : APPLICATION_NONE;
+}
+
+static void judge(const struct application_table *t, struct table_column *a, bool others_run)
+{
+    const struct application_cell *own = &a->on[t->leader];
+    const bool is_young = own->since_ms < APPLICATION_LASTS_MS;
+
+    if (is_young && !own->finishes &&
+        (own->crashes || past_of(t, a).failed_ms < own->since_ms + APPLICATION_LASTS_MS)) {
+        a->proving_ms = APPLICATION_LASTS_MS - own->since_ms;
+    }
+    if (own->finishes) {
+        const bool is_news = members_with(t, a) || own->gone_ms < APPLICATION_MEMORY_MS;
+
+        a->state =
+            is_news || (!others_run && a->key.number == 0) ? APPLICATION_DONE : APPLICATION_NONE;
+    } else if (own->crashes > 1 && (is_young || own->lost_ms < APPLICATION_LASTS_MS)) {
+        a->state = APPLICATION_FAILING;
+        a->is_down = true;
+    } else if (cell_is_connected(own)) {
+        a->state = t->is_stopping ? APPLICATION_MOVING : APPLICATION_RUNS;
+    } else if (a->key.kind == KIND_TIMED) {
+        a->state = APPLICATION_NONE;
+    } else {
+        judge_absent(t, a, others_run);
+    }
+}
+
+static void judge_all(struct application_table *t)
+{
+    static const uint8_t weights[APPLICATION_STATES] = {
+        [APPLICATION_DONE] = 1,    [APPLICATION_RUNS] = 2,    [APPLICATION_MOVING] = 3,
+        [APPLICATION_NOWHERE] = 4, [APPLICATION_FAILING] = 5,
+    };
+    bool one_runs = false;
+
+    TABLE_EACH (a, t) {
+        one_runs |= cell_is_connected(&a->on[t->leader]);
+        if (a->on[t->leader].finishes) {
+            spread_finishes(t, a);
+        }
+    }
+    t->state = APPLICATION_NONE;
+    TABLE_EACH (a, t) {
+        a->is_stray = is_stray(t, a);
+        judge(t, a, one_runs);
+        if (weights[a->state] > weights[t->state] && a->is_down == application_is_down(a->state)) {
+            t->state = a->state;
+        }
+    }
+}
+
+void table_fill(struct application_table *t, const struct application_list *expected)
+{
+    rd_assert(t->leader <= t->members_count && expected->count <= APPLICATION_NAMES_MAX);
+    t->count = 0;
+    t->state = APPLICATION_UNKNOWN;
+    for (uint32_t i = 0; i < expected->count; i++) {
+        struct application_key key = {.kind = KIND_NAMED};
+
+        memcpy(key.name, expected->names[i], sizeof key.name);
+        struct table_column *a = column_of(t, &key);
+        rd_assert(a);
+        a->is_expected = true;
+    }
+    /* The leader comes first, and the guesses come last. */
+    for (uint32_t i = 0; i < 2 * t->members_count; i++) {
+        const uint32_t at = (t->leader + i) % t->members_count;
+
+        if (i < t->members_count) {
+            add_row(t, at, expected);
+        } else if (!t->members[at].row) {
+            add_counts(t, at, expected);
+        }
+    }
+    if (t->leader < t->members_count) {
+        judge_all(t);
+    }
+}

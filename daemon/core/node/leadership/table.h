@@ -1,0 +1,50 @@
+/* table.h - the table of the applications: what each member has told of each one, and what that
+ * means for the views. placement.h decides from it.
+ *
+ * Pure: all times are ages. Threads: any. Ownership: plain data. */
+#ifndef RAFTD_CORE_NODE_LEADERSHIP_TABLE_H
+#define RAFTD_CORE_NODE_LEADERSHIP_TABLE_H
+
+#include "core/node/types.h"
+
+enum { TABLE_APPLICATIONS_MAX = 64 }; /* the expected ones and those of the leader always fit */
+
+struct table_member {
+    raft_id id;
+    bool is_voter;
+    struct peer_host host;
+    /* Only during table_fill(): */
+    const struct blob *row; /* NULL: it tells only the counts in `host`, as before 0.8.0 */
+    mono_ms row_age_ms;
+};
+
+struct table_column {
+    struct application_key key;
+    enum application_rank rank;
+    bool is_expected;
+    bool is_stray; /* it has no name, and only one voter has it or has lost it lately */
+    enum application_state state; /* NONE: no view shows it. UNKNOWN: there is no leader */
+    bool is_down;                 /* so the cluster is degraded */
+    uint32_t proving_ms; /* after a failure: the copy on the leader has to last so much longer */
+    struct application_cell on[RAFT_MEMBERS_MAX + 1]; /* by member; then an empty one */
+};
+
+struct application_table {
+    /* The caller sets these: */
+    struct table_member members[RAFT_MEMBERS_MAX];
+    uint32_t members_count;
+    uint32_t leader;  /* its place in `members`; `members_count`: there is none */
+    uint32_t targets; /* a bit for each member to which a hand-over may be under way */
+    bool is_stopping; /* the programs stop for it */
+
+    enum application_state state; /* of all applications together */
+    uint32_t count;
+    struct table_column columns[TABLE_APPLICATIONS_MAX];
+};
+
+#define TABLE_EACH(a, t)                                                                           \
+    for (__typeof__(&*(t)->columns) a = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
+
+void table_fill(struct application_table *t, const struct application_list *expected);
+
+#endif

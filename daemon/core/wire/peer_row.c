@@ -1,0 +1,91 @@
+/* The applications of a member. */
+#include "base/check.h"
+#include "core/wire/peer_internal.h"
+
+struct row_memory {
+    Raftd__Peer__Row row;
+    Raftd__Peer__Cell cells[APPLICATION_ROW_MAX], *pointers[APPLICATION_ROW_MAX];
+};
+
+/* APPLICATION_NEVER becomes 0. */
+static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
+{
+    raftd__peer__cell__init(m);
+    m->kind = e->key.kind;
+    m->number = e->key.number;
+    m->name = field_text(e->key.name, sizeof e->key.name);
+    m->since = e->cell.since_ms + 1;
+    m->gone = e->cell.gone_ms + 1;
+    m->lost = e->cell.lost_ms + 1;
+    m->failed = e->cell.failed_ms + 1;
+    m->suspect_ms = e->cell.suspect_ms;
+    m->failures = e->cell.failures;
+    m->crashes = e->cell.crashes;
+    m->finishes = e->cell.finishes;
+    m->cause = e->cell.cause;
+    m->trusted = e->cell.is_trusted;
+    m->crashed = e->cell.has_crashed;
+}
+
+Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
+{
+    if (!row) {
+        return NULL;
+    }
+    struct row_memory *m = mem_alloc(sizeof *m);
+
+    raftd__peer__row__init(&m->row);
+    m->row.cells = m->pointers;
+    m->row.n_cells = application_row_count(row);
+    rd_assert(m->row.n_cells <= APPLICATION_ROW_MAX);
+    for (uint32_t i = 0; i < m->row.n_cells; i++) {
+        m->pointers[i] = &m->cells[i];
+        cell_encode(application_row_entry(row, i), &m->cells[i]);
+    }
+    const size_t size = raftd__peer__row__get_packed_size(&m->row);
+    if (size > *room) {
+        mem_free(m);
+        return NULL;
+    }
+    *room -= size;
+    return &m->row;
+}
+
+/* A later release may have further kinds, or more of them. */
+static bool is_known(const Raftd__Peer__Cell *m)
+{
+    return m->kind == KIND_NAMED
+               ? m->number == 0 && application_is_name((const char *)m->name.data, m->name.len)
+               : m->kind < KIND_NAMED && m->number < APPLICATION_NUMBERS_MAX && m->name.len == 0;
+}
+
+static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
+{
+    *e =
+        (struct application_entry){.key = {.kind = m->kind, .number = m->number},
+                                   .cell = {.since_ms = m->since - 1,
+                                            .gone_ms = m->gone - 1,
+                                            .lost_ms = m->lost - 1,
+                                            .failed_ms = m->failed - 1,
+                                            .suspect_ms = m->suspect_ms,
+                                            .failures = m->failures,
+                                            .crashes = m->crashes,
+                                            .finishes = m->finishes,
+                                            .cause = m->cause < MOTIVES ? m->cause : MOTIVE_STOPPED,
+                                            .is_trusted = m->trusted,
+                                            .has_crashed = m->crashed}};
+    field_copy_text(&m->name, e->key.name);
+}
+
+struct blob *peer_row_decode(const Raftd__Peer__Row *m)
+{
+    struct application_entry row[APPLICATION_ROW_MAX];
+    uint32_t count = 0;
+
+    for (size_t i = 0; m && i < m->n_cells && count < APPLICATION_ROW_MAX; i++) {
+        if (is_known(m->cells[i])) {
+            cell_decode(m->cells[i], &row[count++]);
+        }
+    }
+    return m ? blob_copy(row, count * sizeof *row) : NULL;
+}
