@@ -11,7 +11,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml', 'removal.toml', 'successor.toml'),
+        'planned.toml', 'removal.toml', 'successor.toml', 'placement.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -30,7 +30,7 @@ executable('golden-mutants', objects: golden.extract_all_objects(recursive: fals
 executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
-    'node/copies', 'node/lag', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names',
+    'node/copies', 'node/lag', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']
@@ -38,7 +38,8 @@ foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/conte
     '../unit/core' / name.replace('/', '/test_') + '.c',
     name == 'state/model' ? state_test_sources['model'] : [],
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
-    dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc,
+    dependencies: [base, libbsd_headers, health, cmocka, name == 'node/placement' ? placement_traces : []],
+    include_directories: inc,
     c_args: name == 'state/model' ? [] : unit_args, build_by_default: false)
 endforeach
 foreach name : ['call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']

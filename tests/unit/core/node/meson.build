@@ -5,3 +5,7 @@ foreach name : ['ability', 'address', 'checkpoint', 'changes', 'leader_history',
     kwargs: unit_build)
   tests += {'core/node/' + name: {'program': exe}}
 endforeach
+placement_traces = declare_dependency(sources: '../../supervisor/rules/trace_files.c',
+  include_directories: '../../supervisor/rules', compile_args: '-DTRACES="' + meson.current_source_dir() / 'traces"')
+tests += {'core/node/placement': {'program': executable('test_node_placement', 'test_placement.c',
+  link_with: node_fixture, dependencies: [node, placement_traces, cmocka], kwargs: unit_build)}}

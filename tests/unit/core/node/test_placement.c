@@ -1,0 +1,235 @@
+/* The traces of the table of applications, and of the moves that it causes. A line is one of these:
+ *
+ *   cluster N                    N voters, and node 1 leads
+ *   start NODES NAME [OPTION]... a copy on each of these nodes, such as 23. It has no name if NAME begins with
+ *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
+ *                                or with `exits` it ends with 0, and its unit restarts it after 1 s
+ *   stop, fail, finish NODES NAME
+ *   drain, kill, freeze, thaw, old NODES     `old` tells only counts, as 0.7.0 does
+ *   expect NODES [NAME]          [cluster] applications
+ *   step-down NODE, transfer NODE
+ *   wait SECONDS
+ *
+ * The right side has each new leader, with its motive, and then the table of the last one if that has
+ * changed. `!` marks an application that makes the cluster degraded, and `?` a copy that is proving. */
+#include <stdio.h>
+
+#include "asking.h"
+#include "trace_files.h"
+
+enum { COPIES_MAX = 64, STEP_MS = 50, RESTART_MS = 1000 };
+
+struct copy {
+    raft_id id; /* 0: it has ended for good */
+    char name[32];
+    struct application app;
+    enum application_end end;
+    uint64_t lasts_ms, worked_ms;
+    mono_ms starts_at;
+};
+
+static struct rig g;
+static struct story {
+    struct copy copies[COPIES_MAX];
+    uint32_t count, old;
+    raft_term term;
+    raft_id leader;
+    uint32_t motive;
+    char table[512];
+    struct buf *out;
+} s;
+
+static void say(const char *text)
+{
+    buf_printf(s.out, "%s%s", s.out->size ? " " : " -> ", text);
+}
+
+static bool listen(struct rig *rig, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    struct peer_msg earlier = *msg;
+
+    if (msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW) {
+        s.motive = msg->raft.motive;
+    }
+    if (msg->type != PEER_PROGRESS_ASK || !(s.old >> from & 1)) {
+        return false;
+    }
+    earlier.progress_ask.row = NULL;
+    rig->woken[to] = true;
+    return node_message(rig->nodes[to], from, &earlier);
+}
+
+static void act(struct copy *c)
+{
+    if (!c->app.is_present && g.now >= c->starts_at) {
+        const int code = node_application_begin(g.nodes[c->id], &c->app);
+
+        c->worked_ms = 0;
+        if (code) {
+            say(err_name(code));
+            c->id = 0;
+        }
+    } else if (c->app.is_present && c->lasts_ms && rig_public(&g, c->id).is_leader &&
+               (c->worked_ms += STEP_MS) >= c->lasts_ms) {
+        node_application_end(g.nodes[c->id], &c->app, c->end);
+        c->starts_at = g.now + RESTART_MS;
+    }
+}
+
+static void note_leader(void)
+{
+    static const char *const motives[MOTIVES] = {"",         "/space",  "/links",    "/absent",
+                                                 "/stopped", "/failed", "/majority", "/drained"};
+
+    for (raft_id id = 1; id <= g.count; id++) {
+        if (!g.dead[id] && rig_view(&g, id).state == RAFT_LEADER &&
+            rig_view(&g, id).term > s.term) {
+            say("");
+            buf_printf(s.out, "%u%s", id, motives[s.motive]);
+            s.term = rig_view(&g, id).term;
+            s.leader = id;
+            s.motive = MOTIVE_NONE;
+        }
+    }
+}
+
+static void run(uint64_t ms)
+{
+    for (uint64_t at = 0; at < ms; at++) {
+        for (struct copy *c = s.copies; at % STEP_MS == 0 && c < s.copies + s.count; c++) {
+            if (c->id && !g.dead[c->id]) {
+                act(c);
+            }
+        }
+        rig_step(&g);
+        note_leader();
+    }
+}
+
+static void say_table(void)
+{
+    static const char *const kinds[] = {"root", "exec", "timed", "stream"};
+    const struct application_table *t = node_applications(g.nodes[s.leader]);
+    struct buf text = BUF_INIT;
+
+    buf_printf(&text, "[%s", t->state ? application_state_text(t->state) : "no leader");
+    TABLE_EACH (a, t) {
+        if (a->state > APPLICATION_NONE) {
+            buf_printf(&text, a->key.name[0] ? ", %s" : ", %s#%u",
+                       a->key.name[0] ? a->key.name : kinds[a->key.kind], a->key.number + 1);
+            buf_printf(&text, " %s%s%s", application_state_text(a->state), a->is_down ? "!" : "",
+                       a->proving_ms ? "?" : "");
+        }
+    }
+    buf_put_u8(&text, ']');
+    if (strcmp(buf_str(&text), s.table) != 0) {
+        (void)snprintf(s.table, sizeof s.table, "%s", buf_str(&text));
+        say(s.table);
+    }
+    buf_done(&text);
+}
+
+static void start(raft_id id, const char *name, const char *line)
+{
+    assert_true(s.count < COPIES_MAX);
+    struct copy *c = &s.copies[s.count++];
+
+    *c = (struct copy){.id = id,
+                       .lasts_ms = number(line, "lasts=", 0),
+                       .end = has(line, "stream")  ? APPLICATION_STOPPED
+                              : has(line, "exits") ? APPLICATION_FINISHED
+                                                   : APPLICATION_FAILED,
+                       .app = {.is_exec = !has(line, "stream"),
+                               .rank = has(line, "timed")  ? APPLICATION_TIMED
+                                       : has(line, "root") ? APPLICATION_TRUSTED
+                                                           : APPLICATION_OTHER,
+                               .name = name[0] == '.' ? NULL : c->name,
+                               .command = 2U * (uint8_t)name[1]}};
+    (void)snprintf(c->name, sizeof c->name, "%s", name);
+}
+
+static void end(raft_id id, const char *name, enum application_end how)
+{
+    struct copy *c = s.copies;
+
+    while (c->id != id || strcmp(c->name, name) != 0) {
+        assert_true(++c < s.copies + s.count);
+    }
+    node_application_end(g.nodes[id], &c->app, how);
+    c->id = 0;
+}
+
+static void run_on(raft_id id, const char *name, const char *line)
+{
+    if (has(line, "start")) {
+        start(id, name, line);
+    } else if (has(line, "stop") || has(line, "fail") || has(line, "finish")) {
+        end(id, name,
+            has(line, "stop")   ? APPLICATION_STOPPED
+            : has(line, "fail") ? APPLICATION_FAILED
+                                : APPLICATION_FINISHED);
+    } else if (has(line, "drain")) {
+        node_set_drained(g.nodes[id], true);
+    } else if (has(line, "kill")) {
+        rig_kill(&g, id);
+    } else if (has(line, "freeze") || has(line, "thaw")) {
+        g.stopped[id] = has(line, "freeze");
+    } else if (has(line, "old")) {
+        s.old |= 1U << id;
+    } else if (has(line, "expect")) {
+        struct application_list list = {.is_set = true, .count = name[0] != '\0'};
+
+        (void)snprintf(list.names[0], sizeof list.names[0], "%s", name);
+        node_set_applications(g.nodes[id], &list);
+    } else {
+        const struct peer_change c =
+            change_of(PEER_CHANGE_TRANSFER, has(line, "transfer") ? id : 0);
+
+        assert_true(has(line, "transfer") || has(line, "step-down"));
+        assert_code(rig_do(&g, id, &c), 0);
+    }
+}
+
+static void begin(uint32_t size)
+{
+    if (g.count) {
+        rig_done(&g);
+    }
+    rig_grow(&g, size, size);
+    g.drop = listen;
+    s = (struct story){.out = s.out};
+    for (raft_id id = 1; id <= size; id++) {
+        node_set_drained(g.nodes[id], false);
+    }
+    run(1000);
+}
+
+static void run_line(const char *line, const char *text, struct buf *right)
+{
+    char nodes[16] = "", name[32] = "";
+
+    (void)text;
+    (void)sscanf(line, "%*s %15s %31s", nodes, name);
+    s.out = right;
+    if (has(line, "cluster")) {
+        begin((uint32_t)(nodes[0] - '0'));
+    } else if (has(line, "wait")) {
+        run((uint64_t)(1000 * strtod(nodes, NULL)));
+    } else {
+        for (const char *at = nodes; *at; at++) {
+            run_on((raft_id)(*at - '0'), name, line);
+        }
+        run(20);
+    }
+    if (!g.dead[s.leader]) {
+        say_table();
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const int failed = trace_files_run(TRACES "/*.txt", argc, argv, run_line);
+
+    rig_done(&g);
+    return failed != 0;
+}
