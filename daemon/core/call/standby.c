@@ -31,7 +31,7 @@ static uint32_t member_fault(const struct node_health *health, raft_id id)
 
 uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id member)
 {
-    const bool leaves = own_leaving_lease(node_state(facts->node), member) != 0;
+    const bool leaves = node_is_leaving(facts->node, member);
     const bool is_unlinked = node_has_just_lost(facts->node, member, facts->now);
 
     return member_fault(&facts->health, member) | (leaves ? STANDBY_MEMBER_LEAVES : 0U) |

@@ -52,7 +52,12 @@ static struct move *move_of(const struct call *call)
 
 static bool is_member(const struct call *call, raft_id id)
 {
-    return membership_find(raft_membership(node_raft(node_of(call))), id);
+    return node_member_store(node_of(call), id);
+}
+
+static struct state_op leaving_mark(const struct call *call, raft_id id, struct own_key *memory)
+{
+    return own_leaving_put(id, node_member_store(node_of(call), id), call->lease, memory);
 }
 
 /* Until its member is drained. For a removal, the lease of the request does that. */
@@ -629,7 +634,7 @@ static void skip_leavers(struct call *call)
     }
     if (call->lease && call_member_mark(call) &&
         own_leaving_lease(call_state(call), move_of(call)->drains) != call->lease) {
-        txn.ops[txn.ops_count++] = own_leaving_put(move_of(call)->drains, call->lease, &mark);
+        txn.ops[txn.ops_count++] = leaving_mark(call, move_of(call)->drains, &mark);
     }
     if (txn.ops_count && !only_checks(call)) {
         call_write(call, state_txn_blob(&txn), skipped_leavers);
@@ -689,7 +694,7 @@ static void read_mark(struct call *call)
 void native_drain_member(struct call *call)
 {
     struct own_key key;
-    const struct state_op mark = own_leaving_put(native_request(call)->replaces, call->lease, &key);
+    const struct state_op mark = leaving_mark(call, native_request(call)->replaces, &key);
 
     if (call_member_mark(call)) {
         call_write(call, state_txn_of(NULL, &mark), read_mark);

@@ -31,7 +31,8 @@ static raft_id preferred_member(const struct call *call)
 
 bool native_member_is_drained(const struct call *call)
 {
-    return call->calls->is_drained || own_leaving_lease(call_state(call), call->calls->config.id);
+    return call->calls->is_drained ||
+           node_is_leaving(call->calls->config.node, call->calls->config.id);
 }
 
 struct pause native_pause_of(const struct call *call)

@@ -554,6 +554,8 @@ struct node_health {
     struct node_member_health members[RAFT_MEMBERS_MAX];
 };
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out);
+const struct uuid *node_member_store(const struct node *n, raft_id id); /* NULL: no member */
+bool node_is_leaving(const struct node *n, raft_id id); /* it is drained for its removal */
 /* The member that has the permit, which is written to `out`. 0: there is none, or it is void. */
 raft_id node_in_maintenance(const struct node *n, struct permit *out);
 

@@ -134,11 +134,16 @@ static struct own_key leaving_key(uint32_t member)
     return key;
 }
 
-struct state_op own_leaving_put(uint32_t member, uint64_t lease, struct own_key *memory)
+struct state_op own_leaving_put(uint32_t member, const struct uuid *store, uint64_t lease,
+                                struct own_key *memory)
 {
     *memory = leaving_key(member);
-    return (struct state_op){
-        .type = STATE_OP_PUT, .key = memory->bytes, .key_size = memory->size, .lease = lease};
+    return (struct state_op){.type = STATE_OP_PUT,
+                             .key = memory->bytes,
+                             .key_size = memory->size,
+                             .value = store ? store->bytes : NULL,
+                             .value_size = store ? sizeof store->bytes : 0,
+                             .lease = lease};
 }
 
 static struct state_kv find_leaving(const struct state *s, uint32_t member)
@@ -147,6 +152,14 @@ static struct state_kv find_leaving(const struct state *s, uint32_t member)
     struct state_kv kv;
 
     return state_get(s, key.bytes, key.size, &kv) ? kv : (struct state_kv){0};
+}
+
+bool own_is_leaving(const struct state *s, uint32_t member, const struct uuid *store)
+{
+    const struct state_kv kv = find_leaving(s, member);
+
+    return kv.lease && (!store || kv.value_size != sizeof store->bytes ||
+                        memcmp(kv.value, store->bytes, kv.value_size) == 0);
 }
 
 uint64_t own_leaving_lease(const struct state *s, uint32_t member)

@@ -25,6 +25,7 @@
 
 #include <string.h>
 
+#include "base/uuid.h"
 #include "core/state/state.h"
 
 #define OWN_PREFIX "\0raftd/"
@@ -88,7 +89,10 @@ struct span own_marks_span(uint64_t lease, struct own_key memory[2]);
 
 /* ---- A member that is about to be removed counts as drained, until the lease of this key ends ---- */
 
-struct state_op own_leaving_put(uint32_t member, uint64_t lease, struct own_key *memory);
+/* The mark names the member's store, if that is known, because its id may be added again at once. */
+struct state_op own_leaving_put(uint32_t member, const struct uuid *store, uint64_t lease,
+                                struct own_key *memory);
+bool own_is_leaving(const struct state *s, uint32_t member, const struct uuid *store);
 uint64_t own_leaving_lease(const struct state *s, uint32_t member); /* 0: it is not leaving */
 uint64_t own_leaving_since(const struct state *s, uint32_t member); /* a revision, or that 0 */
 

@@ -1,6 +1,18 @@
 #include "core/node/internal.h"
 #include "core/state/own.h"
 
+const struct uuid *node_member_store(const struct node *n, raft_id id)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+
+    return member ? &member->store : NULL;
+}
+
+bool node_is_leaving(const struct node *n, raft_id id)
+{
+    return own_is_leaving(n->state, id, node_member_store(n, id));
+}
+
 /* 0: the change removes no member. */
 static raft_id leaver_of(const struct peer_change *c)
 {
@@ -41,7 +53,10 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *
         return;
     }
     struct peer_leases *ask = mem_zalloc(peer_leases_size(1));
-    l->seq = ++n->keepalives.seq;
+    if (!l->open_since || l->term != view.term) { /* else a slow answer would never count */
+        l->seq = ++n->keepalives.seq;
+        l->open_since = n->now;
+    }
     l->term = view.term;
     l->sent_at = n->now;
     ask->process = n->config.process;
@@ -52,7 +67,9 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *
 /* A TTL has at least four election timeouts, and a leader works on a question for three. */
 void leaving_on_reply(const struct node *n, struct leaving *l, const struct peer_leases *reply)
 {
-    if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq) {
-        l->sure_until = l->sent_at + reply->items[0].remaining_ms / 4;
+    if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq &&
+        l->open_since) {
+        l->sure_until = l->open_since + reply->items[0].remaining_ms / 4;
+        l->open_since = 0;
     }
 }

@@ -14,6 +14,7 @@ struct leaving {  /* all zeros at first */
     uint64_t seq; /* these three are of the last renewal that was sent */
     raft_term term;
     mono_ms sent_at;
+    mono_ms open_since; /* when that seq was first sent; 0: it is answered */
     mono_ms sure_until; /* a leader that is asked before this time acts within the drain */
 };
 

@@ -116,7 +116,7 @@ static void a_member_that_is_being_removed(void **state)
     struct own_key key;
 
     open_lock(state, true, false);
-    apply_op(own_leaving_put(MEMBER, HOLDER, &key));
+    apply_op(own_leaving_put(MEMBER, NULL, HOLDER, &key));
     assert_no_standby(STANDBY_MEMBER_LEAVES, "unavailable", "is being removed");
 }
 

@@ -5,17 +5,25 @@
 enum { MARK = 7, TOKEN = 900000 };
 
 /* Returns the removal of node 3, which needs this drain. */
-static struct peer_change drain(struct rig *g)
+static struct peer_change drain_for(struct rig *g, uint32_t ttl_s)
 {
     struct peer_change c = change_of(PEER_CHANGE_REMOVE, 3);
     struct own_key key;
-    const struct state_op put = own_leaving_put(3, MARK, &key);
+    const struct state_op put = own_leaving_put(3, node_member_store(g->nodes[2], 3), MARK, &key);
 
-    (void)grant(g, MARK);
+    (void)succeeds(
+        g, submit(g, 1,
+                  state_txn_of(NULL, &(struct state_op){
+                                         .type = STATE_OP_GRANT, .lease = MARK, .ttl_s = ttl_s})));
     (void)succeeds(g, transact(g, 2, state_txn_of(NULL, &put)));
     c.drained_at = own_leaving_since(state_at(g, 2), 3);
     assert_true(c.drained_at);
     return c;
+}
+
+static struct peer_change drain(struct rig *g)
+{
+    return drain_for(g, TTL_MS / 1000);
 }
 
 static void undrain(struct rig *g, raft_id via)
@@ -100,6 +108,43 @@ static void a_replacement_ends_with_its_drain(void **state)
     assert_non_null(rig_member(g, 1, 3));
 }
 
+static void the_next_member_with_that_id_is_not_drained(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    const struct peer_change c = drain(g), add = rig_add(3);
+
+    assert_true(node_is_leaving(g->nodes[1], 3));
+    assert_code(rig_do(g, 2, &c), 0);
+    rig_empty(g, 3);
+    assert_code(rig_do(g, 2, &add), 0);
+    assert_int_equal(own_leaving_lease(state_at(g, 1), 3), MARK);
+    assert_false(node_is_leaving(g->nodes[1], 3));
+}
+
+/* Each answer is that to the renewal before. */
+static bool answer_late(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    static uint64_t before;
+
+    (void)g, (void)from, (void)to;
+    if (msg->type == PEER_LEASES && msg->leases->is_reply) {
+        const uint64_t seq = msg->leases->items[0].seq;
+
+        msg->leases->items[0].seq = before;
+        before = seq;
+    }
+    return false;
+}
+
+static void a_renewal_may_take_longer_than_an_election_timeout(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    const struct peer_change c = drain_for(g, 10);
+
+    g->drop = answer_late;
+    assert_code(rig_do(g, 2, &c), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -108,6 +153,8 @@ int main(void)
         rig_test(a_later_drain_does_not_count),
         rig_test(a_node_that_has_missed_the_end_of_the_drain_asks_no_leader),
         rig_test(a_replacement_ends_with_its_drain),
+        rig_test(the_next_member_with_that_id_is_not_drained),
+        rig_test(a_renewal_may_take_longer_than_an_election_timeout),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
