@@ -492,7 +492,8 @@ const struct command command_table[] = {
      .no_batch = true,
      .help = "move all locks away from this member until undrain",
      .details =
-         "Holders step down, contestants leave their queues, and once skips its jobs. That lasts "
+         "Holders step down, contestants leave their queues, and once skips its jobs. A leader "
+         "hands over to a voter that has its applications. That lasts "
          "until undrain, also if this command is interrupted or the host reboots. Without --force, "
          "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
          "The command waits until the next holders run and running jobs have ended. It cannot move "

@@ -3,6 +3,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
 import time
 import uuid
@@ -10,6 +11,7 @@ from typing import NamedTuple
 
 import harness
 from harness import SLOWDOWN, wait_until
+from views import leader_of
 
 STUBBORN = ("sh", "-c", "trap '' TERM; sleep 1d & sleep 1d")
 MARK = "RAFTD_TEST_MARK"
@@ -25,6 +27,21 @@ def claims_expire(timeout_s=harness.ELECTION_TIMEOUT_S):
     never released early. `timeout_s` is the election timeout of the cluster."""
     end = time.monotonic() + timeout_s
     wait_until(lambda: time.monotonic() > end, timeout_s + 5, "earlier claims have expired")
+
+
+def told_of(node):
+    """What the leader knows of this member."""
+    return next(m for m in leader_of(node.cluster).ok("members")["members"] if m["id"] == node.id)
+
+
+def announce(stack, node):
+    """Opens the stream of a sidecar."""
+    stream = stack.enter_context(socket.socket(socket.AF_UNIX))
+    stream.connect(str(node.http_sock))
+    stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: here\r\n\r\n")
+    assert stream.recv(15) == b"HTTP/1.1 200 OK"
+    wait_until(lambda: told_of(node)["applications"], 10, f"the leader knows of the sidecar on n{node.id}")
+    return stream
 
 
 class Command(NamedTuple):

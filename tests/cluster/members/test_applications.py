@@ -8,7 +8,7 @@ import socket
 import subprocess
 
 import pytest
-from exec_jobs import LOST, Exec, claims_expire
+from exec_jobs import LOST, Exec, announce, claims_expire, told_of
 from harness import CALM, new_network, wait_until
 from maintenance import Command
 from needs import needs_namespaces
@@ -30,24 +30,9 @@ def _run_exec(stack):
     """Starts an exec, and waits until the leader knows of it."""
     def start(node, *command, options=()):
         job = stack.enter_context(Exec(node, *(command or ("sleep", "1d")), options=options))
-        wait_until(lambda: job.process.poll() is not None or row(node)["exec"], 30, f"an exec is on n{node.id}")
+        wait_until(lambda: job.process.poll() is not None or told_of(node)["exec"], 30, f"an exec is on n{node.id}")
         return job
     return start
-
-
-def row(node):
-    """What the leader knows of this member."""
-    return next(m for m in leader_of(node.cluster).ok("members")["members"] if m["id"] == node.id)
-
-
-def announce(stack, node):
-    """Opens the stream of a sidecar."""
-    stream = stack.enter_context(socket.socket(socket.AF_UNIX))
-    stream.connect(str(node.http_sock))
-    stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: here\r\n\r\n")
-    assert stream.recv(15) == b"HTTP/1.1 200 OK"
-    wait_until(lambda: row(node)["applications"], 10, f"the leader knows of the sidecar on n{node.id}")
-    return stream
 
 
 def reason(node):
@@ -109,7 +94,7 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     old.running()
     missing, new = run_exec(broken, "/nowhere/app"), run_exec(sound)
     sound.ok("drain")
-    wait_until(lambda: row(sound)["drained"], 10, "the leader knows that it is drained")
+    wait_until(lambda: told_of(sound)["drained"], 10, "the leader knows that it is drained")
     old.signal(signal.SIGTERM)
     assert missing.wait() == 127
     all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application runs nowhere: it failed")

@@ -50,7 +50,7 @@ STEPS = [
     Step("restart", ("systemctl restart raftd",), OF_THE_LEADER, stops=True, is_blind=True),
     RESTART_OF_A_SCRIPT,
     Step("reboot", ("systemctl reboot",), ALL, anywhere=("job",), reboots=True, stops=True, is_blind=True),
-    Step("drain", ("raftctl drain", "raftctl undrain"), ("store",), clears=("store",), refusals=BROKER_STAYS),
+    Step("drain", ("raftctl drain", "raftctl undrain"), ASKED, clears=("store",), refusals=BROKER_STAYS),
     Step("maintain", (MAINTAIN, "raftctl undrain"), ASKED, clears=ASKED, stops=True),
     Step("maintain -- CMD", (f"{MAINTAIN} -- systemctl restart raftd raftd-lock@store",), ASKED, clears=ASKED,
          stops=True),

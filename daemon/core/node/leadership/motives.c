@@ -140,6 +140,14 @@ static bool could_take_over(const struct node *n, raft_id id, raft_term term)
            (has_space(n, id) || n->disk.space.low) && can_write(n, id);
 }
 
+/* `raftctl maintain` has drained this leader. That command hands over itself when the locks have
+ * moved, and then watches the next copy. */
+static bool is_being_maintained(const struct node *n, raft_term term)
+{
+    return n->motives.undrained_in == term &&
+           node_in_maintenance(n, &(struct permit){0}) == n->config.raft.id;
+}
+
 /* Returns the better ones of these members of the table, unless the leadership has to stay. */
 static struct placement place(const struct node *n, uint32_t voters)
 {
@@ -152,7 +160,8 @@ static struct placement place(const struct node *n, uint32_t voters)
     const bool is_too_often = p.application && p.application->rank != APPLICATION_TRUSTED &&
                               m->moves_until > n->now + (mono_ms)MOVES_AHEAD * MOVE_MS;
     const bool stays = n->applications.named_in == term || n->now < m->application.until ||
-                       is_too_often || takes_a_voter_out(n);
+                       is_too_often || takes_a_voter_out(n) ||
+                       (p.motive == MOTIVE_DRAINED && is_being_maintained(n, term));
 
     return stays ? (struct placement){0} : p;
 }
@@ -298,6 +307,9 @@ void motives_turn(struct node *n)
 
     if (view.state != RAFT_LEADER || !view.leader_committed) {
         n->motives.predecessor.spared_until = n->now + SPARED_MS;
+    }
+    if (view.state == RAFT_LEADER && !n->applications.is_drained) {
+        n->motives.undrained_in = view.term;
     }
     if (view.phase == TRANSFER_STOP && n->disk.space.low) { /* writes cannot wait for a program */
         (void)handover_try(n, MOTIVE_SPACE, &(struct raft_transfer){0});

@@ -15,8 +15,9 @@ struct motive_pause { /* it doubles while the hand-overs for one motive do not h
 struct motives {
     mono_ms space_retry_at;          /* a hand-over for lack of disk space may begin at this time */
     struct motive_pause application; /* after a hand-over that has failed */
-    mono_ms moves_until; /* the moves for applications have used up the time until then */
-    raft_term drawn_in;  /* this node was to lead this term for its application */
+    mono_ms moves_until;    /* the moves for applications have used up the time until then */
+    raft_term drawn_in;     /* this node was to lead this term for its application */
+    raft_term undrained_in; /* the last term in which it has led while it was not drained */
     struct {
         raft_id id;     /* it has handed over to this node on request, or to stop; 0: none has */
         raft_term term; /* of this node's leadership */

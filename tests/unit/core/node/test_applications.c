@@ -217,6 +217,25 @@ static void a_drained_voter_gets_it_after_its_maintenance(void **state)
     assert_leads(g, 3);
 }
 
+static void a_leader_in_maintenance_waits_for_its_command_only_in_that_term(void **state)
+{
+    struct rig *g = with(state, "ee-");
+    struct permit permit = {.member = 1};
+    struct buf value = BUF_INIT;
+
+    memcpy(permit.store, UUID_TEXT(node_member_store(g->nodes[1], 1)), sizeof permit.store);
+    permit_encode(&permit, &value);
+    rig_write(g, 1, 1, PERMIT_KEY, buf_str(&value), 1000);
+    buf_done(&value);
+    assert_code(rig_wait(g, 1), 0);
+    set_hosts(g, "d");
+    assert_stays(g, 1);
+    assert_int_equal(transfer(g, 1, 0), 2);
+    assert_int_equal(transfer(g, 2, 0), 1);
+    rig_run(g, SPARED_MS + 200);
+    assert_leads(g, 2);
+}
+
 static void a_voter_with_a_low_disk_gets_it_when_it_has_space(void **state)
 {
     struct rig *g = with(state, "e--");
@@ -554,6 +573,7 @@ int main(void)
         rig_test(a_drained_voter_gets_it_after_its_maintenance),
         rig_test(a_voter_with_a_low_disk_gets_it_when_it_has_space),
         rig_test(all_voters_learn_why),
+        rig_test(a_leader_in_maintenance_waits_for_its_command_only_in_that_term),
         rig_test(nothing_on_a_follower_moves_an_application_that_runs),
         rig_test(a_finished_job_does_not_run_again),
         rig_test(a_finished_job_does_not_keep_a_failed_application_down),

@@ -1,0 +1,198 @@
+"""The leadership goes where the applications can run, also with several of them, with jobs, and with bad versions.
+
+The verdict comes from what the programs write, and not from raftd's views."""
+import contextlib
+import signal
+import threading
+
+import pytest
+from exec_jobs import Exec, announce, told_of
+from harness import wait_until
+from views import leader_of
+
+SOUND, BROKEN = "exec sleep 1d", "exit 1"
+
+
+class Unit:
+    """Runs `raftctl exec`, and restarts it as systemd would. Each start of the program adds its node to a file."""
+
+    def __init__(self, node, name, script, is_named):
+        self.node, self.log, self.job = node, node.cluster.dir / f"{name}.starts", None
+        self.command = ("sh", "-c", f"echo $RAFTD_NODE_ID >>{self.log}; {script}")
+        self.options = ["--name", name] * is_named
+        self.log.touch()
+        self.is_stopped = threading.Event()
+        self.thread = threading.Thread(target=self.supervise)
+        self.thread.start()
+
+    def supervise(self):
+        while not self.is_stopped.is_set():
+            with Exec(self.node, *self.command, options=self.options) as self.job:
+                while self.job.process.poll() is None and not self.is_stopped.wait(0.05):
+                    pass
+                self.job.process.terminate()
+                self.job.process.wait()
+            self.is_stopped.wait(1)
+
+    def stop(self):
+        self.is_stopped.set()
+        self.thread.join()
+
+    def starts(self):
+        return [int(word) for word in self.log.read_text().split()]
+
+    def runs(self, seconds=30):
+        wait_until(lambda: self.job and self.job.commands() and self.starts()[-1:] == [self.node.id], seconds,
+                   f"{self.log.stem} runs on n{self.node.id}")
+        return self
+
+
+@pytest.fixture(name="stack")
+def _stack(make_cluster):
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture(name="unit")
+def _unit(stack):
+    def start(node, name, script=SOUND, is_named=True):
+        before = told_of(node)["applications"]
+        made = Unit(node, name, script, is_named)
+        stack.callback(made.stop)
+        wait_until(lambda: node.id in made.starts() or told_of(node)["applications"] > before, 30, f"{name} is there")
+        return made
+    return start
+
+
+def leader_first(cluster):
+    leader = leader_of(cluster)
+    return leader, *cluster.others(leader)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_named", [True, False])
+def test_a_new_leader_that_lacks_one_of_two_hands_over(trio, unit, is_named):
+    """After a silent leader, the voter with the lowest id stands first."""
+    leader, first, second = leader_first(trio)
+    for node in leader, first, second:
+        unit(node, "mail", is_named=is_named)
+    unit(leader, "billing", is_named=is_named).runs()
+    billing = unit(second, "billing", is_named=is_named)
+    wait_until(lambda: sum(m["applications"] or 0 for m in first.ok("members")["members"]) == 5, 30, "all are known")
+    leader.pause()
+    billing.runs(60)
+    leader.kill()
+
+
+@pytest.mark.smoke
+def test_a_job_does_not_hide_a_stopped_service(trio, unit, stack, tmp_path):
+    leader, _, other = leader_first(trio)
+    old, new = unit(leader, "web", is_named=False).runs(), unit(other, "web", is_named=False)
+    stack.enter_context(Exec(leader, "sh", "-c", f"until [ -e {tmp_path}/end ]; do sleep 0.05; done")).running()
+    old.stop()
+    (tmp_path / "end").touch()
+    new.runs()
+
+
+@pytest.mark.slow
+def test_a_forgotten_stream_does_not_hide_a_stopped_service(trio, unit, stack):
+    leader, _, other = leader_first(trio)
+    old, new = unit(leader, "web", is_named=False).runs(), unit(other, "web", is_named=False)
+    announce(stack, leader)
+    old.stop()
+    new.runs()
+
+
+def test_a_named_service_that_ends_with_0_moves(trio, unit):
+    leader, _, other = leader_first(trio)
+    leader.ok("transfer", leader.id)
+    sound = unit(other, "web")
+    unit(leader, "web", "exit 0")
+    sound.runs()
+
+
+@pytest.mark.slow
+def test_sidecars_that_crash_at_work_leave_it_to_the_third_host(trio, stack):
+    first = leader_of(trio)
+    streams = {node: announce(stack, node) for node in leader_first(trio)}
+    opened_ms = first.status()["process"]["uptime_ms"]
+    wait_until(lambda: first.status()["process"]["uptime_ms"] > opened_ms + 12000, 30, "no stream is short", 1)
+    leaders = [first]
+    for _ in range(2):
+        streams[leaders[-1]].close()
+        wait_until(lambda: leader_of(trio) is not leaders[-1], 30, "the leadership moves")
+        announce(stack, leaders[-1])
+        leaders.append(leader_of(trio))
+    assert set(leaders) == set(trio)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_named", [True, False])
+def test_a_bad_version_beside_a_sound_application_tries_each_voter_once(trio, unit, is_named):
+    nodes = leader_first(trio)
+    billing = [unit(node, "billing", is_named=is_named) for node in nodes][0].runs()
+    mail = [unit(node, "mail", BROKEN, is_named) for node in nodes][0]
+    wait_until(lambda: len(set(mail.starts())) == 3, 90, "each voter has tried mail")
+    before = len(mail.starts())
+    wait_until(lambda: len(mail.starts()) > before + 12, 90, "mail fails again and again")
+    assert sorted(billing.starts()) == [1, 2, 3]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_named", [True, False])
+def test_a_follower_that_is_rolled_back_leads_next(trio, unit, is_named):
+    """It has failed last, so each other voter would be tried first."""
+    def hosts():
+        starts = units[1].starts()
+        return [host for host, before in zip(starts, [0, *starts]) if host != before]
+
+    units = {node.id: unit(node, "web", BROKEN, is_named) for node in leader_first(trio)}
+    wait_until(lambda: len(hosts()) >= 8, 150, "the pause is long")
+    before = hosts()
+    repaired = trio[before[-2]]
+    wait_until(lambda: told_of(repaired)["applications"] and units[repaired.id].job.process.poll() is None, 30,
+               "its copy waits")
+    units[repaired.id].stop()
+    unit(repaired, "web", is_named=is_named).runs(90)
+    assert hosts() == [*before, repaired.id]
+
+
+def test_a_program_that_comes_during_a_hand_over_starts_once(trio, unit):
+    """The claim of a balancer's check makes the hand-over wait."""
+    leader, _, other = leader_first(trio)
+    wait_until(lambda: leader.get("/health/leader").status == 200, 30, "the balancer has a claim")
+    early = unit(other, "web", is_named=False)
+    wait_until(lambda: leader.status()["state"] != "leader", 30, "the hand-over has begun")
+    unit(leader, "web", is_named=False)
+    assert early.runs().starts() == [other.id]
+
+
+def test_a_drained_voter_that_wins_an_election_hands_over(trio, unit):
+    leader, first, second = leader_first(trio)
+    units = [unit(node, "web", is_named=False) for node in (leader, first, second)]
+    units[0].runs()
+    first.ok("drain")
+    trio.settled()
+    leader.kill()
+    units[2].runs()
+
+
+@pytest.mark.slow
+def test_starts_and_stops_on_two_hosts_do_not_keep_the_cluster_electing(trio, stack):
+    """Without a pause, each stop would be followed by a start in the next term."""
+    def is_delayed(count):
+        old.signal(signal.SIGTERM)
+        old.wait()
+        states = [old.node.ok("status")["application"]["state"] for _ in range(count)]
+        return states == ["nowhere"] * count
+
+    nodes = leader_first(trio)[:2]
+    old = stack.enter_context(Exec(nodes[0], "sleep", "1d"))
+    for turn in range(1, 10):
+        old.running(seconds=90)
+        new = stack.enter_context(Exec(nodes[turn % 2], "sleep", "1d"))
+        wait_until(lambda: told_of(new.node)["applications"], 30, "the standby is there")
+        if is_delayed(5):
+            return
+        old = new
+    pytest.fail("each stop has moved the leadership at once")
