@@ -171,7 +171,8 @@ const char *refusals_caller(const struct node *n, mono_ms now)
 }
 
 /* Has this node founded a cluster at the address of another cluster's member? Then it is the only
- * voter, and the calls go on. Those of a mistaken add-server end at once. */
+ * voter, and the calls go on. Those of a mistaken add-server end at once. Any program can
+ * make such calls, because this node cannot check the certificate of another cluster. */
 static bool has_displaced_member(const struct node *n, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -227,8 +228,9 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
     } else if (has_displaced_member(n, now)) {
         (void)snprintf(text + used, size - used,
                        "%s" PEER_TWO_CLUSTERS
-                       "a member of another cluster keeps calling this host from "
-                       "%s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
+                       "this is unproven, but %s keeps calling this host as a member of another "
+                       "cluster would. If raftd runs there, stop the clients, and keep one of the "
+                       "two: see " NODE_RECOVERY_PAGE,
                        before, refusals_caller(n, now));
     } else {
         return false;
