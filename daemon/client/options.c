@@ -195,6 +195,8 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_CONFIG] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
                     "the configuration of this node (default " CONFIG_DEFAULT_PATH ")"},
     [OPT_NAME] = {"name", 0, OPTION_TEXT, "CLUSTER", 0, 0, NULL, "the name of the new cluster"},
+    [OPT_APPLICATION] = {"name", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
+                         "CMD is the service NAME, which has this name on each host"},
     [OPT_ADVERTISE] = {"advertise", 0, OPTION_TEXT, "HOST[:PORT]", 0, 0, NULL,
                        "the address that other members connect to (default port 7400)"},
     [OPT_CA_KEY] = {"ca-key", 0, OPTION_TEXT, "FILE", 0, 0, NULL,

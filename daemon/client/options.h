@@ -86,6 +86,7 @@ enum option_id {
     OPT_STOP,
     OPT_CONFIG,
     OPT_NAME,
+    OPT_APPLICATION,
     OPT_ADVERTISE,
     OPT_CA_KEY,
     OPT_DAYS,

@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/application_name.h"
 #include "base/buf.h"
 #include "base/log.h"
 #include "base/units.h"
@@ -48,6 +49,7 @@ struct config {
         uint32_t id;
         char address[UNITS_ADDRESS_SIZE];
     } members[CONFIG_FOUNDERS_MAX]; /* by ascending id */
+    struct application_list applications;
     /* [raft] */
     uint64_t heartbeat_ms, election_timeout_ms, shutdown_transfer_timeout_ms;
     /* [storage] */

@@ -51,6 +51,12 @@ const struct option option_table[OPTIONS] = {
      "empty data. Ignored when this node has data. Without members, the node waits for `raftctl "
      "bootstrap`, or until it is added to a cluster.",
      0, 0, FIELD(members), OPTION_MEMBER, OPTION_EMPTY_OK | OPTION_REPEATABLE},
+    {"cluster", "applications", "",
+     "Names of the applications that the leadership follows, such as billing, mail: at most 16, "
+     "and the same on all nodes. If one of them runs nowhere, the cluster is degraded. Other "
+     "applications still run on the leader, but do not move the leadership. With none, it follows "
+     "no application. Default: it follows all.",
+     0, 0, FIELD(applications), OPTION_NAMES, OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"raft", "heartbeat_interval", "100ms",
      "Time between two heartbeats of the leader.",

@@ -26,6 +26,7 @@ enum option_kind {
     OPTION_HTTP,      /* struct config_list, repeatable */
     OPTION_DNS,       /* the same, without Unix sockets */
     OPTION_CGROUP,    /* the same, with control groups */
+    OPTION_NAMES,     /* config.applications */
     OPTION_LEVEL,     /* enum log_level */
     OPTION_FORMAT,    /* enum log_format */
     OPTION_YES_NO,    /* bool */
@@ -49,7 +50,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 40 };
+enum { OPTIONS = 41 };
 extern const struct option option_table[OPTIONS];
 _Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 

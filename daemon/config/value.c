@@ -243,6 +243,54 @@ static int set_list(const struct option *o, const char *value, struct config *c,
     return 0;
 }
 
+static int add_name(struct application_list *list, const char *name, int size, struct buf *why)
+{
+    if (!application_is_name(name, (size_t)size)) {
+        return buf_fail(why, -RD_EINVALID, "\"%.*s\" is not a name; " APPLICATION_NAME_RULE, size,
+                        name);
+    }
+    if (list->count == APPLICATION_NAMES_MAX) {
+        return buf_fail(why, -RD_EINVALID, "more than %d names; delete some",
+                        APPLICATION_NAMES_MAX);
+    }
+    const char *added = memcpy(list->names[list->count], name, (size_t)size);
+    if (strcasecmp(added, "none") == 0) {
+        return buf_fail(why, -RD_EINVALID, "none is in a list; write either none or names");
+    }
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (strcmp(list->names[i], added) == 0) {
+            return buf_fail(why, -RD_EINVALID, "%s is listed twice; delete one", added);
+        }
+    }
+    list->count++;
+    return 0;
+}
+
+/* Commas or blanks are between the names. */
+static int set_names(const char *value, struct config *c, struct buf *why)
+{
+    struct application_list list = {.is_set = *value != 0};
+
+    for (const char *p = strcasecmp(value, "none") == 0 ? "" : value; *p; p += strspn(p, ", ")) {
+        const size_t size = strcspn(p, ", ");
+
+        if (add_name(&list, p, (int)size, why)) {
+            return -RD_EINVALID;
+        }
+        p += size;
+    }
+    c->applications = list;
+    return 0;
+}
+
+static void print_names(const struct application_list *list, struct buf *out)
+{
+    buf_put_str(out, list->is_set && !list->count ? "none" : "");
+    for (uint32_t i = 0; i < list->count; i++) {
+        buf_printf(out, "%s%s", i ? ", " : "", list->names[i]);
+    }
+}
+
 static int set_text(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     size_t size = strlen(value);
@@ -372,6 +420,8 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_DNS:
     case OPTION_CGROUP:
         return set_list(o, value, c, why);
+    case OPTION_NAMES:
+        return set_names(value, c, why);
     case OPTION_LEVEL:
         return log_level_by_name(value, &c->log_level)
                    ? 0
@@ -428,6 +478,9 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
     case OPTION_DNS:
     case OPTION_CGROUP:
         buf_put_str(out, ((const struct config_list *)field_in(o, c))->items[nth]);
+        break;
+    case OPTION_NAMES:
+        print_names(&c->applications, out);
         break;
     case OPTION_LEVEL:
         buf_put_str(out, log_level_name(c->log_level));

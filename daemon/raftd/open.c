@@ -317,6 +317,7 @@ static int open_calls(struct server *s)
     shared_read_init(&s->shared_read, s->socket, s);
     s->owners = owners_open(s->socket);
     owners_make_room(s->owners, admin.sidecars_max, admin.descriptors);
+    node_set_applications(s->node, &s->config->applications);
     server_groups_take(s);
     return 0;
 }

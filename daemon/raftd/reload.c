@@ -102,6 +102,7 @@ static void take(struct server *s, struct config *fresh, bool tls_waits)
     }
     config_take_reloadable(fresh, s->config);
     node_set_uri(s->node, s->config->uri);
+    node_set_applications(s->node, &s->config->applications);
     server_groups_take(s);
     log_set_level(fresh->log_level);
     node_set_stall_timeout(s->node, (uint32_t)fresh->stall_timeout_ms);

@@ -5,6 +5,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/application_name.h"
 #include "base/crc.h"
 #include "base/minmax.h"
 #include "base/units.h"
@@ -85,6 +86,22 @@ static void warn_of_remote_control(const struct invocation *inv)
     }
 }
 
+/* The name is a copy, because the keeper overwrites its command line. */
+static int describe_exec(const struct invocation *inv, struct exec_facts *out, struct ctl_error *e)
+{
+    const char *name = inv->text[OPT_APPLICATION];
+
+    if (name && !application_is_name(name, strlen(name))) {
+        return ctl_fail(e, -RD_EINVALID, "--name '%.300s' is not valid: " APPLICATION_NAME_RULE,
+                        name);
+    }
+    out->name = name ? blob_copy(name, strlen(name)) : NULL;
+    for (char *const *word = inv->rest; *word; word++) {
+        out->command = crc32c(out->command, *word, strlen(*word) + 1);
+    }
+    return 0;
+}
+
 int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct loop_plan plan =
@@ -93,12 +110,14 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 
     ctl_never_block();
     int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
+    code = code ? code : describe_exec(inv, &plan.exec, e);
     if (code == 0) {
         warn_of_remote_control(inv);
         warnings_print_at_start(inv);
         loop_plan_add(&plan, inv->set[OPT_CHECK] ? &check.resource : NULL);
         code = loop_run(&plan, e);
     }
+    blob_unref(plan.exec.name);
     return result_of(without_usage(code, e), e);
 }
 

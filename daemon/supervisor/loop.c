@@ -345,7 +345,7 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
         .plan = *plan, .callers = plan, .ctl = *plan->ctl, .awake_since = mono_now_ms()};
     l->context =
         (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
-    l->link = (struct uplink){.context = &l->context, .lock = plan->contestant};
+    l->link = (struct uplink){.context = &l->context, .lock = plan->contestant, .exec = plan->exec};
     (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
     (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
     l->plan.settings.program = program ? l->program : NULL;

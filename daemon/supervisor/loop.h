@@ -14,6 +14,7 @@ struct loop_plan { /* all borrowed */
     struct supervisor_settings settings; /* the loop fills in the traits and the texts */
     struct resource *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the program */
     struct contestant_facts contestant;
+    struct exec_facts exec;
     struct service *service; /* may be NULL */
     struct reload *reload;   /* may be NULL. It changes `contestant` and the times of `settings` */
     struct answer

@@ -239,7 +239,7 @@ int program_open(struct program *p, struct resource_context *c, const char **abs
     }
     /* raftctl kills if the guardian fails, and a guardian finds its code in memory */
     (void)pin_memory();
-    const int code = relay_open(&c->relay);
+    const int code = relay_open(&c->relay, c->inv->set[OPT_APPLICATION]);
     if (code) {
         (void)ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));
         e->status = SUPERVISOR_LOST;

@@ -76,11 +76,35 @@ static bool is_being_stopped(const struct uplink *l)
     return relay_has_got(&l->context->relay, SIGTERM);
 }
 
+/* An exec with --wait-timeout moves nothing in any case. */
+static void mind_name(struct uplink *l, const json_t *json)
+{
+    const json_t *counts = json_object_get(json, "counts");
+    const struct blob *name = l->exec.name;
+    const bool was_told = l->told_ignored;
+
+    l->told_ignored = counts ? json_is_false(counts) : name != NULL;
+    if (was_told || !l->told_ignored || l->context->inv->set[OPT_WAIT_TIMEOUT]) {
+        return;
+    }
+    if (name) {
+        ctl_warn(
+            "exec", "the name %.*s does not count: %s", (int)name->size, (const char *)name->data,
+            counts
+                ? "[cluster] applications lacks it, so the leadership does not follow this program"
+                : "this member runs an earlier raftd. Upgrade and restart it");
+    } else {
+        ctl_warn("exec", "the leadership does not follow this program: it has no --name, and "
+                         "[cluster] applications is set");
+    }
+}
+
 static void read_hold(struct uplink *l, const json_t *json, struct answer *a)
 {
     const char *limit = answer_text(json, "stop_limit");
 
     read_claim(l, json, a);
+    mind_name(l, json);
     (void)snprintf(l->stop_limit, sizeof l->stop_limit, "%s", limit ? limit : "");
     a->is_asked &= !is_being_stopped(l);
     a->stop_limit = limit && a->is_asked ? l->stop_limit : NULL;
@@ -293,6 +317,8 @@ static void fill_hold(struct uplink *l, const struct query *q, struct admin_requ
                       ? UINT32_MAX
                       : (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX);
     r->timed = settings->wait_ms != UINT64_MAX;
+    r->key = l->exec.name;
+    r->setup = l->exec.command;
 }
 
 static void fill_reason(struct uplink *l, const struct query *q, struct admin_request *r)

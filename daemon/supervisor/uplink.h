@@ -12,12 +12,18 @@ struct contestant_facts {
     const char *parts; /* borrowed; may be NULL */
 };
 
-struct uplink { /* the caller sets the first two fields, and the rest to zeros */
+struct exec_facts {
+    struct blob *name; /* borrowed; NULL: it has none */
+    uint32_t command;  /* a hash of the words of CMD */
+};
+
+struct uplink { /* the caller sets the first three fields, and the rest to zeros */
     struct resource_context *context;
     struct contestant_facts lock;
+    struct exec_facts exec;
     uint64_t ids[QUERY_TYPES]; /* of the last request of each type on this connection */
     bool is_new, is_broken;    /* this has not been reported yet */
-    bool told_differs, told_preferred;
+    bool told_differs, told_preferred, told_ignored;
     struct ctl_error error; /* these five have the texts of the last event */
     char cluster_id[64], where[1024], pause[640], stop_limit[64];
 };

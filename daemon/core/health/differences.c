@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "base/application_name.h"
 #include "base/units.h"
 
 enum { NAMED_MAX = 3 }; /* members for each value; the others are counted */
@@ -11,6 +12,15 @@ enum { NAMED_MAX = 3 }; /* members for each value; the others are counted */
 static void file_text(uint64_t hash, char *text, size_t size)
 {
     (void)snprintf(text, size, "file %08" PRIx64, hash);
+}
+
+static void list_text(uint64_t hash, char *text, size_t size)
+{
+    if (hash == APPLICATION_LIST_UNSET || hash == APPLICATION_LIST_NONE) {
+        (void)snprintf(text, size, "%s", hash == APPLICATION_LIST_NONE ? "none" : "not set");
+    } else {
+        (void)snprintf(text, size, "list %08" PRIx64, hash);
+    }
 }
 
 static const struct {
@@ -21,6 +31,7 @@ static const struct {
     [HEALTH_HEARTBEAT] = {"raft.heartbeat_interval", units_duration_text},
     [HEALTH_STATE_MAX] = {"storage.state_max_bytes", units_size_text},
     [HEALTH_USERS] = {"api.users", file_text},
+    [HEALTH_APPLICATIONS] = {"cluster.applications", list_text},
 };
 
 static uint32_t count_with(const struct health_settings *members, uint32_t count,

@@ -13,6 +13,7 @@ enum health_setting {
     HEALTH_HEARTBEAT,        /* ms */
     HEALTH_STATE_MAX,        /* bytes */
     HEALTH_USERS,            /* a hash of the file of users */
+    HEALTH_APPLICATIONS,     /* application_list_hash() */
     HEALTH_SETTINGS,
 };
 

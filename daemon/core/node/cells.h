@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "base/application_name.h"
 #include "base/minmax.h"
 #include "core/raft/types.h"
 
@@ -20,8 +21,6 @@ enum application_rank {
 enum {
     APPLICATION_LASTS_MS = 10000,   /* a shorter run is part of a crash loop */
     APPLICATION_MEMORY_MS = 600000, /* then a loss is forgotten, and so is a first failure */
-    APPLICATION_NAME_SIZE = 256,    /* with the NUL */
-    APPLICATION_NAMES_MAX = 16,     /* on one member */
     APPLICATION_NAMES_OF_ANY_USER = 12,
     APPLICATION_NUMBERS_MAX = 8,
     APPLICATION_ROW_MAX = APPLICATION_NAMES_MAX + 3 * APPLICATION_NUMBERS_MAX + 1,
@@ -106,24 +105,6 @@ struct application_key {
 };
 bool application_key_equal(const struct application_key *a, const struct application_key *b);
 
-/* Each name of a unit is one. */
-static inline bool application_is_name(const char *text, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        const bool is_letter = (text[i] | 0x20) >= 'a' && (text[i] | 0x20) <= 'z';
-
-        if (!is_letter && (!text[i] || !strchr("0123456789:_.-@\\", text[i]))) {
-            return false;
-        }
-    }
-    return size > 0 && size < APPLICATION_NAME_SIZE;
-}
-
-struct application_list { /* [cluster] applications */
-    bool is_set;          /* only these count, and each one is expected */
-    uint32_t count;
-    char names[APPLICATION_NAMES_MAX][APPLICATION_NAME_SIZE];
-};
 bool application_list_counts(const struct application_list *list,
                              const struct application_key *key);
 

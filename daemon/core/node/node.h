@@ -51,6 +51,7 @@ struct node_config {
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];
     uint32_t users;                  /* node_set_users() */
+    uint32_t applications;           /* the hash of node_set_applications() */
     char address[RAFT_ADDRESS_SIZE]; /* the advertised address */
     char version[PEER_VERSION_SIZE];
     char cluster_name[PEER_NAME_SIZE];
@@ -356,7 +357,7 @@ void node_set_uri(struct node *n, const char *uri);
 void node_set_api_url(struct node *n, const char *url);
 void node_set_users(struct node *n, uint32_t hash); /* of [api] users; 0: there are none */
 struct node_settings { /* have to be the same on all members. 0: not told */
-    uint32_t election_timeout_ms, heartbeat_ms, users;
+    uint32_t election_timeout_ms, heartbeat_ms, users, applications;
     uint64_t state_max_bytes;
 };
 struct node_settings node_member_settings(const struct node *n, raft_id id);

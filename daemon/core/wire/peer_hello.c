@@ -28,7 +28,7 @@ _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HE
 #define HELLO_FIELDS(X) \
     X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
     X(session) X(membership_index) X(dialled) X(heartbeat_ms) X(users) X(state_max_bytes) \
-    X(is_copy)
+    X(is_copy) X(applications)
 /* clang-format on */
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
@@ -221,9 +221,9 @@ static bool omit_name(struct peer_hello *h, bool is_linked)
 
 static bool omit_settings(struct peer_hello *h)
 {
-    const bool had_one = h->heartbeat_ms || h->users || h->state_max_bytes;
+    const bool had_one = h->heartbeat_ms || h->users || h->applications || h->state_max_bytes;
 
-    h->state_max_bytes = h->heartbeat_ms = h->users = 0;
+    h->state_max_bytes = h->heartbeat_ms = h->users = h->applications = 0;
     return had_one;
 }
 

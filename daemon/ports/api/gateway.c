@@ -79,8 +79,7 @@ static bool is_from_browser(const struct http_request *r)
     bool reads_by_get = after(V2_KEYS, http_path(r)) || after(V1_PATHS, http_path(r)) ||
                         (probe && !probe->is_public);
 
-    return http_header(r, "Origin") || http_header(r, "Sec-Fetch-Site") ||
-           (reads_by_get && after("Mozilla/", http_header(r, "User-Agent")));
+    return http_is_from_browser(r, reads_by_get);
 }
 
 /* ---- Calls ---- */

@@ -163,18 +163,35 @@ bool http_query_next(const char **query, struct buf *name, struct buf *value)
     return *begin != 0;
 }
 
-bool http_query_has(const struct http_request *r, const char *name)
+bool http_query_get(const struct http_request *r, const char *name, struct buf *value)
 {
-    struct buf found = BUF_INIT, value = BUF_INIT;
+    struct buf found = BUF_INIT;
     const char *query = http_query(r);
     bool has = false;
 
-    while (!has && http_query_next(&query, &found, &value)) {
+    while (!has && http_query_next(&query, &found, value)) {
         has = strcmp(buf_str(&found), name) == 0;
     }
     buf_done(&found);
+    return has;
+}
+
+bool http_query_has(const struct http_request *r, const char *name)
+{
+    struct buf value = BUF_INIT;
+    const bool has = http_query_get(r, name, &value);
+
     buf_done(&value);
     return has;
+}
+
+/* Sec-Fetch-Mode proves nothing, because the fetch() of Node.js sends it. */
+bool http_is_from_browser(const struct http_request *r, bool by_name)
+{
+    const char *agent = by_name ? http_header(r, "User-Agent") : NULL;
+
+    return http_header(r, "Origin") || http_header(r, "Sec-Fetch-Site") ||
+           (agent && strncmp(agent, "Mozilla/", strlen("Mozilla/")) == 0);
 }
 
 bool http_accepts(const struct http_request *r, const char *type)

@@ -159,6 +159,10 @@ bool http_accepts(const struct http_request *r, const char *type);
  * False: there is none. */
 bool http_query_next(const char **query, struct buf *name, struct buf *value);
 bool http_query_has(const struct http_request *r, const char *name);
+bool http_query_get(const struct http_request *r, const char *name,
+                    struct buf *value); /* the first */
+/* `by_name`: User-Agent counts, too. A GET of a browser may have no other sign. */
+bool http_is_from_browser(const struct http_request *r, bool by_name);
 
 /* ---- A connection, of either protocol ---- */
 

@@ -55,9 +55,9 @@ struct monitor_ops {
     void (*put_history)(void *server, struct buf *out);
     bool (*put_lock_history)(void *server, struct cursor name, struct buf *out); /* false: hidden */
     uint64_t (*overview_mark)(void *server); /* changes with leader, verdict, links and locks */
-    /* A sidecar has announced itself. The result is not NULL, and is given back when its stream
-     * ends. That may be in monitor_close(). */
-    void *(*begin_sidecar)(void *server);
+    /* A sidecar has announced itself. `name` is valid, or NULL. The result is given back when its
+     * stream ends, which may be in monitor_close(). NULL: there are too many names. */
+    void *(*begin_sidecar)(void *server, const char *name);
     void (*end_sidecar)(void *server, void *sidecar);
     /* monitor_answer() answers it, once, now or later. */
     void (*status)(void *server, struct monitor_call *call);

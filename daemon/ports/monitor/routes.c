@@ -217,6 +217,21 @@ static void run_leader(struct monitor *m, struct monitor_call *call)
     }
 }
 
+/* A browser or a proxy on this host asks for a page or a client that may be anywhere. */
+static bool may_announce(const struct http_request *r)
+{
+    static const char *const of_proxies[] = {"Forwarded",         "Via",
+                                             "X-Forwarded-For",   "X-Forwarded-Host",
+                                             "X-Forwarded-Proto", "X-Real-IP"};
+
+    for (size_t i = 0; i < sizeof of_proxies / sizeof *of_proxies; i++) {
+        if (http_header(r, of_proxies[i])) {
+            return false;
+        }
+    }
+    return http_is_local(r) && !http_is_from_browser(r, true);
+}
+
 static void run_watch(struct monitor *m, struct monitor_call *call)
 {
     const bool is_application = has_flag(call, "application");
@@ -224,10 +239,11 @@ static void run_watch(struct monitor *m, struct monitor_call *call)
     call->is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
     if (has_flag(call, "overview")) {
         monitor_watchers_view(m, call);
-    } else if (is_application && !http_is_local(call->request)) {
+    } else if (is_application && !may_announce(call->request)) {
         monitor_reply_error(call, 403, -RD_EPERMISSION,
                             "only a sidecar on this host can announce an application: connect "
-                            "through loopback or a Unix socket, or leave out ?application");
+                            "through loopback or a Unix socket, without the headers of a browser "
+                            "or a proxy, or leave out ?application");
     } else {
         monitor_watchers_stream(m, call, is_application);
     }
@@ -358,13 +374,19 @@ static const struct monitor_route routes[] = {
      "The state of /v1/leader now and at each change, with a heartbeat three times per lease. It has "
      "Server-Sent Events, or lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers.",
      OUTCOMES({200, "", "The stream has begun.", "Leadership Overview Beat"},
-              {403, "Refusal", .help = "`permission_denied`: `application` from another host."},
-              {503, "Refusal", .help = "`too_large`: max_watchers clients wait or stream."}),
+              INVALID,
+              {403, "Refusal",
+               .help = "`permission_denied`: `application` from another host, a browser or a proxy."},
+              {503, "Refusal",
+               .help = "`too_large`: max_watchers clients wait or stream, or this member has too many "
+                       "names of applications."}),
      PARAMETERS({"overview", HTTP_FLAG,
                  .help = "The stream has /v1/overview instead, at least once a second."},
                 {"application", HTTP_FLAG,
                  .help = "The client is the application on this host, for as long as the stream is "
-                         "open. The leadership follows it. Only from loopback or a Unix socket."})},
+                         "open. The leadership follows it. Only from loopback or a Unix socket."},
+                {"name", HTTP_STRING,
+                 .help = "With `application`: its name, which is the same on each host."})},
     {"/v1/status", run_status, "getStatus",
      "What `raftctl status --json` shows.", OUTCOMES(SUCCESS("Status")), NULL},
     {"/v1/members", run_members, "getMembers",

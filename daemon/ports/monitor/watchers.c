@@ -1,4 +1,5 @@
 /* Clients that watch the state: requests that wait for a change, streams, and viewers. */
+#include "base/application_name.h"
 #include "ports/monitor/internal.h"
 
 #include <inttypes.h>
@@ -38,6 +39,26 @@ static bool admit(struct monitor_call *call)
     }
     monitor_reply_error(call, 503, -RD_ETOO_LARGE, why);
     return false;
+}
+
+static bool admit_sidecar(struct monitor_call *call)
+{
+    const struct monitor_ops *ops = &call->monitor->ops;
+    struct buf name = BUF_INIT;
+    const bool is_named = http_query_get(call->request, "name", &name);
+    bool is_admitted = false;
+
+    if (is_named && !application_is_name(buf_str(&name), name.size)) {
+        monitor_reply_error(call, 400, -RD_EINVALID, "name: " APPLICATION_NAME_RULE);
+    } else if (admit(call)) {
+        call->sidecar = ops->begin_sidecar(ops->server, is_named ? buf_str(&name) : NULL);
+        is_admitted = call->sidecar != NULL;
+        if (!is_admitted) {
+            monitor_reply_error(call, 503, -RD_ETOO_LARGE, APPLICATION_NO_ROOM);
+        }
+    }
+    buf_done(&name);
+    return is_admitted;
 }
 
 static void join(struct monitor_call *call, struct monitor_calls *calls)
@@ -111,14 +132,11 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
 
 void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool is_application)
 {
-    if (!stream_begin(call, admit)) {
+    if (!stream_begin(call, is_application ? admit_sidecar : admit)) {
         return;
     }
     call->etag = m->state.etag;
     join(call, &m->streams);
-    if (is_application) {
-        call->sidecar = m->ops.begin_sidecar(m->ops.server);
-    }
     put_state(m, call->is_ndjson);
     stream_put(call, &m->body);
     if (m->beat_at == UINT64_MAX) {

@@ -89,22 +89,45 @@ static void answer_hold(struct server *s, struct slot *slot)
         hold.stop_limit = stop_limit(stop, admin_call_application(slot->call));
     }
     tell_claim(s, slot->call, &now);
+    hold.counts = node_application_counts(s->node, admin_call_application(slot->call));
     report_hold(&s->json, &now, &hold);
     commands_reply(s, slot, &s->json);
+}
+
+static int begin_exec(struct server *s, struct admin_call *call, const struct admin_request *r)
+{
+    char name[APPLICATION_NAME_SIZE] = "";
+    struct application app = {.is_exec = true,
+                              .rank = r->timed                             ? APPLICATION_TIMED
+                                      : admin_call_may(call, ADMIN_CHANGE) ? APPLICATION_TRUSTED
+                                                                           : APPLICATION_OTHER,
+                              .name = name,
+                              .command = (uint32_t)r->setup};
+
+    if (r->key) {
+        if (!application_is_name((const char *)r->key->data, r->key->size)) {
+            return -RD_EINVALID;
+        }
+        memcpy(name, r->key->data, r->key->size);
+    }
+    const int code = node_application_begin(s->node, &app);
+    if (code == 0) {
+        app.name = NULL;
+        *admin_call_application(call) = app;
+    }
+    return code;
 }
 
 static void run_hold(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     struct application *app = admin_call_application(call);
+    const int code = app->is_present ? 0 : begin_exec(s, call, r);
 
-    if (!app->is_present) {
-        *app =
-            (struct application){.is_exec = true,
-                                 .rank = r->timed                             ? APPLICATION_TIMED
-                                         : admin_call_may(call, ADMIN_CHANGE) ? APPLICATION_TRUSTED
-                                                                              : APPLICATION_OTHER};
-        node_application_begin(s->node, app);
+    if (code) {
+        admin_answer(call, code, 0,
+                     code == -RD_EINVALID ? APPLICATION_NAME_RULE : APPLICATION_NO_ROOM, NULL, 0);
+        return;
     }
     app->asked_at = s->now;
     app->grace_ms = r->grace_ms;

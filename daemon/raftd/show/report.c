@@ -487,6 +487,7 @@ void report_hold(struct buf *out, const struct node_public *p, const struct repo
     jw_str_or_null(&j, "reason", p->reason);
     jw_u64(&j, "node", h->self);
     put_uuid(&j, "cluster_id", &h->cluster);
+    jw_bool(&j, "counts", h->counts);
     jw_flag(&j, "stopping", h->is_stopping);
     if (h->stop_limit) {
         jw_str(&j, "stop_limit", h->stop_limit);

@@ -175,6 +175,7 @@ void report_is_leader(struct buf *out, const struct node_public *p);
 struct report_hold { /* what the answer to `hold` has besides */
     raft_id self;
     struct uuid cluster;
+    bool counts; /* by [cluster] applications */
     bool is_stopping;
     const char *stop_limit; /* NULL: the holder has its whole grace */
 };

@@ -397,7 +397,8 @@ static void view_differences(const struct server *s, struct report_status *out)
                                               {[HEALTH_ELECTION_TIMEOUT] = told.election_timeout_ms,
                                                [HEALTH_HEARTBEAT] = told.heartbeat_ms,
                                                [HEALTH_STATE_MAX] = told.state_max_bytes,
-                                               [HEALTH_USERS] = told.users}};
+                                               [HEALTH_USERS] = told.users,
+                                               [HEALTH_APPLICATIONS] = told.applications}};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
         text.size = 0;

@@ -232,13 +232,17 @@ static void put_metrics(void *server, struct buf *out)
 }
 
 /* HTTP does not tell the user, so a sidecar has no rights. */
-static void *begin_sidecar(void *server)
+static void *begin_sidecar(void *server, const char *name)
 {
     const struct server *s = server;
     struct application *app = mem_zalloc(sizeof *app);
 
     app->rank = APPLICATION_OTHER;
-    node_application_begin(s->node, app);
+    app->name = name;
+    if (node_application_begin(s->node, app)) {
+        mem_free(app);
+        return NULL;
+    }
     return app;
 }
 

@@ -59,13 +59,33 @@ sigset_t relay_ending(void)
     return those_of(RULES_ENDING);
 }
 
-int relay_open(struct relay *r)
+/* A reload sends one of these to the standbys, too. But on a terminal, HUP means that it is closed. */
+static void add_reloads(sigset_t *set)
+{
+    const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    (void)sigaddset(set, SIGUSR1);
+    (void)sigaddset(set, SIGUSR2);
+    (void)sigaddset(set, SIGALRM);
+    if (terminal < 0) {
+        (void)sigaddset(set, SIGHUP);
+    } else {
+        (void)close(terminal);
+    }
+}
+
+int relay_open(struct relay *r, bool is_service)
 {
     sigset_t ends = relay_ending();
 
+    (void)sigemptyset(&r->idle);
+    if (is_service) {
+        add_reloads(&r->idle);
+    }
     (void)pthread_sigmask(SIG_BLOCK, &ends, &r->mask);
+    (void)pthread_sigmask(SIG_BLOCK, &r->idle, NULL);
     for (size_t i = 0; i < RULES_ENDING; i++) {
-        if (sigismember(&r->mask, rules[i].number)) {
+        if (sigismember(&r->mask, rules[i].number) || sigismember(&r->idle, rules[i].number)) {
             (void)sigdelset(&ends, rules[i].number);
         }
     }
@@ -79,6 +99,8 @@ void relay_widen(struct relay *r)
 {
     sigset_t all = those_of(RULES_COUNT);
 
+    while (sigtimedwait(&r->idle, NULL, &(struct timespec){0}) > 0) {
+    }
     (void)signalfd(r->fd, &all, 0);
     /* From now on, neither the terminal nor a closed pipe keeps raftctl from its work. */
     (void)sigaddset(&all, SIGTTIN);

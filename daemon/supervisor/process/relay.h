@@ -23,12 +23,13 @@ struct relay {
     int fd;        /* readable: relay_next() has a signal */
     sigset_t mask; /* the signal mask before relay_open() */
     sigset_t seen; /* relay_next() has returned these */
+    sigset_t idle; /* these are dropped until relay_widen() */
 };
 
 /* The signals that end raftctl: HUP, INT, QUIT and TERM, unless they are ignored. */
 sigset_t relay_ending(void);
-/* Catch them. 0, or -errno. */
-int relay_open(struct relay *r);
+/* Catch them. A service that waits is only ended by those that mean "stop". 0, or -errno. */
+int relay_open(struct relay *r, bool is_service);
 /* Catch the others, too, because now a program runs that they can be passed on to. */
 void relay_widen(struct relay *r);
 

@@ -25,6 +25,7 @@ void node_set_drained(struct node *n, bool is_drained)
 void node_set_applications(struct node *n, const struct application_list *expected)
 {
     n->applications.expected = *expected;
+    n->config.applications = application_list_hash(expected);
     n->applications.changes++;
 }
 

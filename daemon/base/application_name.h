@@ -1,0 +1,53 @@
+/* application_name.h - the names of the applications that follow the leader. Plain data. */
+#ifndef RAFTD_BASE_APPLICATION_NAME_H
+#define RAFTD_BASE_APPLICATION_NAME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "base/crc.h"
+
+enum {
+    APPLICATION_NAME_SIZE = 256, /* with the NUL */
+    APPLICATION_NAMES_MAX = 16,  /* on one member */
+};
+
+#define APPLICATION_NAME_RULE "a name has 1 to 255 ASCII letters, digits and signs of :_.-@\\"
+#define APPLICATION_NO_ROOM                                                                        \
+    "this member has too many names of applications: it takes 12, and 4 more of users with "       \
+    "rights or of [cluster] applications. Stop one, or give workers the same name"
+
+/* Each name of a unit is one. */
+static inline bool application_is_name(const char *text, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        const bool is_letter = (text[i] | 0x20) >= 'a' && (text[i] | 0x20) <= 'z';
+
+        if (!is_letter && (!text[i] || !strchr("0123456789:_.-@\\", text[i]))) {
+            return false;
+        }
+    }
+    return size > 0 && size < APPLICATION_NAME_SIZE;
+}
+
+struct application_list { /* [cluster] applications */
+    bool is_set;          /* only these count, and each one is expected */
+    uint32_t count;
+    char names[APPLICATION_NAMES_MAX][APPLICATION_NAME_SIZE];
+};
+
+enum { APPLICATION_LIST_UNSET = 1, APPLICATION_LIST_NONE = 3 };
+
+/* The same for each order of the names, and never 0. It is in the peer protocol. */
+static inline uint32_t application_list_hash(const struct application_list *list)
+{
+    uint32_t sum = list->is_set ? APPLICATION_LIST_NONE : APPLICATION_LIST_UNSET;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        sum += 2 * (uint32_t)hash64(0, list->names[i], strlen(list->names[i]));
+    }
+    return sum;
+}
+
+#endif
