@@ -216,10 +216,23 @@ static bool watch_differs(struct server *s)
     return true;
 }
 
+/* A holder that gets no claim from `hold` during a hand-over gets none from its stream either. */
 static void send_view(struct server *s, const struct slot *slot)
 {
-    tell_claim(s, slot->call, &s->view);
+    struct node_public view = s->view;
+    const bool is_withheld = view.state == NODE_HANDING_OVER && view.is_leader &&
+                             admin_call_application(slot->call)->is_exec &&
+                             !commands_holds(s, admin_call_client(slot->call));
+
+    if (is_withheld) {
+        withhold_claim(&view, s->view.reason);
+        put_watch(s, &view);
+    }
+    tell_claim(s, slot->call, &view);
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
+    if (is_withheld) {
+        put_watch(s, &s->view); /* for the next watcher */
+    }
 }
 
 /* The first line; commands_watchers_run() sends the next ones. */

@@ -2,12 +2,13 @@
 
 The verdict comes from what the programs write, and not from raftd's views."""
 import contextlib
+import os
 import signal
 import threading
 
 import pytest
 from exec_jobs import Exec, announce, told_of
-from harness import wait_until
+from harness import as_nobody, wait_until
 from views import leader_of
 
 SOUND, BROKEN = "exec sleep 1d", "exit 1"
@@ -95,12 +96,16 @@ def test_a_job_does_not_hide_a_stopped_service(trio, unit, stack, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_forgotten_stream_does_not_hide_a_stopped_service(trio, unit, stack):
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_forgotten_stream_does_not_hide_a_stopped_service(trio, stack):
+    """Like a stream, the user of the service has no rights."""
     leader, _, other = leader_first(trio)
-    old, new = unit(leader, "web", is_named=False).runs(), unit(other, "web", is_named=False)
+    old = stack.enter_context(Exec(leader, "sleep", "1d", prefix=as_nobody()))
+    old.running()
+    new = stack.enter_context(Exec(other, "sleep", "1d", prefix=as_nobody()))
     announce(stack, leader)
-    old.stop()
-    new.runs()
+    old.signal(signal.SIGTERM)
+    new.running(seconds=30)
 
 
 def test_a_named_service_that_ends_with_0_moves(trio, unit):

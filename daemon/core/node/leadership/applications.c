@@ -274,7 +274,8 @@ struct ending {
  * its turn. */
 static void end_on_standby(struct node *n, struct application_record *r, struct ending e)
 {
-    const bool was_waiting = e.app->since > n->led_at || n->now >= n->led_at + AFTERMATH_MS;
+    const bool was_waiting =
+        e.app->is_exec || e.app->since > n->led_at || n->now >= n->led_at + AFTERMATH_MS;
 
     if (e.was_short && !r->told.cell.suspect_ms) {
         suspect(n, r, true);
