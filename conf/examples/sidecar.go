@@ -13,6 +13,7 @@ import (
 )
 
 const raftd = "http://127.0.0.1:7480" // [http] listen. Only loopback may announce, and Go uses no proxy for it
+const name = "sidecar"                // of the application: the same on each host
 
 type claim struct {
 	IsLeader  bool  `json:"is_leader"`
@@ -31,7 +32,7 @@ func now() int64 {
 // follow asks for the claim after each event, until the stream ends. The open stream announces the
 // sidecar. It has no time limit, because the leadership moves away when it closes.
 func follow(held *atomic.Pointer[claim]) any {
-	stream, err := http.Get(raftd + "/v1/watch?application")
+	stream, err := http.Get(raftd + "/v1/watch?application&name=" + name)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """sidecar.py - an application that acts only while its node leads. Standard library only.
 
-    sidecar = Sidecar(on_gain=start, on_lose=stop)
+    sidecar = Sidecar(name="billing", on_gain=start, on_lose=stop)
     sidecar.start()
     ...
+    sidecar.alive()                 # in each round of the main loop, also on a standby
     fence = sidecar.fence()         # before each act: None means: do not
     if fence is not None:
         storage.write(data, fence)  # the storage refuses a fence below the highest it has seen
@@ -16,15 +17,17 @@ thread watches the deadline, so on_lose is not late if raftd hangs or a request 
 With ?application, the stream also announces the sidecar, so raftd prefers this host as the leader. When the
 stream closes, the leadership moves to a host that still has its sidecar. So the stream stays open for the life
 of the process, even if raftd is silent. raftd accepts the announcement only from a loopback address.
+A sidecar that hangs would keep its stream, and so the leadership. So alive() feeds the watchdog of systemd.
 
 on_gain(fence) and on_lose() are called alternately, never both at once, from a thread of the sidecar. They
 should be short, because the deadline does not wait for them. on_lose is called MARGIN_S before the claim
 expires, or earlier if raftd reports that this node no longer leads. If raftd cannot be reached, the logger
-"sidecar" gets one warning for each reason. Run as a program, it takes the address from RAFTD_HTTP, and
-prints each gain and loss. sidecar.service runs it on each host.
+"sidecar" gets one warning for each reason. Run as a program, it takes the address from RAFTD_HTTP and
+the name from RAFTD_APPLICATION, and prints each gain and loss. sidecar.service runs it on each host.
 
 With [http] https the address is https://HOST:7480, and SSL_CERT_FILE has to name a copy of [tls] ca.
 """
+import contextlib
 import http.client
 import json
 import logging
@@ -33,6 +36,7 @@ import socket
 import ssl
 import threading
 import time
+import urllib.parse
 
 MARGIN_S = 0.02  # time for on_lose before the claim expires
 ASK_TIMEOUT_S = 2
@@ -54,10 +58,17 @@ def wait_while_connected(sock: socket.socket) -> None:
         sock.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
 
 
-class Sidecar:
-    """`address` is raftd's [http] listen, with https:// before it if raftd uses HTTPS."""
+def feed_watchdog() -> None:
+    if path := os.environ.get("NOTIFY_SOCKET"):
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.sendto(b"WATCHDOG=1", socket.MSG_DONTWAIT, "\0" + path[1:] if path[0] == "@" else path)
 
-    def __init__(self, address="127.0.0.1:7480", on_gain=None, on_lose=None):
+
+class Sidecar:
+    """`address` is raftd's [http] listen, with https:// before it if raftd uses HTTPS. `name` is that of
+    the application, and the same on each host."""
+
+    def __init__(self, address="127.0.0.1:7480", on_gain=None, on_lose=None, name=None):
         self.address = address
         self.on_gain = on_gain or (lambda fence: None)
         self.on_lose = on_lose or (lambda: None)
@@ -66,7 +77,9 @@ class Sidecar:
         self._changed = threading.Condition()
         self._news = threading.Event()  # the stream says: ask
         self._trouble = None     # why the last request failed
-        self._stream = "/v1/watch?application"
+        self._stream = "/v1/watch?application" + (f"&name={urllib.parse.quote(name)}" if name else "")
+        self._status = 200       # of the last request for the stream
+        self._is_alive = False   # alive() was called, and systemd does not know that yet
 
     def start(self):
         for work in (self._ask_always, self._listen_always, self._guard):
@@ -76,6 +89,12 @@ class Sidecar:
         """The fence to act with. None: this node does not lead, or that is not known."""
         fence, until = self._claim
         return fence if now() < until else None
+
+    def alive(self):
+        """Feeds WatchdogSec= of the unit, unless on_gain or on_lose hangs or has raised an exception."""
+        with self._changed:
+            self._is_alive = True
+            self._changed.notify()
 
     # ---- Asking ----
 
@@ -129,9 +148,12 @@ class Sidecar:
             wait_while_connected(connection.sock)
             connection.request("GET", self._stream, headers={"Accept": "text/event-stream"})
             answer = connection.getresponse()
-            if answer.status == 403 and self._stream != "/v1/watch":
-                log.warning("raftd at %s refuses the announcement, so the leadership does not follow this "
-                            "sidecar. Use a loopback address", self.address)
+            if answer.status not in (200, self._status):
+                log.warning("raftd at %s refuses the announcement, so the leadership does not follow this sidecar: "
+                            "HTTP %d: %s", self.address, answer.status,
+                            answer.read(400).decode(errors="replace").strip())
+            self._status = answer.status
+            if answer.status in (400, 403):  # another attempt would not help
                 self._stream = "/v1/watch"
             while answer.status == 200:
                 line = answer.readline()
@@ -162,6 +184,9 @@ class Sidecar:
         """Calls on_gain and on_lose when the claim changes or expires."""
         while True:
             with self._changed:
+                if self._is_alive:
+                    self._is_alive = False
+                    feed_watchdog()
                 fence = self.fence()
                 if fence == self._told:
                     self._changed.wait(self._claim[1] - now() if fence is not None else None)
@@ -176,10 +201,13 @@ class Sidecar:
 
 def main():
     sidecar = Sidecar(os.environ.get("RAFTD_HTTP", "127.0.0.1:7480"),
+                      name=os.environ.get("RAFTD_APPLICATION", "sidecar"),
                       on_gain=lambda fence: print(f"gain {fence}", flush=True),
                       on_lose=lambda: print("lose", flush=True))
     sidecar.start()
-    threading.Event().wait()
+    while True:
+        sidecar.alive()
+        time.sleep(1)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 # the next leader need not wait, and it is faster than a shell.
 #
 # usage: sidecar.sh COMMAND [ARGUMENT]...      RAFTD_URL: raftd's [http] listen, http://127.0.0.1:7480
+#                                              RAFTD_APPLICATION: its name on each host, sidecar
 #
 # With [http] https: RAFTD_URL=https://HOST:7480, and CURL_CA_BUNDLE names a copy of [tls] ca.
 #
@@ -14,6 +15,7 @@
 #
 # An open stream announces the sidecar, so raftd prefers this host as the leader. When the script ends, the
 # leadership moves to a host that still has its sidecar. raftd accepts that stream only from a loopback address.
+# It answers 403 to another address, 400 to a wrong name, and 503 if it has too many names or streams.
 #
 # Each curl has --noproxy. With http_proxy in the environment, all hosts would ask the raftd beside the proxy.
 #
@@ -47,7 +49,10 @@ ask() { # MILLISECONDS [CURL_ARGUMENT]...: prints the answer, or why there is no
 
 announce() { # opens the stream, unless it is still open
     if [ -z "$stream" ] || ! kill -0 "$stream" 2>/dev/null; then
-        curl -fs --noproxy '*' "$url/v1/watch?application" >/dev/null 2>&1 &
+        words='%{onerror}sidecar: no stream, so the leadership does not follow this sidecar: %{errormsg}\n'
+        [ -z "$stream" ] || wait "$stream" || [ $? != 22 ] || words= # a refusal is reported once
+        curl -fs --noproxy '*' -o /dev/null -w "$words" -G --data-urlencode "name=${RAFTD_APPLICATION:-sidecar}" \
+            "$url/v1/watch?application" >&2 &
         stream=$!
     fi
 }

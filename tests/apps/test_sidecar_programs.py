@@ -2,15 +2,18 @@
 import contextlib
 import http.server
 import json
+import select
+import socket
 import threading
 import time
 
 import pytest
-from example_sidecars import Go, Python, Shell
+from example_sidecars import EXAMPLES, Go, Python, Shell, load_sidecar
 from harness import wait_until
+from releases import VERSIONS, with_each
 
 EACH = pytest.mark.parametrize("kind", [Python, Shell, Go])
-ANNOUNCEMENT = "/v1/watch?application"
+ANNOUNCEMENT = "/v1/watch?application&name=sidecar"
 
 
 class Answers(http.server.BaseHTTPRequestHandler):
@@ -83,6 +86,47 @@ def test_a_refused_announcement_does_not_keep_it_from_acting(kind):
     with stand_in(refuses=True) as raftd, contextlib.closing(kind(raftd.url)) as sidecar:
         wait_until(lambda: ANNOUNCEMENT in raftd.asked and sidecar.runs(), 10, "it acts")
         wait_until(lambda: kind is Shell or raftd.stream, 10, "it opens a plain stream")
+        wait_until(lambda: kind is Python or raftd.asked.count(ANNOUNCEMENT) > 2, 10, "it tries again")
+        wait_until(lambda: "403" in sidecar.said, 10, "it reports the refusal")
+        assert sidecar.said.count("does not follow") == 1
+
+
+@pytest.fixture(name="systemd")
+def _systemd(monkeypatch):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("")
+        systemd.settimeout(20)
+        monkeypatch.setenv("NOTIFY_SOCKET", "@" + systemd.getsockname()[1:].decode())
+        yield systemd
+
+
+def test_the_watchdog_of_the_unit_is_fed_also_while_raftd_hangs(systemd):
+    assert "\nWatchdogSec=" in (EXAMPLES / "sidecar.service").read_text()
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        with contextlib.closing(Python(f"127.0.0.1:{mute.getsockname()[1]}")):
+            assert [systemd.recv(99), systemd.recv(99)] == [b"WATCHDOG=1"] * 2
+
+
+def test_a_callback_that_hangs_starves_the_watchdog(systemd):
+    meeting = threading.Barrier(2, timeout=20)
+    sidecar = load_sidecar()(on_gain=lambda _: (meeting.wait(), meeting.wait()))
+    threading.Thread(target=sidecar._guard, daemon=True).start()
+    sidecar._set_claim(7, time.clock_gettime(time.CLOCK_BOOTTIME) + 60)
+    meeting.wait()
+    sidecar.alive()
+    assert not select.select([systemd], [], [], 0.2)[0]
+    meeting.wait()
+    assert systemd.recv(99) == b"WATCHDOG=1"
+
+
+@with_each([v for v in VERSIONS if v.name == "0.7.0"])
+@EACH
+def test_a_release_without_names_counts_the_sidecar(make_cluster, old, kind):
+    node = make_cluster(1)[1]
+    node.build = old
+    node.start()
+    with contextlib.closing(kind(f"http://{node.http}")):
+        wait_until(lambda: any(m["applications"] for m in node.status()["members"]), 30, "it is counted")
 
 
 @pytest.mark.heavy

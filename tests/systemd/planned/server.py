@@ -44,7 +44,7 @@ def store() -> Work:
 def sidecar() -> Work:
     sys.path.append("/usr/share/doc/raftd/examples")
     from sidecar import Sidecar
-    claim = Sidecar()
+    claim = Sidecar(name="sidecar")
     claim.start()
     return lambda _: claim.fence()
 
