@@ -255,6 +255,7 @@ def a_node_without_a_cluster(api, http):
     for name in ("getStatus", "getMembers", "getOverview", "getHistory"):
         http.ask(name)
     http.ask("getHistory", 403, lock="n")
+    http.ask("watchLeader", 400, application=True, name="a b")
 
 
 def a_link_that_has_just_gone_down(http, cluster):
@@ -282,7 +283,7 @@ def a_node_that_has_just_started(http, cluster):
 def a_sidecar_on_another_host(http, make_cluster):
     """Returns what this user cannot show."""
     if not can_make_namespaces():
-        return {("watchLeader", "403", "application/json"), ("watchLeader", "application")}
+        return {("watchLeader", "403", "application/json")}
     with new_network():
         subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
         http.address = "192.0.2.1:7480"

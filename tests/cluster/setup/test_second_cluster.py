@@ -83,6 +83,21 @@ def test_both_sides_name_a_second_cluster_that_was_forced(members):
     wait_until(lambda: "two clusters" not in health(old), 30, "the report ends")
 
 
+def test_the_handshakes_of_a_stranger_prove_no_second_cluster(make_cluster):
+    def report():
+        address, port = node.address.split(":")
+        with contextlib.suppress(OSError), socket.create_connection((address, int(port)), 5) as plain:
+            with stranger.wrap_socket(plain) as link:
+                link.recv(1)
+        return "two clusters" in (said := health(node)) and said
+
+    stranger = ssl.create_default_context()
+    stranger.check_hostname = False
+    stranger.set_alpn_protocols(["raftd/1"])
+    node = make_cluster(1).formed()[1]
+    assert "unproven" in wait_until(report, 20, "it reports the calls", 0.2)
+
+
 def test_a_second_cluster_with_tls_hears_members_without(trio):
     node = reinstall(trio[1])
     works(node, *init_words(node), "--force")

@@ -38,6 +38,7 @@ static void table_has_the_released_keys(void **state)
                                 "node.uri= reloadable\n"
                                 "cluster.name=\n"
                                 "cluster.member= repeatable\n"
+                                "cluster.applications= reloadable\n"
                                 "raft.heartbeat_interval=100ms\n"
                                 "raft.election_timeout=500ms\n"
                                 "raft.shutdown_transfer_timeout=5s reloadable\n"

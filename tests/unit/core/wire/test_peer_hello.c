@@ -112,7 +112,7 @@ static void largest_hello(struct peer_hello *h)
     fill_text(h->uri, sizeof h->uri);
     fill_text(h->api_url, sizeof h->api_url);
     h->trial = PEER_TRIAL_ANSWER;
-    h->dialled = h->heartbeat_ms = h->users = UINT32_MAX;
+    h->dialled = h->heartbeat_ms = h->users = h->applications = UINT32_MAX;
     h->state_max_bytes = UINT64_MAX;
     h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY,    1ULL << 41, 1ULL << 41,
                                1,           {1, 2, 3, 4, 5, 6}};
@@ -160,7 +160,7 @@ static void test_largest_hellos_fit(void **arg)
     assert_int_equal(peer_decode(&f, &out), 0);
     assert_string_equal(out.hello->member_list, "");
     h.member_list[0] = h.api_url[0] = 0;
-    h.state_max_bytes = h.heartbeat_ms = h.users = 0;
+    h.state_max_bytes = h.heartbeat_ms = h.users = h.applications = 0;
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);
 
