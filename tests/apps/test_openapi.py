@@ -256,6 +256,7 @@ def a_node_without_a_cluster(api, http):
         http.ask(name)
     http.ask("getHistory", 403, lock="n")
     http.ask("watchLeader", 400, application=True, name="a b")
+    http.ask("watchLeader", 403, headers={"Origin": "null"}, application=True, name="a")
 
 
 def a_link_that_has_just_gone_down(http, cluster):
@@ -281,15 +282,13 @@ def a_node_that_has_just_started(http, cluster):
 
 
 def a_sidecar_on_another_host(http, make_cluster):
-    """Returns what this user cannot show."""
     if not can_make_namespaces():
-        return {("watchLeader", "403", "application/json")}
+        return
     with new_network():
         subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
         http.address = "192.0.2.1:7480"
         make_cluster(1, options={"http.listen": http.address}).formed()
         http.ask("watchLeader", 403, application=True)
-    return set()
 
 
 def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
@@ -340,5 +339,5 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     assert http.ask("getOverview")["former_names"] == http.ask("getHistory", lock="kept")["former_names"] == {"2": "n2"}
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
     a_node_that_has_just_started(http, make_cluster(2, options=CALM))
-    out_of_reach = a_sidecar_on_another_host(http, make_cluster)
-    assert (api.unseen(), http.unseen()) == (set(), out_of_reach)
+    a_sidecar_on_another_host(http, make_cluster)
+    assert (api.unseen(), http.unseen()) == (set(), set())
