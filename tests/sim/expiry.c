@@ -106,8 +106,10 @@ static void note_asked(struct sim *s, const struct sim_host *h, const struct pee
 
 void expiry_hears(struct sim *s, struct sim_host *h, raft_id from, const struct peer_leases *m)
 {
-    /* The keepalive of a node that is no member does not count, and gets no answer. */
-    if (s->outage || (!m->is_reply && !trust_peer(h->node, from))) {
+    /* The keepalive of a node that is no member does not count, and gets no answer. No message
+     * counts of a process that may be a copy. */
+    if (s->outage || copies_awaits_link(h->node, from) ||
+        (!m->is_reply && !trust_peer(h->node, from))) {
         return;
     }
     if (m->is_reply) {
