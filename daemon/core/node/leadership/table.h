@@ -43,7 +43,7 @@ struct application_table {
 };
 
 #define TABLE_EACH(a, t)                                                                           \
-    for (__typeof__(&*(t)->columns) a = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
+    for (__typeof__(&*(t)->columns)(a) = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
 
 void table_fill(struct application_table *t, const struct application_list *expected);
 
