@@ -26,13 +26,24 @@ void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZ
                    is_full ? "remove-server" : "demote", which);
 }
 
-/* Adds the motive of a hand-over to its messages, so that each voter learns why the leader changes. */
+/* A learner gets no request for a vote. */
+static bool follows_offer(const struct node *n, const struct raft_msg *m)
+{
+    if (m->type == RAFT_MSG_APPEND) {
+        return n->offer.to == m->from && n->now < n->led_since + n->config.raft.election_timeout_ms;
+    }
+    return m->type == RAFT_MSG_VOTE && m->transfer;
+}
+
+/* Adds the motive of a hand-over to its messages, so each member learns why the leader changes. */
 static void add_motive(const struct node *n, struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW) {
         m->motive = n->handover.current.phase ? n->handover.current.motive : MOTIVE_NONE;
-    } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term == n->offer.term + 1) {
+        m->subject = m->motive ? n->handover.current.subject : 0;
+    } else if (m->term == n->offer.term + 1 && n->offer.motive && follows_offer(n, m)) {
         m->motive = n->offer.motive;
+        m->subject = n->offer.subject;
     }
 }
 

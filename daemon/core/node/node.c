@@ -98,15 +98,17 @@ static void note_offer(struct node *n, const struct raft_msg *m)
     const enum handover_motive motive = m->motive < MOTIVES ? m->motive : MOTIVE_NONE;
 
     if (m->type == RAFT_MSG_TIMEOUT_NOW && m->term >= n->offer.term) {
-        n->offer = (struct leader_history_offer){m->term, n->config.raft.id, motive};
+        n->offer = (struct leader_history_offer){m->term, n->config.raft.id, motive, m->subject};
         motives_note_offer(n, m);
         handover_note_next(n, m->from, m->term);
     } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term > n->offer.term + 1) {
         const struct raft_view view = view_of(n);
 
-        n->offer = (struct leader_history_offer){m->term - 1, m->from, motive};
+        n->offer = (struct leader_history_offer){m->term - 1, m->from, motive, m->subject};
         handover_note_next(n, view.term == m->term - 1 && view.leader != m->from ? view.leader : 0,
                            view.term);
+    } else if (m->type == RAFT_MSG_APPEND && motive && m->term > n->offer.term + 1) {
+        n->offer = (struct leader_history_offer){m->term - 1, m->from, motive, m->subject};
     }
 }
 
@@ -353,8 +355,8 @@ static void note_own_offer(struct node *n)
     const struct raft_view view = view_of(n);
 
     if (view.phase == TRANSFER_SENT) {
-        n->offer =
-            (struct leader_history_offer){view.term, view.transfer, n->handover.current.motive};
+        n->offer = (struct leader_history_offer){
+            view.term, view.transfer, n->handover.current.motive, n->handover.current.subject};
     }
 }
 

@@ -296,6 +296,7 @@ void node_witness(const struct node *n, struct leader_history *c)
         .disk = contact_disk(n, subject),
     };
     leader_history_note(c, &facts);
+    leader_history_find_names(c, &n->hosts.table);
 }
 
 void node_claim_told(struct node *n)

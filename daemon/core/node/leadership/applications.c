@@ -114,6 +114,9 @@ struct blob *applications_row(const struct node *n)
 
     RECORD_EACH (r, a) {
         *e = r->told;
+        if (r->has_starved && view_of(n).state != RAFT_LEADER) {
+            e->cell.cause = MOTIVE_MAJORITY;
+        }
         e->cell.is_trusted = r->copies[APPLICATION_TRUSTED] > 0;
         e->cell.finishes = finishes_of(a, e);
         e->cell.since_ms = since_ms(n, &e->cell);
@@ -308,7 +311,7 @@ static void end_on_leader(struct node *n, struct application_record *r, struct e
     const enum application_kind kind = r->told.key.kind;
     const bool was_asked = view_of(n).phase >= TRANSFER_STOP && e.app->is_exec;
 
-    if (e.how == APPLICATION_FAILED && n->now < a->starves_until) {
+    if (r->has_starved) {
         r->told.cell.cause = MOTIVE_MAJORITY;
     } else if (was_asked && e.how != APPLICATION_FAILED) {
         return;
@@ -354,6 +357,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
 
     c->gone_ms = cell_works(c) ? 0 : c->gone_ms;
     c->since_ms = APPLICATION_NEVER;
+    r->has_starved = how == APPLICATION_FAILED && n->now < a->starves_until;
     if (view.state == RAFT_LEADER && view.phase != TRANSFER_SENT) {
         end_on_leader(n, r, e);
     } else {

@@ -19,6 +19,7 @@ struct node_handover {
     raft_term term; /* the term of the leadership that ends */
     raft_id target;
     enum handover_motive motive;
+    uint32_t subject;      /* as in struct raft_msg */
     struct peer_host host; /* of this node, when the hand-over began */
     mono_ms held_since;    /* writes have waited since then; 0: they do not wait yet */
     mono_ms given_until;

@@ -7,6 +7,7 @@
 enum {
     FORMAT = 1,
     CHANGE_BYTES = 3 * 8 + 2 * 4 + 1,
+    UNNAMED_MAX = 8,   /* only so many of the newest changes wait for a name */
     LINK_TIMEOUTS = 3, /* a node that was absent gets this many T to reach the others */
 };
 
@@ -46,16 +47,26 @@ const char *leader_history_word(const struct leader_history_change *change)
     return causes[change->cause].word;
 }
 
+static const struct {
+    const char *word;
+    const char *before, *after; /* the name of the application */
+} motive_texts[MOTIVES] = {
+    [MOTIVE_LINKS] = {"links", "it lacked a link", NULL},
+    [MOTIVE_ABSENT] = {"absent", "it had no application", ""},
+    [MOTIVE_STOPPED] = {"stopped", "its application", " stopped"},
+    [MOTIVE_FAILED] = {"failed", "its application", " failed"},
+    [MOTIVE_MAJORITY] = {"lost_majority", "it lost the majority", NULL},
+    [MOTIVE_DRAINED] = {"drained", "it was drained", NULL},
+};
+
+const char *leader_history_motive(const struct leader_history_change *change)
+{
+    return motive_texts[change->motive].word;
+}
+
 void leader_history_put_reason(const struct leader_history_change *change, const char *name,
                                struct buf *out)
 {
-    static const char *const motives[MOTIVES] = {[MOTIVE_LINKS] = "; it lacked a link",
-                                                 [MOTIVE_ABSENT] = "; it had no application",
-                                                 [MOTIVE_STOPPED] = "; its application stopped",
-                                                 [MOTIVE_FAILED] = "; its application failed",
-                                                 [MOTIVE_MAJORITY] = "; it lost the majority",
-                                                 [MOTIVE_DRAINED] = "; it was drained"};
-
     for (const char *c = causes[change->cause].reason; *c; c++) {
         if (*c == '#') {
             human_node(out, change->previous, name);
@@ -63,7 +74,13 @@ void leader_history_put_reason(const struct leader_history_change *change, const
             buf_put_u8(out, (uint8_t)*c);
         }
     }
-    buf_put_str(out, motives[change->motive] ? motives[change->motive] : "");
+    if (motive_texts[change->motive].before) {
+        buf_printf(out, "; %s", motive_texts[change->motive].before);
+    }
+    if (motive_texts[change->motive].after) {
+        buf_printf(out, "%s%s%s", change->application[0] ? " " : "", change->application,
+                   motive_texts[change->motive].after);
+    }
 }
 
 /* ---- The ring ---- */
@@ -270,6 +287,7 @@ static void note_leader(struct leader_history *c, const struct leader_history_fa
                     .leader = f->leader,
                     .previous = c->leader,
                     .cause = cause,
+                    .subject = cause == LEADER_HISTORY_HANDED ? f->offer.subject : 0,
                     .motive = cause == LEADER_HISTORY_HANDED ? f->offer.motive : MOTIVE_NONE});
         c->changed_at = f->now;
     } else if (may_leave(c, f->now) && !f->is_linked) {
@@ -309,12 +327,51 @@ void leader_history_note(struct leader_history *c, const struct leader_history_f
     c->seen_at = f->now;
 }
 
+uint32_t leader_history_hash(const char *name)
+{
+    return crc32c(0, name, strlen(name));
+}
+
+void leader_history_find_names(struct leader_history *c, const struct application_table *t)
+{
+    for (uint32_t i = c->count - min_u32(c->count, UNNAMED_MAX); i < c->count; i++) {
+        struct leader_history_change *change = &c->ring[place(c, i)];
+
+        for (uint32_t at = 0; change->subject && at < t->count; at++) {
+            if (leader_history_hash(t->columns[at].key.name) == change->subject) {
+                memcpy(change->application, t->columns[at].key.name, APPLICATION_NAME_SIZE);
+                change->subject = 0;
+                c->edits++;
+            }
+        }
+    }
+}
+
 /* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster.
- * The motives follow with a sum of their own, where earlier releases ignore them ---- */
+ * The motives and then the names follow with sums of their own, where earlier releases ignore
+ * them ---- */
 
 static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
 {
     return crc32c(crc32c(FORMAT, cluster, sizeof *cluster), data, size);
+}
+
+/* Each has the number of its change, its size, its bytes and a sum that continues the previous one.
+ * The newest come first, as far as they fit into the size that earlier releases read. */
+static void encode_names(const struct leader_history *c, size_t start, struct buf *out)
+{
+    _Static_assert(LEADER_HISTORY_MAX <= 256 && APPLICATION_NAME_SIZE <= 256, "a byte for each");
+    for (uint32_t i = c->count; i > 0; i--) {
+        const char *name = leader_history_get(c, i - 1)->application;
+        const size_t size = strlen(name), summed = sizeof(uint32_t) + 2 + size;
+
+        if (size && out->size - start + summed <= LEADER_HISTORY_FILE_MAX) {
+            buf_put_u8(out, (uint8_t)(i - 1));
+            buf_put_u8(out, (uint8_t)size);
+            buf_put(out, name, size);
+            buf_put_u32(out, (uint32_t)hash64(FORMAT, out->data + out->size - summed, summed));
+        }
+    }
 }
 
 void leader_history_encode(const struct leader_history *c, const struct uuid *cluster,
@@ -338,6 +395,23 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
         buf_put_u8(out, (uint8_t)leader_history_get(c, i)->motive);
     }
     buf_put_u32(out, (uint32_t)hash64(FORMAT, out->data + start, out->size - start));
+    encode_names(c, start, out);
+}
+
+static void decode_names(struct leader_history *c, struct cursor rest)
+{
+    for (;;) {
+        const uint8_t *summed = rest.data - sizeof(uint32_t);
+        const uint8_t number = cursor_u8(&rest);
+        const uint8_t size = cursor_u8(&rest);
+        const void *name = cursor_bytes(&rest, size);
+        const uint32_t stored = cursor_u32(&rest);
+
+        if (rest.bad || stored != (uint32_t)hash64(FORMAT, summed, sizeof(uint32_t) + 2 + size)) {
+            return;
+        }
+        memcpy(c->ring[place(c, number)].application, name, size);
+    }
 }
 
 /* Takes the motives at `rest`, if they belong to the changes at `data`. */
@@ -352,6 +426,7 @@ static void decode_motives(struct leader_history *c, const uint8_t *data, struct
     for (uint32_t i = 0; i < c->count; i++) {
         c->ring[place(c, i)].motive = motives[i] < MOTIVES ? motives[i] : MOTIVE_NONE;
     }
+    decode_names(c, rest);
 }
 
 bool leader_history_decode(struct leader_history *c, const struct uuid *cluster, const void *data,

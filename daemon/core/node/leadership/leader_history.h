@@ -8,7 +8,7 @@
 #define RAFTD_CORE_NODE_LEADERSHIP_LEADER_HISTORY_H
 
 #include "base/buf.h"
-#include "core/node/types.h"
+#include "core/node/leadership/table.h"
 
 enum {
     LEADER_HISTORY_MAX = 256,           /* a further change replaces the oldest one */
@@ -54,13 +54,16 @@ struct leader_history_change {
     raft_id leader;   /* from then on; 0: none is known */
     raft_id previous; /* the last leader that was known before; 0: none */
     enum leader_history_cause cause;
-    enum handover_motive motive; /* of a hand-over */
+    enum handover_motive motive;             /* of a hand-over */
+    uint32_t subject;                        /* as in the offer, until the name is found */
+    char application[APPLICATION_NAME_SIZE]; /* of that motive; "": no name is known */
 };
 
 struct leader_history_offer { /* the leader of `term` has asked for the election of `to` */
     raft_term term;
     raft_id to;
     enum handover_motive motive;
+    uint32_t subject; /* leader_history_hash() of the application that it is for */
 };
 
 struct leader_history_facts { /* at the end of a turn */
@@ -102,10 +105,15 @@ void leader_history_note(struct leader_history *c,
                          const struct leader_history_facts *f);       /* after each turn */
 void leader_history_stop(struct leader_history *c, uint64_t wall_ms); /* after the last turn */
 
+uint32_t leader_history_hash(const char *name); /* 0 for "" */
+/* After each turn, because a member may learn a name only from the report of the new leader. */
+void leader_history_find_names(struct leader_history *c, const struct application_table *t);
+
 /* By number below `count`, the oldest first. */
 const struct leader_history_change *leader_history_get(const struct leader_history *c,
                                                        uint32_t number);
-const char *leader_history_word(const struct leader_history_change *change); /* for programs */
+const char *leader_history_word(const struct leader_history_change *change);   /* for programs */
+const char *leader_history_motive(const struct leader_history_change *change); /* NULL: none */
 /* `name` is that of the previous leader; "": not known. */
 void leader_history_put_reason(const struct leader_history_change *change, const char *name,
                                struct buf *out);

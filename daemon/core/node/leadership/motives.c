@@ -180,6 +180,7 @@ static int move(struct node *n, const struct placement *p)
     const int code = handover_try(n, p->motive, &request);
     if (code == 0 && p->application) {
         memcpy(n->out.began.application, p->application->key.name, APPLICATION_NAME_SIZE);
+        n->handover.current.subject = leader_history_hash(p->application->key.name);
         n->motives.moves_until = min_u64(mono_later(n->motives.moves_until, n->now) + MOVE_MS,
                                          n->now + (mono_ms)(MOVES_AHEAD + 1) * MOVE_MS);
     }

@@ -45,6 +45,18 @@ struct application_table {
 #define TABLE_EACH(a, t)                                                                           \
     for (__typeof__(&*(t)->columns)(a) = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
 
+/* The cell is empty if that is no member. */
+static inline const struct application_cell *table_cell_on(const struct application_table *t,
+                                                           const struct table_column *a, raft_id id)
+{
+    uint32_t at = 0;
+
+    while (at < t->members_count && t->members[at].id != id) {
+        at++;
+    }
+    return &a->on[at];
+}
+
 void table_fill(struct application_table *t, const struct application_list *expected);
 
 #endif

@@ -249,6 +249,32 @@ static void test_the_changes_outlast_wrong_motives(void **state)
     buf_done(&bytes);
 }
 
+static void test_the_newest_names_are_stored(void **state)
+{
+    static struct application_table table = {.count = 2, .columns[0].key.name = "other"};
+    char *name = memset(table.columns[1].key.name, 'x', APPLICATION_NAME_SIZE - 1);
+    struct buf bytes = BUF_INIT;
+
+    (void)state;
+    begin(1);
+    for (raft_term term = 5; term < 300; term++) {
+        f.offer = (struct leader_history_offer){term, 1 + term % 2, MOTIVE_FAILED,
+                                                leader_history_hash(name)};
+        turn(1, f.offer.to, term + 1);
+        leader_history_find_names(&c, &table);
+    }
+    restart();
+    assert_string_equal(newest()->application, name);
+    assert_string_equal(leader_history_get(&c, 0)->application, "");
+    leader_history_encode(&c, &cluster, &bytes);
+    assert_in_range(bytes.size, 1, LEADER_HISTORY_FILE_MAX);
+    *(char *)memmem(bytes.data, bytes.size, name, strlen(name)) = 'y';
+    c = (struct leader_history){0};
+    assert_true(leader_history_decode(&c, &cluster, bytes.data, bytes.size));
+    assert_string_equal(newest()->application, "");
+    buf_done(&bytes);
+}
+
 static void test_each_cause_has_words(void **state)
 {
     (void)state;
@@ -276,6 +302,7 @@ int main(void)
         cmocka_unit_test(test_the_newest_changes_are_kept),
         cmocka_unit_test(test_wrong_bytes_are_refused),
         cmocka_unit_test(test_the_changes_outlast_wrong_motives),
+        cmocka_unit_test(test_the_newest_names_are_stored),
         cmocka_unit_test(test_each_cause_has_words),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

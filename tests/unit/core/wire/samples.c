@@ -190,6 +190,7 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
         type == RAFT_MSG_VOTE_REPLY) {
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
         out->motive = (uint32_t)sample_number(p);
+        out->subject = out->motive / 2;
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
         out->offset = sample_number(p);
@@ -507,6 +508,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->transfer, b->transfer);
     assert_int_equal(a->hold_ms, b->hold_ms);
     assert_int_equal(a->motive, b->motive);
+    assert_int_equal(a->subject, b->subject);
     assert_int_equal(a->early, b->early);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
