@@ -96,14 +96,24 @@ groups:
           description: "raftctl history on any node shows the reason of each change."
 
       # The average, because a program that fails at each start runs for a moment now and then.
+      # The second part is for members of 0.7.0, which tell no names.
       - alert: RaftdApplicationDown
-        expr: avg(avg_over_time(raftd_application_down{job="raftd"}[1m])) >= 0.5
+        expr: avg by (application) (avg_over_time(raftd_application_faulty{job="raftd"}[1m])) >= 0.5 or on () avg(avg_over_time(raftd_application_down{job="raftd"}[1m])) >= 0.5
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "The application of the raftd leader runs nowhere, or keeps failing"
+          summary: "The application {{ with $labels.application }}{{ . }}{{ else }}of the raftd leader{{ end }} runs nowhere, or keeps failing"
           description: "raftctl status shows where it has failed, where it waits, and why the leadership does not move there. Start or repair it on the leader, or use raftctl transfer."
+
+      - alert: RaftdApplicationFailed
+        expr: min by (application, id, member) (raftd_application_failure_age_seconds{job="raftd"}) < 600
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The application {{ $labels.application }} has failed on {{ with $labels.member }}{{ . }}{{ else }}node {{ $labels.id }}{{ end }}"
+          description: "The leadership avoids that member. See the application's log there, repair it, and restart it."
 
       # raftd tells a service's lock from a job's: see monitoring.md. A node that was cut off or absent may know
       # less than the others, so half of those with a leader have to agree. If [http] show_locks is no, there are

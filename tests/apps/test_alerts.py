@@ -90,6 +90,15 @@ def test_a_missing_link(make_cluster, tmp_path):
             proxy.close()
 
 
+def test_an_application_that_has_failed(trio, tmp_path):
+    all_judge(trio, "healthy")
+    before = scrape(trio)
+    trio.leader().run("exec", "--name", "mail", "--", "false")
+    all_judge(trio, "degraded")
+    named = {series: value for series, value in scrape(trio).items() if "raftd_application_down" not in series}
+    assert firing(tmp_path, before, named) == {"RaftdDegraded", "RaftdApplicationDown", "RaftdApplicationFailed"}
+
+
 def test_a_lost_quorum(brisk, tmp_path):
     all_judge(brisk, "healthy")
     before = scrape(brisk)

@@ -273,6 +273,19 @@ def a_link_that_has_just_gone_down(http, cluster):
             proxy.close()
 
 
+def an_application_that_has_failed(http, cluster):
+    leader = cluster.formed().leader()
+    http.address = leader.http
+    leader.run("exec", "--name", "mail", "--", "false")
+    http.ask("getStatus")
+    with Exec(leader, "sleep", "1d", options=["--name", "mail"]) as job:
+        wait_until(lambda: "proving_ms" in http.ask("getStatus")["health"], 30, "the new copy has to last")
+        with Exec(cluster.others(leader)[0], "sleep", "1d", options=["--name", "mail"]):
+            wait_until(lambda: http.ask("getStatus")["applications"][0]["waits_on"], 30, "a standby waits")
+            job.process.kill()
+            wait_until(lambda: http.ask("getHistory")["changes"][-1]["application"], 30, "it moves")
+
+
 def a_node_that_has_just_started(http, cluster):
     first, second = cluster.formed()
     first.stop()
@@ -339,5 +352,6 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     assert http.ask("getOverview")["former_names"] == http.ask("getHistory", lock="kept")["former_names"] == {"2": "n2"}
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
     a_node_that_has_just_started(http, make_cluster(2, options=CALM))
+    an_application_that_has_failed(http, make_cluster(3, options=CALM))
     a_sidecar_on_another_host(http, make_cluster)
     assert (api.unseen(), http.unseen()) == (set(), set())

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 from browser import Browser
 from certs import secured
+from exec_jobs import Exec
 from harness import CALM, WITH_PARENT, wait_until
 from selenium.webdriver import ActionChains, Keys
 from maintenance import Command, maintain
@@ -46,6 +47,15 @@ def test_it_follows_the_cluster(browser, brisk):
         browser.shows("#changes", "reached no majority")
         browser.shows("#locks", r"held\?")
         assert browser.run("return document.querySelectorAll('#lanes .bad').length")
+
+
+def test_each_application_has_a_row(browser, node):
+    with browser.visit(f"http://{node.http}/"):
+        assert not browser.text("#application-list")
+        with Exec(node, "sleep", "1d", options=["--name", "billing"]):
+            node.run("exec", "--name", "mail", "--", "false")
+            browser.shows("#applications tr:nth-child(1)", r"billing\s+runs\s+n1")
+            browser.shows("#applications tr:nth-child(2)", r"mail\s+runs nowhere\s+n1: failed")
 
 
 def test_members_are_sorted_by_name_and_a_removed_one_keeps_its_name(browser, make_cluster):

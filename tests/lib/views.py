@@ -38,6 +38,13 @@ def metrics(node):
     return {name: float(value) for name, value in samples}
 
 
+def application(node, name, **fields):
+    """Waits until the status has a row of this application with these fields, and returns it."""
+    wanted = {"name": name, **fields}
+    return wait_until(lambda: next((r for r in node.status()["applications"] if wanted.items() <= r.items()), None),
+                      20, f"n{node.id} shows {wanted}")
+
+
 def is_gone(node, key):
     return node.ctl("get", key).error == "not_found"
 

@@ -237,6 +237,9 @@ static struct health judge_led(const struct health_facts *f, struct buf *line)
     if (!f->moves) {
         put_reason(reason, &troubles);
     }
+    if (!troubles.size && h.tolerates && f->reachable == f->voters) {
+        h.proving_ms = f->proving_ms;
+    }
     if (text_of(f->application)[0]) {
         buf_printf(&troubles, "; the application %s", f->application);
     }

@@ -51,6 +51,7 @@ struct health_facts {           /* text may be NULL or "" */
     uint64_t low;      /* those that can, but only from the reserve of their disk */
     uint64_t unlinked; /* links that are missing or would not return lower the tolerance by this */
     const char *application; /* what is wrong with that of the leader: "runs nowhere" */
+    uint32_t proving_ms;     /* after a failure, its new copy has to last so much longer */
     const char *disk;
     uint64_t free_bytes, reserve_bytes;
     const struct health_member *members;
@@ -59,7 +60,8 @@ struct health_facts {           /* text may be NULL or "" */
 
 struct health {
     enum health_status status;
-    uint64_t tolerates; /* of voters */
+    uint64_t tolerates;  /* of voters */
+    uint32_t proving_ms; /* as in the facts, if only that copy decides whether it is healthy */
 };
 
 /* Appends one line without a newline: "healthy: 3 voters, tolerates 1 failure". */

@@ -79,6 +79,24 @@ const struct schema node_schemas[] = {
         FIELD("pending", F_BOOLEAN, "True if a later change is not committed yet.")
         MEMBERS)},
 
+    {"Application", "An application that follows the leader.", FIELDS(
+        FIELD("name", STRING_OR_NULL, "Its name, if it has one.")
+        FIELD("label", F_STRING, "Its name, or else its kind and number, such as `(exec 1)`. The metrics use it.")
+        FIELD("state", STRING_OR_NULL, "`runs`, `finished`, `moving`, `failing` or `nowhere`. Null without a report of a leader.")
+        FIELD("down", F_BOOLEAN, "True if it makes the cluster degraded.")
+        FIELD("needs_lock", F_BOOLEAN, "True if it is down, and waits only on voters that lack another application.")
+        FIELD("finishes", F_INTEGER, "How often it has finished on this leader, if it is a job.")
+        FIELD("proving_ms", F_INTEGER, "After a failure, how much longer the new copy has to run until it counts as sound. Otherwise 0.")
+        FIELD("runs_on", INTEGER_OR_NULL, "The id of the leader, if that has a copy.")
+        FIELD("age_ms", INTEGER_OR_NULL, "For how long that copy has run, if that is known.")
+        FIELD("waits_on", F_INTEGER | F_LIST, "The ids of the other members with a copy, as they have reported last.")
+        FIELD_OF("losses", F_OBJECT | F_LIST, "ApplicationLoss", "Where it has ended lately, other than for a hand-over.")
+        FIELD("summary", F_STRING, "All of that, for people."))},
+    {"ApplicationLoss", "The end of an application on a member.", FIELDS(
+        FIELD("member", F_INTEGER, "The id of the member.")
+        FIELD("cause", F_STRING, "`failed`, `stopped` or `lost_majority`.")
+        FIELD("age_ms", F_INTEGER, "The time since then."))},
+
     {"Status", "The state of a node.", FIELDS(
         SCHEMA
         FIELD("version", F_STRING, "The version of raftd.")
@@ -112,6 +130,7 @@ const struct schema node_schemas[] = {
         FIELD("health.tolerates", F_INTEGER, "How many more voters may fail, whichever they are.")
         FLAG("health.unsettled", "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.")
         FLAG("health.starting", "if the verdict may be bad only because this node has just started. It then still waits for a dial, a leader or a report.")
+        FIELD("health.proving_ms", F_INTEGER | F_ABSENT, "The longest `proving_ms` of the applications, if only they decide whether the cluster is healthy.")
         FIELD("health.differences", F_STRING | F_LIST, "A sentence for each setting that has to be the same on all members, and is not.")
         FIELD("health.told_by", INTEGER_OR_NULL, "The id of the leader that has reported the facts, or null for this node's own view.")
         FIELD("health.age_ms", INTEGER_OR_NULL, "The time since that report.")
@@ -145,6 +164,7 @@ const struct schema node_schemas[] = {
         FIELD("application", F_OBJECT, "The `raftctl exec` and the announced sidecars, which follow the leader.")
         FIELD("application.state", STRING_OR_NULL, "`none`, `runs`, `finished` or `moving`, or the faults `failing` and `nowhere`. Null without a leader, or if that runs an earlier release.")
         FIELD("application.summary", STRING_OR_NULL, "Where it runs and waits, for people.")
+        FIELD_OF("applications", F_OBJECT | F_LIST, "Application", "Each of them, sorted by name.")
         FIELD("maintenance", F_OBJECT | F_NULL, "The permit of `raftctl maintain`, or null if no member has it.")
         FIELD("maintenance.member", F_INTEGER, "The id of the member that has it.")
         FIELD("maintenance.member_name", STRING_OR_NULL, "The name of that member.")
@@ -283,6 +303,9 @@ const struct schema node_schemas[] = {
         FIELD("leader", INTEGER_OR_NULL, "The id of the leader from then on, or null if the node knew none.")
         FIELD("leader_name", STRING_OR_NULL, "The name of the member with that id, also after its removal, or null if the node does not know it.")
         FIELD("previous", INTEGER_OR_NULL, "The last leader that it knew before.")
+        FIELD("previous_name", STRING_OR_NULL, "The name of that member.")
+        FIELD("motive", STRING_OR_NULL, "Why it has handed over by itself: `links`, `drained` or `lost_majority`, or an application was `absent`, `stopped` or `failed`.")
+        FIELD("application", STRING_OR_NULL, "The name of the application for which it has handed over.")
         FIELD("cause", F_STRING, "A stable word, such as `hand_over`. raftd-http(7) lists them, under CAUSES.")
         REASON
         FIELD("gap_ms", INTEGER_OR_NULL, "How long the node had no leader before this one, or null after a start or a pause."))},

@@ -109,9 +109,26 @@ void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
                    human_duration_text(answer_number(status, "leader_contact_ms", 0)).text);
     }
     buf_put_u8(out, '\n');
-    const char *application = answer_text(json_object_get(status, "application"), "summary");
-    if (application) {
-        terminal_printf(out, "app       %s\n", application);
+}
+
+/* A raftd of 0.7.0 has only the summary. */
+void status_put_applications(const json_t *status, size_t most, struct buf *out)
+{
+    const json_t *rows = json_object_get(status, "applications");
+    const char *summary = answer_text(json_object_get(status, "application"), "summary");
+    const size_t count = json_array_size(rows);
+
+    for (size_t i = 0; i < count && i < most; i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *label = answer_text(row, count > 1 ? "label" : "name");
+
+        terminal_printf(out, "app       %s%s%s\n", label ? label : "", label ? " " : "",
+                        answer_or_dash(row, "summary"));
+    }
+    if (count > most) {
+        buf_printf(out, "app       %zu more: see raftctl status\n", count - most);
+    } else if (count == 0 && summary) {
+        terminal_printf(out, "app       %s\n", summary);
     }
 }
 
@@ -485,6 +502,7 @@ void render_status(const struct result *r, struct buf *out)
     status_put_node(r->answer, out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);
+    status_put_applications(r->answer, SIZE_MAX, out);
     put_log(r->answer, out);
     put_tls(r->answer, out);
     put_several_authorities(members, out);

@@ -19,6 +19,7 @@ enum { STATUS_INDENT = 10 }; /* the column in which the text behind a label begi
 
 void status_put_node(const json_t *status, struct buf *out);
 void status_put_leader(const json_t *status, uint64_t lease_ms /* 0: unknown */, struct buf *out);
+void status_put_applications(const json_t *status, size_t most, struct buf *out);
 void status_put_disk(const json_t *disk, struct buf *out);
 
 /* A new array with these members by name, web2 before web10. Those without one follow, by id. */

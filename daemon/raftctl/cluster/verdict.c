@@ -17,8 +17,9 @@
 enum {
     MEMBERS_MAX = 31,
     LOOK_MS = 50,
-    START_MS = 2000,  /* for a raftd that has just started; `health` waits longer */
-    REDIAL_MS = 2000, /* an older raftd does not say for how long a link has been down */
+    REPORT_DELAY_MS = 500, /* by which the times in two reports of the leader may disagree */
+    START_MS = 2000,       /* for a raftd that has just started; `health` waits longer */
+    REDIAL_MS = 2000,      /* an older raftd does not say for how long a link has been down */
     /* An older raftd reports when a member last answered, but not the election timeout. */
     SILENT_MS = 3000,
 };
@@ -328,13 +329,55 @@ static bool needs_another_look(const struct invocation *inv, const json_t *statu
            options_number(inv, OPT_TOLERATES, 1) > 0;
 }
 
+struct proof { /* the wait for a new copy of an application that has failed */
+    mono_ms until;
+    uint64_t left_ms; /* as raftd has told last */
+    mono_ms told_at;
+};
+
+/* A bad verdict is final when the copy has failed, which shows as a next one with more time left.
+ * In a hand-over there is no verdict on it, and a new leader learns of the failure a moment later.
+ * With --tolerates, no application changes the exit status. */
+static bool awaits_proof(const struct invocation *inv, const json_t *status, mono_ms now,
+                         struct proof *p)
+{
+    const json_t *told = json_object_get(status, "health");
+    const uint64_t left_ms = answer_number(told, "proving_ms", 0);
+    const bool is_final = now >= p->until || (p->left_ms && left_ms > p->left_ms + REPORT_DELAY_MS);
+
+    if (left_ms && !inv->set[OPT_TOLERATES]) {
+        p->left_ms = left_ms;
+        p->told_at = now;
+        return !is_final || answer_is(told, "status", "healthy");
+    }
+    if (!answer_text(json_object_get(status, "application"), "state")) {
+        p->told_at = now;
+        return p->left_ms && !is_final;
+    }
+    return answer_is(told, "status", "healthy") &&
+           now < p->told_at + min_u64(p->left_ms, REPORT_DELAY_MS);
+}
+
+static int print_undecided(const struct ctl *ctl, bool is_proving, struct ctl_error *e)
+{
+    struct ctl_error why = {0};
+
+    (void)ctl_fail(&why, -RD_ETIMEOUT, "%s. Try again in a few seconds",
+                   is_proving
+                       ? "an application has failed, and its new copy has not run for 10s yet"
+                       : "a link between two followers has just gone down, and the cluster "
+                         "tolerates fewer failures without it");
+    return print_unanswered(ctl, &why, e);
+}
+
 int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const mono_ms until = ctl_deadline(command_timeout(ctl, inv));
     const mono_ms redialled = mono_earlier(mono_now_ms() + REDIAL_MS, until);
+    struct proof proof = {.until = until + (inv->set[OPT_TIMEOUT] ? 0 : APPLICATION_LASTS_MS)};
     struct ctl_error why = {0};
 
-    for (;; (void)wait_again(until, LOOK_MS)) {
+    for (;; (void)wait_again(proof.until, LOOK_MS)) {
         struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
         struct buf answer = BUF_INIT;
 
@@ -343,7 +386,8 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
         }
         json_t *json = answer_parse(&answer);
         const mono_ms now = mono_now_ms();
-        const bool waits = json && (needs_another_look(inv, json, now < until) ||
+        const bool is_proving = awaits_proof(inv, json, now, &proof);
+        const bool waits = json && (is_proving || needs_another_look(inv, json, now < until) ||
                                     (now < redialled && uncounted_links(json)));
         const int code = waits ? 0 : json ? print(ctl, inv, json, e) : command_unreadable(ctl, e);
         json_decref(json);
@@ -351,11 +395,8 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
         if (!waits) {
             return code;
         }
-        if (now >= until) {
-            (void)ctl_fail(&why, -RD_ETIMEOUT,
-                           "a link between two followers has just gone down, and the cluster "
-                           "tolerates fewer failures without it. Try again in a few seconds");
-            return print_unanswered(ctl, &why, e);
+        if (now >= (is_proving ? proof.until : until)) {
+            return print_undecided(ctl, is_proving, e);
         }
     }
 }

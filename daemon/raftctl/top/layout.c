@@ -146,12 +146,18 @@ static void put_rate(const struct rates *rates, double rate, const char *what, s
     }
 }
 
+enum { ROWS_PER_APPLICATION = 8 }; /* the lists need lines, too */
+
 static void add_facts(struct picture *p, const struct scene *scene)
 {
     const json_t *status = json_object_get(scene->overview, "status");
     struct buf text = BUF_INIT;
 
     status_put_leader(status, answer_number(scene->overview, "lease_ms", 0), &text);
+    picture_take(p, STYLE_PLAIN, &text);
+    status_put_applications(status, scene->rows ? scene->rows / ROWS_PER_APPLICATION : SIZE_MAX,
+                            &text);
+    picture_wrap(p, STYLE_PLAIN, &text, STATUS_INDENT);
     status_put_node(status, &text);
     buf_put_str(&text, "load      ");
     put_rate(&scene->rates, scene->rates.writes, "writes/s, ", &text);

@@ -189,9 +189,13 @@ struct server {
     raft_term known_term;
     struct raft_view seen_view; /* for the message of a failed assertion */
     raft_index seen_membership; /* the last one that was logged */
-    struct buf watch_seen;      /* last sent to watchers, without values that always change */
-    struct node_public view;    /* this node, as queries and watchers see it in this turn */
-    struct buf json;            /* the reply being written */
+    struct {                    /* hashes of the applications that are down; 0: none is */
+        uint64_t seen, logged;
+        mono_ms look_at;
+    } outage;
+    struct buf watch_seen;   /* last sent to watchers, without values that always change */
+    struct node_public view; /* this node, as queries and watchers see it in this turn */
+    struct buf json;         /* the reply being written */
     struct server_shown shown;
     struct leader_history leaders;
     struct server_lock_history lock_history;

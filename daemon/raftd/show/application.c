@@ -1,90 +1,42 @@
-/* Sentences about the application of the leader: where it runs, and where it waits. */
+/* The applications of the leader: the facts for their rows, and warnings of a hand-over. */
 #include "base/human.h"
 #include "core/raft/membership.h"
+#include "raftd/show/application_list.h"
 #include "raftd/show/show.h"
 
-static void put_member(const struct report_member *m, struct buf *out)
+static bool tells_only_counts(const struct server *s, raft_id id)
 {
-    human_node(out, m->id, m->name);
+    const struct peer_hello *hello = node_peer_hello(s->node, id);
+
+    return hello && strverscmp(hello->version, "0.8.0") < 0;
 }
 
-/* Why the leadership does not move to this member; NULL: no reason is known. */
-static const char *obstacle_of(const struct report_member *m)
+/* A member that is cut off cannot tell that in its row, but its hand-over may have told it. */
+static void find_starved(const struct leader_history *h, struct report_application *out)
 {
-    return m->answers == REPORT_NO       ? "does not answer"
-           : m->role != RAFT_VOTER       ? "is a learner"
-           : m->host.is_drained          ? "is drained"
-           : m->ability == RAFT_LOW      ? "is low on disk space"
-           : !raft_can_write(m->ability) ? "cannot write"
-                                         : NULL;
-}
+    const uint64_t now_ms = mono_wall_ms();
 
-/* Appends the members besides the leader that have an application. True: one of them could lead. */
-static bool put_standbys(const struct report_status *s, struct buf *out)
-{
-    const size_t begin = out->size;
-    bool could_lead = false;
+    for (uint32_t i = 0; i < h->count; i++) {
+        const struct leader_history_change *c = leader_history_get(h, i);
 
-    for (uint32_t i = 0; i < s->members.count; i++) {
-        const struct report_member *m = &s->members.rows[i];
-
-        if (m->id != s->public.leader && peer_host_count(m->host, APPLICATION_RANKS)) {
-            buf_put_str(out, out->size > begin ? ", and on " : ". It waits on ");
-            put_member(m, out);
-            if (obstacle_of(m)) {
-                buf_printf(out, ", which %s", obstacle_of(m));
-            } else if (m->host.failures) {
-                buf_printf(out, ", where it failed %s ago",
-                           human_duration_text(m->host.failed_ms_ago).text);
-            }
-            could_lead |= !obstacle_of(m) && peer_host_count(m->host, APPLICATION_TIMED);
+        if ((c->motive == MOTIVE_MAJORITY || c->cause == LEADER_HISTORY_EXPIRED) &&
+            c->at_ms <= now_ms && now_ms < c->at_ms + APPLICATION_MEMORY_MS) {
+            out->starved.member = c->previous;
+            out->starved.age_ms = (uint32_t)(now_ms - c->at_ms);
         }
     }
-    return could_lead;
 }
 
-static void put_nowhere(const struct report_member *leader, struct buf *out)
+void show_applications(const struct server *s, struct report_status *out)
 {
-    if (leader->host.failures) {
-        buf_printf(out, "runs nowhere: it failed %s ago on ",
-                   human_duration_text(leader->host.failed_ms_ago).text);
-    } else if (peer_host_count(leader->host, APPLICATION_TIMED)) {
-        buf_put_str(out, "runs only in part: one of several is missing on ");
-    } else {
-        buf_put_str(out, "runs nowhere: it is missing on ");
-    }
-    buf_put_str(out, "the leader, ");
-}
+    struct report_application *a = &out->application;
 
-void show_application(const struct report_status *s, struct buf *out)
-{
-    static const char *const texts[APPLICATION_STATES] = {[APPLICATION_RUNS] = "runs on ",
-                                                          [APPLICATION_DONE] = "has finished on ",
-                                                          [APPLICATION_MOVING] = "moves away from ",
-                                                          [APPLICATION_FAILING] =
-                                                              "keeps failing on "};
-    const enum application_state state = s->application.state;
-    const struct report_member *leader = s->members.rows, *end = leader + s->members.count;
-
-    while (leader < end && leader->id != s->public.leader) {
-        leader++;
-    }
-    if (leader == end || state <= APPLICATION_NONE) {
-        return;
-    }
-    if (texts[state]) {
-        buf_put_str(out, texts[state]);
-    } else {
-        put_nowhere(leader, out);
-    }
-    put_member(leader, out);
-    const bool could_move = put_standbys(s, out);
-    if (state == APPLICATION_NOWHERE) {
-        buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
-                                    : ". Start it on the leader");
-    } else if (state == APPLICATION_DONE && could_move) {
-        buf_put_str(out, ". If that is no job, use raftctl transfer");
-    }
+    a->table = node_applications(s->node);
+    a->state = node_application_state(s->node);
+    a->is_down = a->state ? application_is_down(a->state) : REPORT_UNKNOWN;
+    a->count = peer_host_count(node_member_host(s->node, out->id), APPLICATION_RANKS);
+    find_starved(&s->leaders, a);
+    application_list_fill(out, tells_only_counts(s, out->public.leader));
 }
 
 struct peer_host show_application_host(const struct server *s)
@@ -100,6 +52,27 @@ struct peer_host show_application_host(const struct server *s)
     return host;
 }
 
+/* Appends the applications that only other members have. Returns their number. */
+static uint32_t put_lacking(const struct server *s, raft_id id, bool only_named, struct buf *out)
+{
+    const struct application_table *t = node_applications(s->node);
+    uint32_t count = 0;
+
+    TABLE_EACH (a, t) {
+        bool is_wanted = a->is_expected;
+
+        for (uint32_t i = 0; i < t->members_count; i++) {
+            is_wanted |= cell_is_recent(&a->on[i]);
+        }
+        if (is_wanted && !a->is_stray && (a->key.kind == KIND_NAMED || !only_named) &&
+            !cell_is_connected(table_cell_on(t, a, id))) {
+            buf_printf(out, "%s%s", count++ ? " or " : "no copy of ",
+                       application_label(&a->key).text);
+        }
+    }
+    return count;
+}
+
 /* A member of 0.6.0 does not tell of its sidecars. */
 void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host before,
                             struct buf *out)
@@ -110,8 +83,16 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
     if (!membership_is_voter(raft_membership(node_raft(s->node)), id)) {
         return;
     }
-    if (is_known && peer_host_count(before, APPLICATION_RANKS) &&
-        !peer_host_count(host, APPLICATION_RANKS)) {
+    const uint64_t had = peer_host_count(before, APPLICATION_RANKS),
+                   has = peer_host_count(host, APPLICATION_RANKS);
+    const bool may_lack = is_known && (has < had || !tells_only_counts(s, id));
+    const uint32_t lacking = may_lack ? put_lacking(s, id, !has, out) : 0;
+
+    if (lacking) {
+        buf_printf(out, " waits on %s, so %s nowhere while that node leads. Start %s there",
+                   node_label(s->node, id).text, lacking > 1 ? "they run" : "it runs",
+                   lacking > 1 ? "them" : "it");
+    } else if (is_known && had && !has) {
         buf_printf(out, "no %s waits on ", before.has_exec ? "raftctl exec" : "sidecar");
         buf_put_str(out, node_label(s->node, id).text);
         buf_put_str(out, ", so its program runs nowhere while that node leads. Start it there");

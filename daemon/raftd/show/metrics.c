@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "raftd/show/application_list.h"
 
 struct metric {
     const char *name, *type, *help;
@@ -24,6 +25,8 @@ struct metric {
 #define EXPIRY(field) put_expiry, FIELD(metrics_view, status.tls.field), 1
 #define MEMBERS(field, divisor) put_members, FIELD(report_member, field), divisor
 #define LOCKS(field) put_locks, FIELD(lock_facts, field), 1
+#define APPLICATIONS(field) put_applications, FIELD(application_row, field), 1
+#define COPIES(value, divisor) put_copies, value, 0, divisor
 #define JOBS(value, divisor) put_jobs, value, 0, divisor
 #define BY(function) function, 0, 0, 1
 
@@ -232,6 +235,47 @@ static void put_left_out(struct buf *out, const struct metric *m, const struct m
     buf_printf(out, "%s %" PRIu64 "\n", m->name, count);
 }
 
+/* ---- One series for each application, or for each of its members ---- */
+
+static void put_application_label(struct buf *out, const struct metric *m,
+                                  const struct application_row *r)
+{
+    const struct application_label label = application_label(&r->column->key);
+
+    buf_printf(out, "%s{application=\"", m->name);
+    put_label(out, (const uint8_t *)label.text, strlen(label.text));
+}
+
+static void put_applications(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    APPLICATION_ROW_EACH (r, &v->status) {
+        if (r->state) {
+            put_application_label(out, m, r);
+            buf_printf(out, "\"} %" PRIu64 "\n", field_of(m, r));
+        }
+    }
+}
+
+enum copy_value { COPY_RUNS, COPY_FAILED };
+
+static void put_copies(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    APPLICATION_ROW_EACH (r, &v->status) {
+        for (uint32_t i = 0; i < v->status.members.count && r->state; i++) {
+            const struct report_member *member = &v->status.members.rows[i];
+            const struct application_copy copy = application_copy(&v->status, r, member->id);
+
+            if (m->offset == COPY_RUNS ? copy.runs || copy.waits : copy.loss == LOSS_FAILED) {
+                put_application_label(out, m, r);
+                buf_printf(out, "\",id=\"%" PRIu32 "\",member=\"", member->id);
+                put_label(out, (const uint8_t *)member->name, strlen(member->name));
+                buf_printf(out, "\"} %.15g\n",
+                           (m->offset == COPY_RUNS ? copy.runs : copy.loss_ms) / m->divisor);
+            }
+        }
+    }
+}
+
 /* ---- One series for each job ---- */
 
 enum job_value { JOB_INFO, JOB_BEGAN, JOB_SUCCESS, JOB_FAILURES }; /* indexes of values[] */
@@ -306,7 +350,11 @@ static const struct metric metrics[] = {
     {"raftd_locks_paused", GAUGE, "Paused locks (status: paused_locks), also if [http] show_locks is no.", NUMBER(status.paused_locks)},
     {"raftd_locks_flapping", GAUGE, "Locks with 5 failed holders or 60 new ones within 10 minutes (status: flapping_locks), also if [http] show_locks is no.", NUMBER(status.flapping_locks)},
     {"raftd_applications", GAUGE, "The raftctl exec and the announced sidecars on this member.", NUMBER(status.application.count)},
-    {"raftd_application_down", GAUGE, "1 while the application of the leader runs nowhere, or keeps failing (status: application.state). Absent while that is not known.", NUMBER(status.application.is_down)},
+    {"raftd_application_down", GAUGE, "1 while an application of the leader runs nowhere, or keeps failing (status: application.state). Absent while that is not known.", NUMBER(status.application.is_down)},
+    {"raftd_application_faulty", GAUGE, "The same for each application (status: down in applications).", APPLICATIONS(is_down)},
+    {"raftd_application_finishes", GAUGE, "How often a job without a name has finished on this leader.", APPLICATIONS(finishes)},
+    {"raftd_application_active", GAUGE, "1 for the member on which an application runs, and 0 for each one on which it waits.", COPIES(COPY_RUNS, 1)},
+    {"raftd_application_failure_age_seconds", GAUGE, "Time since an application has failed on a member; none when that is forgotten.", COPIES(COPY_FAILED, MS)},
     {"raftd_drained", GAUGE, "1 from raftctl drain until raftctl undrain: this member takes no locks and runs no jobs.", NUMBER(status.drained)},
     {"raftd_maintenance_seconds", GAUGE, "For how long a member of the cluster has had the permit of raftctl maintain. 0 if none has it.", SECONDS(status.maintenance.age_ms, MS)},
     {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/jw.h"
+#include "raftd/show/application_list.h"
 #include "raftd/show/lock_changes.h"
 
 static void put_known(struct jw *j, const char *key, uint64_t v)
@@ -229,6 +230,9 @@ static void put_health(struct jw *j, const struct report_health *h)
     jw_u64(j, "tolerates", h->verdict.tolerates);
     jw_flag(j, "unsettled", h->is_unsettled);
     jw_flag(j, "starting", h->is_starting);
+    if (h->verdict.proving_ms) {
+        jw_u64(j, "proving_ms", h->verdict.proving_ms);
+    }
     put_nonzero(j, "told_by", h->by);
     put_known(j, "age_ms", h->age_ms);
     jw_array(j, "differences");
@@ -360,6 +364,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_public(&j, s);
     put_health(&j, &s->health);
     put_application(&j, &s->application);
+    application_list_put(&j, s);
     put_progress(&j, s);
     put_data(&j, s);
     put_member_list(&j, &s->members);
@@ -418,6 +423,9 @@ static void put_changes(struct jw *j, const char *key, const struct leader_histo
         jw_str(j, "reason", buf_str(&reason));
         put_known(j, "gap_ms", change->gap_ms);
         jw_str_or_null(j, "leader_name", name_in(m, change->leader));
+        jw_str_or_null(j, "previous_name", name_in(m, change->previous));
+        jw_str(j, "motive", leader_history_motive(change));
+        jw_str_or_null(j, "application", change->application);
         jw_object_end(j);
     }
     jw_array_end(j);

@@ -83,11 +83,28 @@ struct report_health {
     uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
-struct report_application {
+struct application_row {
+    const struct table_column *column;
     enum application_state state;
-    uint64_t is_down;                /* 0, 1 or REPORT_UNKNOWN */
-    uint64_t count;                  /* on this host */
+    bool is_down;
+    bool needs_lock; /* it is down, because no voter has it and all others */
+    uint32_t finishes, proving_ms;
+};
+
+struct report_application { /* of all applications together */
+    const struct application_table *table;
+    struct {
+        raft_id member; /* the last leader that has lately lost the majority; 0: none */
+        uint32_t age_ms;
+    } starved;
+    enum application_state state;
+    uint64_t is_down; /* 0, 1 or REPORT_UNKNOWN */
+    uint64_t count;   /* on this host */
+    /* application_list_fill() sets these: */
     char line[REPORT_LINE_SIZE / 2]; /* "": there is none */
+    uint32_t proving_ms; /* the longest of the rows; 0 if one is down without a new copy */
+    uint32_t rows_count;
+    struct application_row rows[TABLE_APPLICATIONS_MAX];
 };
 
 enum { REPORT_LIMITS_MAX = 4 };

@@ -6,8 +6,8 @@
 #include "raftd/server/server.h"
 #include "raftd/show/report.h"
 
-/* application.c. Appends where the application runs and waits; nothing if there is none. */
-void show_application(const struct report_status *s, struct buf *out);
+/* application.c. Needs the members and the leader in `out`. */
+void show_applications(const struct server *s, struct report_status *out);
 /* The leader's host, or another one if only that has an application. */
 struct peer_host show_application_host(const struct server *s);
 /* Appends a sentence if the application of `before` cannot or should not run on this next leader. */
@@ -60,7 +60,7 @@ void show_dns_query(void *server, struct dns_query *query);    /* dns_config.ask
 struct monitor_ops show_web_ops(struct server *s);
 /* Appends the text of /readyz. False: the node is not ready. */
 bool show_ready(void *server, bool verbose, struct buf *out);
-/* `with_names`: those of locks and jobs, if show_locks allows them. */
+/* `with_names`: those of applications, and of locks and jobs if show_locks allows them. */
 void show_metrics(void *server, bool with_names, struct buf *out);
 
 #endif

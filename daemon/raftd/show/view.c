@@ -319,19 +319,6 @@ static void view_maintenance(const struct server *s, struct report_status *out)
     }
 }
 
-static void view_application(const struct server *s, struct report_status *out)
-{
-    struct report_application *a = &out->application;
-    struct buf line = BUF_INIT;
-
-    a->state = node_application_state(s->node);
-    a->is_down = a->state ? application_is_down(a->state) : REPORT_UNKNOWN;
-    a->count = peer_host_count(node_member_host(s->node, out->id), APPLICATION_RANKS);
-    show_application(out, &line);
-    (void)snprintf(a->line, sizeof a->line, "%s", buf_str(&line));
-    buf_done(&line);
-}
-
 /* ---- The verdict ---- */
 
 /* Does this node hand over, or wait for claims of the previous leader? Then `reason` says so. */
@@ -449,6 +436,7 @@ static void judge(struct server *s, const struct node_health *now, const struct 
         .low = now->tally.able - now->tally.sound,
         .unlinked = out->health.unlinked,
         .application = application_is_down(out->application.state) ? out->application.line : NULL,
+        .proving_ms = out->application.proving_ms,
         .disk = out->disk_state,
         .free_bytes = out->free_bytes,
         .reserve_bytes = out->reserve_bytes,
@@ -568,7 +556,7 @@ void show_status(struct server *s, struct report_status *out)
     view_maintenance(s, out);
     view_groups(s, out);
     show_certs(s, &out->tls);
-    view_application(s, out);
+    show_applications(s, out);
     view_differences(s, out);
     view_verdict(s, out);
 }

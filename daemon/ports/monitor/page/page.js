@@ -171,13 +171,16 @@ function drawHead({status}) {
   const drained = status.node.drained && "This member is drained.";
   const permit = status.maintenance;
   const maintained = permit && `Member ${permit.member_name ?? permit.member} is in maintenance, for ${duration(permit.age_ms)}.`;
-  const troubles = [lockTroubles(), jobTroubles(overview), maintained, drained].filter(Boolean).join(" ");
-  const isGrave = overview.jobs_failed || LOCK_TROUBLES.some(([flag, , color]) => color === "bad" && countOf(flag));
+  const down = status.applications?.filter(app => app.down) ?? [];
+  const outages = down.map(app => `Application “${short(app.label)}” ${applicationState(app)[0]}.`);
+  const troubles = [...outages, lockTroubles(), jobTroubles(overview), maintained, drained].filter(Boolean).join(" ");
+  const isGrave = down.length || overview.jobs_failed ||
+                  LOCK_TROUBLES.some(([flag, , color]) => color === "bad" && countOf(flag));
   put($("troubles"), troubles, isGrave ? "bad" : "warn");
   drawTab(...tone !== "bad" && troubles ? [troubles, $("troubles").className] : [verdict, tone]);
 }
 
-function drawLeader({status: {leader, term, quorum, leader_contact_ms, application}, lease_ms}) {
+function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
   const began = changes.find(change => change.leader && change.term === term);
   const since = leader && began && began.cause !== "leader_found" && began.cause !== "same_leader";
   put($("leader"), leader ? memberName(leader.id) : "None", leader ? "figure" : "figure bad");
@@ -185,8 +188,6 @@ function drawLeader({status: {leader, term, quorum, leader_contact_ms, applicati
                  (since ? `, since ${clock(began.at_ms, false)}` : ""));
   put($("lease"), lease_ms ? `Lease: ${duration(lease_ms)} left`
                            : leader ? `Heard ${duration(leader_contact_ms)} ago` : "");
-  put($("application"), application.summary ? `The application ${application.summary}` : "",
-      ["failing", "nowhere"].includes(application.state) ? "note bad" : "note");
   put($("quorum"), `${quorum.reachable} of ${quorum.voters}`, quorum.able < quorum.need ? "figure bad" : "figure");
   put($("need"), quorum.voters ? `A majority is ${quorum.need}` : "");
 }
@@ -211,6 +212,37 @@ function drawMembers({status: {members, leader, health, membership}}) {
     [member.version],
     [member.address, "muted long"],
     [String(member.id), "muted"],
+  ]);
+}
+
+// ---- Applications ----
+
+const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "lost the majority"};
+
+function applicationState({state, down, finishes, proving_ms}) {
+  const text = {nowhere: "runs nowhere", failing: "keeps failing"}[state] ?? state;
+  if (down) return [text, "alarm strong bad"];
+  if (!state) return ["unknown", "dot muted"];
+  if (state === "finished") return finishes > 1 ? [`finished ${number(finishes)} times`, "dot warn"] : [text, "dot muted"];
+  return state !== "runs" ? [text, "dot warn"] : proving_ms ? ["restarted", "dot warn"] : [text, "dot good"];
+}
+
+function drawApplications({status: {applications = [], members}}) {
+  const standby = id => {
+    const {answers, role, drained} = members.find(member => member.id === id);
+    return memberName(id) + (answers === false ? " (silent)" : role !== "voter" ? ` (${role})` : drained ? " (drained)" : "");
+  };
+  const loss = ({member, cause, age_ms}) => `${memberName(member)}: ${LOSSES[cause]} ${duration(age_ms)} ago`;
+  $("application-list").hidden = !applications.length;
+  table("applications", applications, app => app.label, app => [
+    [app.label, app.name ? "strong" : "muted"],
+    [...applicationState(app), capital(app.summary)],
+    [app.runs_on && memberName(app.runs_on)],
+    [duration(app.age_ms)],
+    [app.waits_on.sort(byMember).map(standby).join(", ")],
+    [[...app.needs_lock ? ["No voter has all applications"] : [],
+      ...app.losses.sort((a, b) => byMember(a.member, b.member)).map(loss)].join("\n"),
+     app.down ? "bad" : app.losses.some(({cause}) => cause !== "stopped") ? "warn" : "muted"],
   ]);
 }
 
@@ -586,7 +618,7 @@ function show(next) {
   overview = next;
   Object.assign(link, {heard: performance.now(), shown: Date.now(), trouble: ""});
   for (const step of [takeChanges, takeRates, drawHead, drawLeader, drawRates, drawMembers,
-                      drawLeadership, drawLocks, drawJobs]) {
+                      drawApplications, drawLeadership, drawLocks, drawJobs]) {
     step(overview);
   }
   put($("link"), link.streamWorks ? "live" : "polling", "dot good");

@@ -256,6 +256,22 @@ static void a_setting_differs_only_between_members_that_tell_it(void **state)
     buf_done(&text);
 }
 
+static void a_new_copy_is_awaited_only_if_it_decides(void **state)
+{
+    struct situation all[] = {well(3), well(1), well(5)};
+    struct buf line = BUF_INIT;
+
+    (void)state;
+    all[2].members[1].disk = "slow";
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        all[i].facts.members = all[i].members;
+        all[i].facts.application = "keeps failing";
+        all[i].facts.proving_ms = 7;
+        assert_int_equal(health_judge(&all[i].facts, &line).proving_ms, i ? 0 : 7);
+    }
+    buf_done(&line);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +282,7 @@ int main(void)
         cmocka_unit_test(a_cluster_with_unknown_numbers_is_not_healthy),
         cmocka_unit_test(a_missing_link_is_named),
         cmocka_unit_test(a_member_that_could_not_return_is_named),
+        cmocka_unit_test(a_new_copy_is_awaited_only_if_it_decides),
         cmocka_unit_test(a_hand_over_is_no_fault),
         cmocka_unit_test(a_cluster_without_a_leader),
         cmocka_unit_test(a_node_that_is_in_no_cluster),

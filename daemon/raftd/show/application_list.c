@@ -1,0 +1,358 @@
+#include "raftd/show/application_list.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/human.h"
+
+#define MEMBER_EACH(m, s)                                                                          \
+    for (const struct report_member *(m) = (s)->members.rows;                                      \
+         (m) < (s)->members.rows + (s)->members.count; (m)++)
+
+struct application_label application_label(const struct application_key *key)
+{
+    static const char *const kinds[] = {[KIND_TRUSTED_EXEC] = "exec",
+                                        [KIND_EXEC] = "user exec",
+                                        [KIND_TIMED] = "timed exec",
+                                        [KIND_STREAM] = "sidecar"};
+    struct application_label label;
+
+    if (key->kind == KIND_NAMED) {
+        memcpy(label.text, key->name, sizeof label.text);
+    } else {
+        (void)snprintf(label.text, sizeof label.text, "(%s %u)", kinds[key->kind], key->number + 1);
+    }
+    return label;
+}
+
+static const struct application_cell *cell_of(const struct report_status *s,
+                                              const struct application_row *r, raft_id member)
+{
+    return table_cell_on(s->application.table, r->column, member);
+}
+
+struct application_copy application_copy(const struct report_status *s,
+                                         const struct application_row *r, raft_id member)
+{
+    const struct application_cell *c = cell_of(s, r, member);
+    const uint32_t failed_ms = c->crashes && c->has_crashed ? c->lost_ms : c->failed_ms;
+    const bool leads = member == s->public.leader;
+    struct application_copy copy = {.runs = cell_is_connected(c) && leads,
+                                    .waits = cell_is_connected(c) && !leads};
+
+    if (member == s->application.starved.member && s->application.starved.age_ms < c->lost_ms &&
+        (cell_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
+        copy.loss = LOSS_MAJORITY;
+        copy.loss_ms = s->application.starved.age_ms;
+    } else if (c->cause == MOTIVE_MAJORITY && c->gone_ms < APPLICATION_MEMORY_MS) {
+        copy.loss = LOSS_MAJORITY;
+        copy.loss_ms = c->gone_ms;
+    } else if (failed_ms < (c->suspect_ms ? APPLICATION_LONG_AGO : APPLICATION_MEMORY_MS)) {
+        copy.loss = LOSS_FAILED;
+        copy.loss_ms = failed_ms;
+    } else if (c->lost_ms < APPLICATION_MEMORY_MS) {
+        copy.loss = c->crashes ? LOSS_FAILED : LOSS_STOPPED;
+        copy.loss_ms = c->lost_ms;
+    }
+    return copy;
+}
+
+/* ---- Sentences ---- */
+
+static const char *const verbs[APPLICATION_STATES] = {
+    [APPLICATION_UNKNOWN] = "is not known to run", [APPLICATION_RUNS] = "runs",
+    [APPLICATION_DONE] = "has finished",           [APPLICATION_MOVING] = "moves away",
+    [APPLICATION_FAILING] = "keeps failing",       [APPLICATION_NOWHERE] = "runs nowhere"};
+
+/* Why the leadership does not move to this member; NULL: no reason is known. */
+static const char *obstacle_of(const struct report_member *m)
+{
+    return m->answers == REPORT_NO       ? "does not answer"
+           : m->role != RAFT_VOTER       ? "is a learner"
+           : m->host.is_drained          ? "is drained"
+           : m->ability == RAFT_LOW      ? "is low on disk space"
+           : !raft_can_write(m->ability) ? "cannot write"
+                                         : NULL;
+}
+
+static void put_loss(const char *before, struct application_copy copy, struct buf *out)
+{
+    buf_printf(out, "%s %s %s ago", before, copy.loss == LOSS_FAILED ? "failed" : "stopped",
+               human_duration_text(copy.loss_ms).text);
+}
+
+static void put_state(const struct report_status *s, const struct application_row *r,
+                      struct buf *out)
+{
+    const struct application_copy own = application_copy(s, r, s->public.leader);
+
+    buf_put_str(out, verbs[r->state]);
+    if (r->state == APPLICATION_UNKNOWN) {
+        return;
+    }
+    if (r->finishes > 1) {
+        buf_printf(out, " %u times", r->finishes);
+    }
+    if (r->state != APPLICATION_NOWHERE) {
+        buf_put_str(out, r->state == APPLICATION_MOVING ? " from " : " on ");
+    } else if (own.loss) {
+        put_loss(": it", own, out);
+        buf_put_str(out, " on the leader, ");
+    } else {
+        buf_put_str(out, ": it is missing on the leader, ");
+    }
+    human_node(out, s->public.leader, s->leader.name);
+    if (r->state != APPLICATION_NOWHERE && own.loss == LOSS_FAILED) {
+        put_loss(", where it", own, out);
+    }
+}
+
+/* True: one of them could lead. */
+static bool put_standbys(const struct report_status *s, const struct application_row *r,
+                         struct buf *out)
+{
+    const size_t begin = out->size;
+    bool could_lead = false;
+
+    MEMBER_EACH (m, s) {
+        const struct application_copy copy = application_copy(s, r, m->id);
+
+        if (copy.waits) {
+            buf_put_str(out, out->size > begin ? ", and on " : ". It waits on ");
+            human_node(out, m->id, m->name);
+            if (obstacle_of(m)) {
+                buf_printf(out, ", which %s", obstacle_of(m));
+            } else if (copy.loss == LOSS_FAILED) {
+                put_loss(", where it", copy, out);
+            }
+            could_lead |= !obstacle_of(m) && r->column->rank != APPLICATION_TIMED;
+        }
+    }
+    return could_lead;
+}
+
+static void put_other_losses(const struct report_status *s, const struct application_row *r,
+                             struct buf *out)
+{
+    MEMBER_EACH (m, s) {
+        const struct application_copy copy = application_copy(s, r, m->id);
+        const bool is_said = m->id == s->public.leader || (copy.waits && !obstacle_of(m));
+
+        if (copy.loss == LOSS_MAJORITY) {
+            buf_put_str(out, ". ");
+            human_node(out, m->id, m->name);
+            buf_printf(out, " lost the majority %s ago", human_duration_text(copy.loss_ms).text);
+        } else if (copy.loss == LOSS_FAILED && !is_said) {
+            put_loss(". It", copy, out);
+            buf_put_str(out, " on ");
+            human_node(out, m->id, m->name);
+        }
+    }
+}
+
+static void put_summary(const struct report_status *s, const struct application_row *r,
+                        struct buf *out)
+{
+    put_state(s, r, out);
+    const bool could_move = put_standbys(s, r, out);
+    put_other_losses(s, r, out);
+    if (r->needs_lock) {
+        buf_put_str(out, ". No voter has all applications: start it on the leader, or run it "
+                         "with raftctl lock");
+    } else if (r->state == APPLICATION_NOWHERE && r->is_down) {
+        buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
+                                    : ". Start it on the leader");
+    } else if (r->finishes > 1 && r->column->rank != APPLICATION_TIMED) {
+        buf_put_str(out, ". If that is no job, use raftctl exec --name");
+    } else if (r->state == APPLICATION_DONE && could_move) {
+        buf_put_str(out, ". If that is no job, use raftctl transfer");
+    }
+}
+
+/* If some applications are down, the line has only those. After the first one it has only
+ * their states, so that all names fit. */
+static void put_line(const struct report_status *s, struct buf *out)
+{
+    const struct report_application *all = &s->application;
+    const bool is_down = application_is_down(all->state);
+
+    APPLICATION_ROW_EACH (r, s) {
+        const bool is_first = out->size == 0;
+
+        if (!r->state || r->is_down != is_down) {
+            continue;
+        }
+        if (all->rows_count > 1 || r->column->key.kind == KIND_NAMED) {
+            buf_printf(out, "%s%s ", is_first ? "" : "; ", application_label(&r->column->key).text);
+        }
+        if (is_first || r->needs_lock) {
+            put_summary(s, r, out);
+        } else {
+            buf_put_str(out, verbs[r->state]);
+        }
+    }
+    if (out->size == 0 && all->state > APPLICATION_NONE) { /* only the leader knows of it */
+        buf_put_str(out, verbs[all->state]);
+    }
+}
+
+/* ---- The rows ---- */
+
+static bool has_all_that_run(const struct report_status *s, raft_id member)
+{
+    APPLICATION_ROW_EACH (r, s) {
+        if (r->state == APPLICATION_RUNS && !r->column->is_stray &&
+            !cell_is_connected(cell_of(s, r, member))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Does it wait only on voters that lack another application? */
+static bool needs_lock(const struct report_status *s, const struct application_row *r)
+{
+    bool waits = false, could_join = false;
+
+    MEMBER_EACH (m, s) {
+        if (m->role == RAFT_VOTER && m->answers != REPORT_NO &&
+            application_copy(s, r, m->id).waits) {
+            waits = true;
+            could_join |= has_all_that_run(s, m->id);
+        }
+    }
+    return r->is_down && r->state == APPLICATION_NOWHERE && waits && !could_join;
+}
+
+/* While it moves after a crash, the next copy has all of its time ahead. */
+static uint32_t proving_ms(const struct report_status *s, const struct application_row *r)
+{
+    const struct application_cell *own = cell_of(s, r, s->public.leader);
+
+    return r->state == APPLICATION_MOVING && own->crashes ? APPLICATION_LASTS_MS
+                                                          : r->column->proving_ms;
+}
+
+/* A leader of 0.7.0 has one verdict. That is about the applications that it lacks, or else about
+ * all. */
+static enum application_state guess_state(const struct report_application *all,
+                                          const struct table_column *a)
+{
+    bool lacks_one = false;
+
+    TABLE_EACH (other, all->table) {
+        lacks_one |= other->state == APPLICATION_NOWHERE;
+    }
+    const bool is_meant = a->state == (lacks_one ? APPLICATION_NOWHERE : APPLICATION_RUNS);
+    return is_meant && all->state > APPLICATION_RUNS ? all->state : a->state;
+}
+
+/* The leader's verdict counts, so that all members have the same one. */
+static struct application_row row_of(const struct report_status *s, const struct table_column *a,
+                                     bool is_guessed)
+{
+    const struct report_application *all = &s->application;
+    struct application_row r = {.column = a, .state = APPLICATION_NONE};
+
+    if (all->state) {
+        r.state = is_guessed ? guess_state(all, a) : a->state;
+        r.is_down = application_is_down(all->state) &&
+                    (is_guessed ? application_is_down(r.state) : a->is_down);
+        r.finishes = cell_of(s, &r, s->public.leader)->finishes;
+        r.proving_ms = proving_ms(s, &r);
+    } else if (!is_guessed) {
+        MEMBER_EACH (m, s) {
+            if (a->key.kind == KIND_NAMED || cell_is_recent(cell_of(s, &r, m->id))) {
+                r.state = APPLICATION_UNKNOWN;
+            }
+        }
+    }
+    return r;
+}
+
+static int compare_rows(const void *first, const void *second)
+{
+    const struct application_key *a = &((const struct application_row *)first)->column->key,
+                                 *b = &((const struct application_row *)second)->column->key;
+    const int order = !a->name[0] - !b->name[0];
+
+    return order ? order : strverscmp(application_label(a).text, application_label(b).text);
+}
+
+void application_list_fill(struct report_status *s, bool is_guessed)
+{
+    struct report_application *all = &s->application;
+    struct buf line = BUF_INIT;
+    bool stays_down = false;
+
+    TABLE_EACH (a, all->table) {
+        all->rows[all->rows_count] = row_of(s, a, is_guessed);
+        all->rows_count += all->rows[all->rows_count].state != APPLICATION_NONE;
+    }
+    qsort(all->rows, all->rows_count, sizeof *all->rows, compare_rows);
+    for (struct application_row *r = all->rows; r < all->rows + all->rows_count; r++) {
+        r->needs_lock = needs_lock(s, r);
+        all->proving_ms = max_u32(all->proving_ms, r->proving_ms);
+        stays_down |= r->is_down && !r->proving_ms;
+    }
+    all->proving_ms = stays_down ? 0 : all->proving_ms;
+    put_line(s, &line);
+    (void)snprintf(all->line, sizeof all->line, "%s", buf_str(&line));
+    buf_done(&line);
+}
+
+/* ---- JSON ---- */
+
+static void put_copies(struct jw *j, const struct report_status *s, const struct application_row *r)
+{
+    static const char *const causes[] = {
+        [LOSS_STOPPED] = "stopped", [LOSS_FAILED] = "failed", [LOSS_MAJORITY] = "lost_majority"};
+    const struct application_cell *own = cell_of(s, r, s->public.leader);
+
+    jw_u64_or_null(j, "runs_on", cell_is_connected(own), s->public.leader);
+    jw_u64_or_null(j, "age_ms", r->state && own->since_ms < APPLICATION_LONG_AGO, own->since_ms);
+    jw_array(j, "waits_on");
+    MEMBER_EACH (m, s) {
+        if (application_copy(s, r, m->id).waits) {
+            jw_u64(j, NULL, m->id);
+        }
+    }
+    jw_array_end(j);
+    jw_array(j, "losses");
+    MEMBER_EACH (m, s) {
+        const struct application_copy copy = application_copy(s, r, m->id);
+
+        if (copy.loss) {
+            jw_object(j, NULL);
+            jw_u64(j, "member", m->id);
+            jw_str(j, "cause", causes[copy.loss]);
+            jw_u64(j, "age_ms", copy.loss_ms);
+            jw_object_end(j);
+        }
+    }
+    jw_array_end(j);
+}
+
+void application_list_put(struct jw *j, const struct report_status *s)
+{
+    struct buf summary = BUF_INIT;
+
+    jw_array(j, "applications");
+    APPLICATION_ROW_EACH (r, s) {
+        summary.size = 0;
+        put_summary(s, r, &summary);
+        jw_object(j, NULL);
+        jw_str_or_null(j, "name", r->column->key.name);
+        jw_str(j, "label", application_label(&r->column->key).text);
+        jw_str(j, "state", application_state_text(r->state));
+        jw_bool(j, "down", r->is_down);
+        jw_bool(j, "needs_lock", r->needs_lock);
+        jw_u64(j, "finishes", r->finishes);
+        jw_u64(j, "proving_ms", r->proving_ms);
+        put_copies(j, s, r);
+        jw_str(j, "summary", buf_str(&summary));
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+    buf_done(&summary);
+}

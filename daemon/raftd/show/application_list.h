@@ -1,0 +1,31 @@
+/* application_list.h - one row for each application, as sentences and as JSON, from plain data.
+ * Threads: any. Ownership: the rows borrow the table; text is appended. */
+#ifndef RAFTD_RAFTD_SHOW_APPLICATION_LIST_H
+#define RAFTD_RAFTD_SHOW_APPLICATION_LIST_H
+
+#include "raftd/show/report.h"
+
+#define APPLICATION_ROW_EACH(r, s)                                                                 \
+    for (const struct application_row *(r) = (s)->application.rows;                                \
+         (r) < (s)->application.rows + (s)->application.rows_count; (r)++)
+
+struct application_label { /* the name, or else the kind and number: "(exec 2)" */
+    char text[APPLICATION_NAME_SIZE];
+};
+struct application_label application_label(const struct application_key *key);
+
+enum application_loss { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
+
+struct application_copy { /* an application on one member */
+    bool runs, waits;
+    enum application_loss loss;
+    uint32_t loss_ms; /* its age */
+};
+struct application_copy application_copy(const struct report_status *s,
+                                         const struct application_row *r, raft_id member);
+
+/* Completes s->application. Needs the members. `is_guessed`: the leader tells only counts. */
+void application_list_fill(struct report_status *s, bool is_guessed);
+void application_list_put(struct jw *j, const struct report_status *s);
+
+#endif

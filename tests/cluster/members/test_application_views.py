@@ -1,0 +1,227 @@
+"""If an application does not run, the views say which one, and why."""
+import contextlib
+import shutil
+import signal
+import socket
+import subprocess
+
+import lan
+import pytest
+from exec_jobs import Exec
+from harness import CALM, wait_until
+from releases import VERSIONS, build_of
+from views import all_say, application, leader_of, metrics, verdict
+
+QUICK = {**CALM, "raft.election_timeout": "2s", "raft.heartbeat_interval": "400ms"}
+
+
+@pytest.fixture(name="trio")
+def _trio(make_cluster):
+    """The leader, and then the two followers."""
+    cluster = make_cluster(3, options=QUICK).formed()
+    leader = leader_of(cluster)
+    return [leader, *cluster.others(leader)]
+
+
+@pytest.fixture(name="stack")
+def _stack(make_cluster):
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture(name="start")
+def _start(stack):
+    """Starts an exec, and waits until the leader knows of it."""
+    def start(node, name=None):
+        before = copies(node)
+        job = stack.enter_context(Exec(node, "sleep", "1d", options=["--name", name] if name else []))
+        wait_until(lambda: copies(node) > before or job.process.poll() is not None, 20, "the leader knows of it")
+        assert job.process.poll() is None, job.err
+        return job
+    return start
+
+
+@pytest.fixture(name="announce")
+def _announce(stack):
+    """The same for the stream of a sidecar."""
+    def announce(node, name):
+        before = copies(node)
+        query = f"application&name={name}" if name else "application"
+        stream = stack.enter_context(socket.socket(socket.AF_UNIX))
+        stream.connect(str(node.http_sock))
+        stream.sendall(f"GET /v1/watch?{query} HTTP/1.1\r\nHost: here\r\n\r\n".encode())
+        wait_until(lambda: copies(node) > before, 20, "the leader knows of it")
+        return stream
+    return announce
+
+
+def copies(node):
+    return next(m["applications"] or 0 for m in leader_of(node.cluster).ok("members")["members"] if m["id"] == node.id)
+
+
+def losses(row):
+    return {loss["member"]: loss["cause"] for loss in row["losses"]}
+
+
+def motives(node):
+    return [(c["previous_name"], c["motive"], c["application"]) for c in node.ok("history")["changes"] if c["motive"]]
+
+
+def crash(node, name):
+    assert node.run("exec", "--name", name, "--", "false").returncode == 1
+
+
+def test_no_voter_has_both_applications(trio, announce):
+    both, first, second = trio
+    old = [announce(both, "billing"), announce(both, "mail")]
+    announce(first, "billing")
+    announce(second, "mail")
+    for stream in old:
+        stream.close()
+    wait_until(lambda: leader_of(both.cluster) is not both, 20, "it hands over")
+    leader = leader_of(both.cluster)
+    all_say(trio, 1, "degraded")
+    runs, down, standby = ("billing", "mail", second) if leader is first else ("mail", "billing", first)
+    for node in trio:
+        application(node, runs, state="runs", down=False, runs_on=leader.id)
+        application(node, down, state="nowhere", down=True, needs_lock=True, runs_on=None, waits_on=[standby.id])
+        code, line = verdict(node)
+        assert code == 1 and down in line and runs not in line and "raftctl lock" in line
+        found = metrics(node)
+        assert [found[f'raftd_application_faulty{{application="{name}"}}'] for name in (runs, down)] == [0, 1]
+        assert found[f'raftd_application_active{{application="{runs}",id="{leader.id}",member="n{leader.id}"}}'] == 1
+        for view in ("status", "top"):
+            lines = node.run(view, text=True).stdout.splitlines()
+            assert [line.split()[1] for line in lines if line.startswith("app ")] == ["billing", "mail"]
+    wait_until(lambda: f'why="{down} ' in leader.log_text(), 20, "the log names it")
+
+
+def test_a_hand_over_names_what_the_successor_lacks(trio, start):
+    leader, other, _ = trio
+    for node, name in (leader, "billing"), (leader, "mail"), (other, "billing"):
+        start(node, name)
+    warning, = leader.ok("step-down")["warnings"]
+    assert "mail" in warning and "billing" not in warning
+
+
+def test_a_job_that_finishes_again_and_again_has_its_count(trio, start):
+    leader, other, _ = trio
+    for _ in range(3):
+        assert leader.run("exec", "--", "true").returncode == 0
+    start(other)
+    for node in trio:
+        assert "3 times" in node.run("status", text=True).stdout
+        application(node, None, state="finished", finishes=3, down=False, waits_on=[other.id])
+
+
+def test_only_the_application_that_fails_is_blamed(trio, announce):
+    leader = trio[0]
+    announce(leader, "billing")
+    for _ in range(2):
+        announce(leader, "mail").close()
+        wait_until(lambda: copies(leader) == 1, 20, "the leader knows of its end")
+    for node in trio:
+        code, line = verdict(node)
+        assert code == 1 and "mail" in line and "billing" not in line
+        assert losses(application(node, "mail", state="failing", down=True)) == {leader.id: "failed"}
+        application(node, "billing", state="runs", down=False, losses=[])
+
+
+def test_each_history_names_the_application(trio, start):
+    leader, other, learner = trio
+    leader.ok("demote", learner.id, "--force")
+    old, new = start(leader, "mail"), start(other, "mail")
+    old.running()
+    old.signal(signal.SIGKILL)
+    new.running(seconds=20)
+    expected = [(f"n{leader.id}", "failed", "mail")]
+    wait_until(lambda: all(motives(node) == expected for node in trio), 20, "each history has it")
+    assert motives(learner.restart()) == expected
+    assert "mail" in other.run("history", text=True).stdout and "application=mail" in leader.log_text()
+
+
+@pytest.mark.parametrize("name, is_expected", [(None, False), ("mail", False), ("mail", True)])
+def test_sidecars_that_have_ended_on_all_hosts(make_cluster, announce, name, is_expected):
+    cluster = make_cluster(3, options={**QUICK, **({"cluster.applications": name} if is_expected else {})}).formed()
+    leader = leader_of(cluster)
+    streams = {node: announce(node, name) for node in [leader, *cluster.others(leader)]}
+    for node, stream in reversed(streams.items()):
+        stream.close()
+        wait_until(lambda: not copies(node), 20, "the leader knows of its end")
+    for node in cluster:
+        assert "\napp " in node.run("status", text=True).stdout
+        application(node, name, state="nowhere", down=is_expected, runs_on=None, waits_on=[])
+        assert metrics(node)["raftd_application_down"] == is_expected
+        assert not is_expected or node.status()["health"]["status"] == "degraded"
+
+
+def test_a_firewall_is_no_failure_of_the_application(make_cluster, own_network, stack, start):
+    if not shutil.which("nft"):
+        pytest.skip("nft is missing")
+    cluster = make_cluster(3, options=QUICK)
+    lan.make_bridge()
+    for node in cluster:
+        node.host = stack.enter_context(lan.Host(node.id))
+        node.network, node.address = node.host.holder.pid, f"{node.host.address}:7400"
+    cluster.member_list[:] = [f"{node.id}@{node.address}" for node in cluster]
+    leader = leader_of(cluster.formed())
+    others = cluster.others(leader)
+    old, *new = (start(node) for node in [leader, *others])
+    old.running()
+    subprocess.run([*leader.host.inside, "nft",
+                    "table ip wall { chain input { type filter hook input priority 0; tcp dport 7400 drop; }; }"],
+                   check=True)
+    wait_until(lambda: any(job.commands() for job in new), 30, "it runs on another host")
+    for node in cluster:
+        assert "application failed" not in node.run("history", text=True).stdout
+        assert all(member["application_failed_ms"] is None for member in node.status()["members"])
+    assert losses(application(leader, None)) == {leader.id: "lost_majority"}
+    subprocess.run([*leader.host.inside, "nft", "delete table ip wall"], check=True)
+    for node in cluster:
+        wait_until(lambda: losses(application(node, None, state="runs")) == {leader.id: "lost_majority"},
+                   30, "the cause")
+        assert {motive for _, motive, _ in motives(node)} <= {"lost_majority"}
+
+
+@pytest.mark.upgrade
+def test_the_previous_release_reads_the_history_and_judges(trio, start):
+    first, other, _ = trio
+    old, new = start(first, "mail"), start(other, "mail")
+    old.signal(signal.SIGKILL)
+    new.running(seconds=20)
+    wait_until(lambda: motives(first), 20, "the history has it")
+    first.stop()
+    first.build = build_of(VERSIONS[-1])
+    assert any(change["reason"].endswith(" failed") for change in first.start().ok("history")["changes"])
+    wait_until(lambda: other.ctl("transfer", first.id).code == 0, 30, "the previous release leads")
+    new.wait()
+    wait_until(lambda: not copies(other), 20, "the leader knows of the end")
+    start(other, "mail")
+    application(other, "mail", state="nowhere", down=True, waits_on=[other.id])
+
+
+# ---- health waits for a new copy ----
+
+@pytest.mark.slow
+def test_health_passes_a_good_version_after_failures(trio, start):
+    for _ in range(2):
+        crash(trio[0], "mail")
+    start(trio[0], "mail")
+    assert verdict(trio[1])[0] == 0
+
+
+def test_health_does_not_pass_a_version_that_may_still_fail(trio, start):
+    leader, other, third = trio
+    crash(leader, "mail")
+    job = start(other, "mail")
+    job.running(seconds=20)
+    assert other.ok("health", "--tolerates", "1")["proving_ms"]
+    early = other.ctl("health", timeout="500ms")
+    assert (early.code, early.obj["status"]) == (1, "timeout")
+    with subprocess.Popen(other.command("health"), stdout=subprocess.DEVNULL) as health:
+        for copy in job, start(third, "mail"):
+            copy.running(seconds=20)
+            with pytest.raises(subprocess.TimeoutExpired):
+                health.wait(0.5)
+            copy.signal(signal.SIGKILL)
+        assert health.wait(30) == 1
