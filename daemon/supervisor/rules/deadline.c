@@ -46,7 +46,7 @@ void deadline_skip_answer(struct deadline *d)
 
 void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now)
 {
-    uint64_t at = d->asked_at + ttl_pace_ms(remaining_ms, d->is_short);
+    uint64_t at = d->asked_at + ttl_pace_ms(remaining_ms, d->is_short) / (d->asks_twice ? 2 : 1);
     uint64_t earliest = now + DEADLINE_PACE_MS;
 
     deadline_ask_by(d, mono_later(at, earliest));

@@ -9,7 +9,8 @@
  *      asked                          term_at        kill_at   ends_at
  *        |------ longest_ms --------------|- quarter ---|- tenth -|
  *
- * With a short TTL, and for the leadership under a CPU quota, each quarter is a tenth.
+ * With a short TTL, and for the leadership, each quarter is a tenth. The leadership is asked for twice
+ * in that time, because its claim is already as old as the previous question.
  *
  * Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_DEADLINE_H
@@ -46,8 +47,9 @@ struct deadline {
     uint64_t ask_at; /* UINT64_MAX: not before deadline_wake() */
     /* For how long raftctl did not run: since the last question, and between the last two */
     uint64_t stalled_ms[2];
-    bool is_short; /* as in struct supervisor */
-    bool open;     /* a question is not answered yet */
+    bool is_short;   /* as in struct supervisor */
+    bool asks_twice; /* as often */
+    bool open;       /* a question is not answered yet */
     bool lost;
 };
 
@@ -74,8 +76,8 @@ void deadline_lose(struct deadline *d);
  * before the claim does. */
 uint64_t deadline_term_at(const struct deadline *d);
 uint64_t deadline_kill_at(const struct deadline *d);
-/* How long raftd has not answered; 0: it answers. A question that is open for less than the time
- * between two questions says nothing. */
+/* How long raftd has not answered; 0: it answers. A question that is open for less than a
+ * quarter says nothing. */
 uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now);
 /* For how long raftctl has not run, if that is why the claim was not renewed; 0: it is not. */
 uint64_t deadline_stalled_ms(const struct deadline *d, uint64_t now);

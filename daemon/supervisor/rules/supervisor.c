@@ -36,6 +36,7 @@ static void begin_tenure(struct supervisor *s)
     s->retry = (struct retry){0};
     deadline_init(&s->tenure.deadline, s->settings.grace_ms);
     s->tenure.deadline.is_short = s->is_short;
+    s->tenure.deadline.asks_twice = s->settings.kind == &claim_of_leadership;
     for (uint32_t i = 0; !s->is_short && i < s->settings.resources_count; i++) {
         const uint64_t linger_ms = s->settings.resources[i].linger_ms;
         uint64_t *least_ms = &s->tenure.deadline.least_ms;
@@ -44,12 +45,10 @@ static void begin_tenure(struct supervisor *s)
     }
 }
 
-/* Does the claim get the timing of a short TTL? A lock's TTL counts before raftd raises it. A CPU
- * quota can stop raftctl for two periods of 100 ms, which the leadership outlasts only in this way. */
+/* Does the claim get the timing of a short TTL? A lock's TTL counts before raftd raises it. */
 static bool is_short(const struct supervisor_settings *settings)
 {
-    return settings->kind == &claim_of_lock ? ttl_is_short(settings->ttl_ms)
-                                            : settings->has_cpu_quota;
+    return settings->kind != &claim_of_lock || ttl_is_short(settings->ttl_ms);
 }
 
 void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now)
