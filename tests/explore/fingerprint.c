@@ -49,7 +49,7 @@ void fingerprint_init(void)
         /* Left out: */
         X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(patience)
         X(heard.term) X(heard.early) X(led_until) X(transfer_failed) X(transfer_failed_at)
-        X(leader_since) X(commit_moved) X(commit_notice_deadline) X(round_after))
+        X(leader_since) X(commit_moved) X(commit_notice_deadline) X(round_after) X(round_at))
     MASK(of_transfer, transfer, X(seq) X(deadline) X(waits_until) X(claims_end) X(stop_began) X(stop_by))
     MASK(of_peer, progress,
         X(address) X(state) X(next) X(probed) X(probed_seq) X(commit_sent) X(ack_seq) X(ack_stamp)

@@ -402,6 +402,14 @@ static void run_held(struct golden *g, const struct words *w)
     raft_claim_held(running(g, w->word[1])->raft, g->now + number(w->word[2]));
 }
 
+static void run_renew(struct golden *g, const struct words *w)
+{
+    struct golden_core *c = running(g, w->word[1]);
+
+    raft_renew_lease(c->raft);
+    golden_step(g, c->id, &(struct raft_event){.type = RAFT_EV_FLUSH});
+}
+
 static void run_released(struct golden *g, const struct words *w)
 {
     golden_step(g, running(g, w->word[1])->id,
@@ -601,59 +609,33 @@ static void run_queue(struct golden *g, const struct words *w)
 }
 
 static const struct command commands[] = {
-    {"cluster", 2, run_cluster},
-    {"past", 3, run_past},
-    {"start", 2, run_start},
-    {"crash", 2, run_crash},
-    {"restart", 2, run_restart},
-    {"form", 2, run_form},
-    {"autosave", 2, run_autosave},
-    {"persist", 2, run_persist},
-    {"save", 2, run_save},
-    {"saved", 2, run_saved},
-    {"wait", 2, run_wait},
-    {"advance", 2, run_advance},
-    {"campaign", 2, run_campaign},
-    {"tick", 2, run_tick},
-    {"seed", 3, run_seed},
-    {"flush", 2, run_flush},
-    {"paused", 2, run_paused},
-    {"disk", 3, run_disk},
-    {"linkdown", 3, run_linkdown},
-    {"propose", 3, run_propose},
-    {"read", 3, run_read},
-    {"deliver", 2, run_deliver},
-    {"duplicate", 2, run_duplicate},
-    {"drop", 2, run_drop},
-    {"settle", 1, run_settle},
-    {"inject", 3, run_inject},
-    {"status", 1, run_status},
-    {"log", 2, run_log},
-    {"queue", 1, run_queue},
-    {"timer", 2, run_timer},
-    {"beat", 4, run_beat},
-    {"wipe", 2, run_wipe},
-    {"adopt", 2, run_adopt},
-    {"change", 4, run_change},
-    {"transfer", 3, run_transfer},
-    {"removed", 2, run_removed},
-    {"retire", 2, run_retire},
-    {"claimed", 3, run_claimed},
-    {"members", 2, run_members},
-    {"checkpoint", 3, run_checkpoint},
-    {"trim", 3, run_trim},
-    {"piece", 4, run_piece},
-    {"taken", 3, run_taken},
-    {"install", 2, run_install},
-    {"needs", 2, run_needs},
-    {"held", 3, run_held},
-    {"released", 2, run_released},
-    {"shortest", 3, run_shortest},
-    {"stuck", 3, run_stuck},
-    {"gone", 3, run_gone},
-    {"told", 4, run_told},
-    {"host", 3, run_host},
-    {"application", 2, run_application},
+    {"cluster", 2, run_cluster},     {"past", 3, run_past},
+    {"start", 2, run_start},         {"crash", 2, run_crash},
+    {"restart", 2, run_restart},     {"form", 2, run_form},
+    {"autosave", 2, run_autosave},   {"persist", 2, run_persist},
+    {"save", 2, run_save},           {"saved", 2, run_saved},
+    {"wait", 2, run_wait},           {"advance", 2, run_advance},
+    {"campaign", 2, run_campaign},   {"tick", 2, run_tick},
+    {"seed", 3, run_seed},           {"flush", 2, run_flush},
+    {"paused", 2, run_paused},       {"disk", 3, run_disk},
+    {"linkdown", 3, run_linkdown},   {"propose", 3, run_propose},
+    {"read", 3, run_read},           {"deliver", 2, run_deliver},
+    {"duplicate", 2, run_duplicate}, {"drop", 2, run_drop},
+    {"settle", 1, run_settle},       {"inject", 3, run_inject},
+    {"status", 1, run_status},       {"log", 2, run_log},
+    {"queue", 1, run_queue},         {"timer", 2, run_timer},
+    {"beat", 4, run_beat},           {"wipe", 2, run_wipe},
+    {"adopt", 2, run_adopt},         {"change", 4, run_change},
+    {"transfer", 3, run_transfer},   {"removed", 2, run_removed},
+    {"retire", 2, run_retire},       {"claimed", 3, run_claimed},
+    {"members", 2, run_members},     {"checkpoint", 3, run_checkpoint},
+    {"trim", 3, run_trim},           {"piece", 4, run_piece},
+    {"taken", 3, run_taken},         {"install", 2, run_install},
+    {"needs", 2, run_needs},         {"held", 3, run_held},
+    {"renew", 2, run_renew},         {"released", 2, run_released},
+    {"shortest", 3, run_shortest},   {"stuck", 3, run_stuck},
+    {"gone", 3, run_gone},           {"told", 4, run_told},
+    {"host", 3, run_host},           {"application", 2, run_application},
 };
 
 static void run_words(struct golden *g, const struct words *w)

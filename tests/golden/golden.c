@@ -555,6 +555,7 @@ static void status_more(const struct golden *g, const struct raft_view *v, struc
         static const char *const phases[] = {"", ",waiting", "", ",stopping", ",holding", ",told"};
 
         buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer, phases[v->phase]);
+        buf_put_str(out, v->phase < TRANSFER_STOP && v->ends_programs ? ",stopped" : "");
     }
     if (v->claims_after > g->now) {
         buf_printf(out, " no-claim-for=%" PRIu64, v->claims_after - g->now);

@@ -34,6 +34,7 @@
  *   removed ID     retire ID
  *   claimed ID MS               a client gets a claim that is valid for MS
  *   held ID MS     released ID  a registered holder gets one; all holders have stopped
+ *   renew ID                    a holder wants a fresh lease
  *   shortest ID MS              the shortest election timeout of a member that it knows of
  *   stuck ID MS                 its stall_timeout
  *   deliver FROM->TO [TYPE] [COUNT]   the messages under way now; * is any core; deliver all

@@ -399,6 +399,8 @@ struct node_stop {
     uint32_t time_ms; /* that time in all */
 };
 struct node_stop node_stop_of_holders(const struct node *n);
+/* Does the hand-over go on without waiting for this holder, because another application comes first? */
+bool node_is_outranked(const struct node *n, const struct application *app, bool has_rights);
 
 /* ---- View ---- */
 

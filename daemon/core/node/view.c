@@ -315,6 +315,9 @@ void node_claim_held(struct node *n)
     if (remaining) {
         raft_claim_held(n->raft, n->now + remaining);
     }
+    if (remaining && n->applications.grace_ms) { /* only such a holder has promised to ask again */
+        raft_renew_lease(n->raft);
+    }
 }
 
 void node_claims_released(struct node *n)

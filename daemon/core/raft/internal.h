@@ -273,6 +273,8 @@ struct raft {
     mono_ms commit_notice_deadline;
     bool round_wanted;   /* a read needs a round of heartbeats, */
     mono_ms round_after; /* which begins no earlier than this */
+    bool renewal_wanted; /* raft_renew_lease() was called since the last round, */
+    mono_ms round_at;    /* which began at this time */
 
     uint64_t seq_start; /* random: the messages of this process have a higher seq */
     uint64_t seq;       /* of our last message */
@@ -404,6 +406,7 @@ uint32_t lease_ms(const struct raft *r);      /* from the send time of an answer
 uint32_t lease_read_ms(const struct raft *r); /* the same for reads */
 /* When the lease for this election timeout ends; 0: there is none. */
 mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now);
+mono_ms lease_renewal_due(const struct raft *r); /* UINT64_MAX: no holder needs one */
 
 /* claims.c */
 /* no claim before this time, because claims of earlier leaders may be valid; 0: none are */
@@ -457,7 +460,7 @@ void follower_refuse_append(struct raft *r, const struct raft_msg *m);
 void replication_append(struct raft *r, enum raft_entry_type type, struct blob *data);
 void replication_commit(struct raft *r);
 void replication_beat(struct raft *r);  /* the regular heartbeat, to all */
-void replication_round(struct raft *r); /* heartbeats for a read */
+void replication_round(struct raft *r); /* heartbeats for a read, or for a holder */
 void replication_send(struct raft *r);  /* entries and commit indexes that followers lack */
 void replication_on_reply(struct raft *r, const struct raft_msg *m);
 void replication_answered(struct raft *r, struct progress *p); /* after the answer was handled */

@@ -11,7 +11,7 @@ void leader_start(struct raft *r)
     r->leader_since = r->commit_moved = r->now;
     r->heartbeat_deadline = r->now + r->config.heartbeat_ms;
     r->commit_notice_deadline = UINT64_MAX;
-    r->round_wanted = false;
+    r->round_wanted = r->renewal_wanted = false;
     r->term_start = r->log.last + 1;
     struct blob *payload = r->config.announcement ? blob_copy(&r->config.announcement, 1) : NULL;
     replication_append(r, RAFT_ENTRY_NOOP, payload);
@@ -28,6 +28,8 @@ void leader_flush(struct raft *r)
         replication_beat(r);
     } else if (r->now >= read_round_due(r)) {
         r->round_after = r->now + loyalty_short_ms(r->lease_base_ms) / ROUNDS_PER_R;
+        replication_round(r);
+    } else if (r->now >= lease_renewal_due(r)) {
         replication_round(r);
     }
     if (r->reads_count > 0 && membership_voters(raft_in_force(r)) == 1) {
@@ -77,6 +79,7 @@ mono_ms leader_deadline(const struct raft *r)
     mono_ms deadline = mono_earlier(r->heartbeat_deadline, r->commit_notice_deadline);
 
     deadline = mono_earlier(deadline, read_round_due(r));
+    deadline = mono_earlier(deadline, lease_renewal_due(r));
     deadline = mono_earlier(deadline, transfer_deadline(r));
     if (r->transfer.phase == TRANSFER_NONE) {
         deadline = mono_earlier(deadline, stall_deadline(r));

@@ -74,6 +74,16 @@ uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now)
     return remaining(r, lease_read_ms(r), now);
 }
 
+void raft_renew_lease(struct raft *r)
+{
+    r->renewal_wanted = true;
+}
+
+mono_ms lease_renewal_due(const struct raft *r)
+{
+    return r->renewal_wanted ? r->round_at + loyalty_short_ms(r->lease_base_ms) : UINT64_MAX;
+}
+
 mono_ms raft_quorum_age(const struct raft *r, mono_ms now)
 {
     return now - quorum_reached(r, value_stamp, now);

@@ -500,6 +500,8 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .change_pending = raft_in_force(r)->index > r->commit,
         .transfer = r->transfer.phase ? r->transfer.target : 0,
         .phase = r->transfer.phase,
+        .ends_programs =
+            r->transfer.phase >= (r->transfer.stop_began ? TRANSFER_CATCH_UP : TRANSFER_STOP),
         .transfer_stop_ms =
             r->transfer.phase == TRANSFER_STOP
                 ? (uint32_t)min_u64(r->transfer.stop_by - r->transfer.stop_began, UINT32_MAX)

@@ -331,6 +331,7 @@ struct raft_view {
     bool change_pending; /* the membership in force is not committed yet */
     raft_id transfer;    /* leader: the target of a hand-over; 0: there is none */
     enum transfer_phase phase;
+    bool ends_programs;        /* the hand-over is in STOP, or past it */
     uint32_t transfer_stop_ms; /* STOP: the programs have this time in all */
     /* no claim before this time, because claims of earlier leaders may be valid; 0: none are */
     mono_ms claims_after;
@@ -379,6 +380,9 @@ void raft_claim_told(struct raft *r, mono_ms until);
 /* The same for a client that reports when it stops acting as leader. When all such clients have,
  * the caller sends RAFT_EV_CLAIMS_RELEASED, before or after TimeoutNow. */
 void raft_claim_held(struct raft *r, mono_ms until);
+/* Leader: the next round of heartbeats begins at most R after the last one. So a client that asks
+ * each R gets nearly whole claims. */
+void raft_renew_lease(struct raft *r);
 
 /* Leader: the age of the newest message that a majority has answered. */
 mono_ms raft_quorum_age(const struct raft *r, mono_ms now);

@@ -108,6 +108,8 @@ void replication_round(struct raft *r)
         send_heartbeat(r, &r->peers[i]);
     }
     r->round_wanted = false;
+    r->renewal_wanted = false;
+    r->round_at = r->now;
 }
 
 /* The regular heartbeat. A round for a read does not delay it. */

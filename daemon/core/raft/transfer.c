@@ -140,18 +140,30 @@ static void limit_waits(struct raft *r, const struct raft_transfer *request)
     }
 }
 
+/* During a slow stop, the other clients get claims again, until the stop ends at `end`. Returns the
+ * end of the wait: these claims have to run out as the first ones did. */
+static mono_ms resume_claims(struct raft *r, mono_ms end)
+{
+    const mono_ms run_out = r->claim_told - min_u64(r->claim_told, TRANSFER_LEAD_MS);
+
+    r->transfer.claims_end = mono_later(end, r->claim_told);
+    return mono_later(end, mono_earlier(run_out, r->transfer.stop_by));
+}
+
 /* Sets the end of the wait for the programs, by the holders that are left. A holder learns of the
  * wait with its next renewal, and needs a moment for its release. */
 static void follow_holders(struct raft *r)
 {
     const struct transfer *t = &r->transfer;
     const mono_ms end = t->stop_began + r->grace_ms + r->config.election_timeout_ms;
+    const mono_ms stopped = r->grace_ms ? mono_earlier(t->stop_by, end) : r->now;
+    const bool is_slow = r->now >= t->stop_began + lease_ms(r);
 
-    wait_until(r, r->grace_ms ? mono_earlier(t->stop_by, end) : r->now);
+    wait_until(r, is_slow ? resume_claims(r, stopped) : stopped);
 }
 
-/* Begins that wait, if there are any programs. Other clients get no more claims, for which the
- * successor would have to wait. */
+/* Begins that wait, if there are any programs. At first other clients get no claims, because the
+ * successor of a quick program would have to wait for them. */
 static bool begin_stop(struct raft *r)
 {
     struct transfer *t = &r->transfer;

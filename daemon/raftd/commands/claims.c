@@ -6,6 +6,12 @@
 #include "core/node/locks/lock_end.h"
 #include "raftd/commands/commands.h"
 
+static bool is_outranked(const struct server *s, struct admin_call *call)
+{
+    return node_is_outranked(s->node, admin_call_application(call),
+                             admin_call_may(call, ADMIN_CHANGE));
+}
+
 /* This client gets the claim. */
 static void tell_claim(struct server *s, struct admin_call *call, const struct node_public *p)
 {
@@ -16,7 +22,7 @@ static void tell_claim(struct server *s, struct admin_call *call, const struct n
     }
     if (admin_call_application(call)->is_exec &&
         holders_hold(&s->holders, admin_call_client(call), s->now, until,
-                     admin_call_application(call)->grace_ms)) {
+                     is_outranked(s, call) ? 0 : admin_call_application(call)->grace_ms)) {
         node_claim_held(s->node);
     } else {
         show_record_claim(s, p);
@@ -62,9 +68,13 @@ static void withhold_claim(struct node_public *p, const char *why)
     (void)snprintf(p->reason, sizeof p->reason, "%s", why);
 }
 
-static const char *stop_limit(struct node_stop stop, const struct application *app)
+static const char *stop_limit(const struct server *s, struct node_stop stop,
+                              struct admin_call *call)
 {
-    if (stop.time_ms >= app->grace_ms) {
+    if (is_outranked(s, call)) {
+        return "its rank: see HANDING OVER in man raftctl";
+    }
+    if (stop.time_ms >= admin_call_application(call)->grace_ms) {
         return NULL;
     }
     return stop.is_shutdown ? "shutdown_transfer_timeout in raftd.conf"
@@ -86,7 +96,7 @@ static void answer_hold(struct server *s, struct slot *slot)
         withhold_claim(&now, "its leadership is about to end");
     } else if (stop.is_asked && now.is_leader) {
         hold.is_stopping = true;
-        hold.stop_limit = stop_limit(stop, admin_call_application(slot->call));
+        hold.stop_limit = stop_limit(s, stop, slot->call);
     }
     tell_claim(s, slot->call, &now);
     hold.counts = node_application_counts(s->node, admin_call_application(slot->call));

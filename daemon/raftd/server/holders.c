@@ -52,7 +52,7 @@ bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until
         *row = (struct holder){.client = client};
     }
     row->until = mono_later(until, row->until);
-    row->grace_ms = max_u32(grace_ms, row->grace_ms);
+    row->grace_ms = grace_ms;
     return true;
 }
 

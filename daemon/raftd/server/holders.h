@@ -19,7 +19,7 @@ struct holders {
     struct holder {
         uint64_t client; /* admin_call_client(): the number of its connection */
         mono_ms until;
-        uint32_t grace_ms; /* 0: it does not stop when it is asked */
+        uint32_t grace_ms; /* as of its last claim; 0: a hand-over does not wait for it */
     } *rows;               /* sorted by client */
     uint32_t count, capacity;
 };

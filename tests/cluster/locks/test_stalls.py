@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from cgroups import cpu_quota
-from exec_jobs import LOST, Exec
+from exec_jobs import LOST, Exec, claims_expire
 
 PRIORITY = ("nice", "-n", "-40", "nice", "-n", "5", "chrt", "--reset-on-fork", "--other", "0")  # -15, as the units
 needs_priority = pytest.mark.skipif(bool(subprocess.run(["nice", "-n", "-40", "true"], capture_output=True,
@@ -43,6 +43,21 @@ def said_after_a_stall(node, **how):
 @pytest.mark.parametrize("how", [{}, {"lock": "m", "options": ("--ttl", "8s")}], ids=["exec", "lock"])
 def test_a_stall_is_not_blamed_on_raftd(node, how):
     assert "give raftctl Nice=-15" in said_after_a_stall(node, **how) or os.nice(0) <= -15
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("with_raftctl", [False, True], ids=["raftd", "host"])
+def test_a_stall_of_half_an_election_timeout_stops_nothing(make_cluster, with_raftctl):
+    cluster = make_cluster(3, options={"raft.election_timeout": "8s", "raft.heartbeat_interval": "2600ms"}).formed()
+    leader = cluster.leader()
+    with Exec(leader, "sleep", "1d") as job:
+        before = job.running(seconds=30)
+        pids = [leader.pid, *([job.pid, job.guardian] if with_raftctl else [])]
+        for number, seconds in ((signal.SIGCONT, 1), (signal.SIGSTOP, 4), (signal.SIGCONT, 2)):
+            for pid in pids:
+                os.kill(pid, number)
+            claims_expire(seconds)
+        assert job.commands() == before, job.err
 
 
 @needs_priority

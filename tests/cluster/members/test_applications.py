@@ -3,13 +3,14 @@ import contextlib
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
 
 import pytest
 from exec_jobs import LOST, Exec, announce, claims_expire, told_of
-from harness import CALM, new_network, wait_until
+from harness import CALM, RAFTCTL, as_nobody, new_network, wait_until
 from maintenance import Command
 from needs import needs_namespaces
 from proxy import behind_proxies
@@ -257,6 +258,42 @@ def test_the_program_ends_by_itself_before_the_next_one_starts(slow, run_exec, t
         return
     if how == "maintain":  # it waits for the return of the exec
         run_exec(leader)
+    command.ends()
+
+
+def test_sidecars_have_claims_during_a_slow_stop(slow, tmp_path):
+    cluster, leader, job = slow()
+    command = Command(cluster.others(leader)[0], "step-down")
+    outlast_a_claim(leader, job, tmp_path)
+    wait_until(lambda: leader.get("/v1/leader").obj["is_leader"], 10, "a sidecar gets a claim")
+    assert job.commands()
+    (tmp_path / "end").touch()
+    command.ends()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to become another user")
+@pytest.mark.parametrize("beside_root", [False, True])
+def test_a_program_without_rights_delays_none_with_rights(make_cluster, stack, run_exec, beside_root):
+    cluster = make_cluster(3, options={**CALM, "raft.election_timeout": "2s"}).formed()
+    leader = leader_of(cluster)
+    heir = cluster.others(leader)[0]
+    leader.dir.chmod(0o755)
+    job = stack.enter_context(Exec(leader, "sh", "-c", "trap '' TERM; echo deaf >&2; read line", stdin=subprocess.PIPE,
+                                   options=["--grace", "1h"], prefix=as_nobody(),
+                                   program=shutil.copy(RAFTCTL, cluster.dir)))
+    job.said("deaf")
+    if beside_root:
+        run_exec(leader).running()
+        new = run_exec(heir)
+    command = Command(heir, "step-down")
+    if beside_root:
+        new.running(seconds=15)
+    else:
+        command.says("waiting until the program")
+        claims_expire(3)
+    assert bool(job.commands()) != beside_root
+    job.process.stdin.close()
+    assert job.wait() == LOST
     command.ends()
 
 

@@ -86,12 +86,27 @@ static void test_until_the_last_millisecond(void **state)
     holders_done(&h);
 }
 
+static void test_a_grace_can_end_before_its_claim(void **state)
+{
+    struct holders h = {0};
+
+    (void)state;
+    assert_true(holders_hold(&h, 1, 100, 500, 9000));
+    assert_true(holders_hold(&h, 2, 100, 500, 2000));
+    assert_int_equal(holders_grace(&h, 100), 9000);
+    assert_true(holders_hold(&h, 1, 120, 520, 0));
+    assert_int_equal(holders_grace(&h, 120), 2000);
+    assert_false(holders_release(&h, 2, 130));
+    holders_done(&h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_last_one_releases_all),
         cmocka_unit_test(test_who_holds_nothing_releases_nothing),
         cmocka_unit_test(test_the_youngest_claim_counts),
+        cmocka_unit_test(test_a_grace_can_end_before_its_claim),
         cmocka_unit_test(test_until_the_last_millisecond),
         cmocka_unit_test(test_too_many_are_told_apart_from_holders),
     };

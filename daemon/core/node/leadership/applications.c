@@ -309,7 +309,7 @@ static void end_on_leader(struct node *n, struct application_record *r, struct e
 {
     struct applications *a = &n->applications;
     const enum application_kind kind = r->told.key.kind;
-    const bool was_asked = view_of(n).phase >= TRANSFER_STOP && e.app->is_exec;
+    const bool was_asked = view_of(n).ends_programs && e.app->is_exec;
 
     if (r->has_starved) {
         r->told.cell.cause = MOTIVE_MAJORITY;

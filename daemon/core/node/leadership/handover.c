@@ -233,6 +233,21 @@ struct node_stop node_stop_of_holders(const struct node *n)
         .time_ms = view.phase == TRANSFER_STOP ? view.transfer_stop_ms : n->handover.stop_ms};
 }
 
+/* An application pauses until the hand-over ends if it was here at the start, or waits on the target.
+ * The counts of a host have only the applications that count. A timed job outranks none. */
+bool node_is_outranked(const struct node *n, const struct application *app, bool has_rights)
+{
+    const struct raft_view view = view_of(n);
+    const bool counts = node_application_counts(n, app);
+    const enum application_rank own = counts ? APPLICATION_OTHER : APPLICATION_TIMED;
+
+    if (!view.ends_programs || (counts && has_rights)) {
+        return false;
+    }
+    return peer_host_count(n->handover.current.host, own) ||
+           peer_host_count(node_member_host(n, view.transfer), own);
+}
+
 /* Does this node lead, and is there another voter? */
 static bool leads_voters(const struct node *n)
 {

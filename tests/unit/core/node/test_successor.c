@@ -126,13 +126,88 @@ static void the_command_waits_beyond_its_timeout_for_a_program(void **state)
     rig_run(g, 15000);
     node_public_for_holder(g->nodes[1], g->now, &holder);
     assert_true(holder.is_leader);
-    assert_false(rig_public(g, 1).is_leader);
     rig_write(g, 2, 901, "k", "v", 100);
     assert_code(rig_wait(g, 901), 0);
     node_set_grace(g->nodes[1], 0);
     g->woken[1] = true;
     rig_run(g, 20);
     assert_code(rig_answer(g, 900), 0);
+}
+
+static void sidecars_work_during_a_slow_stop(void **state)
+{
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+
+    assert_in_range(gap_of_sidecars(g), 380, 500);
+    assert_int_equal(gap_of_sidecars(g), 0);
+    node_set_grace(g->nodes[1], 0);
+    g->woken[1] = true;
+    assert_in_range(gap_of_sidecars(g), 1, 15);
+    assert_code(rig_answer(g, 900), 0);
+}
+
+static void a_holder_gets_nearly_whole_claims(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    node_set_grace(g->nodes[1], 2000);
+    for (int i = 0; i < 50; i++) {
+        node_claim_held(g->nodes[1]);
+        g->woken[1] = true;
+        rig_run(g, 19);
+        assert_in_range(rig_public(g, 1).lease_remaining_ms, 375, 400);
+    }
+}
+
+/* The holder is on node 1. Only the name "a" counts. Another application of that name is on a node,
+ * and stops quickly if that is the leader. */
+static void a_hand_over_waits_for_the_first_rank(void **state)
+{
+    static const struct application_list only_a = {.is_set = true, .count = 1, .names = {"a"}};
+    static const struct {
+        const char *name;
+        enum application_rank rank, other;
+        raft_id other_on;
+        bool is_outranked;
+    } table[] = {
+        {"a", APPLICATION_OTHER, APPLICATION_TRUSTED, 1, true},
+        {"a", APPLICATION_OTHER, APPLICATION_TRUSTED, 2, true},
+        {"a", APPLICATION_OTHER, APPLICATION_TRUSTED, 3, false},
+        {"a", APPLICATION_OTHER, APPLICATION_OTHER, 1, false},
+        {"a", APPLICATION_TRUSTED, APPLICATION_TRUSTED, 1, false},
+        {"b", APPLICATION_TRUSTED, APPLICATION_OTHER, 1, true},
+        {"b", APPLICATION_OTHER, APPLICATION_OTHER, 3, false},
+    };
+    const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 2);
+
+    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+        struct application own = {.is_exec = true, .rank = table[i].rank, .name = table[i].name};
+        struct application other = {.is_exec = true, .rank = table[i].other, .name = "a"};
+        const bool has_rights = own.rank == APPLICATION_TRUSTED;
+        static struct rig rig;
+        struct rig *g = &rig;
+
+        (void)state;
+        rig_grow(g, 3, 3);
+        for (raft_id id = 1; id <= g->count; id++) {
+            node_set_drained(g->nodes[id], false);
+            node_set_applications(g->nodes[id], &only_a);
+            g->woken[id] = true;
+        }
+        assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
+        assert_int_equal(node_application_begin(g->nodes[table[i].other_on], &other), 0);
+        node_set_grace(g->nodes[1], 20000);
+        node_claim_told(g->nodes[1]);
+        rig_change(g, 1, 900, &c, 10000);
+        rig_run(g, 50);
+        assert_false(node_is_outranked(g->nodes[1], &own, has_rights));
+        rig_run(g, 400);
+        if (table[i].other_on == 1) {
+            node_application_end(g->nodes[1], &other, APPLICATION_STOPPED);
+        }
+        assert_int_equal(node_is_outranked(g->nodes[1], &own, has_rights), table[i].is_outranked);
+        rig_done(g);
+    }
 }
 
 static void another_change_waits_for_that_program_too(void **state)
@@ -301,6 +376,9 @@ int main(void)
         rig_test(a_short_timeout_on_a_follower_ends_the_wait),
         rig_test(a_hasty_stop_ends_the_wait),
         rig_test(the_command_waits_beyond_its_timeout_for_a_program),
+        rig_test(sidecars_work_during_a_slow_stop),
+        rig_test(a_holder_gets_nearly_whole_claims),
+        cmocka_unit_test(a_hand_over_waits_for_the_first_rank),
         rig_test(another_change_waits_for_that_program_too),
         rig_test(a_timeout_cuts_the_grace_short),
         rig_test(a_stop_of_raftd_cuts_it_short),
