@@ -150,8 +150,9 @@ def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
     stack.callback(stop.set)
 
 
-def new_cluster(stack: contextlib.ExitStack, build: pathlib.Path) -> harness.Cluster:
-    cluster: harness.Cluster = stack.enter_context(raftd_cluster(build, 3))
+def new_cluster(stack: contextlib.ExitStack, build: pathlib.Path,
+                options: dict[str, str] | None = None) -> harness.Cluster:
+    cluster: harness.Cluster = stack.enter_context(raftd_cluster(build, 3, options))
     start_all([cluster])
     return cluster
 
