@@ -233,6 +233,17 @@ struct node_stop node_stop_of_holders(const struct node *n)
         .time_ms = view.phase == TRANSFER_STOP ? view.transfer_stop_ms : n->handover.stop_ms};
 }
 
+/* A forgotten terminal of root must not cost a service its grace. */
+static bool has_service_above(const struct application_table *t, enum application_rank rank)
+{
+    TABLE_EACH (a, t) {
+        if (a->rank < rank && !a->is_stray) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* An application pauses until the hand-over ends if it was here at the start, or waits on the target.
  * The counts of a host have only the applications that count. A timed job outranks none. */
 bool node_is_outranked(const struct node *n, const struct application *app, bool has_rights)
@@ -241,7 +252,7 @@ bool node_is_outranked(const struct node *n, const struct application *app, bool
     const bool counts = node_application_counts(n, app);
     const enum application_rank own = counts ? APPLICATION_OTHER : APPLICATION_TIMED;
 
-    if (!view.ends_programs || (counts && has_rights)) {
+    if (!view.ends_programs || (counts && has_rights) || !has_service_above(&n->hosts.table, own)) {
         return false;
     }
     return peer_host_count(n->handover.current.host, own) ||

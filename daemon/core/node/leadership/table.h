@@ -43,7 +43,7 @@ struct application_table {
 };
 
 #define TABLE_EACH(a, t)                                                                           \
-    for (__typeof__(&*(t)->columns)(a) = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
+    for (__typeof__ (&*(t)->columns)(a) = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
 
 /* The cell is empty if that is no member. */
 static inline const struct application_cell *table_cell_on(const struct application_table *t,

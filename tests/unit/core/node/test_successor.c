@@ -210,6 +210,25 @@ static void a_hand_over_waits_for_the_first_rank(void **state)
     }
 }
 
+static void a_stray_outranks_no_program(void **state)
+{
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+    struct application own = {.is_exec = true, .rank = APPLICATION_OTHER, .name = "a"};
+    struct application stray = {.is_exec = true, .rank = APPLICATION_TRUSTED}, second = stray;
+    struct raft_view view;
+
+    raft_view_get(node_raft(g->nodes[1]), &view);
+    node_set_drained(g->nodes[1], false);
+    node_set_drained(g->nodes[view.transfer], false);
+    assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
+    assert_int_equal(node_application_begin(g->nodes[view.transfer], &stray), 0);
+    rig_run(g, 500);
+    assert_false(node_is_outranked(g->nodes[1], &own, false));
+    assert_int_equal(node_application_begin(g->nodes[1], &second), 0);
+    rig_run(g, 500);
+    assert_true(node_is_outranked(g->nodes[1], &own, false));
+}
+
 static void another_change_waits_for_that_program_too(void **state)
 {
     struct rig *g = begin_to_stop(state, 2000, 90000);
@@ -379,6 +398,7 @@ int main(void)
         rig_test(sidecars_work_during_a_slow_stop),
         rig_test(a_holder_gets_nearly_whole_claims),
         cmocka_unit_test(a_hand_over_waits_for_the_first_rank),
+        rig_test(a_stray_outranks_no_program),
         rig_test(another_change_waits_for_that_program_too),
         rig_test(a_timeout_cuts_the_grace_short),
         rig_test(a_stop_of_raftd_cuts_it_short),
