@@ -332,24 +332,6 @@ static struct peer_links sample_links(struct prng *p)
     return links;
 }
 
-static struct peer_host sample_host(struct prng *p)
-{
-    struct peer_host host = {.is_told = prng_chance(p, 700000)};
-
-    host.is_drained = host.is_told && prng_chance(p, 500000);
-    host.has_exec = host.is_told && prng_chance(p, 500000);
-    host.is_counted = host.is_told && prng_chance(p, 500000);
-    host.applications[APPLICATION_OTHER] = host.has_exec;
-    if (host.is_counted) {
-        for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
-            host.applications[rank] = (uint32_t)sample_number(p);
-        }
-        host.failures = (uint32_t)sample_number(p);
-        host.failed_ms_ago = (uint32_t)sample_number(p);
-    }
-    return host;
-}
-
 static void sample_progress(struct prng *p, struct peer_progress *out)
 {
     *out = (struct peer_progress){
@@ -366,6 +348,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         out->members[i].silent_ms = sample_number(p);
         out->members[i].links = sample_links(p);
         out->members[i].host = sample_host(p);
+        out->members[i].row = sample_row(p, 2);
         out->members[i].disk = (enum peer_disk)prng_range(p, 0, PEER_DISK_COUNT);
     }
 }
@@ -399,6 +382,7 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out)
         out->progress_ask.seq = number_from(p, 1);
         out->progress_ask.links = sample_links(p);
         out->progress_ask.host = sample_host(p);
+        out->progress_ask.row = sample_row(p, APPLICATION_ROW_MAX);
         return;
     case PEER_PROGRESS:
         out->progress = mem_alloc(sizeof *out->progress);
@@ -551,6 +535,7 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
         assert_int_equal(a->members[i].disk, b->members[i].disk);
         assert_memory_equal(&a->members[i].links, &b->members[i].links, sizeof(struct peer_links));
         assert_memory_equal(&a->members[i].host, &b->members[i].host, sizeof(struct peer_host));
+        assert_row_equal(a->members[i].row, b->members[i].row);
     }
 }
 
@@ -631,6 +616,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_memory_equal(&a->progress_ask.links, &b->progress_ask.links,
                             sizeof(struct peer_links));
         assert_memory_equal(&a->progress_ask.host, &b->progress_ask.host, sizeof(struct peer_host));
+        assert_row_equal(a->progress_ask.row, b->progress_ask.row);
         return;
     case PEER_PROGRESS:
         assert_progress_equal(a->progress, b->progress);

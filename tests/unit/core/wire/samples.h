@@ -25,6 +25,8 @@ void sample_any(struct prng *p, int round, struct peer_msg *out);
 enum { SAMPLE_TYPES = PEER_LEASES };
 struct peer_lacking sample_lacking(struct prng *p);
 struct peer_leases *sample_leases(struct prng *p);
+struct peer_host sample_host(struct prng *p);
+struct blob *sample_row(struct prng *p, uint32_t cells_max); /* may be NULL */
 void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count,
                  struct raft_msg *out);
 void sample_request(struct prng *p, struct admin_request *out);
@@ -32,6 +34,7 @@ void sample_reply(struct prng *p, struct admin_reply *out);
 
 void assert_blob_equal(const struct blob *a, const struct blob *b);
 void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *b);
+void assert_row_equal(const struct blob *a, const struct blob *b);
 void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b);
 void assert_request_equal(const struct admin_request *a, const struct admin_request *b);
 void assert_reply_equal(const struct admin_reply *a, const struct admin_reply *b);

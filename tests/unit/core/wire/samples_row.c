@@ -1,0 +1,78 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "../../../lib/chance.h"
+#include "samples.h"
+
+struct peer_host sample_host(struct prng *p)
+{
+    struct peer_host host = {.is_told = prng_chance(p, 700000)};
+
+    host.is_drained = host.is_told && prng_chance(p, 500000);
+    host.has_exec = host.is_told && prng_chance(p, 500000);
+    host.is_counted = host.is_told && prng_chance(p, 500000);
+    host.applications[APPLICATION_OTHER] = host.has_exec;
+    if (host.is_counted) {
+        for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
+            host.applications[rank] = (uint32_t)sample_number(p);
+        }
+        host.failures = (uint32_t)sample_number(p);
+        host.failed_ms_ago = (uint32_t)sample_number(p);
+    }
+    return host;
+}
+
+static uint32_t sample_age(struct prng *p)
+{
+    const uint32_t ages[] = {0, APPLICATION_LONG_AGO, APPLICATION_NEVER, (uint32_t)prng_next(p)};
+
+    return ages[prng_range(p, 0, 4)];
+}
+
+static void sample_entry(struct prng *p, struct application_entry *e)
+{
+    *e = (struct application_entry){.key.kind = prng_range(p, 0, KIND_NAMED + 1)};
+    if (e->key.kind == KIND_NAMED) {
+        memset(e->key.name, 'n', prng_range(p, 1, APPLICATION_NAME_SIZE));
+    } else {
+        e->key.number = (uint32_t)prng_range(p, 0, APPLICATION_NUMBERS_MAX);
+    }
+    e->cell.since_ms = sample_age(p);
+    e->cell.gone_ms = sample_age(p);
+    e->cell.lost_ms = sample_age(p);
+    e->cell.failed_ms = sample_age(p);
+    e->cell.suspect_ms = (uint32_t)sample_number(p);
+    e->cell.failures = (uint32_t)sample_number(p);
+    e->cell.crashes = (uint32_t)sample_number(p);
+    e->cell.finishes = (uint32_t)sample_number(p);
+    e->cell.cause = prng_range(p, 0, MOTIVES);
+    e->cell.is_trusted = prng_chance(p, 500000);
+    e->cell.has_crashed = prng_chance(p, 500000);
+}
+
+struct blob *sample_row(struct prng *p, uint32_t cells_max)
+{
+    struct application_entry row[APPLICATION_ROW_MAX];
+    const uint64_t count = prng_range(p, 0, cells_max + 1);
+
+    for (uint32_t i = 0; i < count; i++) {
+        sample_entry(p, &row[i]);
+    }
+    return prng_chance(p, 500000) ? blob_copy(row, count * sizeof *row) : NULL;
+}
+
+void assert_row_equal(const struct blob *a, const struct blob *b)
+{
+    const size_t without_padding = offsetof(struct application_entry, cell.has_crashed) + 1;
+
+    assert_int_equal(a != NULL, b != NULL);
+    assert_int_equal(application_row_count(a), application_row_count(b));
+    for (uint32_t i = 0; i < application_row_count(a); i++) {
+        assert_memory_equal(application_row_entry(a, i), application_row_entry(b, i),
+                            without_padding);
+    }
+}
