@@ -186,6 +186,7 @@ void node_hello(struct node *n, const struct peer_hello *hello)
             peer->host = (struct peer_host){0};
             peer->host_term = 0;
             blob_unref(blob_take(&peer->row));
+            n->hosts.taken++;
             promises_meet(n, peer, hello);
             address_met(n, hello->id);
         }

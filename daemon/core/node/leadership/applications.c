@@ -7,10 +7,14 @@
 enum {
     PENALTY_MS_MAX = 24 * 3600 * 1000,
     AFTERMATH_MS = 2000, /* a copy that ends so soon after the leadership was not waiting */
+    STARVED_MS = 60000,
 };
 
 #define RECORD_EACH(r, a)                                                                          \
-    for (__typeof__(&*(a)->records) r = (a)->records; (r) < (a)->records + (a)->count; (r)++)
+    for (__typeof__ (&*(a)->records)(r) = (a)->records; (r) < (a)->records + (a)->count; (r)++)
+#define MISSED_EACH(m, jobs)                                                                       \
+    for (__typeof__ (&*(jobs).missed)(m) = (jobs).missed;                                          \
+         (m) < (jobs).missed + APPLICATION_NUMBERS_MAX; (m)++)
 
 void node_set_drained(struct node *n, bool is_drained)
 {
@@ -73,24 +77,24 @@ static uint32_t connected(const struct applications *a, enum application_kind ki
     return count;
 }
 
-static bool misses_a_command(const struct applications *a, enum application_kind kind)
+static bool misses_a_command(const struct node *n, enum application_kind kind)
 {
     bool misses = false;
 
-    RECORD_EACH (r, a) {
-        misses |=
-            r->told.key.kind == kind && r->missed && r->told.cell.lost_ms < APPLICATION_MEMORY_MS;
+    MISSED_EACH (m, n->applications.jobs[kind]) {
+        misses |= n->now < m->until;
     }
     return misses;
 }
 
 /* Finished jobs have the number after those that run. One that finishes again and again also counts
  * as finished in its first seconds. No job hides the loss of another command. */
-static uint32_t finishes_of(const struct applications *a, const struct application_entry *e)
+static uint32_t finishes_of(const struct node *n, const struct application_entry *e)
 {
+    const struct applications *a = &n->applications;
     const enum application_kind kind = e->key.kind;
 
-    if (kind == KIND_NAMED || !a->jobs[kind].finishes || misses_a_command(a, kind)) {
+    if (kind == KIND_NAMED || !a->jobs[kind].finishes || misses_a_command(n, kind)) {
         return 0;
     }
     const bool repeats = a->jobs[kind].runs_again && a->jobs[kind].finishes > 1 &&
@@ -118,7 +122,7 @@ struct blob *applications_row(const struct node *n)
             e->cell.cause = MOTIVE_MAJORITY;
         }
         e->cell.is_trusted = r->copies[APPLICATION_TRUSTED] > 0;
-        e->cell.finishes = finishes_of(a, e);
+        e->cell.finishes = finishes_of(n, e);
         e->cell.since_ms = since_ms(n, &e->cell);
         e += application_list_counts(&a->expected, &e->key) &&
              (cell_is_connected(&e->cell) || e->cell.finishes ||
@@ -190,9 +194,9 @@ static struct application_record *come_without_name(struct applications *a,
 {
     const enum application_kind kind = application_kind_of(app->is_exec, app->rank);
 
-    RECORD_EACH (r, a) {
-        if (r->told.key.kind == kind && r->missed == (app->command | 1)) {
-            r->missed = 0;
+    MISSED_EACH (m, a->jobs[kind]) {
+        if (m->until && m->command == app->command) {
+            m->until = 0;
             break;
         }
     }
@@ -288,6 +292,20 @@ static void end_on_standby(struct node *n, struct application_record *r, struct 
     }
 }
 
+static void miss(struct node *n, enum application_kind kind, uint32_t command)
+{
+    struct applications *a = &n->applications;
+    struct missed_command *oldest = a->jobs[kind].missed;
+
+    MISSED_EACH (m, a->jobs[kind]) {
+        oldest = m->until < oldest->until ? m : oldest;
+    }
+    *oldest = (struct missed_command){command, n->now + APPLICATION_MEMORY_MS};
+    if (a->jobs[kind].command == command) {
+        a->jobs[kind].finishes = 0; /* it was no job */
+    }
+}
+
 static void lose(struct node *n, struct application_record *r, struct ending e)
 {
     struct application_cell *c = &r->told.cell;
@@ -301,8 +319,18 @@ static void lose(struct node *n, struct application_record *r, struct ending e)
     c->lost_ms = 0;
     c->cause = e.how == APPLICATION_FAILED ? MOTIVE_FAILED : MOTIVE_STOPPED;
     r->repair_ms = APPLICATION_NEVER;
-    r->missed = e.app->command | 1;
-    n->applications.named_in = 0; /* the order of an operator ends here */
+}
+
+/* A lost majority is no fault of the program. But on slow links each leader loses it again and
+ * again, and those moves have to slow down, too. */
+static void starve(struct node *n, struct application_record *r, struct ending e)
+{
+    if (n->now < r->starved_until || r->told.cell.suspect_ms) {
+        e.how = APPLICATION_STOPPED;
+        lose(n, r, e);
+    }
+    r->starved_until = n->now + STARVED_MS;
+    r->told.cell.cause = MOTIVE_MAJORITY;
 }
 
 static void end_on_leader(struct node *n, struct application_record *r, struct ending e)
@@ -311,20 +339,22 @@ static void end_on_leader(struct node *n, struct application_record *r, struct e
     const enum application_kind kind = r->told.key.kind;
     const bool was_asked = view_of(n).ends_programs && e.app->is_exec;
 
-    if (r->has_starved) {
-        r->told.cell.cause = MOTIVE_MAJORITY;
-    } else if (was_asked && e.how != APPLICATION_FAILED) {
+    if (was_asked && e.how != APPLICATION_FAILED) {
         return;
-    } else if (e.how == APPLICATION_FINISHED && kind != KIND_NAMED) {
+    }
+    if (e.how == APPLICATION_FINISHED && kind != KIND_NAMED) {
         a->jobs[kind].finishes =
             a->jobs[kind].command == e.app->command ? a->jobs[kind].finishes + 1 : 1;
         a->jobs[kind].command = e.app->command;
         a->jobs[kind].runs_again = false;
         r->told.cell.crashes = 0;
     } else if (kind != KIND_TIMED) {
-        lose(n, r, e);
-        if (kind != KIND_NAMED && a->jobs[kind].command == e.app->command) {
-            a->jobs[kind].finishes = 0; /* it was no job */
+        (r->has_starved ? starve : lose)(n, r, e);
+        if (kind != KIND_NAMED) {
+            miss(n, kind, e.app->command);
+        }
+        if (application_list_counts(&a->expected, &r->told.key)) {
+            a->named_in = 0; /* the order of an operator ends here */
         }
     }
 }
@@ -422,7 +452,6 @@ void applications_turn(struct node *n)
         memset(a->jobs, 0, sizeof a->jobs);
         RECORD_EACH (r, a) {
             r->told.cell.cause = MOTIVE_NONE;
-            r->missed = 0;
         }
     }
 }

@@ -16,7 +16,12 @@ struct application_record {
     mono_ms doubles_until; /* a further failure doubles that time */
     raft_term failed_in;
     uint32_t repair_ms; /* the next copy counts as repaired when it has lasted so long, or NEVER */
-    uint32_t missed;    /* without a name: the command that was lost, and is not back; 0: none */
+    mono_ms starved_until; /* until then, a further end for lack of a claim is a loss */
+};
+
+struct missed_command { /* it has no name, was lost, and is not back */
+    uint32_t command;
+    mono_ms until;
 };
 
 struct applications {
@@ -26,6 +31,7 @@ struct applications {
         uint32_t finishes; /* since another node last led */
         uint32_t command;  /* of the last one */
         bool runs_again;
+        struct missed_command missed[APPLICATION_NUMBERS_MAX];
     } jobs[KIND_NAMED];
     struct application_list expected;
     bool is_drained;

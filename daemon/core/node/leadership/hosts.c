@@ -92,12 +92,12 @@ static void fill(struct node *n, const struct raft_view *view)
     blob_unref(own);
 }
 
-/* A busy node has many turns in a millisecond, and they share one table. */
+/* A busy node has many turns in a millisecond, and they share one table. An empty one does not age. */
 void hosts_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
     const struct application_table *t = &n->hosts.table;
-    const uint64_t sources[HOSTS_SOURCES] = {n->now,
+    const uint64_t sources[HOSTS_SOURCES] = {t->count ? n->now : 0,
                                              n->hosts.taken + n->applications.changes +
                                                  n->known.mark,
                                              view.term,

@@ -21,6 +21,7 @@ struct standing {
     bool runs_one;
     bool has_copy;                  /* also one that has not lasted yet */
     enum application_rank finished; /* the best rank of a finished job */
+    bool repeats; /* a job of a user with rights may be starting again and again */
     mono_ms led_ms;
 };
 
@@ -33,6 +34,8 @@ static struct standing standing_of(const struct application_table *t, mono_ms le
 
         s.runs_one |= cell_works(own);
         s.has_copy |= cell_is_connected(own);
+        s.repeats |= own->finishes && a->rank == APPLICATION_TRUSTED &&
+                     (cell_is_connected(own) || own->gone_ms < RETURN_MS);
         s.finished = own->finishes && a->rank < s.finished ? a->rank : s.finished;
     }
     return s;
@@ -48,6 +51,9 @@ static bool is_gain(const struct application_table *t, const struct standing *s,
     if (cell_is_connected(own) || own->finishes || a->rank == APPLICATION_TIMED ||
         !cell_is_connected(other)) {
         return false;
+    }
+    if (s->repeats && a->key.kind == KIND_EXEC && !own->cause) {
+        return false; /* if that is a job, too, the two would pass the leadership back and forth */
     }
     if (!s->runs_one) {
         return !a->is_stray || (!s->has_copy && a->rank < s->finished);
@@ -66,14 +72,17 @@ static bool keeps_what_works(const struct application_table *t, uint32_t member)
     return true;
 }
 
-/* An application that has just ended may be restarting. A timed job has to run to its end. */
+/* An application that has just ended may be restarting. One that keeps failing is no worse off on a
+ * suspect member. A timed job has to run to its end. */
 bool placement_keeps_all(const struct application_table *t, uint32_t member)
 {
     TABLE_EACH (a, t) {
-        const struct application_cell *own = &a->on[t->leader];
+        const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
+        const bool keeps_failing = !cell_works(own) && own->gone_ms >= APPLICATION_LASTS_MS;
+        const bool is_kept = keeps_failing ? cell_is_connected(other) : is_offered(other);
 
         if (a->rank == APPLICATION_TIMED ? cell_is_connected(own)
-                                         : cell_is_recent(own) && !is_offered(&a->on[member])) {
+                                         : cell_is_recent(own) && !is_kept) {
             return false;
         }
     }
@@ -132,7 +141,8 @@ static struct placement follow(const struct application_table *t, struct placeme
                 f.voters >> i & 1 && is_gain(t, &s, a, i) && keeps_what_works(t, i);
             const uint64_t hope = is_better ? hope_of(own, &a->on[i], may_try) : 0;
 
-            if (hope > most) {
+            if (hope > most ||
+                (best.application && hope == most && a->rank < best.application->rank)) {
                 best = (struct placement){.motive = own->cause ? own->cause : MOTIVE_ABSENT,
                                           .application = a,
                                           .is_a_try = hope < HOPE_AFTER_A_STOP};
@@ -185,8 +195,9 @@ struct successor_host placement_offer(const struct application_table *t, uint32_
 
     TABLE_EACH (a, t) {
         const struct application_cell *c = &a->on[member];
-        const uint32_t place =
-            2 * (APPLICATION_RANKS - a->rank) + cell_is_recent(&a->on[t->leader]);
+        const enum application_rank rank = /* any user can give any name */
+            c->is_trusted ? APPLICATION_TRUSTED : application_rank_of(a->key.kind);
+        const uint32_t place = 2 * (APPLICATION_RANKS - rank) + cell_is_recent(&a->on[t->leader]);
 
         if (cell_is_connected(c)) {
             *(a->is_stray ? &offer.strays : &offer.applications) += UINT64_C(1) << 8 * place;

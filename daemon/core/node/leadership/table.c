@@ -66,9 +66,13 @@ static struct table_column *guess(struct application_table *t, uint32_t at,
     struct table_column *missed = NULL;
 
     TABLE_EACH (a, t) {
+        /* Only a copy shows the rank of a name. */
+        const bool has_any_rank =
+            a->is_expected || (a->key.kind == KIND_NAMED && !members_with(t, a));
+
         if (cell_is_connected(&a->on[at])) {
             next.number += a->key.kind == next.kind;
-        } else if (a->rank == rank || (a->is_expected && rank != APPLICATION_TIMED)) {
+        } else if (a->rank == rank || (has_any_rank && rank != APPLICATION_TIMED)) {
             if (cell_is_connected(&a->on[t->leader])) {
                 return a;
             }
@@ -78,6 +82,20 @@ static struct table_column *guess(struct application_table *t, uint32_t at,
         }
     }
     return missed || !may_add ? missed : column_of(t, &next);
+}
+
+/* The counts include workers. Such a member is taken to have as many of those as the leader. */
+static uint32_t without_workers(const struct application_table *t, uint32_t copies,
+                                enum application_rank rank)
+{
+    uint32_t own = 0;
+
+    TABLE_EACH (a, t) {
+        own += a->rank == rank && cell_is_connected(&a->on[t->leader]);
+    }
+    const uint32_t own_copies =
+        own ? max_u32(own, t->members[t->leader].host.applications[rank]) : 0;
+    return copies > own_copies ? copies - own_copies + own : min_u32(copies, own);
 }
 
 static void add_counts(struct application_table *t, uint32_t at,
@@ -93,12 +111,15 @@ static void add_counts(struct application_table *t, uint32_t at,
         cell.suspect_ms = APPLICATION_MEMORY_MS - host->failed_ms_ago;
     }
     for (enum application_rank rank = 0; rank < APPLICATION_RANKS; rank++) {
-        for (uint32_t i = min_u32(host->applications[rank], application_numbers(rank)); i > 0;
-             i--) {
+        const uint32_t count = without_workers(t, host->applications[rank], rank);
+
+        cell.is_trusted = rank == APPLICATION_TRUSTED;
+        for (uint32_t i = min_u32(count, application_numbers(rank)); i > 0; i--) {
             struct table_column *a = guess(t, at, rank, !expected->is_set);
 
             if (a) {
                 a->on[at] = cell;
+                a->rank = cell.is_trusted ? APPLICATION_TRUSTED : a->rank;
             }
         }
     }
@@ -230,7 +251,7 @@ void table_fill(struct application_table *t, const struct application_list *expe
         a->is_expected = true;
     }
     /* The leader comes first, and the guesses come last. */
-    for (uint32_t i = 0; i < 2 * t->members_count; i++) {
+    for (uint32_t i = 0; t->members_count && i < 2 * t->members_count; i++) {
         const uint32_t at = (t->leader + i) % t->members_count;
 
         if (i < t->members_count) {

@@ -35,6 +35,7 @@ static struct story {
     raft_term term;
     raft_id leader;
     uint32_t motive;
+    bool has_voted; /* since the last new leader */
     char table[512];
     struct buf *out;
 } s;
@@ -51,6 +52,7 @@ static bool listen(struct rig *rig, raft_id from, raft_id to, const struct peer_
     if (msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW) {
         s.motive = msg->raft.motive;
     }
+    s.has_voted |= msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_VOTE_REPLY;
     if (msg->type != PEER_PROGRESS_ASK || !(s.old >> from & 1)) {
         return false;
     }
@@ -88,6 +90,7 @@ static void note_leader(void)
             buf_printf(s.out, "%u%s", id, motives[s.motive]);
             s.term = rig_view(&g, id).term;
             s.leader = id;
+            s.has_voted = false;
             s.motive = MOTIVE_NONE;
         }
     }
@@ -102,7 +105,9 @@ static void run(uint64_t ms)
             }
         }
         rig_step(&g);
-        note_leader();
+        if (s.has_voted) {
+            note_leader();
+        }
     }
 }
 
@@ -197,7 +202,7 @@ static void begin(uint32_t size)
     }
     rig_grow(&g, size, size);
     g.drop = listen;
-    s = (struct story){.out = s.out};
+    s = (struct story){.out = s.out, .has_voted = true};
     for (raft_id id = 1; id <= size; id++) {
         node_set_drained(g.nodes[id], false);
     }
