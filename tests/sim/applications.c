@@ -1,12 +1,12 @@
-/* Invariant 36. Some hosts have applications: `raftctl exec` in a unit that restarts it, or sidecars
- * that announce themselves. They come late, are stopped, fail at each start and are repaired. */
-#include "contestants.h"
-#include "hints.h"
+/* Some hosts have applications: `raftctl exec` in a unit that restarts it, or sidecars that announce
+ * themselves. They come late, are stopped, finish, fail and are repaired. placement.c judges. */
+#include <stdio.h>
+
 #include "sim.h"
 
-typedef unsigned long long ull;
+enum { RESTART_MS = 1000, STANDBY_MS = 3000, SUSPECT_MS = 600000 };
 
-enum { RESTART_US = 1000000, QUIET_US = 7000000, LONGEST_PAUSE_US = 70000000 };
+const char *const applications_names[SIM_GROUPS] = {[KIND_NAMED] = "billing", "mail", "web"};
 
 static bool answers(const struct sim *s, const struct sim_host *h)
 {
@@ -18,41 +18,149 @@ static sim_us within(struct sim *s, double timeouts)
     return 1000 + sim_dice(s, sim_timeouts(s, timeouts));
 }
 
-void applications_setup(struct sim *s)
+static sim_us by_clock_of(const struct sim_host *h, uint32_t ms)
 {
-    const uint64_t kinds = sim_dice(s, 3); /* execs, sidecars, or both */
-    const uint32_t each = 1 + (sim_dice(s, 4) == 0);
+    return (sim_us)(1000.0 * ms / h->rate);
+}
 
-    for (uint32_t i = 0; i < s->knobs.hosts * each; i++) {
-        struct sim_host *h = &s->hosts[i / each];
-        struct sim_application *a = &h->applications[i % each];
+/* ---- What is installed ---- */
 
-        if (sim_dice(s, 3) == 0) {
-            continue;
-        }
-        a->is_installed = true;
-        a->condition = sim_dice(s, 3) ? SIM_SOUND : SIM_OFF;
-        a->app.is_exec = kinds == 2 ? sim_dice(s, 2) : kinds == 0;
-        a->app.rank = a->app.is_exec ? sim_dice(s, 4) % APPLICATION_RANKS : APPLICATION_OTHER;
-        a->app.grace_ms = a->app.is_exec ? (uint32_t)sim_dice(s, 3) * s->knobs.timeout_ms : 0;
-        sim_push(s, SIM_EV_EXEC, s->now + within(s, 10), (uint8_t)(h->id - 1))->number = i % each;
+uint32_t application_group(const struct sim_host *h, uint64_t number)
+{
+    const struct sim_application *a = &h->programs.copies[number];
+
+    return a->has_name && !h->programs.is_earlier
+               ? KIND_NAMED + (uint32_t)number % SIM_APPLICATIONS
+               : application_kind_of(a->app.is_exec, a->app.rank);
+}
+
+enum sim_condition application_any_condition(struct sim *s)
+{
+    static const enum sim_condition all[] = {SIM_SOUND, SIM_SOUND, SIM_SOUND,  SIM_SOUND,
+                                             SIM_OFF,   SIM_OFF,   SIM_BROKEN, SIM_BROKEN,
+                                             SIM_FRAIL, SIM_EXITS};
+
+    return all[sim_dice(s, sizeof all / sizeof *all)];
+}
+
+/* A stream has no exit status. Members of 0.7.0 never come to rest with frail sidecars. */
+void application_set(struct sim *s, struct sim_host *h, uint64_t number, enum sim_condition to)
+{
+    struct sim_application *a = &h->programs.copies[number];
+
+    if (!a->app.is_exec && to > SIM_BROKEN) {
+        to = s->applications.is_mixed ? SIM_BROKEN : SIM_FRAIL;
+    }
+    if (a->is_installed) {
+        a->condition = to;
+        sim_trace(s, h, "has application %u of group %u: %s", (unsigned)number,
+                  application_group(h, number),
+                  (const char *[]){"off", "sound", "broken", "frail", "exits"}[to]);
     }
 }
 
-/* ---- One application. Each of these returns the time until it acts again ---- */
+static struct sim_application any_application(struct sim *s, bool has_name)
+{
+    struct sim_application a = {.is_installed = true, .has_name = has_name};
+
+    a.app.is_exec = sim_dice(s, 3);
+    a.app.rank =
+        a.app.is_exec ? sim_dice(s, has_name ? 2 : 5) % APPLICATION_RANKS : APPLICATION_OTHER;
+    a.app.grace_ms = a.app.is_exec ? (uint32_t)sim_dice(s, 3) * s->knobs.timeout_ms : 0;
+    return a;
+}
+
+static void install(struct sim *s, struct sim_host *h, uint32_t number, struct sim_application a)
+{
+    a.app.command = 1 + number;
+    h->programs.copies[number] = a;
+    application_set(s, h, number, sim_dice(s, 4) ? SIM_SOUND : SIM_OFF);
+    sim_push(s, SIM_EV_EXEC, s->now + within(s, 10), (uint8_t)(h->id - 1))->number = number;
+}
+
+static void install_on_most(struct sim *s, uint32_t number, struct sim_application a)
+{
+    const bool has_workers = number == 0 && sim_dice(s, 4) == 0;
+
+    s->applications.expected |= (uint32_t)(s->applications.has_list && sim_dice(s, 4))
+                                << (KIND_NAMED + number);
+    for (struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
+        if (sim_dice(s, 4) == 0) {
+            continue;
+        }
+        install(s, h, number, a);
+        if (has_workers) {
+            install(s, h, SIM_WORKER, a);
+        }
+    }
+}
+
+void applications_setup(struct sim *s)
+{
+    const uint64_t names = sim_dice(s, 3); /* for none, some or all */
+    const uint64_t count = 1 + sim_dice(s, SIM_APPLICATIONS);
+
+    s->applications.is_mixed = network_is_mixed(s) && sim_dice(s, 2);
+    s->applications.has_list = names && sim_dice(s, 4) == 0;
+    for (uint32_t i = 0; i < count; i++) {
+        install_on_most(s, i, any_application(s, sim_dice(s, 2) < names));
+    }
+    for (struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
+        if (sim_dice(s, 6) == 0) {
+            install(s, h, SIM_STRAY, any_application(s, false));
+        }
+        if (host_is_up(h)) {
+            applications_host_up(s, h);
+        }
+    }
+}
+
+/* ---- One copy. Each of these returns the time until it acts again ---- */
 
 struct copy_of {
     struct sim *s;
     struct sim_host *h;
     struct sim_application *a;
     struct sim_exec *x;
+    uint32_t group;
 };
+
+/* Is the last copy of a name stopped while it waits? */
+static bool is_repair(struct copy_of c, enum application_end how)
+{
+    const struct sim_programs *p = &c.h->programs;
+    uint32_t copies = 0;
+
+    for (uint32_t i = 0; i < SIM_EXECS; i++) {
+        copies += p->copies[i].app.is_present && application_group(c.h, i) == c.group;
+    }
+    return c.group >= KIND_NAMED && copies == 1 && how == APPLICATION_STOPPED &&
+           p->turn_at >= p->led_at + STANDBY_MS;
+}
+
+/* A suspicion doubles, so it is at most as long as the first one and all the time before. */
+static void note_end(struct copy_of c, enum application_end how)
+{
+    struct sim_programs *p = &c.h->programs;
+    const bool leads = c.h->view.state == RAFT_LEADER, is_stop = how == APPLICATION_STOPPED;
+
+    if (how == APPLICATION_FINISHED && c.group < KIND_NAMED) {
+        p->finished |= 1U << c.group;
+    } else if (is_repair(c, how)) {
+        p->doubted_until[c.group] = 0;
+    } else if (!c.a->app.is_exec || (leads && !(is_stop && c.h->view.ends_programs))) {
+        p->doubted_until[c.group] = 2 * c.s->now + by_clock_of(c.h, SUSPECT_MS);
+        c.a->stopped_at = leads && !c.h->view.transfer ? c.s->now : 0;
+        c.s->applications.crashed_at[c.group] =
+            is_stop ? c.s->applications.crashed_at[c.group] : c.s->now;
+    }
+}
 
 static sim_us end(struct copy_of c, enum application_end how)
 {
-    sim_trace(c.s, c.h, "loses an application: %s",
+    sim_trace(c.s, c.h, "loses an application of group %u: %s", c.group,
               (const char *[]){"finished", "stopped", "failed"}[how]);
-    c.a->has_finished |= how == APPLICATION_FINISHED;
+    note_end(c, how);
     c.a->stops_at = 0;
     node_application_end(c.h->node, &c.a->app, how);
     if (c.x->phase == SIM_EXEC_ASKS) {
@@ -65,62 +173,88 @@ static sim_us end(struct copy_of c, enum application_end how)
     } else {
         exec_release(c.s, c.h, c.x);
     }
-    return RESTART_US;
+    return by_clock_of(c.h, RESTART_MS);
+}
+
+static bool has_to_stop(struct copy_of c)
+{
+    return c.a->condition == SIM_OFF || c.a->restarts;
+}
+
+static bool fails(struct copy_of c, bool works)
+{
+    const mono_ms now = host_clock(c.s, c.h);
+
+    c.a->fails_at = !works ? 0 : c.a->fails_at ? c.a->fails_at : now + 1000 + sim_dice(c.s, 5000);
+    return c.a->condition == SIM_BROKEN ||
+           (c.a->condition == SIM_FRAIL && works && now >= c.a->fails_at);
 }
 
 static sim_us waits(struct copy_of c)
 {
-    if (c.a->condition == SIM_OFF || (c.a->condition == SIM_BROKEN && !c.a->app.is_exec)) {
+    const bool leads = c.h->view.state == RAFT_LEADER;
+
+    if (has_to_stop(c) || (!c.a->app.is_exec && fails(c, leads))) {
         return end(c, APPLICATION_STOPPED);
     }
-    if (!c.a->app.is_exec) {
+    if (leads && !c.a->app.is_exec) {
         claims_ask(c.s, c.h);
-    } else if (c.h->view.state == RAFT_LEADER && !node_stop_of_holders(c.h->node).is_asked &&
+    } else if (leads && !node_stop_of_holders(c.h->node).is_asked &&
                exec_hold(c.s, c.h, c.x, c.a->app.grace_ms) && c.x->until) {
         c.x->phase = SIM_EXEC_RUNS;
+        return within(c.s, 0.2);
     }
-    return within(c.s, 0.2);
+    return within(c.s, 0.5);
 }
 
 static sim_us runs(struct copy_of c)
 {
     struct sim *s = c.s;
 
-    if (c.a->condition == SIM_BROKEN || c.x->until <= s->now) {
+    if (fails(c, true) || c.x->until <= s->now) {
         return end(c, APPLICATION_FAILED);
     }
     if (c.a->stops_at && s->now >= c.a->stops_at) {
         return end(c, APPLICATION_STOPPED);
     }
-    if (!s->applications.stand_still && sim_dice(s, 300) == 0) {
+    if (c.a->condition == SIM_EXITS || (!s->applications.is_scripted && sim_dice(s, 100) == 0)) {
         return end(c, APPLICATION_FINISHED);
     }
-    if (!c.a->stops_at && (c.a->condition == SIM_OFF || node_stop_of_holders(c.h->node).is_asked)) {
+    if (!c.a->stops_at && (has_to_stop(c) || node_stop_of_holders(c.h->node).is_asked)) {
         c.a->stops_at = s->now + 1 + sim_dice(s, 1 + 1000 * (uint64_t)c.a->app.grace_ms);
     }
-    const bool holds = exec_hold(s, c.h, c.x, c.a->app.grace_ms);
-    return holds || !c.a->app.is_present ? within(s, 0.1) : end(c, APPLICATION_FAILED);
+    if (!exec_hold(s, c.h, c.x, c.a->app.grace_ms) && c.a->app.is_present) {
+        return end(c, APPLICATION_FAILED);
+    }
+    return c.a->stops_at || c.x->until <= s->now ? within(s, 0.1)
+                                                 : 1000 + (c.x->until - s->now) / 3;
 }
 
 static sim_us connect(struct copy_of c)
 {
-    if (c.a->condition != SIM_OFF) {
-        sim_trace(c.s, c.h, "gets an application of rank %u", c.a->app.rank);
-        c.x->client = ++c.h->clients;
-        c.a->stops_at = 0;
-        host_begin(c.s, c.h);
-        node_application_begin(c.h->node, &c.a->app);
-        host_end(c.s, c.h);
+    if (c.a->condition == SIM_OFF) {
+        return within(c.s, 0.5);
     }
+    sim_trace(c.s, c.h, "gets an application of group %u", c.group);
+    c.x->client = ++c.h->clients;
+    c.a->stops_at = c.a->fails_at = c.a->stopped_at = 0;
+    c.a->restarts = false;
+    c.a->app.name = applications_names[c.group];
+    host_begin(c.s, c.h);
+    if (node_application_begin(c.h->node, &c.a->app)) {
+        sim_violation(c.s, c.h, "refuses an application");
+    }
+    host_end(c.s, c.h);
     return within(c.s, 0.2);
 }
 
 void application_act(struct sim *s, struct sim_host *h, uint64_t number)
 {
-    const struct copy_of c = {s, h, &h->applications[number], &h->execs[number]};
+    const struct copy_of c = {s, h, &h->programs.copies[number], &h->execs[number],
+                              application_group(h, number)};
 
-    if (!s->applications.stand_still && !s->recovering && sim_dice(s, 80) == 0) {
-        c.a->condition = sim_dice(s, 4) % SIM_CONDITIONS;
+    if (!s->applications.is_scripted && !s->recovering && sim_dice(s, 40) == 0) {
+        application_set(s, h, number, application_any_condition(s));
     }
     const sim_us wait = !answers(s, h)                ? within(s, 0.5)
                         : !c.a->app.is_present        ? connect(c)
@@ -129,126 +263,69 @@ void application_act(struct sim *s, struct sim_host *h, uint64_t number)
     sim_push(s, SIM_EV_EXEC, s->now + wait, (uint8_t)(h->id - 1))->number = number;
 }
 
+/* ---- Their raftd ---- */
+
+void applications_host_up(struct sim *s, struct sim_host *h)
+{
+    h->programs.is_earlier = s->applications.is_mixed && (h->process >> 24) % 2;
+    if (h->programs.is_earlier) {
+        sim_trace(s, h, "only counts its applications");
+    } else if (s->applications.has_list) {
+        struct application_list list = {.is_set = true};
+
+        for (uint32_t group = KIND_NAMED; group < SIM_GROUPS; group++) {
+            (void)snprintf(list.names[list.count], sizeof *list.names, "%s",
+                           applications_names[group]);
+            list.count += s->applications.expected >> group & 1;
+        }
+        sim_trace(s, h, "expects the applications of the groups %x", s->applications.expected);
+        node_set_applications(h->node, &list);
+    }
+}
+
+static void end_leadership(struct sim_programs *p)
+{
+    p->finished = 0;
+    for (uint32_t i = 0; i < SIM_EXECS; i++) {
+        p->copies[i].stopped_at = 0;
+    }
+}
+
 void applications_host_down(struct sim_host *h)
 {
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
-        h->applications[i].app.is_present = false;
+        h->programs.copies[i].app.is_present = false;
     }
+    memset(h->programs.doubted_until, 0, sizeof h->programs.doubted_until);
+    h->programs.led_at = 0;
+    end_leadership(&h->programs);
 }
 
-/* ---- The invariant ---- */
-
-static bool has_sound_one(const struct sim_host *h, bool counts_timed)
+void applications_translate(const struct sim_host *h, struct peer_msg *m)
 {
-    for (const struct sim_application *a = h->applications; a < h->applications + SIM_EXECS; a++) {
-        if (a->is_installed && a->condition == SIM_SOUND &&
-            (counts_timed || a->app.rank != APPLICATION_TIMED)) {
-            return true;
+    if (h->programs.is_earlier && m->type == PEER_PROGRESS_ASK) {
+        blob_unref(blob_take(&m->progress_ask.row));
+    } else if (h->programs.is_earlier && m->type == PEER_PROGRESS) {
+        for (uint32_t i = 0; i < m->progress->members_count; i++) {
+            blob_unref(blob_take(&m->progress->members[i].row));
         }
     }
-    return false;
 }
 
-static bool are_linked(const struct sim *s, const struct sim_host *a, const struct sim_host *b)
+void applications_note_turn(struct sim *s, struct sim_host *h)
 {
-    return a == b || (!network_is_blocked(s, a->id - 1, b->id - 1) &&
-                      !network_is_blocked(s, b->id - 1, a->id - 1));
-}
-
-static bool votes(const struct sim *s, const struct sim_host *h)
-{
-    return host_is_up(h) && members_has(members_now(s), h) && h->stall_until <= s->now &&
-           members_now(s)->of[h->id - 1].role == RAFT_VOTER;
-}
-
-/* Could the application run on this voter, and could the leader hand over to it? */
-static bool could_run(const struct sim *s, const struct sim_host *leader, const struct sim_host *h)
-{
-    uint32_t reached = 0;
-
-    for (const struct sim_host *other = s->hosts; other < s->hosts + s->knobs.hosts; other++) {
-        reached += votes(s, other) && are_linked(s, h, other) && are_linked(s, leader, other);
-    }
-    return has_sound_one(h, false) && votes(s, h) && are_linked(s, leader, h) && !h->is_drained &&
-           (!h->low || leader->low) && reached > members_now(s)->voters / 2;
-}
-
-/* May an operator have named it, or may a job have finished there? Then it stays. */
-static bool may_stay(const struct sim *s, const struct sim_host *leader)
-{
-    bool is_named = false;
-
-    for (const struct sim_change *c = s->changes; c < s->changes + s->changes_count; c++) {
-        is_named |= c->want.kind == PEER_CHANGE_TRANSFER && c->want.id == leader->id &&
-                    c->over_at >= s->applications.led_since -
-                                      mono_earlier(s->applications.led_since, sim_timeouts(s, 10));
-    }
-    return is_named || leader->applications[0].has_finished || leader->applications[1].has_finished;
-}
-
-/* Returns a voter on which the application should run instead; NULL: there is none. */
-static const struct sim_host *better_host(const struct sim *s, const struct sim_host *leader)
-{
-    for (const struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
-        if (!has_sound_one(leader, true) && could_run(s, leader, h)) {
-            return h;
-        }
-    }
-    return NULL;
-}
-
-static bool is_settled(struct sim *s)
-{
-    const struct sim_host *leader = hints_leader_after(s, 0);
-
-    return leader && s->now >= s->applications.led_since + QUIET_US + sim_timeouts(s, 4) &&
-           s->now >= s->applications.still_since + QUIET_US &&
-           (!better_host(s, leader) || may_stay(s, leader));
-}
-
-void applications_note_leader(struct sim *s, const struct raft_view *v)
-{
-    if (v->state == RAFT_LEADER && v->term > s->applications.term) {
-        s->applications.term = v->term;
-        s->applications.led_since = s->now;
-    }
-}
-
-static void check_view(struct sim *s, const struct sim_host *leader)
-{
-    const enum application_state state = node_application_state(leader->node);
-    const struct sim_application *own = leader->applications;
-    const bool has_one = own[0].app.is_present || own[1].app.is_present;
-    const bool has_finished = own[0].has_finished || own[1].has_finished;
-
-    if (state == APPLICATION_RUNS
-            ? !has_one
-            : state && !application_is_down(state) && state != APPLICATION_MOVING &&
-                  better_host(s, leader) && !has_finished) {
-        sim_breaks(s, leader, 36, "says of the application: %s", application_state_text(state));
-    }
-}
-
-void applications_check(struct sim *s)
-{
-    if (!s->has_applications || s->knobs.slow) { /* a slow cluster may have no claims */
+    if (!s->has_applications) {
         return;
     }
-    sim_trace(s, NULL, "the applications stand still");
-    s->applications.stand_still = true;
-    s->applications.still_since = s->now;
-    const bool settles =
-        sim_run_until(s, s->now + 2 * (sim_us)(s->knobs.hosts + 2) * LONGEST_PAUSE_US, is_settled);
-    const struct sim_host *leader = hints_leader_after(s, 0);
-
-    if (!settles && leader && better_host(s, leader) && !may_stay(s, leader)) {
-        sim_breaks(s, leader, 36,
-                   "leads term %llu without the application, which node %u could run",
-                   (ull)leader->view.term, better_host(s, leader)->id);
+    h->programs.turn_at = host_clock(s, h);
+    if (h->view.state == RAFT_LEADER) {
+        h->programs.led_at = h->programs.turn_at;
+    } else if (h->view.leader) {
+        end_leadership(&h->programs);
     }
-    if (!settles) {
-        sim_breaks(s, NULL, 36, "the leadership does not come to rest, in term %llu",
-                   (ull)s->applications.term);
+    if (h->view.state == RAFT_LEADER && h->view.term > s->applications.term) {
+        sim_trace(s, h, "leads the applications in term %llu", (unsigned long long)h->view.term);
+        s->applications.term = h->view.term;
+        s->applications.led_since = s->now;
     }
-    check_view(s, leader);
 }

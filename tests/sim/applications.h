@@ -1,5 +1,5 @@
 /* applications.h - the applications that the leadership follows. In some seeds they replace the
- * programs of execs.c. Times are true times, in microseconds. */
+ * programs of execs.c. Times are true times in microseconds, unless they are mono_ms. */
 #ifndef RAFTD_TESTS_SIM_APPLICATIONS_H
 #define RAFTD_TESTS_SIM_APPLICATIONS_H
 
@@ -8,25 +8,75 @@
 struct sim;
 struct sim_host;
 
-struct sim_application { /* An exec also uses the sim_exec with its number */
-    bool is_installed;
-    enum { SIM_SOUND, SIM_OFF, SIM_BROKEN, SIM_CONDITIONS } condition;
+enum { /* the numbers of the copies on a host */
+       SIM_APPLICATIONS = 3,
+       SIM_WORKER = SIM_APPLICATIONS, /* a second copy of the first application */
+       SIM_STRAY,
+       SIM_EXECS,
+};
+
+/* raftd cannot tell the copies of one *group* apart: a kind without names, or a name. */
+enum { SIM_GROUPS = KIND_NAMED + SIM_APPLICATIONS };
+
+enum sim_condition {
+    SIM_OFF,
+    SIM_SOUND,
+    SIM_BROKEN, /* it fails at once. A sidecar does so as a standby, too */
+    SIM_FRAIL,  /* it fails after some seconds of work */
+    SIM_EXITS,  /* with 0, at once. Without a name, that is a job */
+};
+
+struct sim_application { /* a copy. An exec also uses the sim_exec with its number */
+    bool is_installed, has_name;
+    enum sim_condition condition;
+    bool restarts; /* an operator has asked for that */
     struct application app;
-    uint64_t stops_at; /* its program; 0: that was not told to stop */
-    bool has_finished;
+    uint64_t stops_at;   /* its program; 0: that was not told to stop */
+    mono_ms fails_at;    /* if it is frail; 0: it does not work */
+    uint64_t stopped_at; /* in this leadership, and it is not back; 0: it was not */
+};
+
+struct sim_programs { /* of a host */
+    struct sim_application copies[SIM_EXECS];
+    bool is_earlier; /* its raftd knows no names, and tells and reads only counts, as 0.7.0 does */
+    uint32_t finished; /* a bit for each group with a job that has finished in this leadership */
+    uint64_t doubted_until[SIM_GROUPS]; /* so long at most, the host may be suspect */
+    mono_ms turn_at, led_at;
 };
 
 struct sim_applications {
-    bool stand_still;
+    bool is_mixed;     /* some processes are earlier ones */
+    bool has_list;     /* [cluster] applications, */
+    uint32_t expected; /* with a bit for each group */
+    bool is_scripted;  /* no copy changes its condition by itself */
+    uint64_t crashed_at[SIM_GROUPS];
     uint64_t still_since;
     raft_term term; /* the last one with a leader */
     uint64_t led_since;
 };
 
+/* ---- applications.c: what they do ---- */
+
+extern const char *const applications_names[SIM_GROUPS];
+
 void applications_setup(struct sim *s);
 void application_act(struct sim *s, struct sim_host *h, uint64_t number);
+enum sim_condition application_any_condition(struct sim *s);
+void application_set(struct sim *s, struct sim_host *h, uint64_t number, enum sim_condition to);
+uint32_t application_group(const struct sim_host *h, uint64_t number);
+void applications_host_up(struct sim *s, struct sim_host *h);
 void applications_host_down(struct sim_host *h);
-void applications_note_leader(struct sim *s, const struct raft_view *v); /* after each turn */
-void applications_check(struct sim *s); /* at the end, when the faults stand still */
+void applications_translate(const struct sim_host *h, struct peer_msg *m); /* from or to `h` */
+void applications_note_turn(struct sim *s, struct sim_host *h);
+
+/* ---- placement.c: invariant 36. Both let the applications stand still ---- */
+
+void placement_check(struct sim *s);                   /* at the end, beside any lasting faults */
+void placement_watch(struct sim *s, uint32_t seconds); /* all the time, on a sound network */
+
+/* ---- rollouts.c ---- */
+
+void rollouts_setup(struct sim *s);
+void rollouts_run(struct sim *s);
 
 #endif

@@ -5,6 +5,8 @@
 
 typedef unsigned long long ull;
 
+enum { PROGRAMS = 2 }; /* beside each host */
+
 static bool answers(const struct sim *s, const struct sim_host *h)
 {
     return host_is_up(h) && h->paused_until <= s->now;
@@ -143,7 +145,7 @@ void exec_act(struct sim *s, struct sim_host *h, uint64_t number)
 void execs_setup(struct sim *s)
 {
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
-        for (uint64_t k = 0; k < SIM_EXECS; k++) {
+        for (uint64_t k = 0; k < PROGRAMS; k++) {
             connect_anew(&s->hosts[i], &s->hosts[i].execs[k]);
             sim_us at = sim_timeouts(s, 2) + sim_range(s, 0, sim_timeouts(s, 1));
             sim_push(s, SIM_EV_EXEC, at, (uint8_t)i)->number = k;

@@ -202,6 +202,7 @@ void host_start(struct sim *s, struct sim_host *h)
     memset(h->told, 0, sizeof h->told);
     node_start(h->node, host_clock(s, h), &fresh);
     engine_start(s, h);
+    applications_host_up(s, h);
     host_room(h);
     sim_trace(s, h, "starts: store %u, start %llu of it, term %llu, entries %llu to %llu",
               h->store->id.bytes[1], (unsigned long long)h->store->incarnation,
@@ -397,7 +398,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
         sim_violation(s, h, "the node wants to stop: %s: %s", err_name(out->fatal), out->fatal_why);
     }
     check_turn(s, h);
-    applications_note_leader(s, &h->view);
+    applications_note_turn(s, h);
     ability_check_turn(s, h, &unable);
     expiry_turn(s, h, out);
     watchers_turn(s, h);
@@ -456,6 +457,7 @@ static void give(struct sim *s, struct sim_host *h, const struct sim_event *e)
         owners_keep_reply(h, (raft_id)e->peer + 1, e->msg->leases);
         expiry_hears(s, h, (raft_id)e->peer + 1, e->msg->leases);
     }
+    applications_translate(h, e->msg);
     raft_view_get(node_raft(h->node), &before);
     node_message(h->node, (raft_id)e->peer + 1, e->msg);
     if (is_of_claims) {

@@ -92,10 +92,9 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [35] =
         "If the faults stand still, no sequence of planned steps without force loses the quorum. "
         "The cluster writes while the members that `raftctl maintain` has let go are down.",
-    [36] =
-        "If the faults stand still, the leadership comes to rest. The application then runs if "
-        "a voter could run it that is not drained, and to which the leader could hand over. Only "
-        "a named transfer or a finished job prevents that. The leader says whether it runs.",
+    [36] = "If the faults stand still, the leadership comes to rest. No voter to which the leader "
+           "could hand over is then better for the applications, unless a transfer has named the "
+           "leader. The verdict of `health` on the applications is true.",
     [37] = "A removal ends, and takes no member out while its units run. A wrong address does not "
            "cost one of an odd number of voters, and the repeat of a replacement finishes it.",
 };

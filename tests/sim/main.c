@@ -10,6 +10,8 @@
  *                                         members, ids that are added again, and hand-overs
  *   --planned                             with both: only planned work beside faults that stand
  *                                         still (planned.h)
+ *   --rollouts                            with both: only minutes in the life of applications
+ *                                         (rollouts.c)
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -52,9 +54,10 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [MODE]\n"
-                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
-                          "MODE: --level-1, --no-contests, --copies, --dense or --planned\n");
+    (void)fprintf(stderr,
+                  "usage: sim --seed N [--verbose] [MODE]\n"
+                  "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
+                  "MODE: --level-1, --no-contests, --copies, --dense, --planned or --rollouts\n");
     return 2;
 }
 
@@ -78,9 +81,10 @@ static bool parse_flag(const char *word, struct sim_options *o)
     const struct {
         const char *name;
         bool *is_set;
-    } flags[] = {{"--verbose", &o->verbose},    {"--no-contests", &o->no_contests},
-                 {"--copies", &o->only_copies}, {"--dense", &o->is_dense},
-                 {"--level-1", &o->level_1},    {"--planned", &o->only_planned}};
+    } flags[] = {{"--verbose", &o->verbose},       {"--no-contests", &o->no_contests},
+                 {"--copies", &o->only_copies},    {"--dense", &o->is_dense},
+                 {"--level-1", &o->level_1},       {"--planned", &o->only_planned},
+                 {"--rollouts", &o->only_rollouts}};
 
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(word, flags[i].name) == 0) {

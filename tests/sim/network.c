@@ -87,6 +87,7 @@ static void post(struct sim *s, struct sim_host *h, uint32_t to, const struct pe
     e->durable = host_durable(h);
     e->msg = mem_alloc(sizeof *e->msg);
     network_copy(s, msg, e->msg);
+    applications_translate(h, e->msg);
     if (msg->type == PEER_RAFT) {
         hints_translate(s, &e->msg->raft);
     }

@@ -282,6 +282,6 @@ void planned_run(struct sim *s)
     }
     work_check_quorum(s);
     if (!has_none) {
-        applications_check(s);
+        placement_check(s);
     }
 }

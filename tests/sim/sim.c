@@ -454,7 +454,10 @@ static struct sim *begin(uint64_t seed, uint64_t kind, const struct sim_options 
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->seed = seed;
-    s->mode = options->only_planned ? " --planned" : options->is_dense ? " --dense" : "";
+    s->mode = options->only_planned    ? " --planned"
+              : options->only_rollouts ? " --rollouts"
+              : options->is_dense      ? " --dense"
+                                       : "";
     s->verbose = options->verbose;
     s->is_dense = options->is_dense;
     prng_seed(&s->level_2_prng, seed ^ kind << 40);
@@ -561,7 +564,7 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
         }
         watchers_finish(s);
     }
-    applications_check(s);
+    placement_check(s);
     end(s, total);
 }
 
@@ -569,6 +572,10 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
 {
     if (options->only_planned) {
         run_story(seed, planned_setup, planned_run, options, total);
+        return;
+    }
+    if (options->only_rollouts) {
+        run_story(seed, rollouts_setup, rollouts_run, options, total);
         return;
     }
     if (options->only_copies) {
@@ -594,6 +601,9 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     }
     if (seed % 5 == 1) {
         run_story(seed, stuck_setup, stuck_run, options, total);
+    }
+    if (!options->level_1 && !options->no_contests && seed % 11 == 0) {
+        run_story(seed, rollouts_setup, rollouts_run, options, total);
     }
     if (seed % 10 == 1) {
         run_comeback(seed, options, total);

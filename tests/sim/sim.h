@@ -32,7 +32,6 @@ enum {
     SIM_RESTLESS_MAX = 3000, /* turns without a pause: more than there are entries to apply */
     SIM_TERMS_MAX = 4096,    /* a run that reaches this has elections without end */
     SIM_STORES_MAX = 6,      /* data directories one host has had */
-    SIM_EXECS = 2,           /* beside each host */
 };
 #define SIM_NEVER UINT64_MAX
 #define SIM_EPOCH_MS UINT64_C(1700000000000) /* all wall clocks at true time 0 */
@@ -234,7 +233,7 @@ struct sim_host {
     sim_us
         claim_until; /* end of the claims that cannot be released; true time; survives a restart */
     struct sim_exec execs[SIM_EXECS];
-    struct sim_application applications[SIM_EXECS];
+    struct sim_programs programs;
     bool is_drained;
     struct holders holders; /* as its process counts them */
     uint64_t clients;       /* number of connections so far */
@@ -447,6 +446,7 @@ struct sim_options {
     bool only_copies;  /* only an outage with copies.h */
     bool is_dense;     /* in changes of the members and of the leader */
     bool only_planned; /* only planned.h */
+    bool only_rollouts;
 };
 
 struct sim {
@@ -501,7 +501,6 @@ struct sim {
     raft_term fence_told; /* the highest in a claim */
     uint32_t final_steps; /* changes that are left to prove that the cluster works */
     bool final_open;      /* one of them is under way */
-
     struct sim_applications applications;
 
     /* level 2 */
