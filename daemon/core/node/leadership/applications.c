@@ -175,18 +175,30 @@ static struct application_record *numbered(struct applications *a, enum applicat
     return record_of(a, &(struct application_key){.kind = kind, .number = min_u32(number, last)});
 }
 
-/* The last places are kept for expected names, and for users with rights. */
+static bool is_expected(const struct applications *a, const struct application_key *key)
+{
+    return a->expected.is_set && application_list_counts(&a->expected, key);
+}
+
+/* A place is kept for each expected name, and the last ones for users with rights. */
 static bool has_room(const struct applications *a, const struct application_key *key,
                      bool is_trusted)
 {
+    uint32_t places = a->expected.count; /* that are taken or kept */
+
     RECORD_EACH (r, a) {
-        if (application_key_equal(&r->told.key, key) && cell_is_connected(&r->told.cell)) {
-            return true;
+        if (r->told.key.kind == KIND_NAMED && cell_is_connected(&r->told.cell)) {
+            if (application_key_equal(&r->told.key, key)) {
+                return true;
+            }
+            places += !is_expected(a, &r->told.key);
         }
     }
-    const bool is_expected = a->expected.is_set && application_list_counts(&a->expected, key);
-    return connected(a, KIND_NAMED) <
-           (is_trusted || is_expected ? APPLICATION_NAMES_MAX : APPLICATION_NAMES_OF_ANY_USER);
+    if (is_expected(a, key)) {
+        return connected(a, KIND_NAMED) < APPLICATION_NAMES_MAX;
+    }
+    return places < APPLICATION_NAMES_MAX &&
+           (is_trusted || connected(a, KIND_NAMED) < APPLICATION_NAMES_OF_ANY_USER);
 }
 
 static struct application_record *come_without_name(struct applications *a,
@@ -287,7 +299,7 @@ static void end_on_standby(struct node *n, struct application_record *r, struct 
     if (e.was_short && !r->told.cell.suspect_ms) {
         suspect(n, r, true);
     }
-    if (e.how == APPLICATION_STOPPED && was_waiting) {
+    if (e.how == APPLICATION_STOPPED && was_waiting && !r->has_starved) {
         r->repair_ms = e.was_short ? APPLICATION_LASTS_MS : 0;
     }
 }
@@ -387,7 +399,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
 
     c->gone_ms = cell_works(c) ? 0 : c->gone_ms;
     c->since_ms = APPLICATION_NEVER;
-    r->has_starved = how == APPLICATION_FAILED && n->now < a->starves_until;
+    r->has_starved = app->is_exec && how != APPLICATION_FINISHED && n->now < a->starves_until;
     if (view.state == RAFT_LEADER && view.phase != TRANSFER_SENT) {
         end_on_leader(n, r, e);
     } else {
