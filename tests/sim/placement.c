@@ -45,7 +45,7 @@ struct stock { /* of one host, as far as it counts there */
     /* Whole groups: */
     set jobs;    /* one finishes again and again, or has finished and no other command is missed */
     set blurred; /* several copies keep ending, so one may cover the gaps of another */
-    set frail;
+    set frail, trusted;
 };
 
 static struct stock stock_of(const struct sim *s, const struct sim_host *h)
@@ -68,6 +68,7 @@ static struct stock stock_of(const struct sim *s, const struct sim_host *h)
         add(&k.sound, group, a->condition == SIM_SOUND);
         add(&k.offered, group, a->condition == SIM_SOUND && s->now >= p->doubted_until[group]);
         k.jobs |= all * (a->condition == SIM_EXITS) & ~NAMES;
+        k.trusted |= all * (a->app.rank == APPLICATION_TRUSTED);
         k.frail |= all * (a->condition == SIM_FRAIL);
         k.blurred |= all * (a->condition > SIM_SOUND) & ending;
         ending |= all * (a->condition > SIM_SOUND);
@@ -345,6 +346,7 @@ void placement_check(struct sim *s)
 struct vigil {
     raft_term term;
     set working;           /* the names that work on its leader */
+    set needed;            /* those that no move may give up */
     sim_us right_at;       /* no voter was better */
     uint32_t moves, stops; /* all, and those that have stopped one of those names */
 };
@@ -361,12 +363,28 @@ static void check_move(struct sim *s, const struct scene *c, struct vigil *v)
         sim_breaks(s, NULL, 36, "%u moves, of which %u have stopped an application", v->moves,
                    v->stops);
     }
-    if (!c->leader->programs.is_earlier && v->working & ~c->own.started) {
+    if (!c->leader->programs.is_earlier && v->working & v->needed & ~c->own.started) {
         sim_breaks(s, c->leader, 36, "leads without the applications %llx, which have worked",
                    (ull)(v->working & ~c->own.started));
     }
     v->term = c->leader->view.term;
     v->right_at = s->now;
+}
+
+/* The names that only the leader has, without rights, if it lacks an application with rights. */
+static set yielding(const struct scene *c)
+{
+    set kept = c->own.trusted | expected_by(c->s, c->leader), lacked = 0;
+
+    for (const struct sim_host *h = c->s->hosts; h < c->s->hosts + c->s->knobs.hosts; h++) {
+        const struct stock *k = &c->of[h->id - 1];
+
+        if (h != c->leader && votes(c->s, h)) {
+            kept |= k->started;
+            lacked |= k->started & k->trusted & ~c->own.sound;
+        }
+    }
+    return lacked ? ~kept : 0;
 }
 
 static void look(struct sim *s, const struct sim_host *leader, struct vigil *v)
@@ -378,6 +396,7 @@ static void look(struct sim *s, const struct sim_host *leader, struct vigil *v)
         check_move(s, &c, v);
     }
     v->working = s->now >= s->applications.still_since + CALM_US ? c.own.sound & NAMES : 0;
+    v->needed = v->working & ~yielding(&c);
     v->right_at = better_voter(&c, false) ? v->right_at : s->now;
     if (s->now > v->right_at + LONGEST_PAUSE_US) {
         sim_breaks(s, leader, 36, "stays although node %u is better", better_voter(&c, false));

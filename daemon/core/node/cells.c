@@ -84,5 +84,5 @@ void application_cell_age(struct application_cell *c, mono_ms ms)
     c->failed_ms = aged(c->failed_ms, ms);
     c->suspect_ms -= (uint32_t)min_u64(c->suspect_ms, ms);
     c->failures = c->suspect_ms ? c->failures : 0;
-    c->crashes = c->lost_ms < APPLICATION_MEMORY_MS ? c->crashes : 0;
+    c->crashes = c->suspect_ms || c->lost_ms < APPLICATION_MEMORY_MS ? c->crashes : 0;
 }

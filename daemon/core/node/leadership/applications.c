@@ -397,7 +397,9 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     const struct ending e = {app, how, !app->is_exec && lived_ms < APPLICATION_LASTS_MS,
                              since_ms(n, c)};
 
-    c->gone_ms = cell_works(c) ? 0 : c->gone_ms;
+    /* After a second failure, the leader does not wait for a restart in place. */
+    const bool relapses = c->cause && c->suspect_ms && (how == APPLICATION_FAILED || !app->is_exec);
+    c->gone_ms = cell_works(c) && !relapses ? 0 : c->gone_ms;
     c->since_ms = APPLICATION_NEVER;
     r->has_starved = app->is_exec && how != APPLICATION_FINISHED && n->now < a->starves_until;
     if (view.state == RAFT_LEADER && view.phase != TRANSFER_SENT) {

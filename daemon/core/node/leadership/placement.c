@@ -15,6 +15,12 @@ static bool is_offered(const struct application_cell *c)
     return cell_is_connected(c) && !c->suspect_ms;
 }
 
+/* It is suspect, but a copy has lasted there since the last failure. */
+static bool has_recovered(const struct application_cell *c)
+{
+    return c->suspect_ms && !c->crashes && c->failed_ms == c->lost_ms;
+}
+
 /* ---- The leader ---- */
 
 struct standing {
@@ -62,10 +68,31 @@ static bool is_gain(const struct application_table *t, const struct standing *s,
            other->since_ms >= APPLICATION_LASTS_MS;
 }
 
-static bool keeps_what_works(const struct application_table *t, uint32_t member)
+/* Will an application that works on the leader go on there? If the leader has recovered from a later
+ * failure, the cause was probably a common one, such as a database. */
+static bool goes_on(const struct application_cell *own, const struct application_cell *other)
+{
+    const bool is_excused =
+        !other->crashes || (has_recovered(own) && own->lost_ms < other->lost_ms);
+
+    return is_offered(other) ||
+           (cell_is_connected(other) && other->since_ms >= APPLICATION_LASTS_MS && is_excused);
+}
+
+/* Any user can start a program with a name. That alone must keep no service with rights down. */
+static bool yields_to(const struct table_column *a, const struct table_column *gain)
+{
+    return a->is_stray ||
+           (a->is_alone && !a->is_expected && gain->rank < a->rank && !gain->is_alone);
+}
+
+static bool keeps_what_works(const struct application_table *t, const struct table_column *gain,
+                             uint32_t member)
 {
     TABLE_EACH (a, t) {
-        if (cell_works(&a->on[t->leader]) && !a->is_stray && !is_offered(&a->on[member])) {
+        const struct application_cell *own = &a->on[t->leader];
+
+        if (cell_works(own) && !yields_to(a, gain) && !goes_on(own, &a->on[member])) {
             return false;
         }
     }
@@ -111,7 +138,7 @@ static mono_ms stay_ms(const struct application_table *t)
 
 /* The first two are better than each time since a loss. */
 #define HOPE_SOUND UINT64_MAX
-#define HOPE_AFTER_A_STOP (UINT64_MAX - 1)
+#define HOPE_FAIR (UINT64_MAX - 1)
 
 /* How likely the application is to work on that member; 0: it is not tried now. */
 static uint64_t hope_of(const struct application_cell *own, const struct application_cell *other,
@@ -121,7 +148,10 @@ static uint64_t hope_of(const struct application_cell *own, const struct applica
         return HOPE_SOUND;
     }
     if (own->cause == MOTIVE_STOPPED && !own->suspect_ms) {
-        return HOPE_AFTER_A_STOP;
+        return HOPE_FAIR;
+    }
+    if (own->crashes > 1 && has_recovered(other)) {
+        return HOPE_FAIR;
     }
     return may_try ? 1 + (uint64_t)min_u32(other->lost_ms, other->failed_ms) : 0;
 }
@@ -138,14 +168,14 @@ static struct placement follow(const struct application_table *t, struct placeme
 
         for (uint32_t i = 0; i < t->members_count; i++) {
             const bool is_better =
-                f.voters >> i & 1 && is_gain(t, &s, a, i) && keeps_what_works(t, i);
+                f.voters >> i & 1 && is_gain(t, &s, a, i) && keeps_what_works(t, a, i);
             const uint64_t hope = is_better ? hope_of(own, &a->on[i], may_try) : 0;
 
             if (hope > most ||
                 (best.application && hope == most && a->rank < best.application->rank)) {
                 best = (struct placement){.motive = own->cause ? own->cause : MOTIVE_ABSENT,
                                           .application = a,
-                                          .is_a_try = hope < HOPE_AFTER_A_STOP};
+                                          .is_a_try = hope < HOPE_FAIR};
                 most = hope;
             }
             best.voters |= (uint32_t)(hope && hope == most) << i;

@@ -107,6 +107,7 @@ static void add_counts(struct application_table *t, uint32_t at,
     cell.since_ms = APPLICATION_LONG_AGO;
     if (host->failures) {
         cell.failures = host->failures;
+        cell.crashes = 1;
         cell.lost_ms = cell.failed_ms = host->failed_ms_ago;
         cell.suspect_ms = APPLICATION_MEMORY_MS - host->failed_ms_ago;
     }
@@ -128,7 +129,7 @@ static void add_counts(struct application_table *t, uint32_t at,
 /* ---- What the facts mean ---- */
 
 /* An exec is gone for a moment after each hand-over. A timed job never counts for more. */
-static bool is_stray(const struct application_table *t, const struct table_column *a)
+static bool is_alone(const struct application_table *t, const struct table_column *a)
 {
     uint32_t voters = 0;
 
@@ -136,7 +137,7 @@ static bool is_stray(const struct application_table *t, const struct table_colum
         voters += t->members[i].is_voter &&
                   (cell_is_recent(&a->on[i]) || a->on[i].lost_ms < APPLICATION_MEMORY_MS);
     }
-    return a->key.kind == KIND_TIMED || (a->key.kind != KIND_NAMED && voters < 2);
+    return voters < 2;
 }
 
 /* The copies of a finished job still wait on the other hosts, and a timer may add to them. */
@@ -229,7 +230,8 @@ static void judge_all(struct application_table *t)
     }
     t->state = APPLICATION_NONE;
     TABLE_EACH (a, t) {
-        a->is_stray = is_stray(t, a);
+        a->is_alone = is_alone(t, a);
+        a->is_stray = a->key.kind == KIND_TIMED || (a->key.kind != KIND_NAMED && a->is_alone);
         judge(t, a, one_runs);
         if (weights[a->state] > weights[t->state] && a->is_down == application_is_down(a->state)) {
             t->state = a->state;

@@ -22,7 +22,8 @@ struct table_column {
     struct application_key key;
     enum application_rank rank;
     bool is_expected;
-    bool is_stray; /* it has no name, and only one voter has it or has lost it lately */
+    bool is_alone;                /* only one voter has it, or has lost it lately */
+    bool is_stray;                /* that, and it has no name */
     enum application_state state; /* NONE: no view shows it. UNKNOWN: there is no leader */
     bool is_down;                 /* so the cluster is degraded */
     uint32_t proving_ms; /* after a failure: the copy on the leader has to last so much longer */
