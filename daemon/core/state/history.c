@@ -6,29 +6,6 @@
 
 enum { PREFETCH_AHEAD = 4, UNSELECTED_MAX = 1 << 20 };
 
-const struct kv_item *change_key(const struct change *change)
-{
-    return change->after ? change->after : change->before;
-}
-
-struct kv_item *change_unknown(const uint8_t *key, uint16_t key_size)
-{
-    return kv_item_new(&(struct state_kv){.key = key, .key_size = key_size});
-}
-
-void change_summarize(const struct change *change, struct summary *summary)
-{
-    const struct kv_item *item = change_key(change);
-
-    summary_note(summary, item->key, item->key_size, change->revision);
-}
-
-void change_done(const struct change *change)
-{
-    kv_unref(change->before);
-    kv_unref(change->after);
-}
-
 /* `after` costs nothing here: it is in the map, or it is the `before` of a later change. */
 static uint64_t change_cost(const struct change *change)
 {
@@ -113,7 +90,7 @@ void history_drop_before(struct history *h, uint64_t revision)
         drop_first(h);
     }
     if (h->unselected > UNSELECTED_MAX) {
-        const struct remains selected = remains_select(h, &h->dropped, h->oldest);
+        const struct remains selected = history_remains(h, &h->dropped, h->oldest);
 
         remains_done(&h->remains);
         h->remains = selected;
@@ -142,4 +119,118 @@ uint64_t history_seek(const struct history *h, uint64_t revision)
         }
     }
     return low;
+}
+
+/* ---- Selecting the remains ---- */
+
+/* Few watches need a previous value, so it goes before a revision does. */
+enum { VALUE_WEIGHT = 8 };
+
+struct candidate {
+    uint64_t revision;
+    uint64_t first;        /* the number of its first change, in the history or in its remains */
+    uint32_t count;        /* 0: it is not there, or has too many changes */
+    uint32_t keys, values; /* bytes: without the previous values, and of these */
+};
+
+/* NULL after the last one. */
+static const struct change *change_of(const struct history *h, const struct candidate *c,
+                                      uint32_t number)
+{
+    const uint64_t at = c->first + number;
+    const bool has_left = c->revision < h->oldest;
+
+    if (at >= (has_left ? h->remains.count : h->end)) {
+        return NULL;
+    }
+    const struct change *change = has_left ? &h->remains.changes[at] : history_at(h, at);
+
+    return change->revision == c->revision ? change : NULL;
+}
+
+static struct candidate candidate_of(const struct history *h, uint64_t revision)
+{
+    struct candidate c = {.revision = revision,
+                          .first = revision < h->oldest ? remains_seek(&h->remains, revision)
+                                                        : history_seek(h, revision)};
+
+    for (const struct change *change; (change = change_of(h, &c, c.count)) != NULL; c.count++) {
+        if (c.count == REMAINS_CHANGES_MAX) {
+            return (struct candidate){0};
+        }
+        c.keys += (uint32_t)STATE_CHANGE_COST + change_key(change)->key_size;
+        c.values += change->before ? change->before->value_size : 0;
+    }
+    return c;
+}
+
+/* How many of its bytes stay, if each revision gets this share. */
+static uint32_t bytes_kept(const struct candidate *c, uint32_t share)
+{
+    return c->keys > share ? 0 : c->keys + (c->values <= share / VALUE_WEIGHT ? c->values : 0);
+}
+
+static uint32_t share_of_each(const struct candidate *all, uint32_t count)
+{
+    for (uint32_t share = VALUE_WEIGHT * REMAINS_BYTES_MAX;; share -= share / 4) {
+        uint64_t bytes = 0;
+
+        for (uint32_t i = 0; i < count; i++) {
+            bytes += bytes_kept(&all[i], share);
+        }
+        if (bytes <= REMAINS_BYTES_MAX) {
+            return share;
+        }
+    }
+}
+
+static bool is_replaced(const struct change *change, const struct summary *summary)
+{
+    const struct span key = {.key = change->after->key, .key_size = change->after->key_size};
+
+    return !summary_is_quiet(summary, &key, change->revision + 1);
+}
+
+static struct kv_item *keep_version(struct kv_item *item, bool is_kept)
+{
+    return is_kept || !item || item->version == 0 ? kv_ref(item)
+                                                  : change_unknown(item->key, item->key_size);
+}
+
+/* A new version costs nothing while the state or the history has it. After that, no watch can use
+ * it. The only change of a revision is the one that the summary names, so it needs no search. */
+static void keep(struct remains *r, const struct history *h, const struct summary *summary,
+                 const struct candidate *c, uint32_t bytes)
+{
+    for (uint32_t i = 0; i < c->count && bytes > 0; i++) {
+        const struct change *change = change_of(h, c, i);
+        const bool is_stale = c->count > 1 && change->after && is_replaced(change, summary);
+
+        remains_add(r, &(struct change){c->revision,
+                                        keep_version(change->before, bytes == c->keys + c->values),
+                                        keep_version(change->after, !is_stale)});
+    }
+}
+
+struct remains history_remains(const struct history *h, const struct summary *summary,
+                               uint64_t oldest)
+{
+    uint64_t revisions[SUMMARY_PARTS_MAX];
+    const uint32_t named = summary_revisions(summary, revisions);
+    struct candidate *all = mem_alloc(SUMMARY_PARTS_MAX * sizeof *all);
+    struct remains r = {0};
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < named && revisions[i] < oldest; i++) {
+        if (revisions[i] >= h->compacted && (i == 0 || revisions[i] != revisions[i - 1])) {
+            all[count++] = candidate_of(h, revisions[i]);
+        }
+    }
+    const uint32_t share = share_of_each(all, count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        keep(&r, h, summary, &all[i], bytes_kept(&all[i], share));
+    }
+    mem_free(all);
+    return r;
 }

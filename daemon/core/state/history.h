@@ -8,16 +8,8 @@
 #ifndef RAFTD_CORE_STATE_HISTORY_H
 #define RAFTD_CORE_STATE_HISTORY_H
 
-#include "core/state/kv.h"
+#include "core/state/change.h"
 #include "core/state/remains.h"
-
-/* In a revision that was rebuilt from the rows, the earlier versions are not known. Then a put has
- * no `before`, and a delete has one with only the key (version 0). */
-struct change {
-    uint64_t revision;
-    struct kv_item *before; /* NULL: the key was created */
-    struct kv_item *after;  /* NULL: the key was deleted */
-};
 
 struct history {
     struct change *ring;
@@ -45,10 +37,9 @@ const struct change *history_at(const struct history *h, uint64_t number);
 /* The number of the first change with this revision or a later one; `end` if there is none. */
 uint64_t history_seek(const struct history *h, uint64_t revision);
 
-const struct kv_item *change_key(const struct change *change); /* an item with its key */
-struct kv_item *change_unknown(const uint8_t *key,
-                               uint16_t key_size); /* a version; one reference */
-void change_summarize(const struct change *change, struct summary *summary);
-void change_done(const struct change *change);
+/* What would remain if the history began at `oldest`, and had this summary. It is within both limits
+ * of remains.h: the largest previous values and the largest revisions are left out. */
+struct remains history_remains(const struct history *h, const struct summary *summary,
+                               uint64_t oldest);
 
 #endif

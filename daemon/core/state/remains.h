@@ -4,22 +4,19 @@
  * after it. If that revision changed a watched key, the watch needs it for as long as it is quiet.
  *
  * A revision is here with all its changes in their order, or not at all. But a version may be
- * unknown: `before` as in history.h, and `after` if it has only the key (version 0).
+ * unknown: `before` as in change.h, and `after` if it has only the key (version 0).
  *
  * Threads: that of the history. Ownership: as in the history. Only for this directory. */
 #ifndef RAFTD_CORE_STATE_REMAINS_H
 #define RAFTD_CORE_STATE_REMAINS_H
 
-#include "core/state/summary.h"
+#include "core/state/change.h"
 
 enum {
     REMAINS_BYTES_MAX =
         128 << 10,             /* keys, previous values, and STATE_CHANGE_COST for each change */
     REMAINS_CHANGES_MAX = 128, /* of one revision */
 };
-
-struct change;
-struct history;
 
 struct remains {
     struct change *changes; /* from the oldest one on */
@@ -31,10 +28,5 @@ void remains_cut(struct remains *r, uint64_t revision);           /* drops it, a
 void remains_add(struct remains *r, const struct change *change); /* takes its references */
 /* The changes of a revision have the numbers from this one to that of the next revision. */
 uint32_t remains_seek(const struct remains *r, uint64_t revision);
-
-/* What would remain if the history began at `oldest`, and had this summary. It is within both limits:
- * the largest previous values and the largest revisions are left out. */
-struct remains remains_select(const struct history *h, const struct summary *summary,
-                              uint64_t oldest);
 
 #endif

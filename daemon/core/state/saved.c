@@ -79,7 +79,7 @@ static void put_summary(struct writer *w, const struct summary *summary)
 static void put_remains(struct writer *w, const struct history *h, const struct summary *summary,
                         uint64_t oldest)
 {
-    struct remains r = remains_select(h, summary, oldest);
+    struct remains r = history_remains(h, summary, oldest);
 
     for (uint32_t end = r.count; end > 0;) {
         const uint32_t first = remains_seek(&r, r.changes[end - 1].revision);
@@ -306,7 +306,7 @@ static void use_revisions(struct state *s, struct reader *r, uint64_t compacted)
     struct history *h = s->history;
     const struct summary summary =
         r->summary.since ? summary_copy(&r->summary) : summary_of_rest(h, r->revision + 1);
-    const struct remains remains = remains_select(h, &summary, r->revision + 1);
+    const struct remains remains = history_remains(h, &summary, r->revision + 1);
 
     history_reset(h, r->revision + 1);
     history_set_summary(h, summary);
