@@ -64,7 +64,9 @@ class Impostor:
         self.cluster.linked()
 
     def said(self, **options):
-        return hello(self.gone.id, self.store, cluster=self.id, empty=False, **options)
+        """With another address it would count as a copy: a node would refuse it, or drop its messages."""
+        return hello(self.gone.id, self.store, cluster=self.id, empty=False, address=self.gone.address.encode(),
+                     **options)
 
     def connect(self, node=None):
         s, kind, answer = greeted(node or self.leader, self.said(), self.tls)

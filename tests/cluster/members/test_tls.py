@@ -148,12 +148,17 @@ def test_plain_frames_are_refused(secure):
     before, mark = leader.status(), leader.log_mark()
     other = secure.others(leader)[0]
     with connect(leader) as s:
-        s.sendall(hello(other.id, store_of(other), cluster_id(leader), incarnation=1 << 40, empty=False) +
-                  far_heartbeat(leader, other))
+        s.sendall(hello_of(other) + far_heartbeat(leader, other))
         kind, answer = receive(s)
         assert kind == REFUSAL and b"this node takes TLS only" in answer[2][0]
     said(leader, mark, 'net: inbound connection refused .*why="speaks no TLS; set .tls. there, or take it away here"')
     assert leader.status()["term"] == before["term"]
+
+
+def hello_of(node):
+    """With another address, raftd would drop the messages after it for that reason alone."""
+    return hello(node.id, store_of(node), cluster_id(node), incarnation=1 << 40, empty=False,
+                 address=node.address.encode())
 
 
 def far_heartbeat(to, from_node):
@@ -170,7 +175,7 @@ def test_a_certificate_is_valid_for_one_id(secure, certs):
     for shown, words in ((me.id, f"not of raftd://test/{other.id}"),
                          (5, "of raftd://elsewhere/5, not of raftd://test/")):
         before, mark = leader.status(), leader.log_mark()
-        greeting = hello(other.id, store_of(other), cluster_id(leader), incarnation=1 << 40, empty=False)
+        greeting = hello_of(other)
         with connect(leader) as plain, certs.client(shown).wrap_socket(plain) as s:
             s.sendall(greeting + far_heartbeat(leader, other))
             kind, answer = receive(s)
