@@ -101,7 +101,8 @@ def test_to_a_target_that_lags_by_50000_entries(make_cluster):
         leader.ok("bench", "--clients", "512", "--duration", "1s", "--size", "512")
 
     def heard():
-        shown = next(m for m in leader.ok("members")["members"] if m["id"] == target.id)
+        """`raftctl members` would also ask for the status, and the hand-over would first wait for the claim in it."""
+        shown = next(m for m in leader.ask("members")["members"] if m["id"] == target.id)
         return shown if shown["connected"] and shown["contact_ms"] < 1500 else None
     with Injected(target, "fdatasync:delay_enter=3000000"):
         target.start(wait=False)
