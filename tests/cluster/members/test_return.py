@@ -133,11 +133,15 @@ def test_users_hide_the_locks(make_cluster, users):
     assert check(node).stderr == ""
 
 
-def test_a_check_without_an_answer_has_not_passed(make_cluster):
-    """maintain asks logind just before the check of the return, and runs the standing checks just after it."""
+@pytest.mark.parametrize("work, question", [(("--", "true"), "it would start again"),
+                                            (("--reboot",), "a lock is paused")], ids=["command", "reboot"])
+def test_a_check_without_an_answer_has_not_passed(make_cluster, work, question):
+    """maintain runs the standing checks just before it asks raftd these questions."""
     one = make_cluster(3, options=CALM).formed()[1]
     assert health_says(one, "healthy") == 0
-    add_check(one, f"kill -CONT {one.pid}")
-    (one.dir / "fakes/busctl").write_text(f"#!/bin/sh\nkill -STOP {one.pid}\n")
-    maintain(one, *AT_ONCE, "--timeout", "2s", "--reboot").ends(124, "has not said whether it would start again")
+    add_check(one, f"kill -STOP {one.pid}")
+    try:
+        maintain(one, *AT_ONCE, "--timeout", "2s", *work).ends(124, f"has not said whether {question}")
+    finally:
+        one.resume()
     assert is_untouched(one)
