@@ -57,6 +57,7 @@ def expect(node, names):
 
 # ---- Names ----
 
+@pytest.mark.smoke
 def test_a_wrong_name_is_refused_at_each_entrance(node, stack):
     for name in BAD_NAMES:
         assert named(stack, node, name).wait() == 125

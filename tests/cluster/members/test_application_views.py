@@ -71,6 +71,7 @@ def crash(node, name):
     assert node.run("exec", "--name", name, "--", "false").returncode == 1
 
 
+@pytest.mark.smoke
 def test_no_voter_has_both_applications(trio, announce):
     both, first, second = trio
     old = [announce(both, "billing"), announce(both, "mail")]
