@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"log"
 	"net/http"
+	"net/url"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -13,7 +15,6 @@ import (
 )
 
 const raftd = "http://127.0.0.1:7480" // [http] listen. Only loopback may announce, and Go uses no proxy for it
-const name = "sidecar"                // of the application: the same on each host
 
 type claim struct {
 	IsLeader  bool  `json:"is_leader"`
@@ -32,7 +33,11 @@ func now() int64 {
 // follow asks for the claim after each event, until the stream ends. The open stream announces the
 // sidecar. It has no time limit, because the leadership moves away when it closes.
 func follow(held *atomic.Pointer[claim]) any {
-	stream, err := http.Get(raftd + "/v1/watch?application&name=" + name)
+	path := "/v1/watch?application"
+	if name := os.Getenv("RAFTD_APPLICATION"); name != "" { // the same on each host
+		path += "&name=" + url.QueryEscape(name)
+	}
+	stream, err := http.Get(raftd + path)
 	if err != nil {
 		return err
 	}

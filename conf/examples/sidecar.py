@@ -148,7 +148,7 @@ class Sidecar:
             wait_while_connected(connection.sock)
             connection.request("GET", self._stream, headers={"Accept": "text/event-stream"})
             answer = connection.getresponse()
-            if answer.status not in (200, self._status):
+            if answer.status not in (200, 404, self._status):  # 404: that is no raftd, as _complain() reports
                 log.warning("raftd at %s refuses the announcement, so the leadership does not follow this sidecar: "
                             "HTTP %d: %s", self.address, answer.status,
                             answer.read(400).decode(errors="replace").strip())
@@ -201,7 +201,7 @@ class Sidecar:
 
 def main():
     sidecar = Sidecar(os.environ.get("RAFTD_HTTP", "127.0.0.1:7480"),
-                      name=os.environ.get("RAFTD_APPLICATION", "sidecar"),
+                      name=os.environ.get("RAFTD_APPLICATION"),
                       on_gain=lambda fence: print(f"gain {fence}", flush=True),
                       on_lose=lambda: print("lose", flush=True))
     sidecar.start()

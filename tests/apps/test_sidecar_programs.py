@@ -13,7 +13,7 @@ from harness import wait_until
 from releases import VERSIONS, with_each
 
 EACH = pytest.mark.parametrize("kind", [Python, Shell, Go])
-ANNOUNCEMENT = "/v1/watch?application&name=sidecar"
+ANNOUNCEMENT = "/v1/watch?application"
 
 
 class Answers(http.server.BaseHTTPRequestHandler):
@@ -89,6 +89,13 @@ def test_a_refused_announcement_does_not_keep_it_from_acting(kind):
         wait_until(lambda: kind is Python or raftd.asked.count(ANNOUNCEMENT) > 2, 10, "it tries again")
         wait_until(lambda: "403" in sidecar.said, 10, "it reports the refusal")
         assert sidecar.said.count("does not follow") == 1
+
+
+@EACH
+def test_a_sidecar_takes_its_name_from_the_environment(kind, monkeypatch):
+    monkeypatch.setenv("RAFTD_APPLICATION", "mail@1")
+    with stand_in() as raftd, contextlib.closing(kind(raftd.url)):
+        wait_until(lambda: ANNOUNCEMENT + "&name=mail%401" in raftd.asked, 10, "it announces its name")
 
 
 @pytest.fixture(name="systemd")

@@ -132,6 +132,7 @@ def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
             threading.Thread(target=server.serve_forever, daemon=True).start()
             wait_until(lambda: "raftd is elsewhere" in caplog.text, 5, "the Python sidecar shows the answer")
             wait_until(lambda: "raftd is elsewhere" in shell.said, 5, "the shell sidecar shows the answer")
+            wait_until(lambda: sidecar._status == 404, 10, "the Python sidecar has asked for a stream, too")
             most = max(100, 20 * (time.monotonic() - began))  # with their pauses, they ask 12 times a second
             assert Wrong.asked < most, "they do not ask without a pause"
             server.shutdown()
