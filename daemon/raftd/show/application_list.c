@@ -150,18 +150,128 @@ static void put_other_losses(const struct report_status *s, const struct applica
     }
 }
 
+static bool has_all_that_run(const struct report_status *s, raft_id member)
+{
+    APPLICATION_ROW_EACH (r, s) {
+        if (r->state == APPLICATION_RUNS && !r->column->is_stray &&
+            !cell_is_connected(cell_of(s, r, member))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool waits_on_voter(const struct report_status *s, const struct application_row *r,
+                           const struct report_member *m)
+{
+    return m->role == RAFT_VOTER && m->answers != REPORT_NO && application_copy(s, r, m->id).waits;
+}
+
+/* While a program gets its name host by host, it counts as two applications. Does the other one
+ * seem to run? A start on the leader would then make a second copy. */
+static bool may_run_as_another(const struct report_status *s, const struct application_row *r)
+{
+    APPLICATION_ROW_EACH (other, s) {
+        bool waits = false, has_both = false;
+
+        MEMBER_EACH (m, s) {
+            waits |= waits_on_voter(s, r, m);
+            has_both |= waits_on_voter(s, r, m) && waits_on_voter(s, other, m);
+        }
+        if (waits && !has_both && other->state == APPLICATION_RUNS &&
+            other->column->rank != APPLICATION_TIMED &&
+            (other->column->key.kind == KIND_NAMED) != (r->column->key.kind == KIND_NAMED)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The application whose suspicion keeps `r` from that member, as in placement.c; NULL: none. */
+static const struct application_row *suspect_on(const struct report_status *s,
+                                                const struct application_row *r, raft_id member)
+{
+    const struct application_cell *own = cell_of(s, r, s->public.leader);
+
+    APPLICATION_ROW_EACH (other, s) {
+        const bool matters = other == r
+                                 ? own->cause != MOTIVE_STOPPED || own->suspect_ms
+                                 : other->state == APPLICATION_RUNS && !other->column->is_stray;
+
+        if (matters && cell_of(s, other, member)->suspect_ms) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+/* If each voter that could take over is suspect, names one of them and returns true. */
+static bool put_suspicion(const struct report_status *s, const struct application_row *r,
+                          struct buf *out)
+{
+    const struct application_row *suspect = NULL;
+    const struct report_member *voter = NULL;
+
+    MEMBER_EACH (m, s) {
+        if (waits_on_voter(s, r, m) && !obstacle_of(m) && has_all_that_run(s, m->id)) {
+            voter = m;
+            suspect = suspect_on(s, r, m->id);
+            if (!suspect) {
+                return false;
+            }
+        }
+    }
+    if (suspect) {
+        buf_put_str(out, ". The leadership stays, because ");
+        human_node(out, voter->id, voter->name);
+        buf_printf(out, " is suspect after a loss of %s. To end that, restart that waiting copy",
+                   application_label(&suspect->column->key).text);
+    }
+    return suspect != NULL;
+}
+
+static bool is_known(const struct report_status *s, const struct application_row *r)
+{
+    MEMBER_EACH (m, s) {
+        const struct application_cell *c = cell_of(s, r, m->id);
+
+        if (cell_is_connected(c) || cell_ended_ms(c) != APPLICATION_NEVER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* For an application that is down, and runs nowhere. */
+static void put_remedy(const struct report_status *s, const struct application_row *r,
+                       bool could_move, struct buf *out)
+{
+    if (may_run_as_another(s, r)) {
+        buf_printf(out,
+                   ". If the same program runs on the leader %s a name, give it the same name "
+                   "on each host. Otherwise start it on the leader%s",
+                   r->column->key.kind == KIND_NAMED ? "without" : "with",
+                   r->needs_lock ? ", or run it with raftctl lock" : "");
+    } else if (r->needs_lock) {
+        buf_put_str(out, ". No voter has all applications: start it on the leader, or run it "
+                         "with raftctl lock");
+    } else if (r->column->is_expected && !is_known(s, r)) {
+        buf_put_str(out, ". No member reports that name. Start it on the leader, or correct "
+                         "[cluster] applications in raftd.conf");
+    } else if (!put_suspicion(s, r, out)) {
+        buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
+                                    : ". Start it on the leader");
+    }
+}
+
 static void put_summary(const struct report_status *s, const struct application_row *r,
                         struct buf *out)
 {
     put_state(s, r, out);
     const bool could_move = put_standbys(s, r, out);
     put_other_losses(s, r, out);
-    if (r->needs_lock) {
-        buf_put_str(out, ". No voter has all applications: start it on the leader, or run it "
-                         "with raftctl lock");
-    } else if (r->state == APPLICATION_NOWHERE && r->is_down) {
-        buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
-                                    : ". Start it on the leader");
+    if (r->state == APPLICATION_NOWHERE && r->is_down) {
+        put_remedy(s, r, could_move, out);
     } else if (r->finishes > 1 && r->column->rank != APPLICATION_TIMED) {
         buf_put_str(out, ". If that is no job, use raftctl exec --name");
     } else if (r->state == APPLICATION_DONE && could_move) {
@@ -198,25 +308,13 @@ static void put_line(const struct report_status *s, struct buf *out)
 
 /* ---- The rows ---- */
 
-static bool has_all_that_run(const struct report_status *s, raft_id member)
-{
-    APPLICATION_ROW_EACH (r, s) {
-        if (r->state == APPLICATION_RUNS && !r->column->is_stray &&
-            !cell_is_connected(cell_of(s, r, member))) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Does it wait only on voters that lack another application? */
 static bool needs_lock(const struct report_status *s, const struct application_row *r)
 {
     bool waits = false, could_join = false;
 
     MEMBER_EACH (m, s) {
-        if (m->role == RAFT_VOTER && m->answers != REPORT_NO &&
-            application_copy(s, r, m->id).waits) {
+        if (waits_on_voter(s, r, m)) {
             waits = true;
             could_join |= has_all_that_run(s, m->id);
         }

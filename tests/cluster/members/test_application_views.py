@@ -97,6 +97,32 @@ def test_no_voter_has_both_applications(trio, announce):
     wait_until(lambda: f'why="{down} ' in leader.log_text(), 20, "the log names it")
 
 
+@pytest.mark.parametrize("runs, waits", [(None, "bill"), ("bill", None)])
+def test_a_program_that_has_its_name_only_on_some_hosts(trio, start, runs, waits):
+    for node, name in zip(trio, (runs, None, waits)):
+        start(node, name)
+    assert "the same name" in application(trio[0], waits, down=True)["summary"]
+
+
+@pytest.mark.parametrize("suspect", ["billing", "mail"])
+def test_a_suspicion_that_keeps_the_leadership_has_its_remedy(trio, start, suspect):
+    former, leader, _ = trio
+    crash(former, suspect)
+    start(leader, "billing").running(seconds=20)
+    jobs = {name: start(former, name) for name in ("billing", "mail")}
+    assert f"suspect after a loss of {suspect}" in application(leader, "mail", down=True)["summary"]
+    jobs[suspect].signal(signal.SIGTERM)
+    wait_until(lambda: copies(former) == 1, 20, "the leader knows of its end")
+    start(former, suspect).running(seconds=30)
+
+
+def test_an_expected_name_that_no_member_knows_may_be_wrong(make_cluster):
+    node = make_cluster(1, options={"cluster.applications": "bill, mial"}).formed()[1]
+    crash(node, "bill")
+    assert "[cluster] applications" in application(node, "mial", down=True)["summary"]
+    assert "[cluster] applications" not in application(node, "bill", down=True)["summary"]
+
+
 def test_a_hand_over_names_what_the_successor_lacks(trio, start):
     leader, other, _ = trio
     for node, name in (leader, "billing"), (leader, "mail"), (other, "billing"):
