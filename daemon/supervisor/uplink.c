@@ -334,6 +334,16 @@ static void fill_reason(struct uplink *l, const struct query *q, struct admin_re
     r->reason = reasons[q->ending];
 }
 
+static void fill_release(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    fill_reason(l, q, r);
+    if (q->ending == ENDING_RELEASED && !l->context->supervisor->tenure.stopped_at &&
+        l->exec.name && !l->told_ignored && !l->context->inv->set[OPT_WAIT_TIMEOUT]) {
+        ctl_warn("exec", "the program has exited with 0. With --name, that counts as a loss of the "
+                         "application. A job needs no --name");
+    }
+}
+
 static void fill_removal(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     fill_reason(l, q, r);
@@ -359,7 +369,7 @@ static const struct {
     [QUERY_REMOVE_LEASE] = {"remove-lease", fill_removal, NULL},
     [QUERY_HOLD] = {"hold", fill_hold, read_hold},
     [QUERY_WATCH] = {"watch", NULL, read_change},
-    [QUERY_RELEASE] = {"release", fill_reason, NULL},
+    [QUERY_RELEASE] = {"release", fill_release, NULL},
     [QUERY_NOTE_LOCK] = {"note-lock", fill_renewal, NULL},
     [QUERY_MOVE_LOCK] = {"move-lock", fill_move, NULL},
     [QUERY_SET_VALUE] = {"enter-lock", fill_renewal, read_entry},

@@ -68,11 +68,14 @@ static void withhold_claim(struct node_public *p, const char *why)
     (void)snprintf(p->reason, sizeof p->reason, "%s", why);
 }
 
+/* exec prints it after "Raise", and keeps 63 bytes of it. */
 static const char *stop_limit(const struct server *s, struct node_stop stop,
                               struct admin_call *call)
 {
     if (is_outranked(s, call)) {
-        return "its rank: see HANDING OVER in man raftctl";
+        return node_application_counts(s->node, admin_call_application(call))
+                   ? "its rank: add its user to the [admin] group of raftd.conf"
+                   : "its rank: add its --name to [cluster] applications";
     }
     if (stop.time_ms >= admin_call_application(call)->grace_ms) {
         return NULL;

@@ -73,6 +73,33 @@ def test_a_wrong_name_is_refused_at_each_entrance(node, stack):
         assert not announce(stack, node, f"&name={name}")
 
 
+def test_exec_says_that_a_job_needs_no_name(node, stack):
+    def warns(*words):
+        return "needs no --name" in node.run("exec", *words, text=True).stderr
+
+    assert warns("--name", "a", "--", "true")
+    assert not warns("--name", "a", "--", "false")
+    assert not warns("--", "true") and not warns("--name", "a", "--wait-timeout", "9s", "--", "true")
+    job = named(stack, node, "a", "sh", "-c", "trap 'exit 0' TERM; echo trapped >&2; sleep 1d & wait")
+    job.said("trapped")
+    job.signal(signal.SIGTERM)
+    assert job.wait() == 0 and "--name" not in job.err
+
+
+def test_an_outranked_exec_is_told_to_list_its_name(make_cluster, stack):
+    cluster = make_cluster(2, options={"cluster.applications": "billing"}).formed()
+    leader = leader_of(cluster)
+    for node in leader, *cluster.others(leader):
+        named(stack, node, "billing")
+        counts(node, 1)
+    job = stack.enter_context(Exec(leader, "sh", "-c", "trap '' TERM; echo trapped >&2; sleep 1d",
+                                   options=["--name", "mail", "--grace", "60s"]))
+    job.said("trapped")
+    leader.ok("step-down")
+    job.said("--name to [cluster] applications")
+    assert job.wait() and "needs no --name" not in job.err
+
+
 def test_a_name_above_the_limit_waits_for_room(node, stack):
     assert [announce(stack, node, f"&name=s{i}") for i in range(13)] == [None] * 12 + ["too_large"]
     assert not announce(stack, node, "&name=s0")

@@ -293,7 +293,7 @@ def test_a_program_without_rights_delays_none_with_rights(make_cluster, stack, r
         claims_expire(3)
     assert bool(job.commands()) != beside_root
     job.process.stdin.close()
-    assert job.wait() == LOST
+    assert job.wait() == LOST and ("[admin] group" in job.err) == beside_root
     command.ends()
 
 
