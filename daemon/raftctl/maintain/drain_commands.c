@@ -124,6 +124,15 @@ static bool ends_with_maintenance(const struct look *l)
     return l->view.whose == MAINTENANCE_OWN && !lasts;
 }
 
+/* A maintenance hands over by itself. Before 0.8.0, which lists the applications, a leader stays. */
+static bool may_hand_over(const struct look *l)
+{
+    const struct cluster_view *v = &l->view.cluster;
+
+    return v->leader == v->self && v->voters > 1 && l->view.whose != MAINTENANCE_OWN &&
+           json_object_get(v->status, "applications");
+}
+
 int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                  struct ctl_error *e)
 {
@@ -141,6 +150,10 @@ int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answ
     code = code ? code : empty(d, e);
     if (code && d->is_set) {
         (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s", e->message);
+    }
+    if (d->is_set && !ctl->json && may_hand_over(&l)) {
+        ctl_note(ctl, "the leadership leaves this member if another voter can take over all of its "
+                      "applications");
     }
     const bool needed = code == 0 && warn_if_needed(&l);
     ctl_put_new_json(json_pack("{s:b,s:i,s:o,s:b,s:o*}", "drained", d->is_set, "status", d->status,

@@ -79,6 +79,14 @@ def test_without_a_quorum_it_needs_force(make_cluster):
     assert not is_drained(a)
 
 
+def test_only_a_leader_is_told_about_the_leadership(make_cluster):
+    cluster = make_cluster(3, options=CALM).formed()
+    leader = cluster.leader()
+    assert "leadership" not in cluster.others(leader)[0].run("drain", text=True).stderr
+    assert "leadership" in leader.run("drain", text=True).stderr
+    wait_until(lambda: cluster.leader() is cluster.others(leader)[1], 20, "the voter that is not drained leads")
+
+
 def test_it_warns_if_the_quorum_needs_this_member(make_cluster):
     def warns(node):
         done = node.run("drain", "--json", "-q", text=True)
