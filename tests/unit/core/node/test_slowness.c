@@ -1,5 +1,6 @@
 /* A node advises a longer election timeout only if slowness is the cause. The links of a node that
  * is stopped stay up and keep their messages, as TCP does in a short partition. */
+#include "core/node/internal.h"
 #include "fixture.h"
 
 static const char advice[] = "raise raft.election_timeout (500 ms)";
@@ -173,6 +174,7 @@ static void answers_to_an_earlier_process_are_no_slowness(void **state)
     delay_ms = 600;
     g.drop = answer_an_earlier_process;
     assert_false(says_within(&g, 1, advice, 5000));
+    assert_true(known_find(g.nodes[1], 2)->slowness.last_ms < delay_ms);
     rig_done(&g);
 }
 
