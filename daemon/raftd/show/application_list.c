@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/human.h"
+#include "core/node/leadership/placement.h"
 
 #define MEMBER_EACH(m, s)                                                                          \
     for (const struct report_member *(m) = (s)->members.rows;                                      \
@@ -187,36 +188,18 @@ static bool may_run_as_another(const struct report_status *s, const struct appli
     return false;
 }
 
-/* The application whose suspicion keeps `r` from that member, as in placement.c; NULL: none. */
-static const struct application_row *suspect_on(const struct report_status *s,
-                                                const struct application_row *r, raft_id member)
-{
-    const struct application_cell *own = cell_of(s, r, s->public.leader);
-
-    APPLICATION_ROW_EACH (other, s) {
-        const bool matters = other == r
-                                 ? own->cause != MOTIVE_STOPPED || own->suspect_ms
-                                 : other->state == APPLICATION_RUNS && !other->column->is_stray;
-
-        if (matters && cell_of(s, other, member)->suspect_ms) {
-            return other;
-        }
-    }
-    return NULL;
-}
-
 /* If each voter that could take over is suspect, names one of them and returns true. */
 static bool put_suspicion(const struct report_status *s, const struct application_row *r,
                           struct buf *out)
 {
-    const struct application_row *suspect = NULL;
+    const struct table_column *suspect = NULL;
     const struct report_member *voter = NULL;
 
     MEMBER_EACH (m, s) {
         if (waits_on_voter(s, r, m) && !obstacle_of(m) && has_all_that_run(s, m->id)) {
             voter = m;
-            suspect = suspect_on(s, r, m->id);
-            if (!suspect) {
+            suspect = placement_obstacle(s->application.table, r->column, m->id);
+            if (!suspect || !table_cell_on(s->application.table, suspect, m->id)->suspect_ms) {
                 return false;
             }
         }
@@ -225,7 +208,7 @@ static bool put_suspicion(const struct report_status *s, const struct applicatio
         buf_put_str(out, ". The leadership stays, because ");
         human_node(out, voter->id, voter->name);
         buf_printf(out, " is suspect after a loss of %s. To end that, restart that waiting copy",
-                   application_label(&suspect->column->key).text);
+                   application_label(&suspect->key).text);
     }
     return suspect != NULL;
 }

@@ -163,7 +163,10 @@ static struct placement place(const struct node *n, uint32_t voters)
                        is_too_often || takes_a_voter_out(n) ||
                        (p.motive == MOTIVE_DRAINED && is_being_maintained(n, term));
 
-    return stays ? (struct placement){0} : p;
+    if (stays) {
+        return (struct placement){0};
+    }
+    return p;
 }
 
 static int move(struct node *n, const struct placement *p)

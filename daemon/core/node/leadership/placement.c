@@ -86,17 +86,18 @@ static bool yields_to(const struct table_column *a, const struct table_column *g
            (a->is_alone && !a->is_expected && gain->rank < a->rank && !gain->is_alone);
 }
 
-static bool keeps_what_works(const struct application_table *t, const struct table_column *gain,
-                             uint32_t member)
+/* An application that works, and that a move for `gain` would give up; NULL: there is none. */
+static const struct table_column *given_up(const struct application_table *t,
+                                           const struct table_column *gain, uint32_t member)
 {
     TABLE_EACH (a, t) {
         const struct application_cell *own = &a->on[t->leader];
 
         if (cell_works(own) && !yields_to(a, gain) && !goes_on(own, &a->on[member])) {
-            return false;
+            return a;
         }
     }
-    return true;
+    return NULL;
 }
 
 /* An application that has just ended may be restarting. One that keeps failing is no worse off on a
@@ -156,6 +157,16 @@ static uint64_t hope_of(const struct application_cell *own, const struct applica
     return may_try ? 1 + (uint64_t)min_u32(other->lost_ms, other->failed_ms) : 0;
 }
 
+const struct table_column *placement_obstacle(const struct application_table *t,
+                                              const struct table_column *gain, raft_id id)
+{
+    const struct application_cell *other = table_cell_on(t, gain, id);
+
+    return hope_of(&gain->on[t->leader], other, false)
+               ? given_up(t, gain, (uint32_t)(other - gain->on))
+               : gain;
+}
+
 static struct placement follow(const struct application_table *t, struct placement_facts f)
 {
     const struct standing s = standing_of(t, f.led_ms);
@@ -167,8 +178,7 @@ static struct placement follow(const struct application_table *t, struct placeme
         const struct application_cell *own = &a->on[t->leader];
 
         for (uint32_t i = 0; i < t->members_count; i++) {
-            const bool is_better =
-                f.voters >> i & 1 && is_gain(t, &s, a, i) && keeps_what_works(t, a, i);
+            const bool is_better = f.voters >> i & 1 && is_gain(t, &s, a, i) && !given_up(t, a, i);
             const uint64_t hope = is_better ? hope_of(own, &a->on[i], may_try) : 0;
 
             if (hope > most ||

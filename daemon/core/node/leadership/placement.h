@@ -27,6 +27,9 @@ struct placement {
 };
 
 struct placement placement_decide(const struct application_table *t, struct placement_facts f);
+/* The application because of which `gain` does not move to that member; NULL: there is none. */
+const struct table_column *placement_obstacle(const struct application_table *t,
+                                              const struct table_column *gain, raft_id id);
 /* Would all that is on the leader run on that member, too? */
 bool placement_keeps_all(const struct application_table *t, uint32_t member);
 /* For the choice of each successor: */
