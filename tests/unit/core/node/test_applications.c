@@ -198,7 +198,16 @@ static void one_of_two_applications_is_enough(void **state)
     rig_run(g, 1000);
     come_as(g, 1, 1, apps[1][1]);
     assert_stays(g, 1);
-    for (int starts = 0; starts < 3; starts++) { /* now it fails at each start */
+    go(g, 1, 1, APPLICATION_FAILED);
+    assert_leads(g, 3);
+}
+
+static void one_of_two_applications_fails_at_each_start(void **state)
+{
+    struct rig *g = with(state, "2e2");
+
+    assert_stays(g, 1);
+    for (int starts = 0; starts < 3; starts++) {
         assert_leads(g, 1);
         go(g, 1, 1, APPLICATION_FAILED);
         rig_run(g, 800);
@@ -570,6 +579,7 @@ int main(void)
         rig_test(an_application_that_comes_late_draws_it),
         rig_test(an_exec_that_hangs_has_failed),
         rig_test(one_of_two_applications_is_enough),
+        rig_test(one_of_two_applications_fails_at_each_start),
         rig_test(a_drained_voter_gets_it_after_its_maintenance),
         rig_test(a_voter_with_a_low_disk_gets_it_when_it_has_space),
         rig_test(all_voters_learn_why),
