@@ -121,7 +121,7 @@ struct application_cell {
     uint32_t suspect_ms; /* left, after a failure or a second loss */
     uint32_t failures;   /* the terms with one of those, while it is suspect */
     uint32_t crashes;  /* copies that have ended by themselves since one has lasted on the leader */
-    uint32_t finishes; /* it is a job that has finished so often in this leadership */
+    uint32_t finishes; /* of a job, in this leadership. On a follower: 1 if its last copy has */
     enum handover_motive cause; /* of its last end in this leadership */
     bool is_trusted;            /* a user with rights has a copy */
     bool has_crashed;           /* the last program has ended by itself */

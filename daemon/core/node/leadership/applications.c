@@ -45,6 +45,16 @@ void applications_note_named(struct node *n, raft_term term)
 
 /* ---- The row ---- */
 
+/* A leader that reads only counts slows down only for failures. So repeated ends that no operator
+ * has caused are told as those. */
+static uint32_t counted_failure_ms(const struct application_record *r)
+{
+    const struct application_cell *c = &r->told.cell;
+    const bool repeats = c->failures && (c->crashes || r->starved_until);
+
+    return repeats ? min_u32(c->failed_ms, c->lost_ms) : c->failed_ms;
+}
+
 struct peer_host applications_of_host(const struct node *n)
 {
     const struct applications *a = &n->applications;
@@ -60,7 +70,7 @@ struct peer_host applications_of_host(const struct node *n)
             }
             host.has_exec |= r->execs > 0;
             host.failures = max_u32(host.failures, r->told.cell.failures);
-            host.failed_ms_ago = min_u32(host.failed_ms_ago, r->told.cell.failed_ms);
+            host.failed_ms_ago = min_u32(host.failed_ms_ago, counted_failure_ms(r));
         }
     }
     return a->is_told ? peer_host_aged(host, 0) : (struct peer_host){0};
@@ -122,7 +132,9 @@ struct blob *applications_row(const struct node *n)
             e->cell.cause = MOTIVE_MAJORITY;
         }
         e->cell.is_trusted = r->copies[APPLICATION_TRUSTED] > 0;
-        e->cell.finishes = finishes_of(n, e);
+        e->cell.finishes = view_of(n).state == RAFT_LEADER
+                               ? finishes_of(n, e)
+                               : r->was_job && e->cell.gone_ms < APPLICATION_MEMORY_MS;
         e->cell.since_ms = since_ms(n, &e->cell);
         e += application_list_counts(&a->expected, &e->key) &&
              (cell_is_connected(&e->cell) || e->cell.finishes ||
@@ -401,6 +413,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     const bool relapses = c->cause && c->suspect_ms && (how == APPLICATION_FAILED || !app->is_exec);
     c->gone_ms = cell_works(c) && !relapses ? 0 : c->gone_ms;
     c->since_ms = APPLICATION_NEVER;
+    r->was_job = how == APPLICATION_FINISHED && kind == KIND_EXEC;
     r->has_starved = app->is_exec && how != APPLICATION_FINISHED && n->now < a->starves_until;
     if (view.state == RAFT_LEADER && view.phase != TRANSFER_SENT) {
         end_on_leader(n, r, e);

@@ -25,6 +25,7 @@ static bool has_recovered(const struct application_cell *c)
 
 struct standing {
     bool runs_one;
+    bool has_trusted_stray;
     bool has_copy;                  /* also one that has not lasted yet */
     enum application_rank finished; /* the best rank of a finished job */
     bool repeats; /* a job of a user with rights may be starting again and again */
@@ -39,6 +40,7 @@ static struct standing standing_of(const struct application_table *t, mono_ms le
         const struct application_cell *own = &a->on[t->leader];
 
         s.runs_one |= cell_works(own);
+        s.has_trusted_stray |= cell_is_recent(own) && a->is_stray && a->rank == APPLICATION_TRUSTED;
         s.has_copy |= cell_is_connected(own);
         s.repeats |= own->finishes && a->rank == APPLICATION_TRUSTED &&
                      (cell_is_connected(own) || own->gone_ms < RETURN_MS);
@@ -58,8 +60,9 @@ static bool is_gain(const struct application_table *t, const struct standing *s,
         !cell_is_connected(other)) {
         return false;
     }
-    if (s->repeats && a->key.kind == KIND_EXEC && !own->cause) {
-        return false; /* if that is a job, too, the two would pass the leadership back and forth */
+    const bool would_return = s->repeats || (s->has_trusted_stray && other->finishes);
+    if (would_return && a->key.kind == KIND_EXEC && !own->cause) {
+        return false; /* if that is a job, the two would pass the leadership back and forth */
     }
     if (!s->runs_one) {
         return !a->is_stray || (!s->has_copy && a->rank < s->finished);
