@@ -35,7 +35,8 @@ static uint32_t sample_age(struct prng *p)
 
 static void sample_entry(struct prng *p, struct application_entry *e)
 {
-    *e = (struct application_entry){.key.kind = prng_range(p, 0, KIND_NAMED + 1)};
+    *e = (struct application_entry){.key.kind =
+                                        (enum application_kind)prng_range(p, 0, KIND_NAMED + 1)};
     if (e->key.kind == KIND_NAMED) {
         memset(e->key.name, 'n', prng_range(p, 1, APPLICATION_NAME_SIZE));
     } else {
@@ -49,7 +50,7 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->cell.failures = (uint32_t)sample_number(p);
     e->cell.crashes = (uint32_t)sample_number(p);
     e->cell.finishes = (uint32_t)sample_number(p);
-    e->cell.cause = prng_range(p, 0, MOTIVES);
+    e->cell.cause = (enum handover_motive)prng_range(p, 0, MOTIVES);
     e->cell.is_trusted = prng_chance(p, 500000);
     e->cell.has_crashed = prng_chance(p, 500000);
 }
