@@ -142,7 +142,9 @@ static bool may_stay(const struct sim *s, const struct sim_host *leader)
 {
     bool is_named = false;
 
-    for (const struct sim_change *c = s->changes; c < s->changes + s->changes_count; c++) {
+    for (uint32_t i = 0; i < s->changes_count; i++) {
+        const struct sim_change *c = &s->changes[i];
+
         is_named |= c->want.kind == PEER_CHANGE_TRANSFER && c->want.id == leader->id &&
                     c->over_at >= s->applications.led_since -
                                       mono_earlier(s->applications.led_since, sim_timeouts(s, 10));
