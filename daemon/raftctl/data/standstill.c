@@ -47,10 +47,11 @@ struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket)
     }
     const pid_t pid = process_of(own.client);
     json_t *status = command_query(&own, "status", (struct admin_request){0}, &ignored);
+    const uint32_t voters = (uint32_t)answer_number(json_object_get(status, "quorum"), "voters", 0);
     const struct raftd_seen seen = {
         .kind = kind_of(status),
         .id = (uint32_t)answer_number(json_object_get(status, "node"), "id", 0),
-        .voters = (uint32_t)answer_number(json_object_get(status, "quorum"), "voters", 0),
+        .other_voters = voters - (voters && answer_is(status, "role", "voter")),
         .pid = pid};
 
     json_decref(status);

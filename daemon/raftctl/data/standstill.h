@@ -24,8 +24,8 @@ enum raftd_kind {
 
 struct raftd_seen {
     enum raftd_kind kind;
-    uint32_t id, voters; /* 0: unknown */
-    pid_t pid;           /* 0: unknown, as for a process in another namespace */
+    uint32_t id, other_voters; /* 0: unknown */
+    pid_t pid;                 /* 0: unknown, as for a process in another namespace */
 };
 
 /* Asks the raftd that listens on this admin socket. */

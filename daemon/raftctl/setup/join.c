@@ -109,18 +109,18 @@ static int check_joined(const struct join *j, struct ctl_error *e)
  * cluster gives out the name or the address only after it has removed this node. */
 static void put_way_out(const struct site *s, bool is_same, struct buf *out)
 {
-    if (is_same && s->data.voters > 1) {
+    if (is_same && s->data.other_voters) {
         next_step_put_reset(s,
                             ". If it is this one, the invitation may have replaced this node. If "
                             "raftctl status on the other members no longer lists its id, ",
                             out);
-    } else if (s->data.voters > 1) {
+    } else if (s->data.other_voters) {
         buf_printf(out,
-                   ". If it is this one, keep its data: its cluster has %" PRIu32
-                   " voters. If the inviting host was one of them, there are two clusters now: see "
+                   ". If it is this one, keep its data: its cluster has another voter. "
+                   "If the inviting host was a member, there are two clusters now: see "
                    "man raftd-recovery. To move this host, first remove it from its cluster "
                    "(raftctl remove-server %" PRIu32 "), and then run raftctl reset",
-                   s->data.voters, s->data.id);
+                   s->data.id);
     } else {
         next_step_put_reset(s, ". If it is this one, and its cluster no longer needs this node, ",
                             out);

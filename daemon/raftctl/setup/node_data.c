@@ -47,8 +47,11 @@ static int look_job(const void *data_dir, void *answer)
         code = look_at_dir(data_dir, l);
         *out = (struct node_data){0};
         if (code == 0) {
-            *out = (struct node_data){
-                .kind = kind_of(l), .id = l->found.id, .voters = membership_voters(&l->membership)};
+            *out = (struct node_data){.kind = kind_of(l),
+                                      .id = l->found.id,
+                                      .other_voters =
+                                          membership_voters(&l->membership) -
+                                          membership_is_voter(&l->membership, l->found.id)};
         }
         mem_free(l);
     } else if (code == 0) {
@@ -83,7 +86,7 @@ static void ask_raftd(const struct ctl *ctl, struct node_data *out)
 
     out->kind = kinds[seen.kind];
     out->id = seen.id;
-    out->voters = seen.voters;
+    out->other_voters = seen.other_voters;
     out->is_idle = seen.kind == RAFTD_IDLE;
 }
 

@@ -20,10 +20,10 @@ enum node_data_kind {
 
 struct node_data {
     enum node_data_kind kind;
-    bool is_running; /* a raftd uses it */
-    bool is_idle;    /* that raftd only waits to be added */
-    uint32_t id;     /* 0: unknown */
-    uint32_t voters; /* of its cluster */
+    bool is_running;       /* a raftd uses it */
+    bool is_idle;          /* that raftd only waits to be added */
+    uint32_t id;           /* 0: unknown */
+    uint32_t other_voters; /* of its cluster */
 };
 
 /* Changes nothing. If a raftd uses the directory, it is asked through ctl's socket. */

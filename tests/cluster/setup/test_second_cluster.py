@@ -143,9 +143,10 @@ def test_join_says_how_a_replaced_node_returns(make_cluster):
     unchanged(node, "join", line=line, says="may have replaced this node.*raftctl reset --force")
 
 
-def test_join_offers_no_reset_to_a_member_with_the_real_data(make_cluster):
+@pytest.mark.parametrize("words", [[], ["--learner"]], ids=["voter", "learner"])
+def test_join_offers_no_reset_to_a_member_with_the_real_data(make_cluster, words):
     first = found(make_cluster(0))
-    second = grow(first)
+    second = grow(first, *words)
     second.stop()  # so it does not call
     works(reinstall(first), *init_words(first))
     first.start().ok("wait", "--for", "leader")
