@@ -83,7 +83,7 @@ def test_the_quota_of_a_container(node, text, has_quota):
 def test_busy_workers_under_a_quota(make_cluster, half_a_core):
     """With the default election timeout, and the settings of leader-app.service. Other tests can stall
     raftctl, too, so it has three trials. Without those settings, each one has several kills."""
-    node = make_cluster(1, options={"raft.election_timeout": "500ms"}).formed()[1]
+    node = make_cluster(1, options={"raft.election_timeout": "500ms", "raft.heartbeat_interval": "100ms"}).formed()[1]
     os.setpriority(os.PRIO_PROCESS, node.pid, -15)
     workers = "for i in $(seq 16); do while :; do :; done & done; wait"
     for _ in range(3):
