@@ -19,7 +19,6 @@ import argparse
 import collections
 import contextlib
 import os
-import pathlib
 import random
 import signal
 import sys
@@ -28,6 +27,7 @@ from typing import NamedTuple, Self
 
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
+from exec_jobs import family
 from harness import ELECTION_TIMEOUT_S, Cluster, Node
 from timers import DAY, MONDAY, Timer
 from writers import Violation
@@ -48,14 +48,6 @@ class Job(NamedTuple):
 
 JOBS = (Job("daily-00:00:00", DAY, 0), Job("daily-23:59:57", DAY, -3), Job("weekly-03:00:00", 7 * DAY, 3 * 3600),
         Job("each-minute", 60, 0), Job("hourly-retry", 3600, 0, retry=True))
-
-
-def family(pid: int) -> list[int]:
-    try:
-        children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    except OSError:
-        return []
-    return [pid, *(each for child in children for each in family(int(child)))]
 
 
 class Period:

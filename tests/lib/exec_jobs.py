@@ -29,6 +29,15 @@ def claims_expire(timeout_s=harness.ELECTION_TIMEOUT_S):
     wait_until(lambda: time.monotonic() > end, timeout_s + 5, "earlier claims have expired")
 
 
+def family(pid: int) -> list[int]:
+    """This process and its descendants."""
+    try:
+        children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    except OSError:
+        return []
+    return [pid, *(each for child in children for each in family(int(child)))]
+
+
 def told_of(node):
     """What the leader knows of this member."""
     return next(m for m in leader_of(node.cluster).ok("members")["members"] if m["id"] == node.id)

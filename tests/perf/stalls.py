@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 
 import harness
-from exec_jobs import Exec
+from exec_jobs import Exec, family
 from failover import figures, leader_of
 from hand_over import UnderExec, new_cluster
 from lan import AddressEvents, Host, make_bridge
@@ -23,15 +23,6 @@ STALLS = [twentieths / 20 for twentieths in range(12, 0, -1)]  # in T
 GOAL_STALL = 0.5
 GOAL_MOVE_MS = 300
 ADVERT_S = 0.1
-
-
-def family(pid: int) -> list[int]:
-    """This process and its descendants."""
-    try:
-        children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    except OSError:
-        return []
-    return [pid, *(each for child in children for each in family(int(child)))]
 
 
 @contextlib.contextmanager
