@@ -8,7 +8,8 @@ import subprocess
 import time
 
 import pytest
-from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up, run
+from exec_jobs import (FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up, run,
+                       told_of)
 from harness import CALM, SLOWDOWN, process_state, wait_until
 
 T_S = 3  # raft.election_timeout: the load of the machine does not end a lease early
@@ -118,10 +119,19 @@ def test_a_reader_of_its_output_sees_the_end(single):
 
 # ---- Waiting ----
 
+def start_on_all(leader):
+    """The leader's comes first, because the leadership would follow an earlier one."""
+    jobs = {}
+    for node in leader, *leader.cluster.others(leader):
+        jobs[node.id] = Exec(node, *GROUP)
+        wait_until(lambda: told_of(node)["exec"], 10, f"the leader knows of the exec on n{node.id}")
+    return jobs
+
+
 @pytest.mark.smoke
 def test_only_the_leader_runs_it(trio):
     leader = trio.leader()
-    jobs = {node.id: Exec(node, *GROUP) for node in trio}
+    jobs = start_on_all(leader)
     try:
         assert {c.node for c in jobs[leader.id].running(3)} == {leader.id}
         for node in trio.others(leader):
@@ -207,7 +217,7 @@ def test_a_hand_over(trio):
     """The next command starts on the next leader. The first raftctl says why its command ended, and
     how fast."""
     leader = trio.leader()
-    jobs = {node.id: Exec(node, *GROUP) for node in trio}
+    jobs = start_on_all(leader)
     try:
         before = jobs[leader.id].running(3)
         began = time.monotonic()
