@@ -16,10 +16,16 @@ enum {
     for (__typeof__ (&*(jobs).missed)(m) = (jobs).missed;                                          \
          (m) < (jobs).missed + APPLICATION_NUMBERS_MAX; (m)++)
 
+/* The end of a drain is that of work on this host, which may have repaired its applications. */
 void node_set_drained(struct node *n, bool is_drained)
 {
     struct applications *a = &n->applications;
 
+    if (a->is_drained && !is_drained && view_of(n).state != RAFT_LEADER) {
+        RECORD_EACH (r, a) {
+            r->repair_ms = 0;
+        }
+    }
     a->changes += !a->is_told || a->is_drained != is_drained;
     a->named_in = is_drained && !a->is_drained ? 0 : a->named_in; /* the later order counts */
     a->is_told = true;

@@ -5,7 +5,7 @@
  *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
  *                                or with `exits` it ends with 0, and its unit restarts it after 1 s
  *   stop, fail, finish NODES NAME
- *   drain, kill, freeze, thaw, old NODES     `old` tells only counts, as 0.7.0 does
+ *   drain, undrain, kill, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
  *   expect NODES [NAME]          [cluster] applications
  *   step-down NODE, transfer NODE
  *   wait SECONDS
@@ -173,8 +173,8 @@ static void run_on(raft_id id, const char *name, const char *line)
             has(line, "stop")   ? APPLICATION_STOPPED
             : has(line, "fail") ? APPLICATION_FAILED
                                 : APPLICATION_FINISHED);
-    } else if (has(line, "drain")) {
-        node_set_drained(g.nodes[id], true);
+    } else if (has(line, "drain") || has(line, "undrain")) {
+        node_set_drained(g.nodes[id], has(line, "drain"));
     } else if (has(line, "kill")) {
         rig_kill(&g, id);
     } else if (has(line, "freeze") || has(line, "thaw")) {
