@@ -6,6 +6,7 @@
 
 #include "base/crc.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mono.h"
 #include "client/answer.h"
 #include "client/client.h"
@@ -155,7 +156,9 @@ static void take_progress(struct waiting *w, const struct admin_reply *reply)
     const char *warning = answer_text(progress, "warning");
 
     if (answer_says(progress, "stopping")) {
-        w->deadline += w->grace_ms;
+        const uint64_t limit = w->ctl->ends_at ? max_u64(w->ctl->ends_at, w->deadline) : UINT64_MAX;
+
+        w->deadline = min_u64(w->deadline + w->grace_ms, limit);
         w->grace_ms = 0;
     }
     if (warning && w->command->advise && !w->ctl->quiet) {

@@ -1,6 +1,7 @@
 #include "client/cluster_view.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"
@@ -30,21 +31,21 @@ static struct member_view member_of(const json_t *row)
         .has_exec = answer_says(row, "exec"),
         .has_application = answer_says(row, "exec") || answer_number(row, "applications", 0),
         .reports_exec = json_is_boolean(json_object_get(row, "exec")),
+        .tells_only_counts =
+            answer_text(row, "version") && strverscmp(answer_text(row, "version"), "0.8.0") < 0,
         .failed_ms = answer_number(row, "application_failed_ms", UINT64_MAX),
         .added_at = answer_number(row, "added_index", 0),
         .match = answer_number(row, "match_index", 0)};
 }
 
-static uint32_t lacks_of(const struct cluster_view *v, const json_t *row)
+static uint32_t set_of(const struct cluster_view *v, const json_t *row, const char *field)
 {
-    uint32_t lacks = 0;
+    uint32_t set = 0;
 
-    ANSWER_FOREACH (id, json_object_get(row, "cannot_reach")) {
-        for (uint32_t i = 0; i < v->count; i++) {
-            lacks |= (uint32_t)(v->members[i].id == json_integer_value(id)) << i;
-        }
+    ANSWER_FOREACH (id, json_object_get(row, field)) {
+        set |= cluster_view_bit(v, (uint64_t)json_integer_value(id));
     }
-    return lacks;
+    return set;
 }
 
 void cluster_view_take(struct cluster_view *v, json_t *status)
@@ -77,7 +78,7 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         v->voters += v->members[i].is_voter;
     }
     for (uint32_t i = 0; i < v->count; i++) {
-        v->members[i].lacks = lacks_of(v, json_array_get(rows, i));
+        v->members[i].lacks = set_of(v, json_array_get(rows, i), "cannot_reach");
     }
 }
 
@@ -102,4 +103,53 @@ void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct b
 bool overview_has_leader(const json_t *overview)
 {
     return json_is_object(json_object_get(json_object_get(overview, "status"), "leader"));
+}
+
+/* ---- The applications ---- */
+
+static struct application_view application_of(const struct cluster_view *v, const json_t *row)
+{
+    const char *label = answer_text(row, "label");
+    struct application_view a = {.name.is_given = answer_text(row, "name"),
+                                 .has_finished = answer_is(row, "state", "finished"),
+                                 .keeps_failing = answer_is(row, "state", "failing"),
+                                 .age_ms = answer_number(row, "age_ms", UINT64_MAX),
+                                 .copies = cluster_view_bit(v, answer_number(row, "runs_on", 0)) |
+                                           set_of(v, row, "waits_on")};
+
+    (void)snprintf(a.name.label, sizeof a.name.label, "%s", label ? label : "");
+    ANSWER_FOREACH (loss, json_object_get(row, "losses")) {
+        const struct member_view *m = cluster_view_find(v, answer_number(loss, "member", 0));
+
+        if (m && answer_is(loss, "cause", "failed")) {
+            a.failed |= cluster_view_bit(v, m->id);
+            a.failed_ms[m - v->members] = answer_number(loss, "age_ms", 0);
+        }
+    }
+    return a;
+}
+
+struct applications_view applications_view_of(const struct cluster_view *v)
+{
+    const json_t *sum = json_object_get(v->status, "application"),
+                 *rows = json_object_get(v->status, "applications");
+    const struct member_view *leader = cluster_view_find(v, v->leader),
+                             *self = cluster_view_find(v, v->self);
+    struct applications_view view = {.is_sum = !rows || (leader && leader->tells_only_counts),
+                                     .sum = application_of(v, sum)};
+
+    view.moves_by_itself = !view.is_sum || answer_text(sum, "state");
+    view.is_known =
+        view.moves_by_itself || (leader && leader->reports_exec && self && self->has_exec);
+    for (uint32_t i = 0; i < v->count; i++) {
+        view.untold |= (uint32_t)(view.is_sum && !v->members[i].reports_exec) << i;
+        view.sum.copies |= (uint32_t)v->members[i].has_application << i;
+        view.sum.failed |= (uint32_t)(v->members[i].failed_ms != UINT64_MAX) << i;
+        view.sum.failed_ms[i] = v->members[i].failed_ms;
+    }
+    view.count = view.is_sum ? 1 : (uint32_t)min_u64(json_array_size(rows), APPLICATIONS_VIEW_MAX);
+    for (uint32_t i = 0; i < view.count; i++) {
+        view.all[i] = view.is_sum ? view.sum : application_of(v, json_array_get(rows, i));
+    }
+    return view;
 }

@@ -5,13 +5,15 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
+#include "base/application_name.h"
 #include "base/buf.h"
 #include "base/human.h"
 
 struct json_t; /* only by name, so that pure code can read a view */
 
-enum { CLUSTER_VIEW_MEMBERS_MAX = 31 };
+enum { CLUSTER_VIEW_MEMBERS_MAX = 31, APPLICATIONS_VIEW_MAX = 64 };
 
 struct member_view {
     uint32_t id;
@@ -21,9 +23,10 @@ struct member_view {
     bool can_write;          /* true if that is not known */
     bool has_low_disk, has_exec;
     bool is_drained;
-    bool has_application; /* an exec, or a sidecar that has announced itself */
-    bool reports_exec;    /* false before 0.6.0 */
-    uint64_t failed_ms;   /* since an application has failed there; UINT64_MAX: none has */
+    bool has_application;   /* an exec, or a sidecar that has announced itself */
+    bool reports_exec;      /* false before 0.6.0 */
+    bool tells_only_counts; /* of its applications, as before 0.8.0 */
+    uint64_t failed_ms;     /* since an application has failed there; UINT64_MAX: none has */
     uint64_t match;
     uint64_t added_at; /* the index of that entry; 0 before 0.7.0 */
     uint32_t lacks;    /* a bit for the row of each member that it cannot reach */
@@ -57,11 +60,60 @@ static inline const struct member_view *cluster_view_find(const struct cluster_v
     return NULL;
 }
 
+/* The bit for the row of that member; 0: there is none. */
+static inline uint32_t cluster_view_bit(const struct cluster_view *v, uint64_t id)
+{
+    const struct member_view *m = cluster_view_find(v, id);
+
+    return m ? 1U << (m - v->members) : 0;
+}
+
 /* "web1 (node 1)", or "node 1". */
 struct human_label cluster_view_label(const struct cluster_view *v, uint32_t id);
 /* "web1", or "node 1". */
 void cluster_view_put_member(const struct cluster_view *v, uint32_t id, struct buf *out);
 
 bool overview_has_leader(const struct json_t *overview); /* in its `status` */
+
+/* ---- The applications that follow the leader. A set of members has a bit for each row ---- */
+
+struct application_name {
+    char label[APPLICATION_NAME_SIZE]; /* empty for the sum */
+    bool is_given;
+};
+
+struct application_view {
+    struct application_name name;
+    bool has_finished, keeps_failing;
+    uint64_t age_ms; /* of the leader's copy */
+    uint32_t copies, failed;
+    uint64_t failed_ms[CLUSTER_VIEW_MEMBERS_MAX];
+};
+
+struct applications_view {
+    bool is_known;        /* the leader tells whether they run */
+    bool moves_by_itself; /* since 0.7.0 */
+    bool is_sum;          /* before 0.8.0, only the sum is listed */
+    uint32_t untold;      /* these members tell nothing of theirs */
+    uint32_t count;
+    struct application_view sum, all[APPLICATIONS_VIEW_MAX + 1]; /* then an empty one */
+};
+
+#define APPLICATION_VIEW_EACH(a, view)                                                             \
+    for (const struct application_view *(a) = (view)->all; (a) < (view)->all + (view)->count; (a)++)
+
+struct applications_view applications_view_of(const struct cluster_view *v);
+
+/* The sum stands for each one that cannot be listed. Another unknown one is empty. */
+static inline const struct application_view *
+applications_view_find(const struct applications_view *view, const char *label)
+{
+    uint32_t at = 0;
+
+    while (at < view->count && strcmp(view->all[at].name.label, label) != 0) {
+        at++;
+    }
+    return view->is_sum || !label[0] ? &view->sum : &view->all[at];
+}
 
 #endif

@@ -26,6 +26,7 @@ struct command;
 struct ctl {
     const char *socket; /* borrowed */
     uint64_t timeout_ms;
+    uint64_t ends_at; /* of --wait-timeout, which also cuts requests and checks short; 0: none */
     bool json;
     bool quiet;                     /* no notes on stderr, only results and errors */
     bool streams;                   /* stdout is for a backup, so JSON goes to stderr */

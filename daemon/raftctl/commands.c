@@ -204,7 +204,8 @@ const struct command command_table[] = {
      .help = "reboot or upgrade one member at a time",
      .details =
          "Root can run it on all hosts at once. It waits until no other member is in maintenance "
-         "or drained, the other voters are a quorum, each lock here has a standby, and the checks "
+         "or drained, the other voters are a quorum, each service here has a standby, and the "
+         "checks "
          "in /etc/raftd/maintain.d pass. Then it "
          "takes the cluster's one permit, drains this member, and runs CMD. It returns the permit "
          "when raftd has caught up, all checks pass, and the applications here are back. "

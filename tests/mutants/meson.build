@@ -75,7 +75,7 @@ foreach name, sources : rules_test_sources
 endforeach
 unit_mutants += executable('supervisor-units-reset-mutants', '../unit/supervisor/units/test_reset.c',
   link_whole: mutated, dependencies: [supervisor, cmocka], include_directories: inc, build_by_default: false)
-foreach name : ['absence', 'departure', 'maintenance', 'removal', 'traces']
+foreach name : ['absence', 'departure', 'duties', 'maintenance', 'removal', 'traces']
   unit_mutants += executable('raftctl-maintain-rules-' + name + '-mutants',
     '../unit/raftctl/maintain/rules/test_' + name + '.c',
     woven['planned'], 'switch.c', dependencies: [base, raft, planned_traces, cmocka], include_directories: inc,

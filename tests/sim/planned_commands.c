@@ -309,6 +309,7 @@ static struct maintenance load(const struct site *site)
     return (struct maintenance){.is_resumed = true,
                                 .was_drained = m->was_drained,
                                 .stays = m->stays,
+                                .is_untouched = m->is_untouched,
                                 .is_by_hand = m->is_by_hand};
 }
 

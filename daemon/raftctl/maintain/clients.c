@@ -36,7 +36,21 @@ static struct client_group *add_group(struct clients *c, const char *name)
     return &c->groups[c->count++];
 }
 
+/* The application that a group stands for. Empty: any. NULL: it is a directory. */
+static const char *label_of(const struct client_group *g)
+{
+    return g->name[0] && !strchr(g->name, '/') ? g->name + strnlen(g->name, sizeof exec_name)
+                                               : NULL;
+}
+
 /* ---- Counting ---- */
+
+static bool has_application(const struct cluster_view *v, const char *label)
+{
+    const struct applications_view view = applications_view_of(v);
+
+    return applications_view_find(&view, label)->copies & cluster_view_bit(v, v->self);
+}
 
 /* NULL: the key does not count. */
 static struct client_group *group_of(struct clients *c, const json_t *listed, const char *lease)
@@ -79,7 +93,8 @@ static void count_lease(struct clients *c, const json_t *lease, uint64_t waited_
     }
 }
 
-static int count_all(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e)
+static int count_all(struct clients *c, struct drain *d, const struct cluster_view *v,
+                     struct ctl_error *e)
 {
     const struct invocation all = {.command = command_find(d->ctl->commands, "leases")};
     const uint64_t waited_ms = mono_now_ms() - c->began;
@@ -88,8 +103,10 @@ static int count_all(struct clients *c, struct drain *d, bool has_exec, struct c
     json_t *answer = answer_parse(&text);
 
     for (uint32_t i = 0; i < c->count; i++) {
+        const char *label = label_of(&c->groups[i]);
+
         c->groups[i].found =
-            (struct presence){.count = has_exec && strcmp(c->groups[i].name, exec_name) == 0};
+            (struct presence){.count = label && (!c->began || has_application(v, label))};
     }
     ANSWER_FOREACH (lease, json_object_get(answer, "leases")) {
         count_lease(c, lease, waited_ms);
@@ -101,12 +118,20 @@ static int count_all(struct clients *c, struct drain *d, bool has_exec, struct c
 
 /* ---- Before the work ---- */
 
-int clients_count(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e)
+int clients_count(struct clients *c, struct drain *d, const struct cluster_view *v,
+                  const struct duties *duties, struct ctl_error *e)
 {
     struct buf name = BUF_INIT;
 
     clients_done(c);
-    if (has_exec) {
+    for (const struct duty *duty = duties->all; duty < duties->all + duties->count; duty++) {
+        if (duty->name.is_given) {
+            name.size = 0;
+            buf_printf(&name, "%s %s", exec_name, duty->name.label);
+            (void)add_group(c, buf_str(&name));
+        }
+    }
+    if (duties->count || has_application(v, "")) {
         (void)add_group(c, exec_name);
     }
     DRAIN_FOREACH (row, d) {
@@ -117,7 +142,7 @@ int clients_count(struct clients *c, struct drain *d, bool has_exec, struct ctl_
         }
     }
     buf_done(&name);
-    return count_all(c, d, has_exec, e);
+    return count_all(c, d, v, e);
 }
 
 const char *clients_of_application(const struct clients *c)
@@ -165,10 +190,11 @@ void clients_decode(struct clients *c, json_t *groups)
     }
 }
 
-int clients_look(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e)
+int clients_look(struct clients *c, struct drain *d, const struct cluster_view *v,
+                 struct ctl_error *e)
 {
     c->worst = NULL;
-    if (c->count && count_all(c, d, has_exec, e)) {
+    if (c->count && count_all(c, d, v, e)) {
         return e->code;
     }
     for (uint32_t i = 0; i < c->count; i++) {
@@ -184,9 +210,11 @@ int clients_look(struct clients *c, struct drain *d, bool has_exec, struct ctl_e
 void clients_put_worst(const struct clients *c, struct buf *out)
 {
     const struct client_group *g = c->worst;
+    const char *label = label_of(g);
 
-    if (strcmp(g->name, exec_name) == 0) {
-        buf_put_str(out, "an application of the leader ran here before, and is not back");
+    if (label) {
+        terminal_printf(out, "%s ran here before, and is not back",
+                        label[0] ? label : "an application of the leader");
     } else if (g->found.count < g->absence.before.count) {
         buf_printf(out, "a %s under '%s' is missing, or has not been renewed since the work",
                    g->is_queue ? "contestant" : "key with a lease", g->name);

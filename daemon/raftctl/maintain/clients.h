@@ -7,9 +7,10 @@
 
 #include "raftctl/maintain/drain.h"
 #include "raftctl/maintain/rules/absence.h"
+#include "raftctl/maintain/rules/duties.h"
 
 struct client_group {
-    char *name; /* a directory with its slash, or "", or "exec" */
+    char *name; /* a directory with its slash, or "", or "exec", or "exec NAME" */
     bool is_queue;
     struct presence found;
     struct absence absence;
@@ -27,13 +28,15 @@ struct clients { /* all zeros: there are none */
 void clients_done(struct clients *c);
 
 /* Before the work. Contestants count only in the queues in which the drain has left one. */
-int clients_count(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e);
+int clients_count(struct clients *c, struct drain *d, const struct cluster_view *v,
+                  const struct duties *duties, struct ctl_error *e);
 const char *clients_of_application(const struct clients *c); /* a directory; NULL: there is none */
 json_t *clients_encode(const struct clients *c);             /* for the record */
 void clients_decode(struct clients *c, json_t *groups);
 
 /* After the work. Sets `worst`. */
-int clients_look(struct clients *c, struct drain *d, bool has_exec, struct ctl_error *e);
+int clients_look(struct clients *c, struct drain *d, const struct cluster_view *v,
+                 struct ctl_error *e);
 void clients_put_worst(const struct clients *c, struct buf *out);
 
 #endif

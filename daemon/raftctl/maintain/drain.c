@@ -115,7 +115,8 @@ json_t *drain_row_json(const struct drain_row *row)
 
 uint32_t drain_patience(const struct drain *d)
 {
-    const uint64_t left_ms = d->ends_at ? mono_left(mono_now_ms(), d->ends_at) : UINT64_MAX;
+    const uint64_t left_ms =
+        d->ctl->ends_at ? mono_left(mono_now_ms(), d->ctl->ends_at) : UINT64_MAX;
 
     return (uint32_t)min_u64(command_timeout(d->ctl, d->inv), max_u64(left_ms, PATIENCE_MIN_MS));
 }

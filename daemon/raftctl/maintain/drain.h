@@ -38,7 +38,6 @@ struct drain { /* set the first three, and zero the others */
     uint32_t member;
     bool is_set; /* the member is drained. Until then a look only checks */
     mono_ms noticed_at;
-    mono_ms ends_at; /* of --wait-timeout, which also cuts requests and checks short; 0: none */
     bool has_told_of_check; /* that one is slow */
 
     struct locks_view list;

@@ -21,7 +21,8 @@
 #include "supervisor/rules/supervisor.h"
 
 enum { LOOK_MS = 250, SLOW_MS = 1000, BACK_OFF_MAX_MS = 60000, REMIND_MS = 600000 };
-enum { CHECK_OLD_MS = 3000 };
+enum { CHECK_OLD_MS = 3000, TRANSFER_TRIES = 3 };
+enum { OVERTIME_MS = 3 * DEPARTURE_PROOF_MS }; /* for the proofs of locks and applications */
 
 struct run {
     struct ctl *ctl;
@@ -34,7 +35,6 @@ struct run {
     bool has_drained; /* in this attempt */
     bool is_back;     /* so it has tried to return the permit */
     bool has_warned;  /* of clients that have not returned */
-    uint32_t passed;  /* the obstacles of which it has warned */
     mono_ms late_at, began_at, remind_at;
     mono_ms checked_at; /* for `is_check_old` */
     uint32_t back_off_ms;
@@ -96,6 +96,7 @@ static bool store(struct run *r, struct ctl_error *e)
     (void)json_object_set_new(r->record, "was_drained", json_boolean(r->m.was_drained));
     (void)json_object_set_new(r->record, "stays", json_boolean(r->m.stays));
     (void)json_object_set_new(r->record, "by_hand", json_boolean(r->m.is_by_hand));
+    (void)json_object_set_new(r->record, "untouched", json_boolean(r->m.is_untouched));
     return record_write(r->record, e) == 0;
 }
 
@@ -109,11 +110,12 @@ static void store_or_warn(struct run *r)
     }
 }
 
-static void forget(const struct run *r)
+static void forget(struct run *r)
 {
     struct ctl_error e;
 
-    if ((r->has_stored || r->m.phase == MAINTENANCE_RETURNING) && record_remove(&e)) {
+    if ((r->has_stored || r->m.is_untouched || r->m.phase == MAINTENANCE_RETURNING) &&
+        record_remove(&e)) {
         ctl_warn("maintain", "%s", e.message);
     }
 }
@@ -133,6 +135,7 @@ static bool take(struct run *r)
         return false;
     }
     r->has_stored = true;
+    r->look.duties = (struct duties){0};
     r->look.trial = 0;
     r->look.drain.noticed_at = ctl_deadline(DRAIN_NOTICE_MS);
     const int code = permit_write(r->ctl, &r->look.view, &index, &e);
@@ -145,10 +148,10 @@ static bool take(struct run *r)
 /* After earlier work, the clients that it has ended are still missing. */
 static int count_clients(struct run *r, struct ctl_error *e)
 {
-    if (r->m.is_resumed && json_object_get(r->record, "clients")) {
+    if (!r->m.is_untouched && json_object_get(r->record, "clients")) {
         return 0;
     }
-    if (clients_count(&r->look.clients, &r->look.drain, r->m.has_exec || look_finds_exec(&r->look),
+    if (clients_count(&r->look.clients, &r->look.drain, &r->look.view.cluster, &r->look.duties,
                       e)) {
         return e->code;
     }
@@ -200,35 +203,48 @@ static bool reclaim(struct run *r)
     return true;
 }
 
+/* --wait-timeout ends the wait for a program, but must not shorten its stop. */
+static uint32_t grace_of(const struct run *r)
+{
+    return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_patience(&r->look.drain);
+}
+
 /* If it fails, raftd tries again when it stops. */
 static bool hand_over(struct run *r)
 {
-    const struct admin_request req = {.command = "step-down", .grace_ms = command_grace(r->inv)};
-    json_t *answer = drain_ask(&r->look.drain, req, &(struct ctl_error){0});
+    const struct admin_request req = {.command = "step-down", .grace_ms = grace_of(r)};
+    struct ctl_error e;
+    json_t *answer = drain_ask(&r->look.drain, req, &e);
     const bool is_done = answer != NULL;
 
     if (is_done) {
         ctl_note(r->ctl, "this member no longer leads");
+    } else if (r->facts.has_heir) {
+        ctl_warn("maintain", "the leadership has not moved: %s", e.message);
+        pause_for(r, SLOW_MS);
     }
     advise_of_warnings(r->ctl, r->inv, answer);
     json_decref(answer);
     return is_done;
 }
 
-/* The next look shows whether it has worked. */
+/* The next look shows whether it has worked. raftd may just be trying another voter. */
 static bool take_lead(struct run *r)
 {
-    const struct admin_request req = {.command = "transfer",
-                                      .member_id = r->look.drain.member,
-                                      .grace_ms = command_grace(r->inv)};
+    const struct admin_request req = {
+        .command = "transfer", .member_id = r->look.drain.member, .grace_ms = grace_of(r)};
     struct ctl_error e;
 
+    record_note_rescue(true);
     r->look.failed_leader = r->look.view.cluster.leader;
     ctl_note(r->ctl, "the application does not last on the leader, so this member "
                      "takes the leadership");
-    if (drain_order(&r->look.drain, req, &e)) {
-        ctl_warn("maintain", "transfer: %s", e.message);
+    for (int i = 0; i < TRANSFER_TRIES; i++) {
+        if (look_await_leader(&r->look, &e) == 0 && drain_order(&r->look.drain, req, &e) == 0) {
+            return true;
+        }
     }
+    ctl_warn("maintain", "transfer: %s", e.message);
     return true;
 }
 
@@ -255,18 +271,6 @@ static bool back_off(struct run *r)
     return true;
 }
 
-static void warn_without_check(const struct run *r)
-{
-    const char *directory = clients_of_application(&r->look.clients);
-
-    if (directory && !r->m.has_check && !host_has_checks()) {
-        ctl_warn("maintain",
-                 "an application has keys with a lease under '%s'. If it runs on this host, no "
-                 "check says whether its data is in sync: put one into %s",
-                 directory, host_checks_directory());
-    }
-}
-
 static void begin_work(struct run *r)
 {
     if (r->began_at) {
@@ -280,10 +284,13 @@ static void begin_work(struct run *r)
         }
     }
     if (r->m.waives_exec) {
-        ctl_warn("maintain", "the application has not lasted on this member either. It "
-                             "may be a job, so this command goes on");
+        ctl_warn("maintain",
+                 "the application has not lasted on this member either, so this command goes on");
     }
-    warn_without_check(r);
+    if (!r->m.has_check) {
+        look_warn_without_check(&r->look);
+    }
+    record_note_rescue(false);
     look_warn_of_pauses(&r->look);
     store_or_warn(r);
     client_close(&r->ctl->client); /* the work may restart raftd */
@@ -354,8 +361,13 @@ static const char *way_out(const struct run *r)
 
 static int refuse(struct run *r)
 {
-    return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use --force",
-                    buf_str(&r->reason));
+    if (r->facts.lacks_peers) {
+        return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use --force",
+                        buf_str(&r->reason));
+    }
+    record_note_rescue(true);
+    (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED, "this member does not go: %s", buf_str(&r->reason));
+    return fail(r, SUPERVISOR_FAILED);
 }
 
 static int give_up(struct run *r)
@@ -392,10 +404,15 @@ static int abandon(struct run *r)
 
 static int fail_lost(struct run *r)
 {
-    store_or_warn(r);
+    (r->m.stays ? store_or_warn : forget)(r);
+    record_note_rescue(true);
     r->reason.size = 0;
     (r->m.tries_exec ? look_put_lost_exec : look_put_lost)(&r->look, &r->reason);
-    (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED, "%s. %s", buf_str(&r->reason), way_out(r));
+    (void)ctl_fail(
+        r->e, -RD_ETRANSFER_FAILED, "%s. %s", buf_str(&r->reason),
+        r->m.stays
+            ? way_out(r)
+            : "No work was done here. Repair or roll back the other hosts with raftctl maintain");
     return fail(r, SUPERVISOR_FAILED);
 }
 
@@ -508,33 +525,17 @@ static bool look_for_clients(struct run *r)
         clients_decode(clients, json_object_get(r->record, "clients"));
     }
     r->facts.is_current =
-        clients_look(clients, &r->look.drain, look_finds_exec(&r->look), &r->look.error) == 0;
+        clients_look(clients, &r->look.drain, &r->look.view.cluster, &r->look.error) == 0;
     r->facts.lacks_clients = clients->worst && clients->worst->verdict > ABSENCE_OVERDUE;
     const bool has_clients = r->facts.is_current && !r->facts.lacks_clients;
     if (has_clients && clients->worst && !r->has_warned) {
         r->has_warned = true;
         clients_put_worst(clients, &text);
-        ctl_warn("maintain", "%s. That may have been a job, so this command waits no longer",
+        ctl_warn("maintain", "%s. It may have ended for good, so this command waits no longer",
                  buf_str(&text));
     }
     buf_done(&text);
     return has_clients;
-}
-
-static void warn_of_passed(struct run *r)
-{
-    const uint32_t set = maintenance_obstacles(&r->m, &r->facts) & ~r->passed;
-    struct buf text = BUF_INIT;
-
-    for (enum obstacle o = OBSTACLE_NONE; o < OBSTACLES; o++) {
-        if (obstacle_is_in(set, o)) {
-            text.size = 0;
-            look_put_obstacle(&r->look, o, &text);
-            ctl_warn("maintain", "going on because of --force: %s", buf_str(&text));
-        }
-    }
-    r->passed |= set;
-    buf_done(&text);
 }
 
 static bool is_check_old(const struct run *r)
@@ -563,9 +564,24 @@ static void look_before_work(struct run *r)
 {
     look_at_host(&r->look, &r->m, &r->facts);
     r->checked_at = mono_now_ms();
-    if (r->m.force) {
-        warn_of_passed(r);
+    look_warn_of_passed(&r->look, maintenance_obstacles(&r->m, &r->facts));
+}
+
+/* When --wait-timeout ends this phase; 0: never. A limit of 0 makes one whole attempt. A short one
+ * must not end each attempt during its proofs. */
+static mono_ms end_of_phase(const struct run *r)
+{
+    bool waits = r->m.phase == MAINTENANCE_WAITING;
+
+    if (r->m.phase > MAINTENANCE_EMPTYING || r->began_at ||
+        !options_number(r->inv, OPT_WAIT_TIMEOUT, 0)) {
+        return 0;
     }
+    DRAIN_FOREACH (row, &r->look.drain) {
+        waits |=
+            row->is_shown && (row->state == DEPARTURE_STOPPING || row->state == DEPARTURE_STARTING);
+    }
+    return r->late_at + (waits ? 0 : OVERTIME_MS);
 }
 
 static void look_at_command(struct run *r)
@@ -573,20 +589,21 @@ static void look_at_command(struct run *r)
     if (is_for_good(r->look.error.code) && !r->e->code) {
         *r->e = r->look.error;
     }
+    r->facts.is_overdue = end_of_phase(r) && mono_now_ms() >= end_of_phase(r);
     r->facts.is_late = mono_now_ms() >= r->late_at;
     r->facts.must_end = r->e->code || interruption_signal();
 }
 
-/* --wait-timeout 0 makes one whole attempt. After a longer wait, the last facts are the reason. */
+/* After --wait-timeout, the last facts are the reason. */
 static void collect_facts(struct run *r)
 {
-    const bool is_limited =
-        r->m.phase == MAINTENANCE_WAITING && options_number(r->inv, OPT_WAIT_TIMEOUT, 0);
-    const bool is_over = is_limited && acts[r->m.last].pause_ms && mono_now_ms() >= r->late_at;
+    r->ctl->ends_at = end_of_phase(r);
+    const bool is_over =
+        r->ctl->ends_at && acts[r->m.last].pause_ms && mono_now_ms() >= r->ctl->ends_at;
 
-    r->look.drain.ends_at = is_limited ? r->late_at : 0;
     if (r->m.phase != MAINTENANCE_WORKING && !is_over) {
         look_at_cluster(&r->look, r->m.phase, &r->facts);
+        look_at_applications(&r->look, &r->m, &r->facts);
     }
     look_at_command(r);
     r->facts.is_check_old = is_check_old(r);
@@ -608,6 +625,9 @@ static void note_obstacle(struct run *r)
     const enum obstacle first =
         obstacle_first(maintenance_obstacles(&r->m, &r->facts), PLANNED_MAINTAIN, r->m.force);
     look_put_obstacle(&r->look, first, &r->reason);
+    if (!first && r->facts.is_overdue && acts[r->m.last].reason) {
+        acts[r->m.last].reason(&r->look, &r->reason);
+    }
     if (first == OBSTACLE_OUT_OF_TOUCH && r->m.phase == MAINTENANCE_WAITING && !r->facts.is_down) {
         buf_put_str(&r->reason, ". If that lasts, it can get no permit: use raftctl drain --force");
     }
@@ -654,6 +674,7 @@ static int load(struct run *r)
     r->m.was_drained = answer_says(r->record, "was_drained");
     r->m.stays = answer_says(r->record, "stays");
     r->m.is_by_hand = answer_says(r->record, "by_hand");
+    r->m.is_untouched = answer_says(r->record, "untouched");
     return code;
 }
 
@@ -675,6 +696,7 @@ static int begin(struct run *r)
     }
     r->look.lines = json_object_get(r->record, "lines");
     r->m.has_check = answer_text(r->record, "check") != NULL;
+    look_begin_waiting(&r->look, record_has_rescue());
     return carry_out(r);
 }
 

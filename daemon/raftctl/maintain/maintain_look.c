@@ -165,49 +165,67 @@ uint32_t look_finds_drained(const struct look *l)
     return 0;
 }
 
-/* ---- The exec ---- */
+/* ---- The applications of the leader ---- */
 
-/* Is there a voter to which the leader would hand over at once if its application failed? */
-static bool has_standby(const struct cluster_view *v)
+enum {
+    TURN_MS = 3000,     /* in which a member that waits takes a free permit */
+    RESCUED_PROOFS = 6, /* 30 s, in which an operator starts the repair of the other hosts */
+};
+
+/* Just after the turn of another member, its copy may not have started yet. */
+static struct duty_facts duty_facts_of(const struct look *l, uint32_t member)
 {
-    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
-        if (m->id != v->leader && m->is_voter && m->answers && m->can_write && !m->has_low_disk &&
-            !m->is_drained && m->has_application && m->failed_ms == UINT64_MAX) {
-            return true;
-        }
-    }
-    return false;
+    const mono_ms now = mono_now_ms();
+
+    return (struct duty_facts){.cluster = &l->view.cluster,
+                               .applications = applications_view_of(&l->view.cluster),
+                               .member = member,
+                               .now = now,
+                               .proof_ms = drain_proof_ms(),
+                               .waited_ms =
+                                   l->began_at && now >= l->turn_at ? now - l->began_at : 0};
 }
 
-/* Without a leader, it is about to start somewhere. */
-static void look_at_execs(struct look *l, struct maintenance_facts *f)
+enum obstacle look_at_heirs(struct look *l, uint32_t member)
 {
-    const struct cluster_view *v = &l->view.cluster;
-    const struct member_view *leader = cluster_view_find(v, v->leader);
+    const struct duty_facts facts = duty_facts_of(l, member);
 
-    f->has_exec = v->is_voter && look_finds_exec(l);
-    f->other_has_exec = false;
-    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
-        f->other_has_exec |= m->id != v->self && m->is_voter && m->has_application;
-    }
-    if (!leader) {
-        f->exec = EXEC_PROVING;
+    l->outlook = duties_outlook(&facts);
+    return l->outlook.obstacle;
+}
+
+/* Half of --wait-timeout is left for an attempt. */
+static void yield_for(struct look *l, uint64_t ms)
+{
+    const uint64_t limit_ms = options_number(l->drain.inv, OPT_WAIT_TIMEOUT, UINT64_MAX);
+
+    l->turn_at = min_u64(ctl_deadline(ms), l->began_at + limit_ms / 2);
+}
+
+/* raftd forgets a failure after 10 minutes, and those of a lock at once. So `has_rescued` counts, too. */
+void look_begin_waiting(struct look *l, bool has_rescued)
+{
+    l->began_at = mono_now_ms();
+    l->has_rescued = has_rescued;
+    yield_for(l, max_u64(TURN_MS, has_rescued ? RESCUED_PROOFS * drain_proof_ms() : 0));
+}
+
+void look_at_applications(struct look *l, const struct maintenance *m, struct maintenance_facts *f)
+{
+    if (!f->is_current || m->phase > MAINTENANCE_EMPTYING) {
         return;
     }
-    const struct member_view *self = cluster_view_find(v, v->self);
-    const json_t *application = json_object_get(v->status, "application");
-    const struct exec_facts facts = {.now = mono_now_ms(),
-                                     .proof_ms = drain_proof_ms(),
-                                     .term = v->term,
-                                     .is_known = answer_text(application, "state") ||
-                                                 (leader->reports_exec && self && self->has_exec),
-                                     .runs = leader->has_application,
-                                     .has_finished = answer_is(application, "state", "finished"),
-                                     .keeps_failing = answer_is(application, "state", "failing"),
-                                     .has_standby =
-                                         answer_text(application, "state") && has_standby(v),
-                                     .has_just_failed = leader->failed_ms < drain_proof_ms()};
-    f->exec = exec_proof_judge(&l->exec, facts);
+    f->obstacles |= obstacle_if(!m->tries_exec, look_at_heirs(l, l->drain.member));
+    if (m->phase == MAINTENANCE_EMPTYING) {
+        const struct duty_facts facts = duty_facts_of(l, l->drain.member);
+
+        f->exec = (m->tries_exec ? duties_try : duties_judge)(&l->duties, &facts);
+        f->has_heir = l->duties.has_heir;
+    } else if (f->permit == MAINTENANCE_TAKEN) {
+        yield_for(l, TURN_MS);
+    } else if (f->permit == MAINTENANCE_FREE && !m->force && mono_now_ms() < l->turn_at) {
+        f->obstacles |= obstacle_if(l->has_rescued || l->outlook.others_need_repair, OBSTACLE_TURN);
+    }
 }
 
 /* ---- All facts ---- */
@@ -318,9 +336,6 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
         f->locks = l->drain.outlook;
         f->obstacles = l->drain.obstacles;
     }
-    if (f->is_current && phase == MAINTENANCE_EMPTYING) {
-        look_at_execs(l, f);
-    }
 }
 
 enum { CHECK_AGAIN_MS = 10 };
@@ -402,13 +417,6 @@ void look_at_host(struct look *l, const struct maintenance *m, struct maintenanc
     }
 }
 
-bool look_finds_exec(const struct look *l)
-{
-    const struct member_view *self = cluster_view_find(&l->view.cluster, l->drain.member);
-
-    return self && self->has_application;
-}
-
 /* ---- Words ---- */
 
 static void put_few_voters(const struct look *l, struct buf *out)
@@ -460,6 +468,38 @@ static void put_drained(const struct look *l, struct buf *out)
                                               : " is drained, so work may be under way there");
 }
 
+static void put_application(const struct application_name *name, struct buf *out)
+{
+    terminal_safe(out, name->is_given ? name->label : "the application");
+}
+
+static void put_failed(const struct look *l, struct buf *out)
+{
+    put_application(&l->outlook.application, out);
+    buf_put_str(out, " works on ");
+    cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
+    buf_put_str(out, ", but has failed on each voter that could take over. Repair one of those "
+                     "with raftctl maintain, or restart its waiting copy");
+}
+
+static void put_no_heir(const struct look *l, struct buf *out)
+{
+    terminal_printf(out, "%s%s would run nowhere without ",
+                    l->outlook.application.is_given ? l->outlook.application.label
+                                                    : "an application",
+                    l->outlook.application.is_given ? "" : " that has no name");
+    cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
+    buf_put_str(out, l->outlook.is_split
+                         ? ", because no other voter has all of its applications. Start them on one"
+                         : ". Start it on another voter that is not drained");
+}
+
+static void put_turn(const struct look *l, struct buf *out)
+{
+    buf_printf(out, "a service has failed on other members, so they may go first for %s",
+               human_duration_text(mono_left(mono_now_ms(), l->turn_at)).text);
+}
+
 static void put_busy(const struct look *l, struct buf *out)
 {
     buf_put(out, l->busy.data, l->busy.size);
@@ -483,6 +523,11 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
                                                        [OBSTACLE_NEEDS_ABSENT] = put_absent,
                                                        [OBSTACLE_QUORUM] = look_put_quorum,
                                                        [OBSTACLE_DRAINED] = put_drained,
+                                                       [OBSTACLE_BROKEN] = put_failed,
+                                                       [OBSTACLE_FAILED] = put_failed,
+                                                       [OBSTACLE_APPLICATION] = put_no_heir,
+                                                       [OBSTACLE_UNNAMED] = put_no_heir,
+                                                       [OBSTACLE_TURN] = put_turn,
                                                        [OBSTACLE_BUSY] = put_busy,
                                                        [OBSTACLE_NO_RETURN] = put_no_return,
                                                        [OBSTACLE_CHECK] = look_put_check};
@@ -496,6 +541,37 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
             buf_printf(out, "%s%s: %s", separator, row->label, row->message);
             separator = "; ";
         }
+    }
+}
+
+void look_warn_of_passed(struct look *l, uint32_t obstacles)
+{
+    const struct drain *d = &l->drain;
+    struct buf text = BUF_INIT;
+
+    for (enum obstacle o = OBSTACLE_NONE; o < OBSTACLES; o++) {
+        const bool is_forced = obstacle_reaction(o, d->step, false) > REACTION_WARN;
+
+        if (obstacle_is_in(obstacles & ~l->passed, o) && (!is_forced || d->inv->set[OPT_FORCE])) {
+            text.size = 0;
+            look_put_obstacle(l, o, &text);
+            ctl_warn(d->inv->command->name, "%s%s",
+                     is_forced ? "going on because of --force: " : "", buf_str(&text));
+            l->passed |= obstacle_if(true, o);
+        }
+    }
+    buf_done(&text);
+}
+
+void look_warn_without_check(const struct look *l)
+{
+    const char *directory = clients_of_application(&l->clients);
+
+    if (directory && !host_has_checks()) {
+        ctl_warn("maintain",
+                 "an application has keys with a lease under '%s'. If it runs on this host, no "
+                 "check says whether its data is in sync: put one into %s",
+                 directory, host_checks_directory());
     }
 }
 
@@ -546,7 +622,8 @@ void look_put_lost(const struct look *l, struct buf *out)
 
 void look_put_exec(const struct look *l, struct buf *out)
 {
-    buf_put_str(out, "the application has to last for ");
+    put_application(&l->duties.all[l->duties.worst].name, out);
+    buf_put_str(out, " has to last for ");
     drain_put_proof(out, " on ");
     if (l->view.cluster.leader) {
         cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
@@ -559,7 +636,8 @@ void look_put_lost_exec(const struct look *l, struct buf *out)
 {
     const struct cluster_view *v = &l->view.cluster;
 
-    buf_put_str(out, "the application has not lasted on ");
+    put_application(&l->duties.all[l->duties.worst].name, out);
+    buf_put_str(out, " has not lasted on ");
     cluster_view_put_member(v, l->failed_leader, out);
     buf_put_str(out, v->leader == v->self
                          ? ", so this member leads again. See the log of that program there"

@@ -5,12 +5,18 @@
 
 #include "raftctl/maintain/clients.h"
 #include "raftctl/maintain/permit.h"
+#include "raftctl/maintain/rules/duties.h"
 
 struct look {
     struct drain drain;
     struct permit_view view;
     struct clients clients;
-    struct exec_proof exec;
+    struct duties duties;
+    struct duty_outlook outlook;
+    mono_ms began_at;       /* `maintain`; 0: this command does not wait */
+    mono_ms turn_at;        /* until then, members that need a repair go first */
+    bool has_rescued;       /* the last attempt on this host has had to take a service back */
+    uint32_t passed;        /* the obstacles of which it has warned */
     uint32_t failed_leader; /* the last one whose exec has not lasted */
     json_t *lines;          /* borrowed: the standing to return to, by the name of each line */
     uint32_t last_holder;   /* the other member that was last seen with the permit; 0: none */
@@ -24,16 +30,22 @@ void look_done(struct look *l);
 
 /* Sets the facts about the cluster. While the member is drained, this also moves its locks. */
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
+/* Returns what its applications have against this member's going. */
+enum obstacle look_at_heirs(struct look *l, uint32_t member);
+/* Adds the facts about them, after look_at_cluster(). */
+void look_at_applications(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
+void look_begin_waiting(struct look *l, bool has_rescued);
 /* Adds the obstacles of the host. That runs its standing checks. */
 void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
 int look_await_leader(struct look *l, struct ctl_error *e); /* 0: no hand-over is under way */
-bool look_finds_exec(const struct look *l);
 /* Another member with a contestant, and without the permit. 0: there is none. */
 uint32_t look_finds_drained(const struct look *l);
 
 void look_add_lines(struct look *l); /* those of services in which this member is now */
 bool look_is_in_lines(const struct look *l);
-void look_warn_of_pauses(const struct look *l); /* that tie a lock to this member */
+void look_warn_of_pauses(const struct look *l);               /* that tie a lock to this member */
+void look_warn_of_passed(struct look *l, uint32_t obstacles); /* at which the step does not wait */
+void look_warn_without_check(const struct look *l);
 
 /* Each appends the reason for a wait, by the last look. */
 void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out);

@@ -146,6 +146,23 @@ bool record_is_of_this_boot(const json_t *record)
     return !id || answer_is(record, "boot_id", id);
 }
 
+void record_note_rescue(bool is_so)
+{
+    const struct place_content content = {.bytes = &(struct buf){0},
+                                          .rights = {geteuid(), getegid(), 0600}};
+    struct ctl_error e;
+
+    if (is_so != record_has_rescue() && (is_so ? place_write(path_of("rescued"), &content, &e)
+                                               : place_remove(path_of("rescued"), &e))) {
+        ctl_warn("maintain", "%s", e.message);
+    }
+}
+
+bool record_has_rescue(void)
+{
+    return access(path_of("rescued"), F_OK) == 0;
+}
+
 /* ---- The process that does the work ---- */
 
 /* In ticks since the boot. It tells a process from a later one with its id. 0: it has ended. */

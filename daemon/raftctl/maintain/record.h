@@ -22,6 +22,10 @@ int record_remove(struct ctl_error *e);
 
 bool record_is_of_this_boot(const json_t *record);
 
+/* Has the last attempt found that a service works only here? That is only a hint for the next one. */
+void record_note_rescue(bool is_so);
+bool record_has_rescue(void);
+
 /* Notes the process that does the work, in a file that each user of `undrain` can read. */
 int record_note_process(pid_t pid, const char *program, struct ctl_error *e);
 /* Fails while that process runs, also if its raftctl was killed. */

@@ -418,6 +418,9 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
     }
     if (code == 0) {
         take_out_warn_of_authority(&t);
+        if (!t.machine.newcomer) {
+            take_out_warn_of_applications(&t);
+        }
         const enum removal_act end = run(&t);
 
         code = end == REMOVAL_FINISH ? 0 : take_out_explain(&t, end);

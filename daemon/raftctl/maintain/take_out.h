@@ -39,6 +39,7 @@ void take_out_tell_locks(struct take_out *t);             /* what is new about e
 void take_out_tell_leftovers(struct take_out *t);         /* of a removed member, in the queues */
 void take_out_warn_of_authority(struct take_out *t);
 void take_out_warn_of_last_standbys(struct take_out *t);
+void take_out_warn_of_applications(struct take_out *t);
 void take_out_warn_of_interruption(struct take_out *t);
 /* Sets `error` for an end that is no success. Returns its code. */
 int take_out_explain(struct take_out *t, enum removal_act end);

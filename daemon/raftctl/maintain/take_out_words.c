@@ -86,6 +86,17 @@ void take_out_warn_of_last_standbys(struct take_out *t)
     }
 }
 
+void take_out_warn_of_applications(struct take_out *t)
+{
+    struct buf text = BUF_INIT;
+
+    look_put_obstacle(t->look, look_at_heirs(t->look, t->machine.member), &text);
+    if (text.size) {
+        warn(t, json_string(buf_str(&text)));
+    }
+    buf_done(&text);
+}
+
 /* ---- Obstacles, which --force turns into warnings ---- */
 
 typedef void reason_fn(const struct take_out *t, struct buf *out);
@@ -204,6 +215,9 @@ static void tell_plan(struct take_out *t)
 {
     take_out_tell_locks(t);
     take_out_warn_of_last_standbys(t);
+    if (t->machine.newcomer) { /* which votes now */
+        take_out_warn_of_applications(t);
+    }
     if (t->machine.last == REMOVAL_MOVE && t->facts.takes_part) {
         ctl_note(t->drain->ctl, "taking the locks from %s ...", leaver(t).text);
     }

@@ -275,8 +275,7 @@ def test_broken_standbys_bring_the_lock_back(trio, serve, start):
     wait_until(lambda: len(line(one)) == 3, 30, "all are in the line")
     failed = maintain(one, "--reboot", proof=USUAL_PROOF).ends(125, "no standby has kept db")
     wait_until(lambda: line(one) == [1], 30, "the lock is back")
-    boot(one).ends()
-    assert holder(one) == 1 and "running" not in failed.text
+    assert is_untouched(one) and "running" not in failed.text
 
 
 def test_standbys_that_fail_slowly_and_in_turns_bring_the_lock_back(trio, serve, start, tmp_path):

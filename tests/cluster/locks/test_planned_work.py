@@ -69,12 +69,13 @@ def test_the_last_good_host_keeps_the_leadership_for_its_exec(trio, tmp_path):
     script = f"test $RAFTD_NODE_ID = {good.id} && exec sleep 1d; sleep 0.5; exit 1"
     restarts = ("sh", "-c", 'while :; do "$@"; sleep 1; done', "sh")
     with contextlib.ExitStack() as execs:
-        for node in trio:
+        execs.enter_context(Exec(good, "sh", "-c", script, prefix=restarts)).running()
+        for node in trio.others(good):
             execs.enter_context(Exec(node, "sh", "-c", script, prefix=restarts))
         wait_until(lambda: all(member["exec"] for member in good.status()["members"]), 30, "each exec is there")
         command = maintain(good, "--timeout", "1m", "--", "touch", tmp_path / "ran", proof=USUAL_PROOF)
         command.ends(125, "so this member leads again")
-        assert trio.leader() is good and holder(good) == good.id and not is_drained(good)
+        assert trio.leader() is good and is_untouched(good)
         assert not (tmp_path / "ran").exists()
 
 
@@ -166,7 +167,8 @@ def test_an_exec_has_to_wait_there_again(trio):
         return next(member["exec"] for member in node.status()["members"] if member["id"] == node.id)
 
     node = trio.others(trio.leader())[0]
-    with Exec(trio.leader(), "sleep", "1d"):
+    with Exec(trio.leader(), "sleep", "1d") as first:
+        first.running()
         with Exec(node, "sleep", "1d"):
             wait_until(has_exec, 30, "the exec waits")
             maintain(node, "--reboot").ends()

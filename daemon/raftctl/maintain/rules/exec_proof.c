@@ -20,12 +20,13 @@ enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
     if (f.has_finished) {
         return EXEC_FINISHED;
     }
-    if (f.runs && !f.keeps_failing && p->steady_ms >= f.proof_ms && !f.has_just_failed) {
+    if (f.runs && p->steady_ms >= f.proof_ms && !f.has_just_failed) {
         p->ends = 0;
         return EXEC_LASTS;
     }
     if (p->ends > 1 || f.keeps_failing) {
-        return f.has_standby ? EXEC_PROVING : EXEC_RESTARTS;
+        p->broken_ms += watched_ms;
+        return f.has_standby && p->broken_ms < EXEC_PROOF_GONE_MS ? EXEC_PROVING : EXEC_RESTARTS;
     }
     return !f.runs && p->steady_ms >= EXEC_PROOF_GONE_MS ? EXEC_GONE : EXEC_PROVING;
 }

@@ -18,9 +18,9 @@ enum {
 };
 
 enum exec_verdict {
-    EXEC_UNKNOWN, /* the leader is of an earlier release */
-    EXEC_PROVING,
     EXEC_LASTS,
+    EXEC_PROVING,
+    EXEC_UNKNOWN,  /* the leader is of an earlier release */
     EXEC_FINISHED, /* its program was a job */
     EXEC_GONE,     /* it has ended for good, or there was none */
     EXEC_RESTARTS, /* it has ended twice without lasting */
@@ -31,7 +31,8 @@ struct exec_facts {    /* about the leader */
     uint64_t proof_ms; /* for so long, its exec has to last. Less than EXEC_PROOF_GONE_MS */
     uint64_t term;
     bool is_known, runs;
-    bool has_finished, keeps_failing; /* as raftd says */
+    bool has_finished;
+    bool keeps_failing;   /* there, or on one leader after the other */
     bool has_standby;     /* raftd would try another voter, on which it has not failed */
     bool has_just_failed; /* within `proof_ms`, perhaps between two looks */
 };
@@ -39,6 +40,7 @@ struct exec_facts {    /* about the leader */
 struct exec_proof { /* all zeros at first */
     struct exec_facts last;
     uint64_t steady_ms; /* for so long, `runs` has not changed */
+    uint64_t broken_ms; /* for so long, raftd has not moved it to a standby */
     uint32_t ends;
 };
 

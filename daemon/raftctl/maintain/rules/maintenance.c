@@ -14,6 +14,12 @@ static bool has_to_undrain(const struct maintenance *m, const struct maintenance
     return f->is_drained && !m->was_drained;
 }
 
+/* An earlier command may have left the host half done. */
+static bool has_to_stay(const struct maintenance *m)
+{
+    return m->is_resumed && !m->is_untouched;
+}
+
 /* The command has stopped raftd, so the reboot takes nothing more from the cluster. */
 static bool is_gone(const struct maintenance *m, const struct maintenance_facts *f)
 {
@@ -62,6 +68,10 @@ static enum maintenance_act face_obstacles(const struct maintenance *m,
         [OBSTACLE_DRAINED] = MAINTENANCE_AWAIT_UNDRAIN,
         [OBSTACLE_STUCK] = MAINTENANCE_AWAIT_STANDBY,
         [OBSTACLE_LOCK] = MAINTENANCE_AWAIT_STANDBY,
+        [OBSTACLE_BROKEN] = MAINTENANCE_REFUSE,
+        [OBSTACLE_FAILED] = MAINTENANCE_AWAIT_STANDBY,
+        [OBSTACLE_APPLICATION] = MAINTENANCE_AWAIT_STANDBY,
+        [OBSTACLE_TURN] = MAINTENANCE_AWAIT_PERMIT,
         [OBSTACLE_JOB] = MAINTENANCE_AWAIT_JOB,
         [OBSTACLE_UNPROVEN] = MAINTENANCE_AWAIT_STANDBY,
         [OBSTACLE_BUSY] = MAINTENANCE_AWAIT_HOST,
@@ -76,16 +86,17 @@ bool maintenance_has_ended(const struct maintenance_facts *f)
     return f->is_current && f->permit != MAINTENANCE_OWN && !f->is_drained;
 }
 
-/* A repeated command undoes nothing, because the first one may have left the host half done. */
 static enum maintenance_act retreat(struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool ends = f->is_late || f->must_end;
 
     rd_assert(m->phase <= MAINTENANCE_RETREATING);
     m->phase = MAINTENANCE_RETREATING;
-    if (m->is_resumed) {
+    m->tries_exec = false;
+    if (has_to_stay(m)) {
         return ends ? MAINTENANCE_GIVE_UP : enter(m, MAINTENANCE_WAITING, MAINTENANCE_LOOK);
     }
+    m->is_resumed = false;
     const bool is_stuck = ends && !f->succeeded;
     if (has_to_undrain(m, f) && !(is_stuck && m->last == MAINTENANCE_UNDRAIN)) {
         return MAINTENANCE_UNDRAIN;
@@ -108,18 +119,32 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
     m->is_resumed = m->is_resumed && !maintenance_has_ended(f);
     m->is_by_hand = m->is_by_hand && m->is_resumed;
     m->was_drained = m->is_resumed ? m->was_drained : f->is_drained;
-    if (obstacle == MAINTENANCE_REFUSE) {
-        return MAINTENANCE_REFUSE;
-    }
     if (obstacle == MAINTENANCE_LOOK && !f->must_end) {
-        m->has_handed_over = m->is_confirmed = m->has_heir = m->tries_exec = false;
+        m->has_handed_over = m->is_confirmed = false;
+        m->is_untouched = !has_to_stay(m);
         m->stays = m->stays && m->is_resumed;
         return enter(m, MAINTENANCE_EMPTYING, MAINTENANCE_TAKE);
     }
-    if (is_own && !m->is_resumed) { /* a write whose outcome was unknown */
+    if (is_own && !has_to_stay(m)) { /* after a kill, or a write whose outcome was unknown */
         return retreat(m, f);
     }
-    return f->is_late || f->must_end ? MAINTENANCE_GIVE_UP : obstacle;
+    const bool gives_up = (f->is_late || f->must_end) && obstacle != MAINTENANCE_REFUSE;
+    return gives_up ? MAINTENANCE_GIVE_UP : obstacle;
+}
+
+/* The broken members need the permit for their repair. */
+static enum maintenance_act end_rescue(struct maintenance *m, const struct maintenance_facts *f)
+{
+    const bool has_tried = m->last == MAINTENANCE_RETURN;
+
+    if (has_to_stay(m) || has_to_undrain(m, f)) {
+        return MAINTENANCE_FAIL_LOST;
+    }
+    m->stays = f->permit == MAINTENANCE_OWN && !(has_tried && f->succeeded);
+    if (!m->stays || ((f->is_late || f->must_end) && (has_tried || !f->is_current))) {
+        return MAINTENANCE_FAIL_LOST;
+    }
+    return f->is_current ? MAINTENANCE_RETURN : MAINTENANCE_AWAIT_RAFTD;
 }
 
 /* After the undrain, this member is last in the queue, behind the standbys that have failed. */
@@ -133,14 +158,14 @@ static enum maintenance_act rescue(struct maintenance *m, const struct maintenan
     }
     const bool can_reclaim = !f->is_drained && !f->is_late && !f->must_end;
 
-    return can_reclaim && f->locks == MAINTENANCE_LOST ? MAINTENANCE_RECLAIM
-                                                       : MAINTENANCE_FAIL_LOST;
+    return can_reclaim && f->locks == MAINTENANCE_LOST ? MAINTENANCE_RECLAIM : end_rescue(m, f);
 }
 
 static enum maintenance_act begin_work(struct maintenance *m)
 {
     rd_assert(m->phase == MAINTENANCE_EMPTYING && (m->is_confirmed || m->has_run));
     m->phase = MAINTENANCE_WORKING;
+    m->is_untouched = false;
     m->is_by_hand |= !m->has_command && !m->reboots;
     m->stays = m->is_by_hand;
     return m->has_command && !m->has_run ? MAINTENANCE_RUN
@@ -152,30 +177,22 @@ static enum maintenance_act begin_work(struct maintenance *m)
  * here, too. */
 static enum maintenance_act try_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
-    rd_assert(m->has_exec && !m->waives_exec && !m->force);
-    if (!f->leads || f->exec == EXEC_LASTS) {
-        return rescue(m, f);
-    }
-    if (f->exec == EXEC_PROVING) {
-        return MAINTENANCE_AWAIT_EXEC;
+    rd_assert(!m->force);
+    if (f->exec != EXEC_RESTARTS) {
+        return f->leads && f->exec == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC : rescue(m, f);
     }
     m->waives_exec = true;
     m->tries_exec = m->has_handed_over = false;
     return MAINTENANCE_LOOK;
 }
 
-/* MAINTENANCE_LOOK: the exec does not need this member. If that of another leader has only ended,
- * and this command has not moved it there, it may have finished a job, which must not run again. */
+/* MAINTENANCE_LOOK: no application needs this member. */
 static enum maintenance_act prove_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
-    if (m->tries_exec) {
-        return try_exec(m, f);
-    }
-    if (!m->has_exec || m->waives_exec || m->force || f->leads) {
+    if (m->force || f->leads) {
         return MAINTENANCE_LOOK;
     }
-    m->tries_exec =
-        f->exec == EXEC_RESTARTS || (f->exec == EXEC_GONE && m->has_heir && f->has_exec);
+    m->tries_exec = f->exec == EXEC_RESTARTS;
     return m->tries_exec             ? MAINTENANCE_TAKE_LEAD
            : f->exec == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC
                                      : MAINTENANCE_LOOK;
@@ -200,8 +217,10 @@ static enum maintenance_act let_go(struct maintenance *m, const struct maintenan
     if (f->leads && !m->has_handed_over) {
         m->has_handed_over = true;
         m->is_confirmed = false;
-        m->has_heir = f->other_has_exec;
         return MAINTENANCE_HAND_OVER;
+    }
+    if (f->leads && f->has_heir && !m->force) { /* so no other copy has been tried */
+        return retreat(m, f);
     }
     if (rechecks(m, f)) {
         m->is_confirmed = false;
@@ -216,7 +235,6 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
 
     rd_assert(!m->has_run || (m->has_command && m->reboots));
     m->is_confirmed |= m->last == MAINTENANCE_CONFIRM && f->succeeded;
-    m->has_exec |= f->has_exec;
     if (is_gone(m, f)) {
         m->is_confirmed = false;
         return f->must_end                    ? retreat(m, f)
@@ -230,7 +248,8 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
         m->is_confirmed = false;
         return MAINTENANCE_AWAIT_RAFTD;
     }
-    if (f->must_end || obstacle != MAINTENANCE_LOOK || f->permit != MAINTENANCE_OWN) {
+    if (f->must_end || f->is_overdue || obstacle != MAINTENANCE_LOOK ||
+        f->permit != MAINTENANCE_OWN) {
         return retreat(m, f);
     }
     if (!f->is_drained) {
@@ -240,7 +259,7 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
         m->is_confirmed = false;
         return MAINTENANCE_AWAIT_MOVES;
     }
-    return let_go(m, f);
+    return m->tries_exec ? try_exec(m, f) : let_go(m, f);
 }
 
 /* A shutdown may kill the systemctl that has asked for it. */

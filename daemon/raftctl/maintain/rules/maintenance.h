@@ -2,7 +2,7 @@
  *
  * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
  * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
- * the rules M1 to M13.
+ * the rules M1 to M15.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_MAINTENANCE_H
@@ -28,6 +28,7 @@ enum maintenance_locks { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST
 
 struct maintenance_facts {
     bool is_late;    /* --wait-timeout has passed, or in a rescue, --timeout */
+    bool is_overdue; /* --wait-timeout also ends an attempt that has begun */
     bool must_end;   /* after a signal, or an error that will not pass */
     bool succeeded;  /* the last act */
     bool was_killed; /* its program */
@@ -40,14 +41,14 @@ struct maintenance_facts {
 
     bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
     bool can_write, leads;
-    bool other_is_drained;         /* another member has a drained contestant */
-    bool is_in_lines;              /* in all that the record names */
-    bool has_exec, other_has_exec; /* this voter; another one */
-    enum exec_verdict exec;        /* on that of the leader, which may be this member */
+    bool other_is_drained;  /* another member has a drained contestant */
+    bool is_in_lines;       /* in all that the record names */
+    bool has_heir;          /* another voter has one of its applications */
+    enum exec_verdict exec; /* on those, by duties.h */
     enum maintenance_permit permit;
     enum maintenance_quorum quorum;
     enum maintenance_locks locks;
-    uint32_t obstacles; /* of those locks, and after a close look, of the host */
+    uint32_t obstacles; /* of those locks and applications, and after a close look, of the host */
     bool lacks_clients; /* after a close look: see absence.h */
 };
 
@@ -81,7 +82,7 @@ enum maintenance_act {
     MAINTENANCE_RETURN,   /* the permit */
     MAINTENANCE_BACK_OFF, /* deletes the record, and pauses */
     /* It ends */
-    MAINTENANCE_REFUSE,  /* there are too few voters */
+    MAINTENANCE_REFUSE,  /* no wait would help */
     MAINTENANCE_GIVE_UP, /* before the work, and nothing has changed */
     MAINTENANCE_ABANDON, /* raftd does not answer, so the permit may stay */
     MAINTENANCE_FAIL_LOST,
@@ -92,20 +93,19 @@ enum maintenance_act {
     MAINTENANCE_ACTS,
 };
 
-/* Set the first eight, and zero the others. */
+/* Set the first nine, and zero the others. */
 struct maintenance {
     bool force, has_command, reboots, has_check;
-    bool is_resumed;  /* an earlier command has left a record */
-    bool was_drained; /* before the maintenance. In the record */
-    bool stays;       /* a boot does not end it. In the record */
-    bool is_by_hand;  /* only undrain ends it. In the record */
+    bool is_resumed;   /* an earlier command has left a record */
+    bool was_drained;  /* before the maintenance. In the record */
+    bool stays;        /* a boot does not end it. In the record */
+    bool is_by_hand;   /* only undrain ends it. In the record */
+    bool is_untouched; /* no work has begun in this maintenance. In the record */
 
     enum maintenance_phase phase;
     enum maintenance_act last;
     bool has_handed_over, is_confirmed, has_run, has_passed_check;
     bool has_rechecked; /* an old check, since the last wait. So slow steps cause no loop */
-    bool has_exec;      /* it was seen here. It is away for a moment after a hand-over */
-    bool has_heir;      /* another voter had one at the hand-over */
     bool tries_exec;    /* here, because that of the leader has not lasted */
     bool waives_exec;   /* it has not lasted here either */
     bool lacks_reboot;  /* systemd has refused it */

@@ -24,7 +24,12 @@ enum obstacle { /* of several, the first one is reported */
                 OBSTACLE_QUORUM,  /* it needs this member */
                 OBSTACLE_DRAINED, /* another member has a drained contestant */
                 OBSTACLE_STUCK, /* a holder has not stopped, and the end of its lease would not stop it */
-                OBSTACLE_LOCK, /* it cannot move */
+                OBSTACLE_LOCK,        /* it cannot move */
+                OBSTACLE_BROKEN,      /* like the next one, but since this command began */
+                OBSTACLE_FAILED,      /* an application of this leader has failed on each standby */
+                OBSTACLE_APPLICATION, /* one has no standby */
+                OBSTACLE_UNNAMED,     /* the same, but it may be a job */
+                OBSTACLE_TURN,        /* members that need a repair go first */
                 OBSTACLE_JOB,
                 OBSTACLE_UNPROVEN, /* the member may be needed for a lock whose holder has just come */
                 OBSTACLE_BUSY,     /* a reboot would interrupt other work on the host */

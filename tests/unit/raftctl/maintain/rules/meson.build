@@ -1,4 +1,4 @@
-foreach file : ['absence', 'departure', 'maintenance', 'quorum']
+foreach file : ['absence', 'departure', 'duties', 'maintenance', 'quorum']
   exe = executable('test_planned_' + file, 'test_' + file + '.c', dependencies: [planned, client, cmocka],
     kwargs: unit_build)
   tests += {'raftctl/maintain/rules/' + file: {'program': exe}}

@@ -216,7 +216,7 @@ static void m3_a_signal_undoes_the_drain(void **state)
     NEXT(&w, ABANDON);
 }
 
-static void m4_a_lost_lock_ends_the_drain_and_keeps_the_permit(void **state)
+static void m4_a_lost_lock_ends_the_drain_and_comes_back(void **state)
 {
     struct world w = drained((struct maintenance){.force = true, .reboots = true});
 
@@ -226,6 +226,9 @@ static void m4_a_lost_lock_ends_the_drain_and_keeps_the_permit(void **state)
     NEXT(&w, RECLAIM);
     NEXT(&w, RECLAIM);
     w.f.is_late = true;
+    NEXT(&w, RETURN);
+    w.f.succeeded = false;
+    w.f.permit = MAINTENANCE_OWN;
     NEXT(&w, FAIL_LOST);
     assert_false(maintenance_after_boot(&w.m, true));
 }
@@ -435,15 +438,15 @@ static void m10_the_host_is_examined_before_and_after_the_drain(void **state)
     }
 }
 
-/* The leader has handed over, and its own exec has ended with the leadership. */
+/* The leader has handed over. */
 static struct world handed_over(struct maintenance m)
 {
     struct world w = drained(m);
 
-    w.f.leads = w.f.has_exec = w.f.other_has_exec = true;
+    w.f.leads = w.f.has_heir = true;
     NEXT(&w, CONFIRM);
     NEXT(&w, HAND_OVER);
-    w.f.leads = w.f.has_exec = false;
+    w.f.leads = false;
     w.f.exec = EXEC_PROVING;
     return w;
 }
@@ -455,7 +458,7 @@ static void m12_the_next_exec_has_to_last(void **state)
     (void)state;
     NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
-    for (enum exec_verdict v = EXEC_UNKNOWN; v < EXEC_RESTARTS; v++) {
+    for (enum exec_verdict v = EXEC_LASTS; v <= EXEC_PROVING; v++) {
         w = handed_over((struct maintenance){0});
         NEXT(&w, AWAIT_EXEC);
         w.f.exec = v;
@@ -466,24 +469,22 @@ static void m12_the_next_exec_has_to_last(void **state)
 
 static void m12_the_last_good_host_takes_the_leadership_back(void **state)
 {
-    (void)state;
-    for (enum exec_verdict v = EXEC_GONE; v <= EXEC_RESTARTS; v++) {
-        struct world w = handed_over((struct maintenance){0});
+    struct world w = handed_over((struct maintenance){0});
 
-        w.f.has_exec = true;
-        w.f.exec = v;
-        NEXT(&w, TAKE_LEAD);
-        struct world refused = w;
-        w.f.leads = true;
-        w.f.exec = EXEC_PROVING;
-        NEXT(&w, AWAIT_EXEC);
-        w.f.exec = EXEC_LASTS;
-        NEXT(&w, UNDRAIN);
-        NEXT(&w, FAIL_LOST);
-        assert_false(maintenance_after_boot(&w.m, true));
-        NEXT(&refused, UNDRAIN);
-        NEXT(&refused, FAIL_LOST);
-    }
+    (void)state;
+    w.f.exec = EXEC_RESTARTS;
+    NEXT(&w, TAKE_LEAD);
+    w.f.exec = EXEC_PROVING;
+    struct world refused = w;
+    w.f.leads = true;
+    NEXT(&w, AWAIT_EXEC);
+    w.f.exec = EXEC_LASTS;
+    NEXT(&w, UNDRAIN);
+    NEXT(&w, RETURN);
+    NEXT(&w, FAIL_LOST);
+    NEXT(&refused, UNDRAIN);
+    NEXT(&refused, RETURN);
+    NEXT(&refused, FAIL_LOST);
 }
 
 static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
@@ -497,12 +498,9 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
     NEXT(&w, CONFIRM);
     NEXT(&w, HAND_OVER);
     w.f.leads = false;
+    w.f.exec = EXEC_LASTS;
     NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
-    w = drained((struct maintenance){0}); /* another member has led all the time */
-    w.f.has_exec = w.f.other_has_exec = true;
-    w.f.exec = EXEC_GONE;
-    NEXT(&w, CONFIRM);
 }
 
 /* Looks twice a second for this long, and returns the last verdict. */
@@ -568,7 +566,7 @@ int main(void)
         cmocka_unit_test(m3_a_job_is_awaited_until_the_limit),
         cmocka_unit_test(m3_force_passes_a_lock_but_awaits_the_other_moves),
         cmocka_unit_test(m3_a_signal_undoes_the_drain),
-        cmocka_unit_test(m4_a_lost_lock_ends_the_drain_and_keeps_the_permit),
+        cmocka_unit_test(m4_a_lost_lock_ends_the_drain_and_comes_back),
         cmocka_unit_test(m5_a_member_is_back_in_three_steps),
         cmocka_unit_test(m5_a_released_member_undrains_and_leaves_the_next_permit_alone),
         cmocka_unit_test(m6_a_reboot_ends_only_in_the_next_boot),

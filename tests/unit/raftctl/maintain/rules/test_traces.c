@@ -38,6 +38,8 @@ static struct maintenance_facts facts_in(const char *line)
     const bool is_down = has(line, "down");
 
     return (struct maintenance_facts){.must_end = has(line, "signal"),
+                                      .is_late = has(line, "overdue"),
+                                      .is_overdue = has(line, "overdue"),
                                       .succeeded = !has(line, "failed"),
                                       .shuts_down = has(line, "shutdown"),
                                       .is_down = is_down,
@@ -47,7 +49,7 @@ static struct maintenance_facts facts_in(const char *line)
                                       .can_write = true,
                                       .leads = has(line, "leads"),
                                       .other_is_drained = has(line, "other-drained"),
-                                      .has_exec = has(line, "exec"),
+                                      .has_heir = has(line, "exec"),
                                       .exec = has(line, "proving")    ? EXEC_PROVING
                                               : has(line, "restarts") ? EXEC_RESTARTS
                                                                       : EXEC_LASTS,
@@ -74,6 +76,7 @@ static void begin(const char *line)
                                    .is_resumed = has(line, "again"),
                                    .was_drained = record.was_drained,
                                    .stays = record.stays,
+                                   .is_untouched = record.is_untouched,
                                    .is_by_hand = record.is_by_hand};
 }
 

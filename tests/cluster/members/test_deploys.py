@@ -1,0 +1,217 @@
+"""A bad version and its roll-back go through `raftctl maintain`. The verdict comes from what the programs write."""
+import contextlib
+import itertools
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+from exec_jobs import Exec, told_of
+from harness import RAFTCTL, ROOT, wait_until
+from maintenance import USUAL_PROOF, Command, holder, is_untouched, line, maintain
+from views import leader_of
+
+# As Restart=always. SIGHUP is `systemctl restart`, which has ended when the file `restart` is gone.
+UNIT = """trap : HUP
+while :; do
+    "$@" &
+    wait $!
+    if [ -e restart ]; then kill $!; wait; rm restart; else sleep 1; fi
+done"""
+DEPLOY = """cd "$0" && echo $1 >new && mv new version && basename "$PWD" >>../turns && touch restart
+while [ -e restart ]; do kill -HUP $(cat pid); sleep 0.5; done"""
+PROGRAM = 'read v <version; echo $RAFTD_NODE_ID $v >>../starts; [ $v = good ] && exec sleep 1d; exit 1'
+SIDECAR = """import os, pathlib, sys, time
+from sidecar import Sidecar
+version = pathlib.Path("version").read_text().strip()
+def work(fence):
+    with open("../starts", "a") as starts:
+        starts.write(f"{pathlib.Path.cwd().name} {version}\\n")
+    version == "good" or os._exit(1)
+Sidecar(sys.argv[1], on_gain=work, name=sys.argv[2]).start()
+time.sleep(1 if version == "worse" else 86400)"""
+
+
+class Service:
+    """A `bad` version dies when it gets work. A `worse` sidecar also dies while it waits."""
+
+    def __init__(self, cluster, name, kind, is_named):
+        self.dir, self.name, self.kind, self.units = cluster.dir / name, name * is_named, kind, []
+        self.dir.mkdir()
+        (self.dir / "starts").touch()
+
+    def words(self, node):
+        if self.kind == "sidecar":
+            return sys.executable, "-Bc", SIDECAR, node.http, self.name
+        how = ["lock", self.name, "--ttl", "1m"] if self.kind == "lock" else ["exec"]
+        return RAFTCTL, "-s", node.sock, *how, *["--name", self.name] * bool(self.name and self.kind == "exec"), \
+            "--", "sh", "-c", PROGRAM
+
+    def start(self, node, version="good"):
+        home, before = self.dir / str(node.id), told_of(node)["applications"] or 0
+        home.mkdir()
+        (home / "version").write_text(f"{version}\n")
+        with (home / "log").open("w") as log:
+            self.units.append(subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", "sh", "-c", UNIT, "sh", *self.words(node)], cwd=home, stderr=log,
+                env={**os.environ, "PYTHONPATH": str(ROOT / "conf/examples")}, start_new_session=True))
+        (home / "pid").write_text(str(self.units[-1].pid))
+        wait_until(lambda: (node.id, version) in self.starts() or node.id in line(node)
+                   or (told_of(node)["applications"] or 0) > before, 30, f"it is on n{node.id}")
+
+    def close(self):
+        for unit in self.units:
+            os.killpg(unit.pid, signal.SIGKILL)
+            unit.wait()
+
+    def deploy(self, node, version):
+        return maintain(node, "--", "sh", "-c", DEPLOY, self.dir / str(node.id), version, proof=USUAL_PROOF)
+
+    def starts(self):
+        return [(int(row.split()[0]), row.split()[1]) for row in (self.dir / "starts").read_text().splitlines()]
+
+    def turns(self):
+        return [int(word) for word in (self.dir / "turns").read_text().split()]
+
+
+@pytest.fixture(name="nodes")
+def _nodes(trio):
+    """The leader comes first."""
+    leader = leader_of(trio)
+    return leader, *trio.others(leader)
+
+
+@pytest.fixture(name="service")
+def _service(trio):
+    with contextlib.ExitStack() as stack:
+        def start(nodes, name="web", kind="exec", is_named=True, version="good"):
+            made = stack.enter_context(contextlib.closing(Service(trio, name, kind, is_named)))
+            for node in nodes:
+                made.start(node, version)
+            wait_until(made.starts, 30, f"{name} has started")
+            return made
+        yield start
+
+
+def statuses(commands):
+    wait_until(lambda: all(each.process.poll() is not None for each in commands), 180, "all commands have ended")
+    return [each.process.returncode for each in commands]
+
+
+def roll_back(web, order, sound):
+    """Each command begins when the one before it waits or works. No broken copy may get work."""
+    wait_until(lambda: web.starts()[-1] == (sound.id, "good"), 30, "the last sound copy runs")
+    assert sound.id not in web.turns() and is_untouched(sound)
+    before = len(web.starts())
+    commands = [web.deploy(node, "good").says("\n") for node in order]
+    assert statuses(commands) == [0, 0, 0], [each.text for each in commands]
+    assert {version for _, version in web.starts()[before:]} == {"good"}
+    assert len(web.turns()) == 5 and web.turns()[2] != sound.id
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["exec", "sidecar"])
+@pytest.mark.parametrize("order", ["".join(each) for each in itertools.permutations("012")])
+def test_a_bad_version_and_its_roll_back_in_each_order(nodes, service, kind, order):
+    web, turns = service(nodes, kind=kind), [nodes[int(place)] for place in order]
+    for node, status in zip(turns, (0, 0, 125)):
+        web.deploy(node, "bad").ends(status)
+    roll_back(web, [turns[int(place)] for place in order], turns[2])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind, is_named, version, has_second", [
+    ("exec", False, "bad", False), ("sidecar", False, "bad", False), ("sidecar", True, "worse", False),
+    ("exec", True, "bad", True), ("sidecar", True, "bad", True), ("lock", True, "bad", False)])
+def test_a_bad_version_on_all_hosts_at_once(nodes, service, kind, is_named, version, has_second):
+    if has_second:
+        service(nodes, "mail")
+    web = service(nodes, kind=kind, is_named=is_named)
+    commands = [web.deploy(node, version) for node in nodes]
+    assert sorted(statuses(commands)) == [0, 0, 125], [each.text for each in commands]
+    sound = nodes[statuses(commands).index(125)]
+    roll_back(web, [sound, *sound.cluster.others(sound)], sound)
+
+
+@pytest.mark.slow
+def test_a_version_that_is_bad_on_all_hosts_is_rolled_back(nodes, service):
+    web = service(nodes, version="bad")
+    wait_until(lambda: len(set(web.starts())) == 3, 60, "it has failed on each host")
+    commands = [web.deploy(node, "good") for node in nodes]
+    assert statuses(commands) == [0, 0, 0], [each.text for each in commands]
+    wait_until(lambda: web.starts()[-1][1] == "good", 30, "it runs")
+
+
+def dry_run(node, *words):
+    command = Command(node, *words, "--dry-run", "--json")
+    statuses([command])
+    return {each["name"]: each["reaction"] for each in json.loads(command.text)["obstacles"]}
+
+
+@pytest.mark.smoke
+def test_the_only_copy_with_a_name_waits_for_a_standby(nodes, service):
+    leader, _, other = nodes
+    service(nodes, "mail")
+    web = service([leader])
+    assert dry_run(leader, "maintain") == {"application": "wait"} and not dry_run(other, "maintain")
+    for words in ["maintain", "--force"], ["drain"], ["demote", leader.id], ["remove-server", leader.id]:
+        assert dry_run(leader, *words) == {"application": "warn"}
+    command = maintain(leader, "--", "true").says("waiting: web would run nowhere")
+    assert is_untouched(leader)
+    web.start(other)
+    command.ends()
+    wait_until(lambda: web.starts() == [(leader.id, "good"), (other.id, "good")], 30, "it has moved once")
+
+
+@pytest.mark.parametrize("step", ["maintain", "drain", "demote", "remove-server"])
+def test_each_step_warns_before_it_stops_the_only_copy_without_a_name(nodes, step, tmp_path):
+    leader = nodes[0]
+    words = [step, *[leader.id] * (step in ("demote", "remove-server"))]
+    with Exec(leader, "sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; sleep 1d", options=["--grace", "1h"]) as job:
+        wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+        assert dry_run(leader, *words) == {"unnamed": "warn"}
+        command = Command(leader, *words).says("would run nowhere")
+        assert job.commands()
+        command.kill()
+
+
+@pytest.mark.parametrize("is_named", [True, False])
+def test_an_application_that_fails_only_on_the_leader_keeps_no_follower(nodes, service, is_named):
+    web = service(nodes, is_named=is_named)
+    mail = service(nodes[:1], "mail", is_named=is_named, version="bad")
+    wait_until(lambda: len(mail.starts()) > 2, 30, "it keeps failing")
+    maintain(nodes[1], "--wait-timeout", "10s", "--", "true").ends()
+    assert len(web.starts()) == 1
+
+
+def test_each_application_has_to_be_back(nodes, service):
+    service(nodes, "mail")
+    web = service(nodes[:1])
+    with Exec(nodes[1], "sleep", "1d", options=["--name", "web"]) as job:
+        wait_until(lambda: told_of(nodes[1])["applications"] == 2, 30, "both wait")
+        command = maintain(nodes[1], "--", "sh", "-c", f"kill {job.pid}; while kill -0 {job.pid}; do sleep 0.1; done")
+        job.wait(60)
+    command.says("web ran here before")
+    assert holder(nodes[1]) == nodes[1].id
+    web.start(nodes[1])
+    command.ends()
+
+
+@pytest.mark.parametrize("lock", ["m", pytest.param(None, marks=pytest.mark.slow)])
+def test_the_limit_ends_the_wait_for_a_slow_stop_but_not_the_stop(nodes, lock, tmp_path):
+    leader, other, _ = nodes
+    options = ["--grace", "1h", *["--ttl", "1h"] * bool(lock)]
+    with Exec(leader, "sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; sleep 1d", options=options, lock=lock) as job:
+        wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+        with Exec(other, "sleep", "1d", options=options, lock=lock):
+            wait_until(lambda: other.id in line(leader) or told_of(other)["exec"], 30, "the standby is there")
+            maintain(leader, "--wait-timeout", "3s", "--", "true").ends(124)
+            assert is_untouched(leader) and job.commands()
+
+
+@pytest.mark.slow
+def test_a_short_limit_leaves_time_for_the_proof(nodes, service):
+    service(nodes)
+    maintain(nodes[0], "--wait-timeout", "4s", "--", "true", proof=USUAL_PROOF).ends()

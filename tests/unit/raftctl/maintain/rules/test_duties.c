@@ -1,0 +1,194 @@
+/* An application is written with a letter for each of the nodes 1 to 3: `c` has a copy, and `-` has
+ * none. `f` has a copy that failed a minute ago, and `F` one that has just failed. Node 1 goes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "raftctl/maintain/rules/duties.h"
+
+static struct cluster_view cluster;
+static struct duty_facts facts;
+static struct duties duties;
+
+/* With a trailing `?`, it has no name. */
+static struct application_view *set(uint32_t at, const char *hosts)
+{
+    struct application_view *a = &facts.applications.all[at];
+
+    *a = (struct application_view){.name = {.label = {(char)('a' + at)}, .is_given = !hosts[3]}};
+    for (uint32_t i = 0; i < 3; i++) {
+        a->copies |= (uint32_t)(hosts[i] != '-') << i;
+        a->failed |= (uint32_t)(hosts[i] == 'f' || hosts[i] == 'F') << i;
+        a->failed_ms[i] = hosts[i] == 'f' ? 60000 : 0;
+    }
+    return a;
+}
+
+static void begin(uint32_t leader, const char *first, const char *second)
+{
+    cluster =
+        (struct cluster_view){.self = 1, .leader = leader, .term = 1, .is_voter = true, .count = 3};
+    for (uint32_t i = 0; i < 3; i++) {
+        cluster.members[i] = (struct member_view){.id = i + 1, .is_voter = true, .can_write = true};
+    }
+    facts = (struct duty_facts){
+        .cluster = &cluster,
+        .member = 1,
+        .proof_ms = 5000,
+        .waited_ms = 1000,
+        .applications = {.is_known = true, .moves_by_itself = true, .count = 2}};
+    duties = (struct duties){0};
+    set(0, first);
+    set(1, second);
+}
+
+static void lead(uint32_t id)
+{
+    cluster.leader = id;
+    cluster.term++;
+}
+
+/* Looks after each half of a second, and returns the last verdict. */
+static enum exec_verdict
+watch(enum exec_verdict (*judge)(struct duties *, const struct duty_facts *), uint32_t looks)
+{
+    enum exec_verdict verdict = EXEC_UNKNOWN;
+
+    while (looks--) {
+        facts.now += 500;
+        verdict = judge(&duties, &facts);
+    }
+    return verdict;
+}
+
+#define JUDGED(looks, verdict) assert_int_equal(watch(duties_judge, looks), EXEC_##verdict)
+#define TRIED(looks, verdict) assert_int_equal(watch(duties_try, looks), EXEC_##verdict)
+
+static void hand_over(const char *first, const char *second)
+{
+    begin(1, first, second);
+    JUDGED(1, PROVING);
+    lead(2);
+}
+
+static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
+{
+    static const struct {
+        const char *first, *second;
+        enum obstacle obstacle;
+    } cases[] = {{"ccc", "c-c", OBSTACLE_NONE},         {"ccc", "c--", OBSTACLE_APPLICATION},
+                 {"cc-", "c-c", OBSTACLE_APPLICATION},  {"ccc", "c--?", OBSTACLE_UNNAMED},
+                 {"c--", "c--?", OBSTACLE_APPLICATION}, {"ccc", "F--", OBSTACLE_NONE},
+                 {"cfc", "---", OBSTACLE_NONE},         {"cff?", "---", OBSTACLE_FAILED},
+                 {"cFf", "---", OBSTACLE_FAILED},       {"cFF", "---", OBSTACLE_BROKEN},
+                 {"cfc", "ccf", OBSTACLE_FAILED},       {"fff", "---", OBSTACLE_NONE}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        begin(1, cases[i].first, cases[i].second);
+        assert_int_equal(duties_outlook(&facts).obstacle, cases[i].obstacle);
+        lead(2);
+        assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+    }
+    begin(1, "ccc", "---");
+    cluster.members[1].is_drained = cluster.members[2].is_silent = true;
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_APPLICATION);
+    begin(1, "---", "---");
+    set(0, "fff")->age_ms = 5000;
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_FAILED);
+    set(0, "c--?")->has_finished = true;
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+}
+
+static void m15_broken_members_go_first(void **state)
+{
+    (void)state;
+    begin(2, "ccf", "ccc");
+    assert_true(duties_outlook(&facts).others_need_repair);
+    begin(2, "fFc", "---");
+    assert_false(duties_outlook(&facts).others_need_repair);
+    JUDGED(1, LASTS);
+}
+
+static void m12_each_duty_has_to_last_and_no_other_application(void **state)
+{
+    (void)state;
+    hand_over("ccc", "---");
+    set(0, "-cc");
+    set(1, "-F-")->keeps_failing = true;
+    JUDGED(10, PROVING);
+    JUDGED(1, LASTS);
+    hand_over("ccc", "ccc");
+    set(1, "cFc");
+    JUDGED(11, PROVING);
+    set(1, "cFF");
+    JUDGED(1, RESTARTS);
+    assert_int_equal(duties.worst, 1);
+    begin(2, "cFF", "-cc"); /* its leadership would stop the second one */
+    JUDGED(2, LASTS);
+}
+
+static void m12_a_repaired_copy_gets_its_whole_time(void **state)
+{
+    (void)state;
+    hand_over("cff", "---");
+    set(0, "cff")->keeps_failing = true;
+    JUDGED(19, PROVING);
+    set(0, "cff");
+    JUDGED(1, LASTS);
+}
+
+static void m12_a_standby_that_raftd_does_not_try_is_not_awaited_for_ever(void **state)
+{
+    (void)state;
+    hand_over("ccc", "---");
+    set(0, "cFc")->keeps_failing = true;
+    JUDGED(20, PROVING);
+    JUDGED(1, RESTARTS);
+}
+
+static void m12_a_program_that_is_gone_is_tried_unless_it_may_be_a_job(void **state)
+{
+    (void)state;
+    hand_over("cc-?", "---");
+    set(0, "c--?");
+    JUDGED(21, RESTARTS);
+    begin(2, "c--", "---");
+    JUDGED(21, RESTARTS);
+    begin(2, "c--?", "---");
+    JUDGED(21, LASTS);
+}
+
+static void m12_only_the_duty_that_fails_here_is_waived(void **state)
+{
+    (void)state;
+    hand_over("cFF", "ccc");
+    JUDGED(1, RESTARTS);
+    lead(1);
+    TRIED(10, PROVING);
+    TRIED(1, LASTS);
+    lead(3);
+    TRIED(1, PROVING);
+    set(0, "FFF");
+    TRIED(1, RESTARTS);
+    JUDGED(10, PROVING);
+    JUDGED(1, LASTS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(m14_a_leader_needs_one_voter_with_all_that_works),
+        cmocka_unit_test(m15_broken_members_go_first),
+        cmocka_unit_test(m12_each_duty_has_to_last_and_no_other_application),
+        cmocka_unit_test(m12_a_repaired_copy_gets_its_whole_time),
+        cmocka_unit_test(m12_a_standby_that_raftd_does_not_try_is_not_awaited_for_ever),
+        cmocka_unit_test(m12_a_program_that_is_gone_is_tried_unless_it_may_be_a_job),
+        cmocka_unit_test(m12_only_the_duty_that_fails_here_is_waived),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
