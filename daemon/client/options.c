@@ -241,7 +241,8 @@ static const struct {
     {"init", OPT_FORCE, DESPITE_CALLS},
     {"bootstrap", OPT_FORCE, DESPITE_CALLS},
     {"restore", OPT_FORCE, DESPITE_CALLS},
-    {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
+    {"invite", OPT_FORCE,
+     "with --replace: remove OLD after a short silence, and even if too few voters would answer"},
     {"join", OPT_FORCE,
      "go on if this host lacks the invited address, if no member answers, if a renewed "
      "certificate has fewer names, or if another member lacks the step before"},

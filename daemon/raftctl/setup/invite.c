@@ -284,7 +284,7 @@ static int judge_missing_old(const struct invite *v, const char *old, struct ctl
 /* A member that is to replace itself is the result of an earlier run, if it answers. */
 static int judge_namesake(struct invite *v, struct ctl_error *e)
 {
-    const int code = roster_await_silence(v->ctl, v->old, v->config.election_timeout_ms, e);
+    const int code = roster_await_silence(v->ctl, v->inv, v->old, v->config.election_timeout_ms, e);
 
     if (code == -RD_EALREADY_MEMBER) {
         v->old = NULL;
@@ -509,7 +509,7 @@ static int check_old_is_dead(struct invite *v, struct ctl_error *e)
     if (!v->old || v->old->is_invited || v->is_old_dead) {
         return 0;
     }
-    return roster_await_silence(v->ctl, v->old, v->config.election_timeout_ms, e);
+    return roster_await_silence(v->ctl, v->inv, v->old, v->config.election_timeout_ms, e);
 }
 
 static int remove_old(struct invite *v, struct ctl_error *e)
@@ -566,14 +566,22 @@ static void protect_output(const struct invite *v)
     }
 }
 
+/* Only that host can tell whether it is down or has lost its data. */
+static bool may_be_rebuilt(const struct invite *v)
+{
+    return has_joined(v) && v->open->is_silent;
+}
+
 static void put_json(struct invite *v, struct buf *out)
 {
     struct jw j = jw_open(out);
 
+    jw_bool(&j, "changed", !is_for_member(v->inv) && (v->old || !v->open));
     jw_u64(&j, "id", v->in.id);
     jw_str_or_null(&j, "name", v->in.name);
     jw_str(&j, "address", v->in.address);
     jw_bool(&j, "renewal", is_for_member(v->inv));
+    jw_bool(&j, "silent", may_be_rebuilt(v));
     if (v->old) {
         jw_u64(&j, "removed", v->old->id);
     }
@@ -625,6 +633,11 @@ static int explain(struct invite *v, struct ctl_error *e)
                  v->in.kind == INVITATION_TRUST ? "this authority, too" : "only this authority");
     } else if (v->in.kind == INVITATION_RENEWAL) {
         ctl_note(v->ctl, "the new certificate of %s is %s", roster_label(&m).text, buf_str(&about));
+    } else if (may_be_rebuilt(v)) {
+        ctl_warn("invite",
+                 "%s is a member already, but does not answer; nothing was changed. If its host "
+                 "was rebuilt or has lost its data, join refuses this invitation: add --replace %s",
+                 roster_label(&m).text, roster_word(&m).text);
     } else if (has_joined(v)) {
         ctl_note(v->ctl, "%s is a member already, at %s; nothing was changed",
                  roster_label(&m).text, v->in.address);

@@ -10,7 +10,12 @@
 #include "client/output.h"
 #include "client/wait.h"
 
-enum { LOOK_EVERY_MS = 50 };
+enum {
+    LOOK_EVERY_MS = 50,
+    /* A shorter silence may be a restart of raftd, or the reboot of a host in maintenance. */
+    RESTART_MS = 10000,
+    REBOOT_MS = 300000,
+};
 
 /* ---- Asking ---- */
 
@@ -37,6 +42,7 @@ static void take_member(const json_t *json, struct roster_member *m)
     /* Both earlier releases report this version. */
     m->is_earlier = answer_is(json, "version", "0.1.0");
     m->is_silent = json_is_false(json_object_get(json, "answers"));
+    m->silent_ms = answer_number(json, "silent_ms", 0);
     m->tells_tls = answer_text(json, "tls") != NULL;
     m->is_optional = answer_is(json, "tls", "optional");
     m->signer = authority_of(json_object_get(json, "signed_by"));
@@ -59,6 +65,8 @@ int roster_ask(struct ctl *ctl, struct roster *out, struct ctl_error *e)
     *out = (struct roster){
         .self = (uint32_t)answer_number(node, "id", 0),
         .leader = (uint32_t)answer_number(json_object_get(status, "leader"), "id", 0),
+        .in_maintenance =
+            (uint32_t)answer_number(json_object_get(status, "maintenance"), "member", 0),
         .has_tls = json_is_object(json_object_get(status, "tls")),
         .is_local = answer_says(node, "only_local"),
         .term = answer_number(status, "term", 0),
@@ -159,9 +167,11 @@ struct watch {
     uint64_t term; /* 0: the watch has not begun */
     bool is_silent;
     mono_ms since;
+    uint64_t earlier_ms; /* of silence, before `since` */
 };
 
-static bool is_settled(struct watch *w, const struct roster *r, bool is_silent, uint64_t span_ms)
+static bool is_settled(struct watch *w, const struct roster *r, const struct roster_member *m,
+                       uint64_t span_ms)
 {
     const mono_ms now = mono_now_ms();
 
@@ -169,10 +179,34 @@ static bool is_settled(struct watch *w, const struct roster *r, bool is_silent, 
         w->term = 0;
         return false;
     }
-    if (w->term != r->term || w->is_silent != is_silent) {
-        *w = (struct watch){r->term, is_silent, now};
+    if (w->term != r->term || w->is_silent != m->is_silent) {
+        *w = (struct watch){r->term, m->is_silent, now, m->silent_ms};
     }
     return now >= w->since + span_ms + r->age_ms;
+}
+
+static uint64_t death_ms(const struct invocation *inv, const struct roster *r, uint32_t id)
+{
+    return inv->set[OPT_FORCE] ? 0 : r->in_maintenance == id ? REBOOT_MS : RESTART_MS;
+}
+
+static void tell_of_wait(const struct ctl *ctl, const struct roster_member *m, uint64_t needed_ms)
+{
+    ctl_note(ctl, "%s has been silent for only %s, and %s. It counts as dead after %s; waiting ...",
+             roster_label(m).text, human_duration_text(m->silent_ms).text,
+             needed_ms == REBOOT_MS ? "may be rebooting in its maintenance" : "may be restarting",
+             human_duration_text(needed_ms).text);
+}
+
+static int fail_uncertain(const struct roster_member *m, bool may_reboot, struct ctl_error *e)
+{
+    return ctl_fail(e, -RD_ETIMEOUT,
+                    "it is not certain that %s is dead: %s. Nothing was changed. See raftctl "
+                    "status, and repeat the command%s",
+                    roster_label(m).text,
+                    may_reboot ? "it is in maintenance, and may be rebooting"
+                               : "it answers at times, or the leader keeps changing",
+                    may_reboot ? " later. If it will not return, add --force" : "");
 }
 
 static int fail_answers(const struct roster_member *m, struct ctl_error *e)
@@ -184,10 +218,14 @@ static int fail_answers(const struct roster_member *m, struct ctl_error *e)
                     roster_label(m).text, m->address, m->id);
 }
 
-int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
-                         uint64_t election_timeout_ms, struct ctl_error *e)
+/* --timeout cuts only the wait for a reboot short. */
+int roster_await_silence(struct ctl *ctl, const struct invocation *inv,
+                         const struct roster_member *m, uint64_t election_timeout_ms,
+                         struct ctl_error *e)
 {
     const mono_ms deadline = ctl_deadline(ctl->timeout_ms + 4 * election_timeout_ms);
+    const uint64_t patience_ms = inv->set[OPT_TIMEOUT] ? RESTART_MS : REBOOT_MS;
+    uint64_t needed_ms = 0, told_ms = 0;
     struct watch w = {0};
     struct roster r = {0};
 
@@ -198,12 +236,17 @@ int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
         if (code || !now) {
             return code;
         }
-        if (is_settled(&w, &r, now->is_silent, 2 * election_timeout_ms)) {
+        needed_ms = death_ms(inv, &r, m->id);
+        if (!is_settled(&w, &r, now, 2 * election_timeout_ms)) {
+            continue;
+        }
+        if (!now->is_silent || w.earlier_ms + mono_now_ms() - w.since >= needed_ms) {
             return now->is_silent ? 0 : fail_answers(m, e);
         }
-    } while (wait_again(deadline, LOOK_EVERY_MS));
-    return ctl_fail(e, -RD_ETIMEOUT,
-                    "it is not certain that %s is dead: it answers at times, or the leader keeps "
-                    "changing. Nothing was changed. See raftctl status, and repeat the command",
-                    roster_label(m).text);
+        if (told_ms != needed_ms) {
+            tell_of_wait(ctl, now, needed_ms);
+            told_ms = needed_ms;
+        }
+    } while (wait_again(deadline + (told_ms < patience_ms ? told_ms : patience_ms), LOOK_EVERY_MS));
+    return fail_uncertain(m, needed_ms == REBOOT_MS, e);
 }

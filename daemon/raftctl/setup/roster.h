@@ -6,6 +6,7 @@
 #include "base/human.h"
 #include "client/ctl.h"
 #include "client/error.h"
+#include "client/options.h"
 #include "core/node/types.h"
 #include "core/raft/membership.h"
 #include "raftctl/setup/invitation.h"
@@ -15,6 +16,7 @@ struct roster_member {
     char name[INVITATION_NAME_SIZE]; /* "": not known */
     char address[UNITS_ADDRESS_SIZE];
     bool is_voter, is_invited, is_silent;
+    uint64_t silent_ms;
     bool is_earlier;  /* its raftd knows no invitations */
     bool is_to_vote;  /* a learner that becomes a voter when it has caught up */
     bool tells_tls;   /* it has reported the next four */
@@ -26,8 +28,9 @@ struct roster_member {
 
 struct roster {
     char cluster[INVITATION_NAME_SIZE];
-    uint32_t self, leader;  /* leader 0: none is known */
-    bool has_tls, is_local; /* is_local: this node listens only on loopback */
+    uint32_t self, leader;   /* leader 0: none is known */
+    uint32_t in_maintenance; /* the member with the permit; 0: none */
+    bool has_tls, is_local;  /* is_local: this node listens only on loopback */
     uint64_t term;
     uint64_t age_ms; /* of the leader's report on the members; UINT64_MAX: there is none */
     uint32_t count;
@@ -49,9 +52,10 @@ struct human_label roster_word(const struct roster_member *m);  /* for a command
 /* Sets the id, the name and the address. */
 void roster_address(const struct roster_member *m, struct invitation *to);
 
-/* Watches the member for a few election timeouts. 0: it did not answer one leader in all that time.
- * -RD_EALREADY_MEMBER: it answers. */
-int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
-                         uint64_t election_timeout_ms, struct ctl_error *e);
+/* Watches the member for at least two election timeouts. 0: it has been silent for longer than a
+ * restart takes, or in a maintenance a reboot. -RD_EALREADY_MEMBER: it answers. */
+int roster_await_silence(struct ctl *ctl, const struct invocation *inv,
+                         const struct roster_member *m, uint64_t election_timeout_ms,
+                         struct ctl_error *e);
 
 #endif

@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 from admin_socket import AdminSocket
-from harness import SLOWDOWN, wait_until
+from harness import RAFTCTL, SLOWDOWN, wait_until
+from maintenance import Command, maintain
 from new_hosts import found
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
@@ -291,3 +292,53 @@ def test_add_server_prints_the_line_that_invites_the_host(make_cluster):
         if not node.is_running():
             node.start()
     assert f"{node.address} --learner | ssh" in first.ctl("add-server", node.address, "--learner").message
+
+
+def test_the_json_says_whether_the_cluster_has_changed(first):
+    second, node = grow(first), host(first.cluster)
+    invite = ("invite", node.name, node.address, "--json")
+    assert [json.loads(works(first, *invite).stdout)["changed"] for _ in range(2)] == [True, False]
+    assert json.loads(works(first, "invite", "other", node.address, "--replace", node.name, "--json").stdout)["changed"]
+    for words in ([second.address], [second.address, "--replace", second.name], ["--renew"]):
+        answer = json.loads(works(first, "invite", second.name, *words, "--json").stdout)
+        assert (answer["changed"], answer["silent"]) == (False, False)
+
+
+def await_silence(observer, node):
+    wait_until(lambda: {m["id"]: m["answers"] for m in observer.status()["members"]}[node.id] is False, 20, "silence")
+
+
+def test_the_invitation_of_a_silent_member_advises_to_replace_it(first):
+    _, node = grow(first), grow(first)
+    node.kill()
+    await_silence(first, node)
+    assert f"add --replace {node.name}" in works(first, "invite", node.name, node.address, "--quiet").stderr
+    answer = json.loads(works(first, "invite", node.name, node.address, "--json").stdout)
+    assert (answer["changed"], answer["silent"]) == (False, True)
+
+
+@pytest.mark.parametrize("has_permit", [False, True])
+def test_a_member_that_returns_is_not_replaced(first, has_permit):
+    _, node = grow(first), grow(first)
+    if has_permit:
+        maintain(node).ends()
+    node.kill()
+    command = Command(first, "invite", "new", host(first.cluster).address, "--replace", node.name, "-c", first.conf)
+    command.says("may be rebooting" if has_permit else "may be restarting")
+    node.start()
+    command.ends(1, "answers at")
+    assert members(first)[node.name]["role"] == "voter"
+
+
+@pytest.mark.slow
+@pytest.mark.no_sanitizer("libfaketime has to be the first library of raftctl")
+@pytest.mark.parametrize("prefix, words", [(["faketime", "-f", "+0 x20"], []), ([], ["--force"])])
+def test_a_member_that_has_died_in_its_maintenance_is_replaced(first, prefix, words):
+    _, node = grow(first), grow(first)
+    maintain(node).ends()
+    node.kill()
+    line = ["invite", node.name, node.address, "--replace", node.name]
+    assert "in maintenance" in refused(first, *line, status=5, timeout="2s")
+    done = subprocess.run([*prefix, RAFTCTL, *line, *words, "-c", first.conf], capture_output=True, text=True,
+                          timeout=120 * SLOWDOWN, check=False)
+    assert done.returncode == 0 and members(first)[node.name]["invited"], done.stderr
