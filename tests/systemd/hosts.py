@@ -153,7 +153,8 @@ class Host:
         self.run("sh", "-c", f"kill -{name} {self.show('MainPID')}")
 
     def id(self) -> int:
-        return int(re.findall(r"^id = (\d+)$", self.conf().read_text(), re.M)[0])
+        written = re.findall(r"^id = (\d+)$", self.conf().read_text(), re.M)
+        return int(written[0] if written else self.ctl("status")["node"]["id"])
 
     def conf(self) -> pathlib.Path:
         return self.root / "etc/raftd/raftd.conf"

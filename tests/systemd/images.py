@@ -18,6 +18,7 @@ from hosts import Host, Hosts, bridge, expect, say, sh
 IN_HOSTS = ["systemd-sysv", "dbus", "iproute2", "openssh-client", "openssh-server", "sudo", "procps", "curl",
             "redis-server", "nginx", "postgresql", "needrestart", "rpm", "keepalived", "python3"]
 SERVICES = ("redis-server", "nginx", "postgresql", "keepalived")  # Debian enables them. Here the tests do that
+PREVIOUS: str = re.findall(r"^\d\S+", (ROOT / "tests/upgrade/versions").read_text(), re.M)[-1]  # of raftd's releases
 
 
 def own_release() -> str:
