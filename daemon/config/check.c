@@ -1,4 +1,5 @@
 /* check.c - checks that concern several options, and defaults that depend on others. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,21 +52,66 @@ static struct remedy remedy(struct place place, const char *section, const char 
     return out;
 }
 
-static void check_id(struct load *l)
+static struct config_id_places id_places;
+
+void config_set_id_places(struct config_id_places places)
+{
+    id_places = places;
+}
+
+/* An unused store takes any id, so it counts least. */
+uint32_t config_find_id(const char *data_dir, const char *cert)
+{
+    bool is_used = false;
+
+    if (!id_places.of_data) {
+        return 0;
+    }
+    const uint32_t stored = id_places.of_data(data_dir, &is_used);
+    const uint32_t certified = is_used || !*cert ? 0 : id_places.of_cert(cert);
+    return certified ? certified : stored;
+}
+
+static void refuse_missing_id(struct load *l)
 {
     const struct place place = {.line = l->node_line};
+    const struct config *c = &l->config;
 
-    if (l->config.node_id || is_refused(l, "node", "id")) {
-        return;
-    }
     if (l->has_no_file) {
         load_error(l, place,
                    "does not exist, and RAFTD_NODE_ID is not set; run `raftctl init` or `raftctl "
                    "join`, name another file with -c, or set the variables of raftd.conf(5)");
+    } else if (id_places.of_data && access(c->data_dir, X_OK) && errno == EACCES) {
+        load_error(l, place,
+                   "node.id is missing, and this user may not read it from %s; run the command as "
+                   "root, or as the owner of that directory",
+                   c->data_dir);
+    } else if (c->tls_cert[0]) {
+        load_error(l, place,
+                   "node.id is missing, and cannot be read from %s or %s; run `raftctl init` or "
+                   "`raftctl join`, or check these paths",
+                   c->tls_cert, c->data_dir);
     } else {
         load_error(l, place,
                    "node.id is missing; write \"id = N\" in [node] or set RAFTD_NODE_ID, to a "
                    "number of 1..4294967295 that no other node of the cluster has");
+    }
+}
+
+/* A member whose file is gone must not start with the defaults. */
+static void fill_id(struct load *l)
+{
+    struct config *c = &l->config;
+
+    if (c->node_id || is_refused(l, "node", "id")) {
+        return;
+    }
+    if (!l->has_no_file) {
+        set_computed(l, "node", "id");
+        c->node_id = l->running_id ? l->running_id : config_find_id(c->data_dir, c->tls_cert);
+    }
+    if (!c->node_id && (l->has_no_file || !id_places.is_optional)) {
+        refuse_missing_id(l);
     }
 }
 
@@ -435,7 +481,7 @@ void load_check(struct load *l)
     if (l->errors_count > l->refused_count) {
         return;
     }
-    check_id(l);
+    fill_id(l);
     fill_name(l);
     fill_show_locks(l);
     fill_advertise(l);

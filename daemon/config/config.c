@@ -17,6 +17,7 @@ int config_source_load(const struct config_source *source, struct config *out, s
     int rc = -RD_ECONFIG;
 
     l->path = source->path;
+    l->running_id = source->node_id;
     l->errors = errors;
     l->warnings = warnings;
     for (const struct option *o = option_table; o < option_table + OPTIONS; o++) {

@@ -1,7 +1,7 @@
 /* config.h - reads raftd.conf, -o and the environment. All options are in one table; every error
  * has its place.
  *
- * Threads: loop thread (at the start and at a reload). Ownership: struct config is plain data. */
+ * Threads: any, but only one may search for the id. Ownership: struct config is plain data. */
 #ifndef RAFTD_CONFIG_CONFIG_H
 #define RAFTD_CONFIG_CONFIG_H
 
@@ -106,8 +106,9 @@ struct config_source {
     const char *path;
     const char *const *overrides;
     uint32_t overrides_count;
-    bool is_missing; /* the default file did not exist at the start */
-    bool is_piped;   /* `piped` has the text, because a pipe can be read only once */
+    uint32_t node_id; /* of the running node, for a file without one; 0: search for it */
+    bool is_missing;  /* the default file did not exist at the start */
+    bool is_piped;    /* `piped` has the text, because a pipe can be read only once */
     struct buf piped;
 };
 
@@ -117,6 +118,18 @@ int config_source_open(struct config_source *source, const char *path, struct bu
 int config_source_load(const struct config_source *source, struct config *out, struct buf *errors,
                        struct buf *warnings);
 void config_source_done(struct config_source *source);
+
+/* Where a node has its id, apart from the configuration. The code that reads those files is above
+ * this directory, so main() names it before the first load. Each function returns 0 for none. */
+struct config_id_places {
+    uint32_t (*of_data)(const char *data_dir, bool *is_used);
+    uint32_t (*of_cert)(const char *path);
+    bool is_optional; /* a configuration may end up with the node_id 0 */
+};
+void config_set_id_places(struct config_id_places places);
+/* The id for a configuration without one: that of data that a cluster has used, or else that of the
+ * certificate, or else that of an unused store. 0: there is none. It may fork. */
+uint32_t config_find_id(const char *data_dir, const char *cert);
 
 /* The option has to exist. */
 struct config_origin config_origin(const struct config *c, const char *section, const char *key);

@@ -24,6 +24,7 @@ struct load {
     const char *path;
     const struct config_keys *keys; /* NULL: those of raftd.conf */
     bool has_no_file;               /* the default file does not exist */
+    uint32_t running_id;            /* node_id of the source */
     struct buf *errors;
     struct buf *warnings; /* may be NULL */
     uint32_t errors_count;

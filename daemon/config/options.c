@@ -17,9 +17,10 @@
 /* clang-format off */
 const struct option option_table[OPTIONS] = {
     {"node", "id", "",
-     "Number of this node, 1..4294967295. Required. Each node of a cluster has its own number. "
+     "Number of this node, 1..4294967295. Each node of a cluster has its own number. "
      "It cannot be changed while the node is in a cluster. A node with empty data may be added "
-     "with the number of a removed node.",
+     "with the number of a removed node. Default: the number in the data directory or in the "
+     "certificate. Required if neither has one.",
      1, UINT32_MAX, FIELD(node_id), OPTION_ID, 0},
     {"node", "name", "",
      "Name of this node in messages and status. Default: the host name.",

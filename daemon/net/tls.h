@@ -61,6 +61,8 @@ struct tls_times { /* seconds since 1970 */
  * with the wrong file in `which`, and a sentence without a full stop appended to `why`. */
 int tls_context_new(const struct tls_files *files, struct tls_context **out, enum tls_file *which,
                     struct buf *why);
+/* The node id in the name of that certificate, of any cluster. 0: none. It verifies nothing. */
+raft_id tls_node_id(const char *cert_path);
 struct tls_context *tls_context_ref(struct tls_context *x);
 void tls_context_unref(struct tls_context *x); /* NULL is allowed */
 /* Was it created from the same certificates? (The key follows from the certificate.) */

@@ -13,10 +13,13 @@
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/output.h"
+#include "config/config.h"
 #include "net/modules.h"
+#include "net/tls.h"
 #include "raftctl/commands.h"
 #include "raftctl/data/commands.h"
 #include "raftctl/help.h"
+#include "store/store.h"
 
 static const char *socket_path(const struct invocation *inv)
 {
@@ -74,6 +77,8 @@ int main(int argc, char **argv)
     last_words_name("raftctl");
     end_as_any_process();
     modules_exclude();
+    /* `restore` and `reset` also work on a host whose data is missing or damaged. */
+    config_set_id_places((struct config_id_places){store_node_id, tls_node_id, true});
     json_set_alloc_funcs(mem_alloc, mem_free);
     int code = options_parse(command_table, argc > 0 ? (uint32_t)argc - 1 : 0, argv + 1, &inv, &e);
     struct ctl ctl = {

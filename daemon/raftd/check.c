@@ -15,6 +15,7 @@
 #include "base/fd.h"
 #include "base/human.h"
 #include "base/jw.h"
+#include "base/typed.h"
 #include "net/listener.h"
 #include "raftd/internal.h"
 
@@ -76,7 +77,7 @@ static bool find_running(const struct config *config, struct rights *out)
                           getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, out->groups, &groups_size) == 0;
     fd_close(fd);
     out->count = (int)(groups_size / sizeof(gid_t));
-    return is_found && out->of.uid != 0;
+    return is_found;
 }
 
 /* The owner of the data directory; before the first start, the user of the package. */
@@ -120,7 +121,8 @@ int raftd_files_check_as_service(const struct config *config, const char *path, 
 {
     struct rights r;
 
-    if (geteuid() != 0 || !(find_running(config, &r) || find_owner(config, path, &r)) ||
+    if (geteuid() != 0 ||
+        !((find_running(config, &r) && r.of.uid != 0) || find_owner(config, path, &r)) ||
         setgroups((size_t)r.count, r.groups) || setegid(r.of.gid) || seteuid(r.of.uid)) {
         return 0;
     }
@@ -137,14 +139,109 @@ int raftd_files_check_as_service(const struct config *config, const char *path, 
         (unsigned)r.of.uid, (unsigned)r.of.gid);
 }
 
-/* ---- The request. raftd reads the files itself, because it has other rights and variables than
- * its client ---- */
+/* ---- The data directory ---- */
 
 static bool is_same_file(const char *a, const char *b)
 {
     struct stat x, y;
 
     return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+static bool has_cert_beside(const char *path, uint32_t id, char cert[PATH_MAX])
+{
+    const char *slash = strrchr(path, '/');
+
+    (void)snprintf(cert, PATH_MAX, "%.*stls/node.crt", slash ? (int)(slash - path) + 1 : 0, path);
+    return tls_node_id(cert) == id;
+}
+
+/* `path` may be a draft in another directory, and the installed file still has its [tls]. */
+static bool has_installed_cert(const struct config *config, char cert[PATH_MAX])
+{
+    const struct config_source source = {.path = CONFIG_DEFAULT_PATH, .node_id = config->node_id};
+    struct config *installed = mem_zalloc(sizeof *installed);
+    struct buf ignored = BUF_INIT;
+    const bool is_same = config_source_load(&source, installed, &ignored, NULL) == 0 &&
+                         is_same_file(installed->data_dir, config->data_dir);
+
+    (void)snprintf(cert, PATH_MAX, "%s", installed->tls_cert);
+    buf_done(&ignored);
+    mem_free(installed);
+    return is_same && (tls_node_id(cert) == config->node_id ||
+                       has_cert_beside(CONFIG_DEFAULT_PATH, config->node_id, cert));
+}
+
+/* The data does not say whether the member has used TLS, but its certificate is still there. */
+static void advise_of_lost_tls(const struct config *c, const char *path, struct buf *out)
+{
+    char cert[PATH_MAX];
+
+    if (!c->tls_cert[0] &&
+        (has_cert_beside(path, c->node_id, cert) ||
+         has_cert_beside(c->data_dir, c->node_id, cert) || has_installed_cert(c, cert))) {
+        buf_printf(out,
+                   "%s: warning: there is no [tls], but this node has the certificate %s. Members "
+                   "with TLS will refuse it after a restart. Set cert, key and ca in [tls]. If the "
+                   "cluster no longer uses TLS, delete the certificate\n",
+                   path, cert);
+    }
+}
+
+int raftd_data_check(const struct config *config, const char *path, struct buf *errors)
+{
+    struct buf why = BUF_INIT;
+    bool is_used = false;
+    const raft_id stored = store_node_id(config->data_dir, &is_used);
+    int code = 0;
+
+    if (is_used && stored != config->node_id) {
+        config_put_place(config, path, "node", "id", errors);
+        return buf_fail(errors, -RD_ECONFIG,
+                        "it is %u, but %s has the data of node %u; leave the id out, or correct it "
+                        "or data_dir\n",
+                        config->node_id, config->data_dir, stored);
+    }
+    if (stored && !is_used && config_member_differs(config, &why)) {
+        code = buf_fail(errors, -RD_ECONFIG, "%s:0: %s\n", path, buf_str(&why));
+    } else if (!stored && access(config->data_dir, X_OK) && errno == EACCES) {
+        buf_printf(errors,
+                   "%s: warning: this user may not read %s, so the id was not compared with the "
+                   "data. Repeat the check as root\n",
+                   path, config->data_dir);
+    } else if (!stored && find_running(config, &(struct rights){0})) {
+        config_put_place(config, path, "node", "data_dir", errors);
+        buf_printf(errors,
+                   "warning: a raftd runs at %s, but %s has no data. After a restart, this "
+                   "node would be in no cluster. Check data_dir and socket\n",
+                   config->admin_socket, config->data_dir);
+    }
+    advise_of_lost_tls(config, path, errors);
+    buf_done(&why);
+    return code;
+}
+
+/* ---- The request. raftd reads the files itself, because it has other rights and variables than
+ * its client ---- */
+
+/* Without TLS, only the other members know the name of the cluster. */
+static int check_cluster_name(const struct server *s, const struct config *fresh,
+                              struct buf *errors)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+
+    for (uint32_t i = 0; fresh->cluster_name[0] && i < m->members_count; i++) {
+        const struct peer_hello *hello = node_peer_hello(s->node, m->members[i].id);
+
+        if (hello && net_is_connected(s->net, hello->id) && hello->cluster_name[0] &&
+            !typed_same(fresh->cluster_name_sent, hello->cluster_name)) {
+            config_put_place(fresh, s->source->path, "cluster", "name", errors);
+            return buf_fail(errors, -RD_ECONFIG, "it is %s, but %s accepts only the name %s",
+                            fresh->cluster_name, node_label(s->node, hello->id).text,
+                            hello->cluster_name);
+        }
+    }
+    return 0;
 }
 
 static int check_identity(const struct server *s, const struct config *fresh, struct buf *errors)
@@ -165,7 +262,7 @@ static int check_identity(const struct server *s, const struct config *fresh, st
         return buf_fail(errors, -RD_ECONFIG, "the port is new, and the other members dial %s",
                         node_address(s->node));
     }
-    return 0;
+    return check_cluster_name(s, fresh, errors);
 }
 
 static bool has_port(const struct config_list *list, uint16_t port)

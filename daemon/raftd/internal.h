@@ -83,6 +83,9 @@ void raftd_config_warn(struct buf *warnings);
 int raftd_files_check(const struct config *config, const char *path, struct buf *errors);
 /* The same with the rights of the service, if root calls it. The process keeps those groups. */
 int raftd_files_check_as_service(const struct config *config, const char *path, struct buf *errors);
+/* Is the configuration that of the node in its data directory? The same results, but `errors` may
+ * also get warnings. It forks. */
+int raftd_data_check(const struct config *config, const char *path, struct buf *errors);
 /* Appends a warning if a setting of [api] hides the locks. */
 void raftd_locks_advise(const struct config *config, const char *path, struct buf *out);
 void raftd_check_run(void *server, struct admin_call *call, struct admin_request *r);

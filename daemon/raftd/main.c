@@ -143,7 +143,8 @@ static int check_files(const struct options *o, const struct config *config)
     int code = raftd_files_check(config, o->source.path, &errors);
 
     if (code == 0 && o->check) {
-        code = raftd_files_check_as_service(config, o->source.path, &errors);
+        code = raftd_data_check(config, o->source.path, &errors);
+        code = code ? code : raftd_files_check_as_service(config, o->source.path, &errors);
     }
     print_errors(&errors);
     return code;
@@ -238,6 +239,7 @@ static int run(struct options *o)
         (void)printf("%s: valid\n", name);
         return printed();
     }
+    o->source.node_id = config.node_id;
     return serve(&config, &o->source, &warnings);
 }
 
@@ -251,6 +253,7 @@ int main(int argc, char **argv)
         return RD_EXIT_IO; /* there is no place for an error message */
     }
     modules_exclude();
+    config_set_id_places((struct config_id_places){store_node_id, tls_node_id, false});
     if (argc > 0) {
         argv[0] = name; /* the prefix of getopt's messages */
     }

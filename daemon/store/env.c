@@ -139,14 +139,14 @@ int store_env_check_library(void)
 }
 
 static int open_env(const char *dir, const char *name, uint64_t map_size, unsigned flags,
-                    struct store_env *out)
+                    bool checks_pages, struct store_env *out)
 {
     size_t path_size = strlen(dir) + strlen(name) + 2;
     struct store_env env = {NULL, 0, mem_alloc(path_size), 0};
 
     (void)snprintf(env.path, path_size, "%s/%s", dir, name);
     int code = store_env_check_library();
-    code = code ? code : store_pages_check(env.path);
+    code = code || !checks_pages ? code : store_pages_check(env.path);
     if (code != 0) {
         store_env_close(&env);
         return code;
@@ -167,14 +167,20 @@ static int open_env(const char *dir, const char *name, uint64_t map_size, unsign
 
 int store_env_open(const char *dir, const char *name, uint64_t map_size, struct store_env *out)
 {
-    return open_env(dir, name, map_size, 0, out);
+    return open_env(dir, name, map_size, 0, true, out);
 }
 
 int store_env_inspect(const char *dir, const char *name, struct store_env *out)
 {
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE); /* LMDB raises it to the size of the file */
 
-    return open_env(dir, name, page, MDB_RDONLY | MDB_NOLOCK, out);
+    return open_env(dir, name, page, MDB_RDONLY | MDB_NOLOCK, true, out);
+}
+
+int store_env_glance(const char *dir, const char *name, struct store_env *out)
+{
+    return open_env(dir, name, (uint64_t)sysconf(_SC_PAGESIZE), MDB_RDONLY | MDB_NOLOCK, false,
+                    out);
 }
 
 void store_env_close(struct store_env *env)

@@ -25,6 +25,8 @@ int store_env_check_library(void);
 int store_env_open(const char *dir, const char *name, uint64_t map_size, struct store_env *out);
 /* Read-only: creates and changes nothing. The caller makes sure that no other process uses it. */
 int store_env_inspect(const char *dir, const char *name, struct store_env *out);
+/* The same without the check of its pages, also beside a writer. A read may then end the process. */
+int store_env_glance(const char *dir, const char *name, struct store_env *out);
 void store_env_close(struct store_env *env); /* close all transactions first */
 
 /* rc. Commits if `rc` is 0, and aborts otherwise. Sets *txn to NULL, because LMDB frees the

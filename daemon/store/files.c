@@ -634,6 +634,20 @@ int store_files_identity(const struct store_dir *dir, struct store_identity *out
     return may_differ ? identity_in(dir, STORE_ENV_STATE, out) : code;
 }
 
+/* What was read before an error counts: a raftd may write to the journal, and state/ has only the
+ * identity. */
+raft_id store_files_glance(const struct store_dir *dir, const char *name, bool *is_used)
+{
+    struct store_files f = {.dir = *dir};
+    struct store_contents c = {0};
+
+    if (store_env_glance(dir->path, name, &f.log) == 0) {
+        (void)in_transaction(&f, &f.log, NULL, &c, read_log);
+    }
+    *is_used = has_raft_data(&c);
+    return c.identity.id;
+}
+
 void store_files_close(struct store_files *files)
 {
     store_tail_done(&files->replay.tail);

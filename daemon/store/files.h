@@ -50,6 +50,9 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
 /* The identity of a directory, from the first of the two environments that has a readable one.
  * Changes nothing. */
 int store_files_identity(const struct store_dir *dir, struct store_identity *out);
+/* The node id in one environment, without a lock; 0: it cannot be read. Only for a child process
+ * that ends afterwards: see store_env_glance(). Frees nothing. */
+raft_id store_files_glance(const struct store_dir *dir, const char *name, bool *is_used);
 /* The commit after which the journal is not needed. It may be empty. Borrows the tail. */
 struct store_commit store_files_replay(const struct store_files *files);
 void store_files_close(struct store_files *files);

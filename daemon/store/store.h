@@ -213,4 +213,9 @@ void store_stats_get(struct store *s, struct store_stats *out); /* sorts the com
 uint64_t store_disk_free(const struct store *s);                /* only its free_bytes */
 uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for every commit */
 
+/* The node id of a data directory, also while a raftd uses it. 0: it has none, or cannot be read.
+ * `is_used`: it has votes or entries, so no other node can use it. Changes and logs nothing. It
+ * forks, so call it before there is a second thread. */
+raft_id store_node_id(const char *data_dir, bool *is_used);
+
 #endif

@@ -32,7 +32,8 @@ struct plan {
 
 static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_error *e)
 {
-    const raft_id usual = p->config ? p->config->node_id : p->backup.origin.node;
+    const raft_id own = p->config ? p->config->node_id : 0;
+    const raft_id usual = own ? own : p->backup.origin.node;
     const struct blob *members = p->backup.membership;
     struct raft_member *self = &p->new.self;
     struct raft_membership m = {0};

@@ -35,8 +35,8 @@ static int take_configured(const struct ctl *ctl, const struct invocation *inv, 
                         c->data_dir);
     }
     t->data_dir = c->data_dir;
-    ctl_note(ctl, "using %s, the configured data directory of node %" PRIu32, c->data_dir,
-             c->node_id);
+    ctl_note(ctl, "using %s, the configured data directory%s%.0" PRIu32, c->data_dir,
+             c->node_id ? " of node " : "", c->node_id);
     return 0;
 }
 

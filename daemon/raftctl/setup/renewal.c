@@ -348,13 +348,15 @@ static int print(const struct renewal *r, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-/* On a host that was never set up, the file may be missing or lack its id. */
-static bool lacks_id(const char *path)
+/* On a host that was never set up, the file may be missing or incomplete. */
+static bool lacks_identity(const char *path)
 {
     struct settings_plan *plan = mem_zalloc(sizeof *plan);
     struct ctl_error ignored;
     const bool lacks =
-        plan_open(path, plan, &ignored) == 0 && !plan_get(plan, "node", "id", TYPED_WORD).value[0];
+        plan_open(path, plan, &ignored) == 0 &&
+        !plan_get(plan, "node", "id", TYPED_WORD).value[0] &&
+        access(plan_get(plan, "tls", "cert", TYPED_TEXT | TYPED_PATH).value, F_OK) != 0;
 
     plan_done(plan);
     mem_free(plan);
@@ -365,7 +367,7 @@ static int load(struct renewal *r, struct ctl_error *e)
 {
     int code = node_config_load(r->inv, &r->config, e);
 
-    if (code && !lacks_id(r->path)) {
+    if (code && !lacks_identity(r->path)) {
         return code;
     }
     node_config_use_socket(r->ctl, r->inv, &r->config);

@@ -44,6 +44,7 @@ void plan_done(struct settings_plan *p)
     }
     secret_done(&p->before);
     buf_done(&p->after);
+    buf_done(&p->written);
     buf_done(&p->conflicts);
 }
 
@@ -74,7 +75,7 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
     return s;
 }
 
-void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value)
+void plan_assume(struct settings_plan *p, const char *section, const char *key, const char *value)
 {
     struct buf change = BUF_INIT;
 
@@ -83,10 +84,16 @@ void plan_set(struct settings_plan *p, const char *section, const char *key, con
     typed_write(value, &change);
     p->changes[p->changes_count++] = mem_strdup(buf_str(&change));
     buf_done(&change);
+}
 
+void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value)
+{
     const struct setting old = plan_get(p, section, key, TYPED_TEXT);
+
+    plan_assume(p, section, key, value);
     if (strcmp(old.value, value) != 0 || !old.is_in_file) {
         conf_text_set(&p->after, section, key, value);
+        buf_printf(&p->written, "%s[%s] %s = %s", p->written.size ? "; " : "", section, key, value);
     }
 }
 
@@ -170,5 +177,5 @@ int plan_write(struct settings_plan *p, struct ctl_error *e)
                                           .judge = judge,
                                           .arg = p};
 
-    return place_write(p->path, &content, e);
+    return p->written.size ? place_write(p->path, &content, e) : 0;
 }

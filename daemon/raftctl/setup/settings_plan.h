@@ -16,6 +16,7 @@ struct settings_plan {
     struct buf before, after; /* the text of the file */
     uint32_t changes_count;
     char *changes[PLAN_CHANGES_MAX]; /* "section.key=value" */
+    struct buf written; /* the changes that `after` has and `before` lacks, for a message */
     struct buf conflicts;
     struct config config; /* the result, after plan_check() */
 };
@@ -37,6 +38,8 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
 
 /* At most once for each key. */
 void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value);
+/* The same for a value that the file will have by default when it is written. */
+void plan_assume(struct settings_plan *p, const char *section, const char *key, const char *value);
 /* Writes down the value of the key's variable, because a service does not start with the caller's
  * environment. Does nothing if the file or a change has the key. */
 void plan_record(struct settings_plan *p, const char *section, const char *key);
@@ -50,7 +53,7 @@ void plan_conflict(struct settings_plan *p, const char *name, const struct setti
 /* Reports all conflicts, or else loads the result as raftd would. Writes nothing. */
 int plan_check(struct settings_plan *p, struct ctl_error *e);
 
-/* Replaces the file, if the new text loads with the same result. */
+/* Replaces the file, if the new text differs, and loads with the same result. */
 int plan_write(struct settings_plan *p, struct ctl_error *e);
 
 #endif

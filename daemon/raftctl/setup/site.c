@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/typed.h"
 #include "client/node_config.h"
+#include "client/output.h"
 #include "net/tls_x509.h"
 #include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/place.h"
@@ -245,14 +246,19 @@ static int lock(struct site *s, struct ctl_error *e)
 
 static void read_settings(struct site *s)
 {
+    const struct setting given = plan_get(&s->plan, "node", "id", TYPED_WORD);
+    const struct setting cert = plan_get(&s->plan, "tls", "cert", TYPED_TEXT | TYPED_PATH);
     uint64_t id = 0;
 
-    (void)units_parse_number(plan_get(&s->plan, "node", "id", TYPED_WORD).value, 1, UINT32_MAX,
-                             &id);
-    s->id = (uint32_t)id;
-    s->has_tls = plan_get(&s->plan, "tls", "cert", TYPED_TEXT).value[0] != 0;
+    (void)units_parse_number(given.value, 1, UINT32_MAX, &id);
+    s->id = given.is_given ? (uint32_t)id : tls_node_id(cert.value);
+    s->has_tls = cert.value[0] != 0;
+    s->is_template = cert.is_in_file && s->has_tls && !given.is_given;
     s->is_unfinished = site_has(s, SITE_MARK);
     find_data_dir(s);
+    if (!given.is_given && s->plan.exists) {
+        s->id = config_find_id(s->data_dir, cert.value);
+    }
     find_owner(s);
 }
 
@@ -311,10 +317,10 @@ static void plan_identity(struct site *s, const struct site_node *node)
     char id[16];
 
     (void)snprintf(id, sizeof id, "%" PRIu32, node->id);
-    plan_set(&s->plan, "node", "id", id);
+    (s->is_template ? plan_assume : plan_set)(&s->plan, "node", "id", id);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct setting old = plan_get(&s->plan, rows[i].section, rows[i].key, rows[i].how);
-        if (!rows[i].value) {
+        if (!rows[i].value || (old.is_in_file && rows[i].is_same(old.value, rows[i].value))) {
             continue;
         }
         if (old.value[0] && !rows[i].is_same(old.value, rows[i].value) && !node->replaces) {
@@ -370,11 +376,12 @@ static bool fits(const struct site *s, const struct site_node *node, const struc
 static void plan_listen(struct site *s, const struct site_node *node, const struct host_port *own)
 {
     const struct setting old = plan_get(&s->plan, "node", "listen", TYPED_WORD);
-    struct host_port listen;
+    struct host_port listen = {"0.0.0.0", ENDPOINT_PORT}; /* the default */
     char text[UNITS_ADDRESS_SIZE];
 
-    if (old.is_given &&
-        (units_parse_host_port(old.value, &listen) || fits(s, node, own, &listen))) {
+    if (old.is_given
+            ? units_parse_host_port(old.value, &listen) || fits(s, node, own, &listen)
+            : s->is_template && own->port == listen.port && endpoint_arrives(own, &listen)) {
         return;
     }
     if (old.is_given && !node->replaces) {
@@ -434,7 +441,8 @@ static int plan_settings(struct site *s, const struct site_node *node, struct ct
     plan_record(&s->plan, "admin", "socket");
     int code = s->is_beside ? plan_beside(s, &own, e) : 0;
     code = code ? code : plan_check(&s->plan, e);
-    if (code == 0 && config_origin(&s->plan.config, "node", "name").is_computed) {
+    if (code == 0 && !s->is_template &&
+        config_origin(&s->plan.config, "node", "name").is_computed) {
         plan_set(&s->plan, "node", "name", s->plan.config.node_name); /* the host may be renamed */
     }
     return code;
@@ -614,7 +622,14 @@ int site_write_settings(struct site *s, struct ctl_error *e)
     if (code == 0 && !s->is_service && *socket_dir && access(socket_dir, F_OK)) {
         code = place_make_dir(socket_dir, (struct rights){s->owner.user, s->owner.group, 0755}, e);
     }
-    return code ? code : plan_write(&s->plan, e);
+    code = code ? code : plan_write(&s->plan, e);
+    if (code == 0 && s->is_template && s->plan.written.size) {
+        ctl_warn(s->config,
+                 "this node needs settings that the file lacked. If a tool writes the "
+                 "file, add them to its template: %s",
+                 buf_str(&s->plan.written));
+    }
+    return code;
 }
 
 /* raftd reads none of the files before the settings name them, so no mark is needed. */

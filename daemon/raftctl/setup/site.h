@@ -31,8 +31,9 @@ struct site {
     bool is_service; /* and systemd starts it */
     bool is_beside;  /* data and sockets are beside it, unless the operator has set them */
     bool is_unfinished;
-    bool has_tls; /* [tls] names a certificate */
-    uint32_t id;  /* in the configuration; 0: none */
+    bool has_tls;     /* [tls] names a certificate */
+    bool is_template; /* it has [tls] and no id, so a tool owns it */
+    uint32_t id;      /* as raftd would find it; 0: none */
     struct owner owner;
     struct node_data data;
     struct standstill standstill;

@@ -1,0 +1,79 @@
+/* Reads the node id of a data directory in a child process. */
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/fd.h"
+#include "store/files.h"
+
+struct found {
+    raft_id id;
+    uint32_t is_used;
+};
+
+/* root reads the pages with the rights of the user that can write them. */
+static bool become_owner(int dir_fd)
+{
+    struct stat st;
+
+    if (geteuid() != 0 ||
+        (fstatat(dir_fd, STORE_ENV_LOG, &st, 0) && fstatat(dir_fd, STORE_ENV_STATE, &st, 0))) {
+        return geteuid() != 0;
+    }
+    return st.st_uid == 0 || !(setgroups(0, NULL) || setgid(st.st_gid) || setuid(st.st_uid));
+}
+
+/* The store's log lines and a core file would only repeat what the next start reports. */
+static _Noreturn void tell(int dir_fd, const char *name, int to)
+{
+    char here[] = ".";
+    bool is_used = false;
+
+    (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+    (void)prctl(PR_SET_DUMPABLE, 0);
+    if (fchdir(dir_fd) || !become_owner(dir_fd)) {
+        _exit(1);
+    }
+    const raft_id id = store_files_glance(&(struct store_dir){here, dir_fd, -1}, name, &is_used);
+    _exit(write(to, &(struct found){id, is_used}, sizeof(struct found)) < 0);
+}
+
+static struct found ask_child(int dir_fd, const char *name)
+{
+    struct found found = {0};
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC)) {
+        return found;
+    }
+    const pid_t pid = fork();
+    if (pid == 0) {
+        tell(dir_fd, name, ends[1]);
+    }
+    (void)close(ends[1]);
+    if (pid > 0) {
+        (void)!TEMP_FAILURE_RETRY(read(ends[0], &found, sizeof found));
+        (void)TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+    }
+    (void)close(ends[0]);
+    return found;
+}
+
+raft_id store_node_id(const char *data_dir, bool *is_used)
+{
+    /* A running raftd may reuse a page while it is read, so log/ gets a second try. */
+    static const char *const names[] = {STORE_ENV_LOG, STORE_ENV_LOG, STORE_ENV_STATE};
+    const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
+    struct found found = {0};
+
+    for (size_t i = 0; dir.fd >= 0 && !found.id && i < sizeof names / sizeof *names; i++) {
+        found = store_dir_has_data(&dir, names[i]) ? ask_child(dir.fd, names[i]) : found;
+    }
+    fd_close(dir.fd);
+    *is_used = found.is_used;
+    return found.id;
+}
