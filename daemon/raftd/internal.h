@@ -47,6 +47,12 @@ void raftd_memos_turn(struct server *s);
 mono_ms raftd_memos_due(const struct server *s); /* UINT64_MAX: nothing waits */
 void raftd_memos_close(struct server *s);
 
+/* file_reader.c: keeps s->file, and releases s->views */
+void raftd_file_open(struct server *s);
+void raftd_file_turn(struct server *s);
+mono_ms raftd_file_due(const struct server *s); /* UINT64_MAX: no request waits */
+void raftd_file_close(struct server *s);
+
 /* drain.c */
 extern const struct admin_command raftd_drain_commands[];
 void raftd_drain_set(struct server *s, bool is_drained);
@@ -75,6 +81,8 @@ int raftd_api_open(struct server *s);
 int raftd_reload(struct server *s, struct buf *said);
 extern const struct admin_command
     raftd_reload_commands[]; /* `reload`, `check-config`, `log-level` */
+/* Appends the changes that a reload would not apply, as SECTION.KEY with commas. No I/O. */
+void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out);
 /* Logs the warnings of config_load() and frees them. */
 void raftd_config_warn(struct buf *warnings);
 

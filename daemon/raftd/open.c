@@ -490,6 +490,7 @@ int raftd_open(struct config *config, const struct config_source *source, struct
     s->ran = true;
     store_remove_history(s->store); /* only now: a start that fails leaves it for the next */
     raftd_memos_open(s);
+    raftd_file_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
     server_address_review(s);
@@ -520,6 +521,7 @@ void raftd_close(struct server *s)
         return;
     }
     close_events(s);
+    raftd_file_close(s);
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
     shared_read_done(&s->shared_read);

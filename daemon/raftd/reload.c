@@ -17,7 +17,7 @@ struct reload {
 
 struct changes { /* the options that differ, as SECTION.KEY */
     const struct reload *reload;
-    struct jw *json;
+    struct jw *json;  /* may be NULL */
     bool reloadable;  /* list the reloadable ones, or the others */
     struct buf words; /* the same list for the log */
 };
@@ -27,7 +27,9 @@ static void put_key(struct changes *c, const char *section, const char *key)
     struct buf name = BUF_INIT;
 
     buf_printf(&name, "%s.%s", section, key);
-    jw_str(c->json, NULL, buf_str(&name));
+    if (c->json) {
+        jw_str(c->json, NULL, buf_str(&name));
+    }
     buf_printf(&c->words, "%s%s", c->words.size ? "," : "", buf_str(&name));
     buf_done(&name);
 }
@@ -89,6 +91,19 @@ static void tell_changes(const struct reload *r, struct buf *said)
     }
     buf_done(&taken.words);
     buf_done(&left.words);
+}
+
+void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out)
+{
+    const struct reload r = {.tls_waits = raftd_certs_need_restart(s, fresh)};
+    struct changes left = {.reload = &r, .words = *out};
+
+    raftd_own_name_keep(s, fresh);
+    if (!s->config->cluster_name[0] && fresh->tls_cert[0] && !r.tls_waits) {
+        fresh->cluster_name[0] = 0; /* raftd_certs_take() applies it */
+    }
+    config_each_change(s->config, fresh, change_cb, &left);
+    *out = left.words;
 }
 
 /* Applies options that other parts keep a copy of. */

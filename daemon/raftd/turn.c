@@ -167,10 +167,10 @@ static int turn(struct server *s)
     }
     raftd_checkpoint_take(s);
     raftd_space_turn(s);
-    commands_web_ask(s);
     raftd_inbox_feed(s);
     calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
+    raftd_file_turn(s);
     api_take(s->api);
     owners_take(s->owners);
     dns_turn(s->dns);
@@ -242,6 +242,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, raftd_checkpoint_due(s));
     at = mono_earlier(at, lock_history_due(s));
     at = mono_earlier(at, raftd_memos_due(s));
+    at = mono_earlier(at, raftd_file_due(s));
     at = mono_earlier(at, raftd_certs_due(s));
     at = mono_earlier(at, commands_backups_due(s));
     if (s->draining) {
@@ -251,7 +252,7 @@ static mono_ms next_turn(struct server *s)
     }
     bool has_work =
         net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s) || drain_is_due(s);
-    return s->inbox_count || s->queries.count || s->from_web.count || has_work ? s->now : at;
+    return s->inbox_count || s->queries.count || has_work ? s->now : at;
 }
 
 static void arm_timer(struct server *s, mono_ms at)

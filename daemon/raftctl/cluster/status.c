@@ -489,6 +489,24 @@ static void put_several_authorities(const json_t *members, struct buf *out)
     buf_put_str(out, out->size > begin ? "\n" : "");
 }
 
+static void put_config(const json_t *config, struct buf *out)
+{
+    const json_t *valid = json_object_get(config, "valid");
+    const size_t begin = out->size;
+
+    ANSWER_FOREACH (key, json_object_get(config, "needs_restart")) {
+        terminal_printf(out, "%s%s",
+                        out->size > begin ? ", " : "config    changes in the file need a restart: ",
+                        json_is_string(key) ? json_string_value(key) : "?");
+    }
+    if (json_is_false(valid)) {
+        buf_put_str(out, "config    raftd cannot load its file now: run raftd --check-config");
+    } else if (json_is_null(valid)) {
+        buf_put_str(out, "config    raftd could not read its file in time: check that disk");
+    }
+    buf_put_str(out, out->size > begin ? "\n" : "");
+}
+
 void render_status(const struct result *r, struct buf *out)
 {
     bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
@@ -500,6 +518,7 @@ void render_status(const struct result *r, struct buf *out)
     put_unreported_links(members, out);
     put_lock_troubles(r->answer, out);
     status_put_node(r->answer, out);
+    put_config(json_object_get(r->answer, "config"), out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);
     status_put_applications(r->answer, SIZE_MAX, out);

@@ -129,7 +129,7 @@ void commands_free(struct server *s)
 {
     mem_free(s->slots);
     mem_free(s->queries.items);
-    mem_free(s->from_web.items);
+    mem_free(s->views.items);
     holders_done(&s->holders);
     buf_done(&s->watch_seen);
     buf_done(&s->json);

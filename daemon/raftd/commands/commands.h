@@ -46,6 +46,7 @@ struct slot {                   /* an open request that is not a call of the eng
     bool is_change;           /* of the membership or the leader */
     bool is_view;             /* is answered even if the node reports an error */
     bool is_watching;         /* watch: the first line was sent */
+    uint32_t wait_ms;         /* of a view, for the leader's report */
     struct admin_call *call;  /* the client's request on the admin socket, */
     struct monitor_call *web; /* or over HTTP */
     struct slot_change change;
@@ -102,7 +103,8 @@ mono_ms commands_lock_states_due(const struct server *s); /* UINT64_MAX: no time
 void commands_status_forget(struct server *s);
 void commands_web_status(void *server, struct monitor_call *call);
 void commands_web_members(void *server, struct monitor_call *call);
-void commands_web_ask(struct server *s); /* within a turn: passes those two on to the node */
+/* Within a turn: passes the first `count` of s->views on to the node. */
+void commands_views_ask(struct server *s, uint32_t count);
 
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 

@@ -43,14 +43,20 @@ void commands_status_forget(struct server *s)
 
 /* ---- Admin socket ---- */
 
+/* `status` first waits until the configuration file has been read. */
 static void ask(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     uint64_t token = commands_slot_open(s, ANSWER_OF(call), call);
-    uint32_t wait = min_u32(r->timeout_ms, PROGRESS_MS);
+    struct slot *slot = commands_slot_find(s, token);
 
-    commands_slot_find(s, token)->is_view = true;
-    node_ask_progress(s->node, token, s->now + wait);
+    slot->is_view = true;
+    slot->wait_ms = min_u32(r->timeout_ms, PROGRESS_MS);
+    if (slot->answer == answer_status) {
+        commands_queue(&s->views, token);
+    } else {
+        node_ask_progress(s->node, token, s->now + slot->wait_ms);
+    }
 }
 
 const struct admin_command commands_status_table[] = {
@@ -69,20 +75,28 @@ static void ask_from_web(struct server *s, struct monitor_call *call, commands_a
 
     slot->web = call;
     slot->is_view = true;
+    slot->wait_ms = PROGRESS_MS;
     if (s->draining) { /* do not wait for the leader while stopping */
         answer(s, slot);
         commands_status_forget(s);
         return;
     }
-    commands_queue(&s->from_web, token);
+    commands_queue(&s->views, token);
 }
 
-void commands_web_ask(struct server *s)
+void commands_views_ask(struct server *s, uint32_t count)
 {
-    for (uint32_t i = 0; i < s->from_web.count; i++) {
-        node_ask_progress(s->node, s->from_web.items[i], s->now + PROGRESS_MS);
+    for (uint32_t i = 0; i < s->views.count; i++) {
+        const uint64_t token = s->views.items[i];
+        const struct slot *slot = commands_slot_find(s, token);
+
+        if (i >= count) {
+            s->views.items[i - count] = token;
+        } else if (slot) {
+            node_ask_progress(s->node, token, s->now + slot->wait_ms);
+        }
     }
-    s->from_web.count = 0;
+    s->views.count -= count;
 }
 
 void commands_web_status(void *server, struct monitor_call *call)

@@ -22,6 +22,7 @@
 #include "raftd/server/stall.h"
 #include "store/memo.h"
 #include "store/store.h"
+#include "store/worker.h"
 
 enum { SERVER_PIECE_BYTES = 256 << 10 }; /* of a snapshot or a backup, in one message */
 
@@ -84,6 +85,14 @@ struct server_silence { /* a member does not answer */
     bool is_logged;
 };
 
+enum server_file_state { SERVER_FILE_UNKNOWN, SERVER_FILE_VALID, SERVER_FILE_INVALID };
+
+struct server_file {            /* raftd.conf as it was read for `status` */
+    struct file_reader *reader; /* NULL: there is no thread for it */
+    enum server_file_state state;
+    struct buf needs_restart; /* SECTION.KEY, separated by commas */
+};
+
 /* On the disk. */
 enum server_room {
     SERVER_ROOM_ENOUGH,
@@ -105,6 +114,7 @@ struct server_health {
 struct server {
     struct config *config; /* in force; a reload changes it */
     const struct config_source *source;
+    struct server_file file;
     struct systemd *systemd;
     struct event_base *base;
     struct store *store;
@@ -145,9 +155,9 @@ struct server {
 
     struct slot *slots; /* commands/ */
     uint32_t slots_count, slots_capacity;
-    uint32_t slots_free;           /* index + 1 of the first free slot; 0: none */
-    struct server_tokens queries;  /* they only read the node: answered at the end of the turn */
-    struct server_tokens from_web; /* `status` and `members` over HTTP: for the next turn */
+    uint32_t slots_free;          /* index + 1 of the first free slot; 0: none */
+    struct server_tokens queries; /* they only read the node: answered at the end of the turn */
+    struct server_tokens views;   /* `status`, and `members` over HTTP: the node is asked later */
     uint32_t watches;
     struct server_lock_states lock_states;
     struct prng lease_ids;

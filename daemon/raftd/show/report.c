@@ -354,6 +354,23 @@ static void put_process(struct jw *j, const struct report_status *s)
     jw_object_end(j);
 }
 
+static void put_config(struct jw *j, const struct report_status *s)
+{
+    jw_object(j, "config");
+    if (s->config_known) {
+        jw_bool(j, "valid", s->config_valid);
+    } else {
+        jw_null(j, "valid");
+    }
+    jw_array(j, "needs_restart");
+    for (const char *key = s->needs_restart; key && *key; key += *key == ',') {
+        jw_strn(j, NULL, key, strcspn(key, ","));
+        key += strcspn(key, ",");
+    }
+    jw_array_end(j);
+    jw_object_end(j);
+}
+
 void report_status(struct buf *out, const struct report_status *s)
 {
     struct jw j = jw_open(out);
@@ -373,6 +390,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_groups(&j, s);
     put_limits(&j, "api_limits", s->limits, s->limits_count);
     put_limits(&j, "admin_limits", s->admin_limits, s->admin_limits_count);
+    put_config(&j, s);
     jw_object_end(&j);
 }
 

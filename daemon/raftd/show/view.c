@@ -538,6 +538,9 @@ void show_status(struct server *s, struct report_status *out)
                                   .listen = s->bound,
                                   .only_local = s->only_local,
                                   .drained = s->calls.is_drained,
+                                  .config_known = s->file.state != SERVER_FILE_UNKNOWN,
+                                  .config_valid = s->file.state == SERVER_FILE_VALID,
+                                  .needs_restart = buf_str(&s->file.needs_restart),
                                   .store = s->info.store,
                                   .disk_format = s->info.format,
                                   .uptime_ms = s->now - s->ready_at};

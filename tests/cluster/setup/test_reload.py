@@ -12,7 +12,7 @@ import time
 import pytest
 from certs import Certs
 from harness import RAFTD, wait_until
-from inject import start_held
+from inject import Attached, start_held
 from needs import needs_strace
 
 # Another valid value for each key.
@@ -239,3 +239,28 @@ def test_while_it_stops(make_cluster, tmp_path):
             told += manager.recv(4096).decode().splitlines()
         told += manager.recv(4096).decode().splitlines()
     assert "EXTEND_TIMEOUT_USEC=620000000" in told, told
+
+
+# ---- What `status` says of the file ----
+
+def test_status_shows_the_changes_that_need_a_restart(node):
+    assert node.status()["config"] == {"valid": True, "needs_restart": []}
+    assert "\nconfig " not in node.run("status").stdout.decode()
+    node.options |= {"node.uri": "amqp://other", "storage.map_size": "2G", "log.format": "json"}
+    node.write_conf()
+    waiting = {"valid": True, "needs_restart": ["storage.map_size", "log.format"]}
+    assert node.status()["config"] == node.get("/v1/status").obj["config"] == waiting
+    assert "need a restart: storage.map_size, log.format\n" in node.run("status").stdout.decode()
+    assert node.ok("reload")["needs_restart"] == node.status()["config"]["needs_restart"]
+    node.conf.write_text("nonsense\n")
+    assert node.status()["config"] == {"valid": False, "needs_restart": []}
+    assert "cannot load its file now" in node.run("status").stdout.decode()
+    assert node.restart().status()["config"] == {"valid": True, "needs_restart": []}
+
+
+@needs_strace
+def test_status_answers_while_the_file_hangs(node):
+    with Attached(node, "openat:delay_enter=600s", thread="raftd-conf"):
+        assert node.status()["config"] == {"valid": None, "needs_restart": []}
+        assert "could not read its file in time" in node.run("status").stdout.decode()
+    wait_until(lambda: node.status()["config"]["valid"], 10, "the file is read again")
