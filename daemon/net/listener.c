@@ -383,6 +383,60 @@ bool listener_would_be_local(const struct host_port *address)
     return is_local;
 }
 
+/* Does a socket that is bound to `own` get the packets for `to`? With `any_host`: could it? */
+static bool serves(const struct evutil_addrinfo *own, const struct evutil_addrinfo *to,
+                   bool any_host)
+{
+    const union listener_place *place = (const void *)own->ai_addr;
+
+    if (own->ai_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&place->in6.sin6_addr)) {
+        return true;
+    }
+    return own->ai_family == to->ai_family &&
+           (any_host || (own->ai_family == AF_INET && place->in.sin_addr.s_addr == INADDR_ANY) ||
+            evutil_sockaddr_cmp(own->ai_addr, to->ai_addr, 0) == 0);
+}
+
+/* A router may forward an address of another host to any address and port of its family. */
+static bool reaches(const struct evutil_addrinfo *to, const struct evutil_addrinfo *owns,
+                    bool is_same_port)
+{
+    const int fd = listener_socket(to, SOCK_DGRAM, 0);
+    bool does = false;
+
+    fd_close(fd);
+    for (const struct evutil_addrinfo *own = owns; own; own = own->ai_next) {
+        does = does || (serves(own, to, fd < 0) && (fd < 0 || is_same_port));
+    }
+    return does;
+}
+
+bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve)
+{
+    const struct evutil_addrinfo hints = {.ai_socktype = SOCK_STREAM,
+                                          .ai_flags = may_resolve ? 0 : EVUTIL_AI_NUMERICHOST};
+    struct evutil_addrinfo *owns = NULL, *all = NULL;
+    struct host_port to;
+
+    if (units_parse_host_port(address, &to) ||
+        evutil_getaddrinfo(listen->host, NULL, &hints, &owns)) {
+        return false;
+    }
+    bool misses = evutil_getaddrinfo(to.host, NULL, &hints, &all) == 0;
+    for (const struct evutil_addrinfo *ai = all; ai; ai = ai->ai_next) {
+        /* Other hosts do not resolve the name of this one to 127.0.1.1. */
+        const bool is_unknown =
+            is_loopback((const void *)ai->ai_addr) && !units_is_loopback(address);
+
+        misses = misses && !is_unknown && !reaches(ai, owns, to.port == listen->port);
+    }
+    if (all) {
+        evutil_freeaddrinfo(all);
+    }
+    evutil_freeaddrinfo(owns);
+    return misses;
+}
+
 int listener_try(const struct host_port *address, int type)
 {
     const struct evutil_addrinfo hints = {.ai_socktype = type, .ai_flags = EVUTIL_AI_NUMERICHOST};

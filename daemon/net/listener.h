@@ -82,6 +82,9 @@ bool listener_is_local(const struct listener *l);
 bool listener_client_is_local(int fd);
 /* As listener_is_local(), for an address that is not bound. Blocks while it resolves the host; false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
+/* Would connections to `address` fail, although this host listens on `listen`? False if a router
+ * can forward them, or a name is unknown. Blocks while it resolves names, if it may. */
+bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve);
 /* Binds a socket of this type, and closes it. 0, or -errno. A name is not tried, because its
  * look-up would block the loop. */
 int listener_try(const struct host_port *address, int type);

@@ -335,6 +335,21 @@ static int check_sockets(const struct server *s, const struct config *fresh, str
     return 0;
 }
 
+static int check_reach(const struct server *s, const struct config *fresh, struct buf *errors)
+{
+    const struct config *old = s->config;
+    const char *address = node_address(s->node);
+
+    if (listener_would_miss(&fresh->listen, address, false) &&
+        !listener_would_miss(&old->listen, address, false) &&
+        strcmp(fresh->advertise, old->advertise) == 0) {
+        config_put_place(fresh, s->source->path, "node", "listen", errors);
+        return buf_fail(errors, -RD_ECONFIG, "%s does not serve %s, which the other members dial",
+                        fresh->listen.host, address);
+    }
+    return 0;
+}
+
 static void put_failed_trial(const struct server *s, raft_id id, const char *why, struct buf *out)
 {
     buf_put_str(out, why ? "this node cannot connect again to " : "");
@@ -402,7 +417,7 @@ void raftd_check_run(void *server, struct admin_call *call, struct admin_request
     (void)r;
     if (config_source_load(s->source, fresh, &errors, &warnings) ||
         raftd_files_check(fresh, s->source->path, &errors) || check_identity(s, fresh, &errors) ||
-        check_sockets(s, fresh, &errors)) {
+        check_sockets(s, fresh, &errors) || check_reach(s, fresh, &errors)) {
         const char *first = buf_str(&errors);
 
         jw_strn(&json, "mistake", first, strcspn(first, "\n"));

@@ -16,6 +16,7 @@
 #include "base/typed.h"
 #include "client/node_config.h"
 #include "client/output.h"
+#include "net/listener.h"
 #include "net/tls_x509.h"
 #include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/place.h"
@@ -367,6 +368,9 @@ static bool fits(const struct site *s, const struct site_node *node, const struc
     }
     if (units_same_address(advertise.value, node->address)) {
         return true; /* the operator has set both, and a router may map one port to the other */
+    }
+    if (listener_would_miss(listen, node->address, false)) {
+        return false;
     }
     /* The earlier node may have had another address. */
     return listen->port == own->port && (!node->replaces || units_is_wildcard(listen));

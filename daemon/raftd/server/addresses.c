@@ -34,6 +34,13 @@ void server_address_advise(const struct config *config, const char *path, struct
         listener_would_be_local(&config->listen)) {
         buf_printf(out, "%s: warning: %s (%s); %s\n", path, only_local, config->listen.host,
                    only_local_advice);
+    } else if (listener_would_miss(&config->listen, config->advertise, true)) {
+        config_put_place(config, path, "node", "advertise", out);
+        buf_printf(out,
+                   "warning: the other members connect to %s, but node.listen is port %u of %s. "
+                   "Write \"listen = [::]%s\" in [node], or correct advertise\n",
+                   config->advertise, config->listen.port, config->listen.host,
+                   strrchr(config->advertise, ':'));
     }
 }
 

@@ -214,7 +214,7 @@ struct server {
     struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
 };
 
-/* addresses.c: appends a warning if `listen` is a loopback address that other hosts have to reach. */
+/* addresses.c: appends a warning if the other members would not reach `listen`. */
 void server_address_advise(const struct config *config, const char *path, struct buf *out);
 /* Sets `only_local`, logs that warning, and tells the node the URL of the [api] port. At the start and when the membership changes. */
 void server_address_review(struct server *s);

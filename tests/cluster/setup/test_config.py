@@ -233,3 +233,23 @@ def test_daemon_that_is_not_there(tmp_path, words):
 def test_raftctl_socket_that_is_too_long(tmp_path):
     done = raftctl("-s", tmp_path / ("x" * 120), "status")
     assert done.returncode in (2, 3) and "107" in done.stderr or "long" in done.stderr, done
+
+
+@pytest.mark.parametrize("listen, advertise, warns", [
+    ("0.0.0.0:7400", "[fd00::1]:7400", True),
+    ("192.0.2.1:7400", "[fd00::1]:7400", True),
+    ("[fd00::1]:7400", "192.0.2.1:7400", True),
+    ("0.0.0.0:7400", "127.0.0.1:7401", True),
+    ("127.0.0.2:7400", "127.0.0.1:7400", True),
+    ("[::]:7400", "[fd00::1]:7400", False),
+    ("[::]:7400", "127.0.0.1:7400", False),
+    ("0.0.0.0:7400", "localhost:7400", False),
+    ("0.0.0.0:7400", "192.0.2.1:17400", False),  # a router forwards these two
+    ("198.51.100.1:7400", "192.0.2.1:7400", False),
+])
+def test_an_address_that_listen_cannot_serve(tmp_path, listen, advertise, warns):
+    path = tmp_path / "raftd.conf"
+    path.write_text(f"[node]\nid = 1\ndata_dir = {tmp_path}/data\nlisten = {listen}\nadvertise = {advertise}\n")
+    done = raftd("-c", path, "--check-config")
+    assert done.returncode == 0
+    assert (f":5: node.advertise: warning: the other members connect to {advertise}," in done.stderr) == warns

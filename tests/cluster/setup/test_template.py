@@ -243,3 +243,21 @@ def dry_run(node):
     node.write_conf()
     done = node.run("maintain", "--dry-run", "--", "true")
     return " ".join((done.stdout + done.stderr).decode().split())
+
+
+# ---- An address that `listen` cannot serve ----
+
+def test_maintain_refuses_a_listen_that_the_members_miss(trio):
+    node = trio[1]
+    node.options["node.advertise"] = node.address
+    node.options["node.listen"] = f"[::1]:{node.address.split(':')[1]}"
+    assert f"::1 does not serve {node.address}" in dry_run(node)
+
+
+def test_init_refuses_a_listen_of_another_family(make_cluster):
+    node = host(make_cluster(0), "[node]\nlisten = 192.0.2.1:7400\n")
+    unchanged(node, "init", "--name", "prod", "--advertise", "fd00::1", "--force",
+              says=r"\[node\] listen .* will connect")
+    node.conf.write_text("")
+    works(node, "init", "--name", "prod", "--advertise", "fd00::1", "--force")
+    assert "listen = [::]:7400" in node.conf.read_text() and check(node.conf).stderr == ""
