@@ -297,3 +297,45 @@ bool typed_same(const char *a, const char *b)
 
     return ra.size == rb.size && memcmp(ra.value, rb.value, ra.size) == 0;
 }
+
+int typed_shown_size(const char *argument)
+{
+    static const char *const secrets[] = {"*:*@*",      "*://*[?]*", "*pass*=*",  "*pwd*=*",
+                                          "*secret*=*", "*token*=*", "*user*=*:*"};
+    const char *invitation = strstr(argument, TYPED_INVITATION);
+
+    if (invitation) {
+        return (int)(invitation - argument) + (int)strlen(TYPED_INVITATION);
+    }
+    for (size_t i = 0; i < sizeof secrets / sizeof *secrets; i++) {
+        if (fnmatch(secrets[i], argument, FNM_CASEFOLD) == 0) {
+            return (int)strcspn(argument, "=:");
+        }
+    }
+    return (int)strlen(argument);
+}
+
+/* A long argument may be cut off by the end of the message. The message never grows. */
+static void hide(char *message, const char *secret)
+{
+    const size_t shown = (size_t)typed_shown_size(secret), size = strlen(secret);
+
+    for (char *at = message; shown < size && *at; at++) {
+        const size_t found = strnlen(at, size);
+
+        if (found > shown && strncmp(at, secret, found) == 0) {
+            const size_t dots = min_u64(found - shown, strlen("..."));
+
+            memset(at + shown, '.', dots);
+            memmove(at + shown + dots, at + found, strlen(at + found) + 1);
+        }
+    }
+}
+
+void typed_hide(char *message, const char *argument)
+{
+    const char *equals = strchr(argument, '=');
+
+    hide(message, argument);
+    hide(message, equals ? equals + 1 : "");
+}

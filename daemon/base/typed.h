@@ -20,6 +20,8 @@
 
 #include "base/buf.h"
 
+#define TYPED_INVITATION "raftd_invite_" /* the beginning of each, which is a secret */
+
 enum {
     TYPED_WORD = 0, /* a number, an address, a choice */
     TYPED_TEXT = 1, /* may contain blanks, quotes, '#' and ';' */
@@ -41,6 +43,12 @@ void typed_doubt_placeholder(const char *value, struct buf *doubt);
 
 /* Appends the value so that typed_read() returns it, with quotes if needed. */
 void typed_write(const char *value, struct buf *out);
+
+/* The length of an argument that a message may repeat: all of it, or only its beginning if it seems
+ * to have a password, as amqp://user:password@host and --token=x do. */
+int typed_shown_size(const char *argument);
+/* Cuts each such argument in the message, and also its value after the =, and marks that by "...". */
+void typed_hide(char *message, const char *argument);
 
 /* Do both texts have the same value? Never allocates. */
 bool typed_same(const char *a, const char *b);

@@ -20,7 +20,6 @@ static const char *const op_choices[] = {"put", "get", NULL};
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
 /* No error repeats the line of an invitation, which is a secret. */
-#define LINE_PREFIX "raftd_invite_"
 #define NO_LINE_HERE                                                                               \
     "an invitation is a secret, and other users can see a command line. Run raftctl join "         \
     "without it, and paste it there, or use a pipe"
@@ -662,7 +661,7 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
         }
     }
     check_complete(&p);
-    if (e->code && strstr(e->message, LINE_PREFIX)) {
+    if (e->code && strstr(e->message, TYPED_INVITATION)) {
         (void)ctl_fail(e, -RD_EUSAGE, NO_LINE_HERE);
     }
     if (e->code && out->command) {

@@ -137,7 +137,7 @@ struct config_origin config_origin(const struct config *c, const char *section, 
  * "file:line: section.key: ", or the same with its override or variable. */
 void config_put_place(const struct config *c, const char *path, const char *section,
                       const char *key, struct buf *out);
-/* The length of an argument KEY=VALUE that a message may repeat: without a value that could have a
+/* The length of an argument, such as KEY=VALUE, that a message may repeat: without a value that could have a
  * password. */
 int config_shown_size(const char *argument);
 

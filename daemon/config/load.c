@@ -2,12 +2,12 @@
  * errors with their place. */
 #include "config/load.h"
 
-#include <fnmatch.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 
@@ -16,10 +16,10 @@ int config_shown_size(const char *argument)
 {
     const size_t key_size = strcspn(argument, "=");
     const char *value = argument + key_size + (argument[key_size] != 0);
-    const bool is_secret =
-        strstr(value, "://") || strchr(value, '=') || fnmatch("*:*@*", value, 0) == 0;
+    const bool is_secret = strstr(value, "://") || strchr(value, '=');
 
-    return (int)(is_secret ? key_size : strlen(argument));
+    return (int)min_u64(is_secret ? key_size : strlen(argument),
+                        (size_t)typed_shown_size(argument));
 }
 
 void load_put_place(const char *path, struct place place, struct buf *out)

@@ -8,6 +8,7 @@
 #include "base/fd.h"
 #include "base/last_words.h"
 #include "base/mem.h"
+#include "base/typed.h"
 #include "client/call.h"
 #include "client/client.h"
 #include "client/ctl.h"
@@ -31,9 +32,15 @@ static const char *socket_path(const struct invocation *inv)
     return from_env && from_env[0] ? from_env : CTL_SOCKET_DEFAULT;
 }
 
-static int fail(const struct ctl *ctl, const struct command *command, const struct ctl_error *e)
+/* An argument in the wrong place may have a password, and the message may reach a log. */
+static int fail(const struct ctl *ctl, const struct command *command, char **argv,
+                struct ctl_error *e)
 {
     struct buf usage = BUF_INIT;
+
+    for (; *argv && (e->code == -RD_EUSAGE || e->code == -RD_EINVALID); argv++) {
+        typed_hide(e->message, *argv);
+    }
     int status = ctl_report(ctl, command ? command->name : NULL, e);
 
     if (e->code == -RD_EUSAGE && !ctl->json) {
@@ -93,7 +100,7 @@ int main(int argc, char **argv)
         (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
     }
     if (code) {
-        return fail(&ctl, inv.command, &e);
+        return fail(&ctl, inv.command, argv, &e);
     }
     if (inv.set[OPT_VERSION] || inv.set[OPT_HELP]) {
         code = inv.set[OPT_VERSION] ? ctl_printf(&e, "raftctl " RAFTD_VERSION "\n")
@@ -102,5 +109,5 @@ int main(int argc, char **argv)
     }
     int status = command_run(&ctl, &inv, &e);
     client_close(&ctl.client);
-    return status < 0 ? fail(&ctl, inv.command, &e) : status;
+    return status < 0 ? fail(&ctl, inv.command, argv, &e) : status;
 }

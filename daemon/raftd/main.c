@@ -92,11 +92,35 @@ static const struct option long_options[] = {
     {NULL, 0, NULL, 0},
 };
 
+/* Returns the length of its name, if getopt would repeat an unknown option with its value. */
+static int unknown_with_value(const char *word)
+{
+    const size_t size = strcspn(word, "=");
+
+    if (strncmp(word, "--", 2) != 0 || !word[size]) {
+        return 0;
+    }
+    for (const struct option *o = long_options; o->name; o++) {
+        if (strncmp(o->name, word + 2, size - 2) == 0) {
+            return 0;
+        }
+    }
+    return (int)size;
+}
+
 /* 0: continue. 1: everything was printed. Negative: wrong command line. */
 static int options_parse(int argc, char **argv, struct options *o)
 {
     int c;
 
+    for (int i = 1; i < argc; i++) {
+        const int size = unknown_with_value(argv[i]);
+
+        if (size) {
+            (void)fprintf(stderr, "raftd: unrecognized option '%.*s'\n", size, argv[i]);
+            return usage_error();
+        }
+    }
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): before there is a second thread */
     while ((c = getopt_long(argc, argv, "c:o:hV", long_options, NULL)) != -1) {
         switch (c) {
@@ -123,8 +147,11 @@ static int options_parse(int argc, char **argv, struct options *o)
         }
     }
     if (optind < argc) {
-        (void)fprintf(stderr, "raftd: unexpected argument '%.*s'\n",
-                      config_shown_size(argv[optind]), argv[optind]);
+        const char *word = argv[optind];
+        const int size = config_shown_size(word);
+
+        (void)fprintf(stderr, "raftd: unexpected argument '%.*s%s'\n", size, word,
+                      word[size] ? "..." : "");
         return usage_error();
     }
     return 0;

@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 import pytest
-from harness import EXIT_CONFIG, EXIT_USAGE, RAFTD, SLOWDOWN, wait_until
+from harness import EXIT_CONFIG, EXIT_USAGE, RAFTCTL, RAFTD, SLOWDOWN, wait_until
 
 GOOD = """[node]
 id = 1
@@ -50,6 +50,19 @@ def test_an_invalid_override(conf, option):
 def test_a_usage_error_repeats_no_password(conf, words):
     done = raftd("-c", conf, "--check-config", *words)
     assert done.returncode == EXIT_USAGE and "uri" in done.stderr and "secret" not in done.stderr
+
+
+@pytest.mark.parametrize("word", [
+    "amqp://u:hunter2@h", "amqp://u:hunter2@h?x=1", "u:hunter2@tcp(h)/db", "PASSWORD=hunter2",
+    "--uri=amqp://u:hunter2@h", "--user=root:hunter2", "https://h/?key=hunter2", "raftd_invite_1hunter2",
+    f"amqp://u:hunter2{'x' * 5000}@h"], ids=lambda word: word[:30])
+def test_a_stray_argument_repeats_no_password(tmp_path, word):
+    raftctl = [RAFTCTL, "--socket", tmp_path / "none"]
+    for words in ([RAFTD, word], [RAFTD, "-o", word], [*raftctl, word], [*raftctl, "status", word],
+                  [*raftctl, "--json", "is-leader", word], [*raftctl, "help", word], [*raftctl, "maintain", word],
+                  [*raftctl, "status", f"--timeout={word}"], [*raftctl, "add-server", "4", word]):
+        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=60)
+        assert done.returncode and "hunter2" not in done.stdout + done.stderr, words
 
 
 @pytest.mark.parametrize("option", ["node.id=x", "node.idd=1", "nodee.id=1", "node.id="])
