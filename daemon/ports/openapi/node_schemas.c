@@ -55,7 +55,7 @@ const struct schema node_schemas[] = {
         FIELD("store_id", STRING_OR_NULL, "The UUID of its data directory.")
         FIELD("added_index", INTEGER_OR_NULL, "The entry that has made it a member.")
         FIELD("match_index", INTEGER_OR_NULL, "The last entry that it has stored. The leader reports it to the others.")
-        FIELD("lag", INTEGER_OR_NULL, "The number of entries that it lacks. The leader reports it to the others.")
+        FIELD("lag", INTEGER_OR_NULL, "The number of entries that it lacks. The leader reports it to the others. Null until the member has answered this leader.")
         FIELD("contact_ms", INTEGER_OR_NULL, "The time since its last answer. The leader reports it to the others.")
         FIELD("connected", F_BOOLEAN, "True if this node has a link to it.")
         FIELD("trouble", STRING_OR_NULL, "Why there is no link.")

@@ -47,7 +47,10 @@ static void view_progress(const struct server *s, struct report_member *out)
     struct raft_peer_view peer;
 
     out->match_index = out->lag = out->contact_ms = REPORT_UNKNOWN;
-    if (!node_member_progress(s->node, out->id, &peer)) {
+    /* A leader knows nothing of the log of a member that has not answered in its term. This node
+     * keeps its row, in which `raftctl wait` finds the end of the leader's log. */
+    if (!node_member_progress(s->node, out->id, &peer) ||
+        (!peer.contact && out->id != s->config->node_id)) {
         return;
     }
     raft_index last = node_progress_last(s->node);

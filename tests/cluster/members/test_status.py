@@ -31,6 +31,20 @@ def test_every_node_shows_what_the_leader_knows(trio):
     assert " -  " not in text, "no column is empty on any node"
 
 
+def test_a_new_leader_does_not_know_the_lag_of_a_dead_member(brisk):
+    dead = brisk.leader()
+    dead.ok("put", "a", "1")
+    brisk.settled()
+    dead.kill()
+    leader = brisk.leader(brisk.others(dead))
+    for node in brisk.others(dead):
+        shown = wait_until(lambda n=node: (m := members_of(n))[leader.id]["match_index"] and m, 5, "the leader reports")
+        assert [shown[dead.id][field] for field in PROGRESS] == [None, None, None]
+    metrics = leader.get("/metrics").text
+    assert f'raftd_member_lag_entries{{id="{leader.id}"}}' in metrics
+    assert f'raftd_member_lag_entries{{id="{dead.id}"}}' not in metrics
+
+
 def test_a_follower_shows_the_lag_of_others(trio):
     leader = trio.leader()
     victim, other = trio.others(leader)
