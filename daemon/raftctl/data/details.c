@@ -25,7 +25,8 @@ const char restore_details[] =
     "If FILE is -, the backup is read from standard input. The data directory must be empty or not "
     "exist. The new cluster has a new id, and this node as its only voter. The node has the id and "
     "address of its configuration. With --data-dir alone, it has those of the node that made the "
-    "backup. Start raftd, then add the other nodes with empty data, by invite or "
+    "backup. It also gets that id if neither the configuration nor the certificate has one. Start "
+    "raftd, then add the other nodes with empty data, by invite or "
     "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS "\n\n" OLD_KEYS;
 
 const char check_details[] =

@@ -1,6 +1,7 @@
 #include "raftctl/data/callers.h"
 #include "raftctl/setup/commands.h"
 
+#define TELLS_CHANGE "With --json, the field changed says whether anything was changed."
 #define STOPS_IDLE "If the service raftd runs in no cluster, the command stops it first."
 
 const char init_details[] =
@@ -11,7 +12,7 @@ const char init_details[] =
     "Comments and your own settings stay. The RAFTD_ variables that the command uses are written "
     "to the file. If a setting contradicts the command, or if the host has "
     "a certificate or data already, nothing changes. If the command was interrupted, repeat it. "
-    "If the host is this node already, the command succeeds.\n\n"
+    "If the host is this node already, the command succeeds. " TELLS_CHANGE "\n\n"
     "Only the caller can read the key of the authority. invite needs it and raftd does not, so you "
     "can keep it elsewhere. The authority is valid for 20 years.\n\n"
     "Unless root sets up /etc/raftd/raftd.conf, the data directory and the socket are put beside "
@@ -36,7 +37,8 @@ const char invite_details[] =
     "becomes a voter when it has caught up.\n\n"
     "The command needs the key of the authority, which is on the host that ran init. status shows "
     "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
-    "invitation for the same member, also after the host has joined.\n\n"
+    "invitation for the same member, also after the host has joined. " TELLS_CHANGE
+    " The field silent says that this member does not answer.\n\n"
     "--replace removes the member OLD when it has been silent for 10s, or for 5m if it is in "
     "maintenance. A rebuilt host needs it, with its own name. If OLD is a learner, "
     "add --learner. With --renew, NAME is the "
@@ -61,7 +63,8 @@ const char join_details[] =
     "Nothing changes if the invitation is for another host, was used or withdrawn, or if this host "
     "has "
     "data of a cluster. If the command was interrupted, repeat it. If the host is this node "
-    "already, the command succeeds and changes nothing. Until raftd has started, an invitation "
+    "already, the command succeeds and changes nothing. " TELLS_CHANGE
+    " Until raftd has started, an invitation "
     "with other "
     "host names or authorities replaces the certificate and the key.\n\n"
     "With an invitation from invite --renew, it replaces the certificate and the key that [tls] "

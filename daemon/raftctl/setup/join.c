@@ -49,17 +49,6 @@ static bool is_prepared(const struct join *j)
                               j->in->address);
 }
 
-static bool has_bytes(const struct join *j, enum site_file file, const struct buf *bytes)
-{
-    struct buf own = BUF_INIT;
-    struct ctl_error ignored;
-    const bool has = site_read(j->site->files[file], &own, NULL, &ignored) == 0 &&
-                     own.size == bytes->size && memcmp(own.data, bytes->data, own.size) == 0;
-
-    secret_done(&own);
-    return has;
-}
-
 /* Each line has a new key. The host's own key serves as well, if all else is the same. */
 static bool has_equal_files(const struct join *j)
 {
@@ -67,7 +56,8 @@ static bool has_equal_files(const struct join *j)
     const struct pem_node own = {&j->cert, &key, &j->ca, j->in->cluster, j->in->id};
     struct ctl_error ignored;
     const bool has = site_read(j->site->files[SITE_KEY], &key, NULL, &ignored) == 0 &&
-                     pem_is_usable(&own, &ignored) && has_bytes(j, SITE_CA, &j->in->ca) &&
+                     pem_is_usable(&own, &ignored) &&
+                     site_has_bytes(j->site->files[SITE_CA], &j->in->ca) &&
                      certificate_check_time(&j->cert, &ignored) == 0 &&
                      !certificate_lost_hosts(&j->cert, &j->in->cert, &text) &&
                      !certificate_lost_hosts(&j->in->cert, &j->cert, &text);
@@ -85,7 +75,8 @@ static bool is_up_to_date(const struct join *j)
     return (s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED) && !s->is_unfinished &&
            is_prepared(j) &&
            (s->data.is_running || has_equal_files(j) ||
-            (has_bytes(j, SITE_CERT, &j->in->cert) && has_bytes(j, SITE_KEY, &j->in->key)));
+            (site_has_bytes(j->site->files[SITE_CERT], &j->in->cert) &&
+             site_has_bytes(j->site->files[SITE_KEY], &j->in->key)));
 }
 
 /* Only a renewal changes the certificate of a member. */
@@ -333,7 +324,9 @@ static int write_all(const struct join *j, struct ctl_error *e)
     struct site *s = j->site;
     int code = site_begin(s, "join", e);
 
-    code = code || !j->ca.size || has_bytes(j, SITE_CA, &j->in->ca) ? code : set_aside(j, e);
+    code = code || !j->ca.size || site_has_bytes(j->site->files[SITE_CA], &j->in->ca)
+               ? code
+               : set_aside(j, e);
     code = code ? code : site_write(s, SITE_CA, &j->in->ca, e);
     code = code ? code : site_write(s, SITE_KEY, &j->in->key, e);
     code = code ? code : site_write(s, SITE_CERT, &j->in->cert, e);

@@ -328,12 +328,23 @@ static void put_result(const struct renewal *r, struct buf *out)
                                           : ".\nraftd does not run, and will use it at its start.");
 }
 
+/* A member without TLS had no files to read. */
+static bool is_changed(const struct renewal *r)
+{
+    const struct config *c = &r->config;
+
+    return !site_has_bytes(c->tls_cert, &r->cert) || !site_has_bytes(c->tls_key, &r->key) ||
+           !site_has_bytes(c->tls_ca, &r->ca) ||
+           (c->tls_optional && r->in->kind == INVITATION_TRUST_ONLY);
+}
+
 static int print(const struct renewal *r, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
     if (r->ctl->json) {
         struct jw j = jw_open(&out);
+        jw_bool(&j, "changed", is_changed(r));
         jw_bool(&j, "renewed", r->in->kind == INVITATION_RENEWAL);
         jw_str(&j, "cluster", r->in->cluster);
         jw_u64(&j, "id", r->in->id);

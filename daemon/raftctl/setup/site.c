@@ -59,6 +59,17 @@ int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_err
                 : 0;
 }
 
+bool site_has_bytes(const char *path, const struct buf *bytes)
+{
+    struct buf own = BUF_INIT;
+    struct ctl_error ignored;
+    const bool has = site_read(path, &own, NULL, &ignored) == 0 && own.size == bytes->size &&
+                     (own.size == 0 || memcmp(own.data, bytes->data, own.size) == 0);
+
+    secret_done(&own);
+    return has;
+}
+
 /* ---- Paths ---- */
 
 /* The directory of a file; "" is the root. */
@@ -369,9 +380,6 @@ static bool fits(const struct site *s, const struct site_node *node, const struc
     if (units_same_address(advertise.value, node->address)) {
         return true; /* the operator has set both, and a router may map one port to the other */
     }
-    if (listener_would_miss(listen, node->address, false)) {
-        return false;
-    }
     /* The earlier node may have had another address. */
     return listen->port == own->port && (!node->replaces || units_is_wildcard(listen));
 }
@@ -386,6 +394,12 @@ static void plan_listen(struct site *s, const struct site_node *node, const stru
     if (old.is_given
             ? units_parse_host_port(old.value, &listen) || fits(s, node, own, &listen)
             : s->is_template && own->port == listen.port && endpoint_arrives(own, &listen)) {
+        if (listener_would_miss(&listen, node->address, false)) {
+            ctl_warn(s->config,
+                     "the other members will connect to %s, which listen = %s does not serve. "
+                     "Correct listen, unless a proxy forwards that address",
+                     node->address, old.value);
+        }
         return;
     }
     if (old.is_given && !node->replaces) {

@@ -65,6 +65,7 @@ bool site_was_joining(const struct site *s);
 bool site_uses(const struct site *s, const char *path);
 /* Reads a file into an empty buf, for secret_done(). `st` may be NULL. */
 int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e);
+bool site_has_bytes(const char *path, const struct buf *bytes); /* false if it cannot be read */
 
 /* Refuses a data directory that raftd uses, or that has data of a cluster. The service may run
  * if it is in no cluster. */

@@ -304,6 +304,12 @@ def test_the_json_says_whether_the_cluster_has_changed(first):
         assert (answer["changed"], answer["silent"]) == (False, False)
 
 
+def test_the_json_of_a_renewal_says_whether_a_file_has_changed(first):
+    for option, changes in (("--renew", [True, False]), ("--trust", [False]), ("--trust-only", [False])):
+        line = works(first, "invite", first.name, option).stdout.encode()
+        assert [json.loads(works(first, "join", "--json", stdin=line).stdout)["changed"] for _ in changes] == changes
+
+
 def await_silence(observer, node):
     wait_until(lambda: {m["id"]: m["answers"] for m in observer.status()["members"]}[node.id] is False, 20, "silence")
 

@@ -254,10 +254,10 @@ def test_maintain_refuses_a_listen_that_the_members_miss(trio):
     assert f"::1 does not serve {node.address}" in dry_run(node)
 
 
-def test_init_refuses_a_listen_of_another_family(make_cluster):
+def test_init_warns_of_a_listen_of_another_family(make_cluster):
     node = host(make_cluster(0), "[node]\nlisten = 192.0.2.1:7400\n")
-    unchanged(node, "init", "--name", "prod", "--advertise", "fd00::1", "--force",
-              says=r"\[node\] listen .* will connect")
-    node.conf.write_text("")
+    done = run(node, "init", "--name", "prod", "--advertise", "fd00::1", "--force")
+    assert done.returncode == 0 and "listen = 192.0.2.1:7400 does not serve" in done.stderr
+    node = host(node.cluster, "")
     works(node, "init", "--name", "prod", "--advertise", "fd00::1", "--force")
     assert "listen = [::]:7400" in node.conf.read_text() and check(node.conf).stderr == ""
