@@ -122,6 +122,7 @@ struct wait {
     const char *lock;           /* NULL: it waits for raftd itself */
     uint64_t started, deadline; /* ms */
     uint64_t watch_id, status_id;
+    bool needs_status; /* the watched answers do not tell enough */
     bool status_open;
     uint64_t status_due; /* ms */
     uint64_t target;     /* the index that this node has to apply; 0: not known yet */
@@ -163,6 +164,9 @@ static void take_status(struct wait *w, const json_t *status)
 {
     w->status_open = false;
     w->status_due = mono_now_ms() + STATUS_EVERY_MS;
+    if (w->lock) {
+        return;
+    }
     if (w->target == 0) {
         w->target = wait_target(status);
     }
@@ -173,6 +177,15 @@ static void take_status(struct wait *w, const json_t *status)
         (void)snprintf(w->last + used, sizeof w->last - used, ", applied %" PRIu64 " of %" PRIu64,
                        answer_number(status, "applied_index", 0), w->target);
     }
+}
+
+/* Only a removal is final: an empty node can be added, and a learner can be promoted. */
+static int check_goal(const struct wait *w, const json_t *answer, struct ctl_error *e)
+{
+    return answer_is(answer, "state", "removed")
+               ? ctl_fail(e, -RD_EREMOVED, "cannot wait for %s: this node was %s",
+                          ctl_options[OPT_FOR].choices[w->what], answer_or_dash(answer, "reason"))
+               : 0;
 }
 
 static int take_reply(struct wait *w, const struct admin_reply *reply, struct ctl_error *e)
@@ -189,14 +202,16 @@ static int take_reply(struct wait *w, const struct admin_reply *reply, struct ct
         take_status(w, answer);
     } else if (w->what != WAIT_CAUGHT_UP) {
         w->met = wait_is_met(w->what, answer);
+        w->needs_status = answer_is(answer, "state", "out_of_touch"); /* it may be removed */
         remember(w, answer);
     }
+    const int code = w->met ? 0 : check_goal(w, answer, e);
     json_decref(answer);
     if (!w->met && reply->id == w->watch_id && !reply->more) {
         return ctl_fail(e, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",
                         w->ctl->socket);
     }
-    return 0;
+    return code;
 }
 
 /* raftd never refuses these requests. So an error means that it refused the connection. */
@@ -208,7 +223,7 @@ static int sent(int code)
 /* Take one reply, or ask for the status. */
 static int wait_step(struct wait *w, struct ctl_error *e)
 {
-    bool asks = w->what == WAIT_CAUGHT_UP && !w->status_open;
+    bool asks = w->needs_status && !w->status_open;
     uint64_t until = mono_earlier(w->deadline, progress_due(&w->progress));
     struct admin_reply reply;
 
@@ -295,6 +310,7 @@ int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
                      .command = inv->command,
                      .what = (enum wait_for)inv->number[OPT_FOR],
                      .lock = inv->text[OPT_LOCK],
+                     .needs_status = inv->number[OPT_FOR] == WAIT_CAUGHT_UP,
                      .started = mono_now_ms(),
                      .deadline = ctl_deadline(ctl->timeout_ms)};
     int code = lock_state_check(inv, e);

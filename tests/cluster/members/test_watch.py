@@ -4,7 +4,7 @@ import threading
 import time
 
 import pytest
-from harness import CALM, SLOWDOWN, wait_until
+from harness import CALM, SLOWDOWN, Conversation, wait_until
 
 
 def test_leader_is_the_same_everywhere(make_cluster):
@@ -91,6 +91,19 @@ def test_wait_for_leader_ends_when_this_node_leads(brisk):
         thread.join()
     third = next(n for n in others if n is not second)
     assert answers[third].code == 5 and answers[third].error == "timeout"
+
+
+def test_wait_ends_on_a_removed_node(trio):
+    leader = trio.leader()
+    node = trio.others(leader)[0]
+    with (Conversation(node, ["wait", "--for", "leader"], "1h") as plain,
+          Conversation(node, ["wait", "--for", "has-leader", "--lock", "m"], "1h") as for_lock):
+        wait_until(lambda: node.clients() >= 2, 10, "both commands wait")
+        leader.ok("remove-server", node.id)
+        wait_until(lambda: plain.process.poll() == for_lock.process.poll() == 1, 15, "both commands end")
+    for goal in (["voter"], ["leader"], ["has-leader"], ["caught-up"], ["leader", "--lock", "m"]):
+        answer = node.ctl("wait", "--for", *goal, timeout="20s")
+        assert (answer.code, answer.error) == (1, "removed") and "raftctl reset" in answer.message, goal
 
 
 def test_wait_for_caught_up(trio):
