@@ -284,6 +284,8 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
 void node_peer_mute(struct node *n, raft_id peer);
 /* Do the founders only wait until no earlier cluster has called? Requests then wait, too. */
 bool node_is_about_to_form(const struct node *n);
+/* Was this node invited or added, and does it lack only the leader's first entries? */
+bool node_awaits_entries(const struct node *n);
 /* A member of a cluster that this node is not in has dialled from this host. Copied. */
 void node_called(struct node *n, const char *host);
 void node_persisted(struct node *n, uint64_t batch_seq);

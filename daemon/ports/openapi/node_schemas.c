@@ -132,7 +132,7 @@ const struct schema node_schemas[] = {
         FIELD("health.summary", F_STRING, "The verdict as a line for people.")
         FIELD("health.tolerates", F_INTEGER, "How many more voters may fail, whichever they are.")
         FLAG("health.unsettled", "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.")
-        FLAG("health.starting", "if the verdict may be bad only because this node has just started. It then still waits for a dial, a leader or a report.")
+        FLAG("health.starting", "if the verdict may be bad only because this node has just started or is joining. It then still waits for a dial, a leader, its first entries or a report.")
         FIELD("health.proving_ms", F_INTEGER | F_ABSENT, "The longest `proving_ms` of the applications, if only they decide whether the cluster is healthy.")
         FIELD("health.differences", F_STRING | F_LIST, "A sentence for each setting that has to be the same on all members, and is not.")
         FIELD("health.told_by", INTEGER_OR_NULL, "The id of the leader that has reported the facts, or null for this node's own view.")

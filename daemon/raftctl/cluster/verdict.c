@@ -200,20 +200,28 @@ bool verdict_is_early(const json_t *status)
     return answer_says(json_object_get(status, "health"), "starting");
 }
 
-/* Has the command found no leader, or a member that is not known to answer? A status says itself
- * whether it is early. */
+/* Has the command found no leader, no member, or one that is not known to answer? A status says
+ * itself whether it is early. */
 static bool may_be_early(int code, struct buf *answer)
 {
     json_t *json = code ? NULL : answer_parse(answer);
-    bool lacks = false;
+    const json_t *members = json_object_get(json, "members");
+    bool lacks = members && json_array_size(members) == 0;
 
-    ANSWER_FOREACH (m, json_object_get(json, "members")) {
+    ANSWER_FOREACH (m, members) {
         lacks = lacks || (answer_says(m, "connected") ? json_is_false(json_object_get(m, "answers"))
                                                       : json_object_get(m, "connected") != NULL);
     }
     lacks = json_object_get(json, "health") ? verdict_is_early(json) : lacks;
     json_decref(json);
     return lacks || code == -RD_ENO_LEADER;
+}
+
+/* Only `health` waits for a node that no leader has reached for so long. */
+static bool is_stranded(const json_t *status)
+{
+    return !answer_text(status, "role") && !answer_is(status, "state", "forming") &&
+           answer_number(json_object_get(status, "process"), "uptime_ms", 0) > PEER_SLOW_CALL_MS;
 }
 
 bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms)
@@ -224,7 +232,8 @@ bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms)
     for (;;) {
         json_t *status = command_query(ctl, "status",
                                        (struct admin_request){.timeout_ms = timeout_ms}, &ignored);
-        const bool is_answered = status != NULL, is_early = verdict_is_early(status);
+        const bool is_answered = status != NULL;
+        const bool is_early = verdict_is_early(status) && !is_stranded(status);
 
         json_decref(status);
         if (!is_early || !wait_again(until, LOOK_MS)) {

@@ -193,6 +193,7 @@ struct server {
     mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
     struct server_health health;
+    mono_ms joined_at;       /* when this node last waited for its first entries */
     bool knows_cluster;      /* show_is_starting() is over for good */
     struct node_public seen; /* as logged last */
     raft_id known_leader;    /* the last known leader, and its term */

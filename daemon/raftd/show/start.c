@@ -2,6 +2,8 @@
  * heartbeats and reports are under way. So `status` marks the verdict, and raftctl asks again. */
 #include "raftd/show/show.h"
 
+#include "core/raft/membership.h"
+
 enum {
     START_DIAL_MS = 3000,   /* a host that is down is silent for this long before a dial fails */
     START_OTHERS_MS = 1500, /* the other hosts may be restarted at the same time */
@@ -48,6 +50,14 @@ static bool awaits_members(const struct server *s, const struct node_health *hea
     return false;
 }
 
+static bool awaits_promotion(const struct server *s)
+{
+    const struct raft_member *self =
+        membership_find(raft_membership(node_raft(s->node)), s->config->node_id);
+
+    return self && self->auto_promote;
+}
+
 /* A single founder listens for longer than dials take, and its election comes after that. */
 bool show_is_starting(struct server *s)
 {
@@ -57,15 +67,21 @@ bool show_is_starting(struct server *s)
     if (node_is_about_to_form(s->node)) {
         return true;
     }
+    if (node_awaits_entries(s->node)) {
+        s->joined_at = s->now;
+        return true;
+    }
+    const mono_ms since = mono_later(s->ready_at, s->joined_at);
     const uint64_t first_ms = s->config->members_count == 1 ? PEER_SLOW_CALL_MS : START_DIAL_MS;
     if (s->knows_cluster ||
-        s->now >= s->ready_at + first_ms + START_TIMEOUTS * s->config->election_timeout_ms) {
+        s->now >= since + first_ms + START_TIMEOUTS * s->config->election_timeout_ms) {
         return false;
     }
     node_public_get(s->node, s->now, &p);
     node_health_get(s->node, s->now, &health);
-    const bool awaits = p.leader ? !health.by || p.is_behind || awaits_members(s, &health)
-                                 : may_find_leader(s, &health);
+    const bool awaits =
+        p.leader ? !health.by || p.is_behind || awaits_promotion(s) || awaits_members(s, &health)
+                 : may_find_leader(s, &health);
     s->knows_cluster = p.role && !awaits;
     return p.role && awaits;
 }

@@ -405,8 +405,10 @@ static void put_remarks(struct server *s, struct report_health *h, struct buf *l
 {
     const enum health_status status = h->verdict.status;
 
-    h->is_starting = show_is_starting(s) && status >= HEALTH_DEGRADED;
-    if (h->is_starting) {
+    /* With the vote of a node that has just joined, the cluster may no longer be fragile. */
+    h->is_starting =
+        show_is_starting(s) && status >= (s->joined_at ? HEALTH_FRAGILE : HEALTH_DEGRADED);
+    if (h->is_starting && !node_awaits_entries(s->node)) {
         buf_put_str(line, "; this node has just started");
     }
     for (size_t i = 0; i < HEALTH_SETTINGS && status <= HEALTH_DEGRADED; i++) {

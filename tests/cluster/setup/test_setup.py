@@ -12,7 +12,7 @@ import termios
 import time
 
 import pytest
-from harness import RAFTCTL, RAFTD, ROOT, SLOWDOWN, wait_until
+from harness import RAFTCTL, RAFTD, ROOT, SLOWDOWN, Conversation, wait_until
 from inject import kills_at_each, strace_works, was_killed
 from new_hosts import SECONDS, TIMING, found, grow, host, init_words, invite, run, tree, unchanged, works
 from timers import clock_at
@@ -130,12 +130,47 @@ def test_the_operators_file_is_kept(make_cluster):
     subprocess.run([RAFTD, "-c", node.conf, "--check-config"], capture_output=True, check=True)
 
 
+@pytest.mark.parametrize("words, says", [(["health"], "healthy: 3 voters"), (["put", "k", "v"], "revision"),
+                                         (["list"], "kvs"), (["members"], "voter"), (["leader"], "fence")],
+                         ids=["health", "put", "list", "members", "leader"])
+def test_a_command_right_after_the_first_start_waits_for_the_leader(first, words, says):
+    """The members stand still until the command has reached the new node."""
+    second, node = grow(first), host(first.cluster)
+    works(node, "join", line=invite(first, node))
+    for member in (first, second):
+        member.pause()
+    with Conversation(node.start(), words, "1m") as command:
+        try:
+            wait_until(lambda: command.process.poll() is not None or node.clients(), 10, "the command is connected")
+        finally:
+            for member in (first, second):
+                member.resume()
+        assert says in json.dumps(command.line(60), separators=(",", ":"))
+        assert command.process.wait(10) == 0
+
+
+def test_an_invited_node_that_no_leader_calls_is_unconfigured_in_the_end(first):
+    node = host(first.cluster)
+    works(node, "join", line=invite(first, node))
+    first.stop()
+    assert node.start().ctl("put", "k", "v", timeout="200ms").error == "unconfigured"
+    assert node.ctl("health", timeout="200ms").obj["status"] == "not_member"
+    wait_until(lambda: node.ask("status")["process"]["uptime_ms"] > 5100, 30, "a leader would have called")
+    assert node.ctl("put", "k", "v", timeout="1h").error == "unconfigured"
+
+
+def test_an_empty_node_does_not_wait(make_cluster):
+    node = make_cluster(1, founding=False)[1].start()
+    assert node.ctl("health", timeout="1h").obj["status"] == "not_member"
+    assert node.ctl("put", "k", "v", timeout="1h").error == "unconfigured"
+
+
 # ---- Wrong steps ----
 
 def founds_nothing(node):
     done = node.start().run("bootstrap", text=True)
     assert done.returncode == 1 and "founds no second one" in done.stderr
-    assert f"waits for the leader to connect to {node.address}" in node.run("health", text=True).stdout
+    assert f"waits for the leader to connect to {node.address}" in node.run("health", timeout="200ms", text=True).stdout
     node.stop()
 
 

@@ -34,6 +34,18 @@ bool node_is_removed(const struct node *n)
     return view_of(n).removed || self_is_removed_in(n, raft_membership_committed(n->raft));
 }
 
+/* A node that has lost its data looks the same, until a member refuses it. */
+bool node_awaits_entries(const struct node *n)
+{
+    const struct raft_view view = view_of(n);
+
+    if (n->refusals.count || self_member(n) || node_is_removed(n)) {
+        return false;
+    }
+    return uuid_is_set(&view.cluster) ? !self_is_removed_in(n, raft_membership(n->raft))
+                                      : n->config.is_prepared && !n->config.founders_count;
+}
+
 raft_id self_known_leader(const struct node *n, mono_ms now)
 {
     const struct raft_view view = view_of(n);

@@ -7,13 +7,24 @@ const char requests_not_written[] = "the write was not applied";
 const char requests_not_read[] =
     "nothing was read or changed; get and list with --stale read this node's own state";
 
+/* A leader dials an invited node within this time. Later, a client had better ask another node. */
+static bool expects_call(const struct node *n)
+{
+    return node_awaits_entries(n) && n->now < n->started + PEER_SLOW_CALL_MS;
+}
+
+static void refuse_unconfigured(struct node *n, uint64_t token)
+{
+    (void)formation_reason(n, output_answer(n, token, -RD_EUNCONFIGURED)->message,
+                           NODE_MESSAGE_SIZE);
+}
+
 bool requests_are_taken(struct node *n, uint64_t token)
 {
     const struct raft_view view = view_of(n);
 
-    if (!uuid_is_set(&view.cluster) && !node_is_about_to_form(n)) {
-        struct node_answer *a = output_answer(n, token, -RD_EUNCONFIGURED);
-        formation_reason(n, a->message, sizeof a->message);
+    if (!uuid_is_set(&view.cluster) && !node_is_about_to_form(n) && !expects_call(n)) {
+        refuse_unconfigured(n, token);
         return false;
     }
     if (node_is_removed(n)) {
@@ -25,8 +36,13 @@ bool requests_are_taken(struct node *n, uint64_t token)
 
 void requests_refuse(struct node *n, uint64_t token, const char *consequence)
 {
+    const struct raft_view view = view_of(n);
     struct node_health health;
 
+    if (!uuid_is_set(&view.cluster) && !n->config.founders_count) {
+        refuse_unconfigured(n, token);
+        return;
+    }
     if (node_is_cut_off(n, n->now)) {
         (void)snprintf(output_answer(n, token, -RD_ENO_LEADER)->message, NODE_MESSAGE_SIZE,
                        "%s; %s", consequence, node_cut_off_text);
