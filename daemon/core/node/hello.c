@@ -191,6 +191,7 @@ void node_hello(struct node *n, const struct peer_hello *hello)
             address_met(n, hello->id);
         }
         peer->met = n->now;
+        peer->has_dialled = (same && peer->has_dialled) || hello->dialled == n->config.raft.id;
         if (!same || !tells_less(hello, &peer->hello)) {
             peer->hello = *hello;
             n->known.mark++;

@@ -164,8 +164,7 @@ static void joining_reason(const struct node *n, const struct raft_view *view, c
     if (leader && !leader->up) {
         (void)snprintf(text, size,
                        "joining: this node hears node %" PRIu32
-                       ", but cannot connect to it at %.100s: "
-                       "check the firewall there",
+                       ", but cannot connect to it at %.100s: " CONTACT_ADVICE,
                        view->leader, leader->hello.address);
     } else {
         (void)snprintf(text, size, "joining: waiting for the leader's log");

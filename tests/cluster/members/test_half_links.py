@@ -6,7 +6,7 @@ import subprocess
 import lan
 import pytest
 from gateway import Client, b64, named
-from harness import CALM, wait_until
+from harness import AFTER_WRITES, CALM, wait_until
 
 
 @pytest.fixture(name="placed")
@@ -34,6 +34,15 @@ def test_the_switch_has_a_smaller_mtu_than_the_hosts(placed):
         node.ok("put", "k", "v" * 3000, timeout="10s")
         Client(node.api).ok("kv/put", named("large", value=b64("v" * 100_000)))
         assert Client(node.api).ok("kv/range", named("large"))["kvs"][0]["value"] == b64("v" * 100_000)
+
+
+def test_add_server_names_an_advertised_address_at_which_nothing_listens(make_cluster, own_network):
+    cluster = make_cluster(1, founding=False, options=CALM)
+    first = cluster.bootstrapped({"node.listen": "0.0.0.0:7400", "node.advertise": "[::1]:7400"})
+    new = cluster.add_node()
+    answer = first.ctl("add-server", new.id, new.address, timeout=AFTER_WRITES)
+    assert answer.error == "timeout" and "cannot connect back to n1 (node 1) at [::1]:7400: check listen" in answer.message
+    assert "[::1]:7400: check listen" in new.status()["reason"]
 
 
 def use_names(cluster, addresses):

@@ -310,6 +310,10 @@ static void expire_catching_up(struct node *n, const struct node_change_slot *s)
 {
     struct node_answer *a = output_answer(n, s->token, -RD_ETIMEOUT);
 
+    if (s->told.why[0]) {
+        memcpy(a->message, s->told.why, sizeof a->message);
+        return;
+    }
     if (s->told.match >= s->told.last) { /* so something else prevents the promotion */
         (void)snprintf(a->message, sizeof a->message,
                        "node %" PRIu32 " is a learner, has all %" PRIu64

@@ -65,6 +65,30 @@ static bool may_be_undone(const struct node *n)
     return view_of(n).change_pending;
 }
 
+/* Has a link between this learner and a voter been missing for long? Then `why` says which. */
+static bool lacks_link(struct node *n, raft_id id, char why[PEER_WHY_SIZE])
+{
+    struct raft_reason reason;
+
+    if (raft_check_links_of_learner(n->raft, id, &reason) != -RD_EWOULD_LOSE_QUORUM) {
+        return false;
+    }
+    core_reason_text(n, &reason, why, PEER_WHY_SIZE);
+    const size_t used = strlen(why);
+    (void)snprintf(why + used, PEER_WHY_SIZE - used, ": check the connection to %s",
+                   known_address(n, (raft_id)reason.numbers[1]));
+    return true;
+}
+
+/* The core knows no addresses, and takes a learner that cannot connect for a slow one. */
+static bool blames_link(struct node *n, raft_id id, int code, char why[PEER_WHY_SIZE])
+{
+    return code == -RD_EWOULD_LOSE_QUORUM
+               ? lacks_link(n, id, why)
+               : (code == -RD_ENOT_CAUGHT_UP || code == -RD_EUNREACHABLE) &&
+                     contact_is_one_way(n, id, why);
+}
+
 static bool refused_by_core(struct node *n, struct node_task *t)
 {
     char why[PEER_WHY_SIZE];
@@ -76,7 +100,7 @@ static bool refused_by_core(struct node *n, struct node_task *t)
     }
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
         core_no_place_text(n, t->change.replaces, why);
-    } else {
+    } else if (t->change.kind != PEER_CHANGE_PROMOTE || !blames_link(n, t->change.id, code, why)) {
         core_reason_text(n, &n->fx.refusal, why, sizeof why);
     }
     return task_refuse(n, t, code, "%s", why);
@@ -304,7 +328,6 @@ bool change_server_candidate(const struct node *n, uint32_t number, raft_id *id,
 /* A learner that is to become a voter: report its progress. */
 static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
 {
-    struct raft_reason why;
     char text[PEER_WHY_SIZE];
     struct raft_peer_view peer = {0};
     const struct raft_view view = view_of(n);
@@ -312,8 +335,7 @@ static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
     if (view.change_pending) {
         return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
-    if (raft_check_links_of_learner(n->raft, id, &why) == -RD_EWOULD_LOSE_QUORUM) {
-        core_reason_text(n, &why, text, sizeof text);
+    if (lacks_link(n, id, text)) {
         return task_refuse(n, t, -RD_ENOT_CAUGHT_UP, "node %" PRIu32 " was added; %s", id, text);
     }
     (void)raft_peer_view(n->raft, id, &peer);

@@ -65,7 +65,11 @@ bool task_progress(struct node *n, struct node_task *t, enum peer_change_step st
     struct peer_change_reply reply = {.step = step, .match = match, .last = last};
     bool due = n->now >= t->told_at + TASK_PROGRESS_MS;
 
-    if (t->told.step != step || (due && t->told.match != match)) {
+    if (step == PEER_CHANGE_CATCHING_UP) {
+        (void)contact_is_one_way(n, t->change.id, reply.why);
+    }
+    const bool has_news = t->told.match != match || !t->told.why[0] != !reply.why[0];
+    if (t->told.step != step || (due && has_news)) {
         t->told = reply;
         t->told_at = n->now;
         task_tell(n, t, &reply);

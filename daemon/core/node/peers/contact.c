@@ -1,3 +1,6 @@
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "core/node/internal.h"
 
 void contact_heard(struct node *n, raft_id from)
@@ -74,6 +77,21 @@ uint64_t contact_silent_ms(const struct node *n, raft_id id, mono_ms now)
     (void)raft_peer_view(n->raft, id, &view);
     uint64_t silent_ms = contact_since_answer(n, id, now);
     return peer && peer->up && answers_leader(n, &view, silent_ms, now) ? 0 : silent_ms;
+}
+
+/* Before 0.7.0, a hello does not tell who has dialled. Then only a message shows it. */
+bool contact_is_one_way(const struct node *n, raft_id id, char why[PEER_WHY_SIZE])
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    if (!peer || !peer->up || peer->has_dialled || peer->heard) {
+        return false;
+    }
+    (void)snprintf(why, PEER_WHY_SIZE,
+                   "node %" PRIu32 " is a learner, and cannot connect back to node %" PRIu32
+                   " at %.100s: " CONTACT_ADVICE ", and repeat the command",
+                   id, n->config.raft.id, node_address(n));
+    return true;
 }
 
 enum peer_disk contact_disk(const struct node *n, raft_id id)

@@ -107,11 +107,31 @@ static void called_reason(const struct node *n, const char *caller, char *text, 
     (void)refusals_reason(n, "; ", text + used, size - used);
 }
 
+/* This node enters a cluster only when its own link to a member is up (adopt()). */
+static bool unreached_reason(const struct node *n, char *text, size_t size)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct node_peer *p = &n->known.items[i];
+
+        if (!p->up && known_names_us(n, &p->hello)) {
+            (void)snprintf(text, size,
+                           "this node was added, but cannot connect back to node %" PRIu32
+                           " at %.100s: " CONTACT_ADVICE,
+                           p->hello.id, p->hello.address);
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *formation_reason(const struct node *n, char *text, size_t size)
 {
     const char *caller = refusals_caller(n, n->now);
     bool forms = n->config.founders_count > 0;
 
+    if (!forms && n->refusals.count == 0 && unreached_reason(n, text, size)) {
+        return NULL;
+    }
     if (caller && !forms && !n->config.is_prepared) {
         called_reason(n, caller, text, size);
         return caller;

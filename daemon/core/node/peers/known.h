@@ -15,6 +15,7 @@ struct node;
 struct node_peer {
     struct peer_hello hello;        /* the last one */
     bool up;                        /* our link to it is up */
+    bool has_dialled;               /* its present process has connected to this one */
     char linked[RAFT_ADDRESS_SIZE]; /* the address of that link, or of the last one */
     mono_ms lost;                   /* when that link last went down */
     mono_ms met_first;              /* when its first hello came */

@@ -189,6 +189,7 @@ static bool hear(struct rig *g, raft_id from, raft_id to, struct peer_hello *ans
     struct peer_hello asked;
 
     hello_get(g, from, &asked);
+    asked.dialled = to;
     if (!accepts(g, to, from, &asked)) {
         return false;
     }

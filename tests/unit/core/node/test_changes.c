@@ -140,6 +140,53 @@ static void a_request_that_times_out_has_the_progress(void **state)
     rig_done(&g);
 }
 
+static bool four_misses_one(raft_id from, const char *address)
+{
+    return from != 4 || address[1] != '1';
+}
+
+static bool four_misses_two(raft_id from, const char *address)
+{
+    return from != 4 || address[1] != '2';
+}
+
+static void the_address_that_a_new_node_cannot_reach_is_named(void **state)
+{
+    (void)state;
+    static const char words[] = "node 4 is a learner, and cannot connect back to node 1 at h1:7400";
+    const struct peer_change add = rig_add(4), promote = {.kind = PEER_CHANGE_PROMOTE, .id = 4};
+    struct peer_change replace = add;
+    struct rig g;
+
+    replace.replaces = 3;
+    rig_grow(&g, 4, 3);
+    g.reaches = four_misses_one;
+    for (raft_id via = 1; via <= 2; via++) {
+        rig_change(&g, via, via, via == 1 ? &add : &replace, 3000);
+        assert_code(rig_wait(&g, via), -RD_ETIMEOUT);
+        assert_says(rig_answer(&g, via), words);
+    }
+    const struct node_answer *a = rig_do(&g, 2, &promote);
+    assert_code(a, -RD_ENOT_CAUGHT_UP);
+    assert_says(a, words);
+    g.reaches = NULL;
+    assert_code(rig_do(&g, 2, &add), 0); /* as the message says */
+    rig_done(&g);
+}
+
+static void the_address_of_a_follower_that_it_cannot_reach_is_named(void **state)
+{
+    (void)state;
+    const struct peer_change add = rig_add(4), promote = {.kind = PEER_CHANGE_PROMOTE, .id = 4};
+    struct rig g;
+
+    rig_grow(&g, 4, 3);
+    g.reaches = four_misses_two;
+    assert_says(rig_do(&g, 1, &add), "check the connection to h2:7400");
+    assert_says(rig_do(&g, 1, &promote), "check the connection to h2:7400");
+    rig_done(&g);
+}
+
 /* Writes continue, so the numbers grow. They are reported at most five times a second. */
 static void growing_numbers_are_reported_now_and_then(void **state)
 {
@@ -692,6 +739,8 @@ int main(void)
         cmocka_unit_test(a_learner_stays_one_until_it_is_promoted),
         cmocka_unit_test(progress_is_reported_but_not_too_often),
         cmocka_unit_test(a_request_that_times_out_has_the_progress),
+        cmocka_unit_test(the_address_that_a_new_node_cannot_reach_is_named),
+        cmocka_unit_test(the_address_of_a_follower_that_it_cannot_reach_is_named),
         cmocka_unit_test(growing_numbers_are_reported_now_and_then),
         cmocka_unit_test(a_member_is_not_added_twice),
         cmocka_unit_test(two_additions_of_one_id_are_kept_apart),

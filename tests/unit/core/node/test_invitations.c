@@ -236,6 +236,26 @@ static void a_node_that_cannot_connect_back_says_so(void **state)
     rig_done(&g);
 }
 
+static bool four_dials_nothing(raft_id from, const char *address)
+{
+    (void)address;
+    return from != 4;
+}
+
+static void a_node_that_reaches_no_member_names_an_address(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    begin(&g);
+    g.reaches = four_dials_nothing;
+    rig_empty(&g, 4);
+    rig_run(&g, 5000);
+    assert_non_null(strstr(rig_public(&g, 4).reason, "was added, but cannot connect back to n"));
+    assert_non_null(strstr(rig_public(&g, 4).reason, ":7400: check listen"));
+    rig_done(&g);
+}
+
 static void it_is_no_fault_and_no_voter(void **state)
 {
     (void)state;
@@ -289,6 +309,7 @@ int main(void)
         cmocka_unit_test(a_member_that_was_away_finds_it_after_it_has_moved),
         cmocka_unit_test(it_does_not_undo_the_address_of_a_single_node),
         cmocka_unit_test(a_node_that_cannot_connect_back_says_so),
+        cmocka_unit_test(a_node_that_reaches_no_member_names_an_address),
         cmocka_unit_test(it_is_no_fault_and_no_voter),
         cmocka_unit_test(an_earlier_release_among_the_members_prevents_it),
     };
