@@ -2,13 +2,11 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/crc.h"
@@ -49,15 +47,6 @@ void route_memo_open(struct route_memo *m, const struct invocation *inv)
     buf_done(&stored);
 }
 
-static void make_dir(const char *dir)
-{
-    char parent[PATH_MAX];
-
-    (void)snprintf(parent, sizeof parent, "%s", dir);
-    (void)mkdir(dirname(parent), 0755); /* NOLINT(concurrency-mt-unsafe): one thread */
-    (void)mkdir(dir, 0755);
-}
-
 /* A removal also works on a full disk. */
 static int store(const struct route_memo *m, bool is_here)
 {
@@ -67,9 +56,9 @@ static int store(const struct route_memo *m, bool is_here)
         gate_remove(m->dir, NAME);
         return fd_sync_dir(AT_FDCWD, m->dir);
     }
-    make_dir(m->dir);
+    int code = gate_make_directories(m->dir);
     buf_put_str(&text, m->text);
-    const int code = gate_put(m->dir, NAME, &text);
+    code = code ? code : gate_put(m->dir, NAME, &text);
     buf_done(&text);
     return code;
 }

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/fd.h"
 #include "client/output.h"
 #include "supervisor/units/gate.h"
 #include "supervisor/units/gate_text.h"
@@ -156,22 +155,6 @@ static bool is_there_at_boot(const struct gate_path *dir)
     return mount_of(nearest(*dir).text) == mount_of("/usr");
 }
 
-/* Durably. */
-static int make_directories(struct gate_path path)
-{
-    int code = 0;
-
-    for (char *end = path.text; code == 0 && *end;) {
-        end += 1 + strcspn(end + 1, "/");
-        const char after = *end;
-        *end = 0;
-        code =
-            mkdir(path.text, 0755) ? 0 : fd_sync_dir(AT_FDCWD, gate_path_of(path.text, "..").text);
-        *end = after;
-    }
-    return code;
-}
-
 static bool has_text(const struct gate_path *dir, const char *name, struct buf *text)
 {
     struct buf old = BUF_INIT;
@@ -190,14 +173,15 @@ static struct gate_path folder_of(const char *place, const char *unit)
     return dir;
 }
 
-static struct gate_path choose_place(const char *unit)
+static struct gate_path choose_place(const char *unit, const char *name, struct buf *text)
 {
     static bool has_warned;
     const struct gate_path usual = folder_of(GATE_PLACE, unit),
                            local = folder_of(GATE_LOCAL_PLACE, unit);
     const int code = try_place(&usual);
 
-    if (code == 0 || try_place(&local) || !is_there_at_boot(&local)) {
+    if (code == 0 || !is_there_at_boot(&local) ||
+        (try_place(&local) && !has_text(&local, name, text))) {
         return usual;
     }
     if (!has_warned) {
@@ -210,6 +194,9 @@ static struct gate_path choose_place(const char *unit)
     return local;
 }
 
+/* A gate in /run would be missing after a boot, and an enabled unit would start without the lock. */
+#define READ_ONLY_ADVICE ". It has to outlast a reboot: remount it writable until the gate exists"
+
 /* As drop_in_write_gates(). */
 static int write_gate(const struct team *t, const struct slot *s, bool is_dry, struct ctl_error *e)
 {
@@ -220,12 +207,12 @@ static int write_gate(const struct team *t, const struct slot *s, bool is_dry, s
     (void)snprintf(name.text, sizeof name.text, "%s%s.conf",
                    team_is_named(t, s) ? GATE_OF_NAMED : GATE_OF_COMPANION, t->host.lock);
     gate_text_put(t, s, &text);
-    dir = has_text(&dir, name.text, &text) ? dir : choose_place(s->unit.id);
+    dir = has_text(&dir, name.text, &text) ? dir : choose_place(s->unit.id, name.text, &text);
     if (!has_text(&dir, name.text, &text)) {
-        code = is_dry ? try_place(&dir) : make_directories(dir);
+        code = is_dry ? try_place(&dir) : gate_make_directories(dir.text);
         code = code || is_dry ? code : gate_put(dir.text, name.text, &text);
-        code = code ? ctl_fail(e, code, "cannot write the gate %s/%s: %s", dir.text, name.text,
-                               err_text(code))
+        code = code ? ctl_fail(e, code, "cannot write the gate %s/%s: %s%s", dir.text, name.text,
+                               err_text(code), code == -EROFS ? READ_ONLY_ADVICE : "")
                     : 1;
     }
     buf_done(&text);

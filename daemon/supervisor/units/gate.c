@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/fd.h"
@@ -20,6 +21,26 @@ struct gate_path gate_path_of(const char *dir, const char *name)
         path.text[0] = 0; /* a cut path could name another file */
     }
     return path;
+}
+
+int gate_make_directories(const char *dir)
+{
+    struct gate_path path;
+    int code = 0;
+
+    (void)snprintf(path.text, sizeof path.text, "%s", dir);
+    for (char *end = path.text; code == 0 && *end;) {
+        end += 1 + strcspn(end + 1, "/");
+        const char after = *end;
+        *end = 0;
+        if (mkdir(path.text, 0755) == 0) {
+            code = fd_sync_dir(AT_FDCWD, gate_path_of(path.text, "..").text);
+        } else if (errno != EEXIST) {
+            code = -errno;
+        }
+        *end = after;
+    }
+    return code;
 }
 
 int gate_put(const char *dir, const char *name, const struct buf *content)

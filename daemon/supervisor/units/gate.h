@@ -22,6 +22,8 @@ struct gate_path {
 
 struct gate_path gate_path_of(const char *dir, const char *name);
 
+int gate_make_directories(const char *dir); /* with its parents, and durably */
+
 /* Files. One is replaced as a whole, and durably. */
 int gate_put(const char *dir, const char *name, const struct buf *content);
 int gate_get(const char *dir, const char *name, struct buf *out);

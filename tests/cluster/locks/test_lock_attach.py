@@ -5,6 +5,7 @@ import os
 import select
 import signal
 import socket
+import subprocess
 import uuid
 
 import pytest
@@ -329,6 +330,14 @@ def test_a_stored_answer_is_only_for_its_script(cloud):
     end(first)
     cloud.serve(1, script="false").said(OUT, 30)
     cloud.until_stored(1, False)
+
+
+def test_the_cause_is_named_if_the_answer_cannot_be_stored(cloud):
+    state = cloud.memo(1).parents[2]
+    state.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "none", state], check=True)
+    cloud.callback(subprocess.run, ["umount", "--lazy", state], check=True)
+    cloud.serve(1).said("raftd-lock/m/attached: Read-only file system", 30)
 
 
 def test_a_disk_that_hangs_delays_no_move(cloud):

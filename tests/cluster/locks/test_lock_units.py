@@ -4,6 +4,7 @@ Each host is a mount namespace. The service takes a file lock that all hosts sha
 import concurrent.futures
 import os
 import signal
+import subprocess
 
 import pytest
 from exec_jobs import FAILED, Exec
@@ -196,6 +197,32 @@ def test_a_dry_run_names_a_place_that_cannot_be_written(hosts, has_local_place):
     done = hosts[0].dry_run("unit = db.service\n", ("sh", "-c", script, "sh"))
     assert done.returncode == (0 if has_local_place else FAILED)
     assert "/etc/systemd/system.attached/db.service.d" in done.stderr and "Read-only" in done.stderr
+
+
+def test_a_unit_does_not_start_until_its_gate_can_be_written(hosts):
+    a = hosts[0]
+    a.inside = [*a.inside, "sh", "-c", 'mount -o remount,bind,ro /etc/systemd && exec "$@"', "sh"]
+    job = a.lock()
+    job.said("cannot write the gate", 30)
+    words = "zz-raftd-lock@m.conf: Read-only file system. It has to outlast a reboot: remount it writable until the gate exists"
+    wait_until(lambda: words in str(a.node.ok("locks")), 10, "locks has the cause")
+    assert not a.runs()
+    subprocess.run(["nsenter", "--mount", "--target", str(a.process("exec-units")),
+                    "mount", "-o", "remount,bind,rw", "/etc/systemd"], check=True)
+    a.until_it_runs()
+
+
+def test_a_gate_in_the_local_place_is_enough_if_that_has_become_read_only(hosts):
+    """Here /usr is one mount with /usr/local/lib, as in an image."""
+    a = hosts[0]
+    a.lock("--ttl", "1h")
+    a.until_it_runs()
+    (a.dir / "lib/systemd").mkdir()
+    (a.dir / "etc/system.attached").rename(a.dir / "lib/systemd/system")
+    script = """umount /usr/local/lib && mkdir -p "$HOST/top/local" && cp -r "$HOST/lib" "$HOST/top/local" &&
+        mount -t overlay -o "ro,lowerdir=$HOST/top:/usr" none /usr && mount -o remount,bind,ro /etc/systemd && exec "$@" """
+    done = a.dry_run("unit = data.mount\nunit = db.service\n", ("sh", "-c", script, "sh"))
+    assert done.returncode == 0 and "the gates are in /usr/local/lib/systemd/system" in done.stderr, done.stderr
 
 
 @pytest.mark.parametrize("lock", ["m", "other"])
