@@ -38,7 +38,8 @@ struct lines {
     uint64_t number;  /* from 1 */
     const char *text; /* points into `in` */
     size_t size;
-    bool too_long; /* its rest is skipped */
+    bool too_long;
+    bool is_cut; /* it is too long, and its end has not come yet */
 };
 
 static int lines_fill(struct lines *l, struct ctl_error *e)
@@ -46,12 +47,14 @@ static int lines_fill(struct lines *l, struct ctl_error *e)
     buf_drop(&l->in, l->at);
     l->scanned -= l->at;
     l->at = 0;
-    if (l->in.size > LINE_SIZE_MAX) {
-        l->too_long = true;
-        l->in.size = l->scanned = 0;
-    }
     int code = ctl_read(&l->in, l->in.size + 1);
     l->ended = code == 0;
+    if (l->is_cut) {
+        const uint8_t *newline = l->in.size ? memchr(l->in.data, '\n', l->in.size) : NULL;
+
+        l->is_cut = !newline;
+        l->at = l->scanned = newline ? (size_t)(newline + 1 - l->in.data) : l->in.size;
+    }
     return code < 0 ? ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code))
                     : 0;
 }
@@ -63,13 +66,13 @@ static const uint8_t *lines_find_end(const struct lines *l)
                                    : NULL;
 }
 
-/* 1: a line; 0: no more; negative: error. */
+/* 1: a line; 0: no more; negative: error. A line that is too long is returned at once, because its
+ * end may never come. */
 static int lines_next(struct lines *l, struct ctl_error *e)
 {
     const uint8_t *newline;
 
-    l->too_long = false;
-    while (!(newline = lines_find_end(l)) && !l->ended) {
+    while (!(newline = lines_find_end(l)) && !l->ended && l->in.size - l->at <= LINE_SIZE_MAX) {
         l->scanned = l->in.size;
         if (lines_fill(l, e)) {
             return e->code;
@@ -78,9 +81,10 @@ static int lines_next(struct lines *l, struct ctl_error *e)
     l->number++;
     l->text = (const char *)l->in.data + l->at;
     l->size = (newline ? (size_t)(newline - l->in.data) : l->in.size) - l->at;
-    l->too_long = l->too_long || l->size > LINE_SIZE_MAX;
+    l->too_long = l->size > LINE_SIZE_MAX;
+    l->is_cut = !newline;
     l->at = l->scanned = l->at + l->size + (newline != NULL);
-    return newline || l->size || l->too_long;
+    return newline || l->size;
 }
 
 /* Call this after the first line. UTF-16 begins with a byte order mark, or every other byte is

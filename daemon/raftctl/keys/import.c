@@ -28,8 +28,8 @@ const char import_details[] =
     "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
     "list of etcd "
     "has a value, or the keys exceed the quota.\n\n"
-    "JSON, and a text without line feeds, are read as a whole. They need --force above both 64 MiB "
-    "and six times storage.state_max_bytes.";
+    "A line of text can have 6 MiB, and --force skips a longer one. JSON is read as a whole. It "
+    "needs --force above both 64 MiB and six times storage.state_max_bytes.";
 
 enum {
     ROUNDS_MAX = 100, /* of reading and writing, for keys that another client changes */

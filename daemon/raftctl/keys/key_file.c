@@ -10,14 +10,16 @@
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
+#include "core/state/command.h"
 #include "raftctl/keys/key_json.h"
 #include "raftctl/keys/key_text.h"
 #include "raftctl/keys/leases.h"
 
 enum {
     SMALL_SIZE = 64 << 20, /* of an input that may be read without a look at the quota */
-    STEP_SIZE = 4 << 20,   /* the least that is read between two checks of the size */
     JSON_TIMES = 6,        /* \u0001 makes JSON so much larger than its keys and values */
+    /* The largest key and value with an escape for each byte, and some blanks. */
+    LINE_SIZE_MAX = JSON_TIMES * (STATE_KEY_MAX + STATE_VALUE_MAX),
 };
 
 struct lines {
@@ -28,6 +30,8 @@ struct lines {
     struct buf key, value;
     struct buf lease; /* that the last comment has named */
     uint64_t number;
+    char end;                  /* of a line; 0: not known yet */
+    bool is_skipping;          /* the rest of a line that is too long */
     uint64_t wide, first_wide; /* the lines with a third column, and the number of the first */
 };
 
@@ -105,9 +109,21 @@ static void warn_of_columns(const struct lines *l)
     }
 }
 
+static int refuse_long_line(struct lines *l, uint64_t number, struct ctl_error *e)
+{
+    (void)ctl_fail(e, -RD_ETOO_LARGE,
+                   "line %" PRIu64 ": it has more than %d bytes, which no key and value need",
+                   number, LINE_SIZE_MAX);
+    return key_list_refuse(l->list, number, e);
+}
+
 static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
 {
     const char *why = NULL;
+
+    if (size > LINE_SIZE_MAX) {
+        return refuse_long_line(l, l->number, e);
+    }
     int found = key_text_read(text, size, &l->key, &l->value, &why);
 
     if (found < 0) {
@@ -132,23 +148,54 @@ static int read_line(struct lines *l, const char *text, size_t size, struct ctl_
 }
 
 /* A file of an old Mac has no \n at all. */
-static int read_lines(struct lines *l, const char *at, size_t size, struct ctl_error *e)
+static char end_of_line(struct lines *l, const char *text, size_t size)
 {
-    const char *end = at + size;
-    const char end_of_line = l->number || memchr(at, '\n', size) ? '\n' : '\r';
+    for (const char *end = "\n\r"; !l->end && *end; end++) {
+        l->end = (char)(memchr(text, *end, size) ? *end : 0);
+    }
+    return (char)(l->end ? l->end : '\n');
+}
+
+/* Takes the lines out of `in`. One without its end stays there if the rest may still follow. */
+static int read_lines(struct lines *l, struct buf *in, bool has_ended, struct ctl_error *e)
+{
+    const char *text = buf_str(in), *at = text, *end = text + in->size;
+    const char separator = end_of_line(l, text, in->size);
     int code = 0;
 
-    if (l->number == 0 && size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
+    if (l->number == 0 && in->size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
         at += 3; /* the byte order mark of some editors */
     }
     while (code == 0 && at < end) {
-        const char *newline = memchr(at, end_of_line, (size_t)(end - at));
-        const char *stop = newline ? newline : end;
-        l->number++;
-        code = read_line(l, at, (size_t)(stop - at), e);
-        at = stop + 1;
+        const char *newline = memchr(at, separator, (size_t)(end - at));
+        const size_t size = (size_t)((newline ? newline : end) - at);
+
+        if (!l->is_skipping && !newline && !has_ended && size <= LINE_SIZE_MAX) {
+            break;
+        }
+        l->number += !l->is_skipping;
+        code = l->is_skipping ? 0 : read_line(l, at, size, e);
+        l->is_skipping = !newline;
+        at += size + !!newline;
     }
+    buf_drop(in, (size_t)(at - text));
     return code;
+}
+
+/* One line of JSON can have all keys. But none of its strings is longer than a line of text. */
+static int check_json(struct lines *l, struct buf *in, struct ctl_error *e)
+{
+    const char *text = buf_str(in);
+    uint64_t number = 1;
+
+    if (l->list->force || strpbrk(text + in->size - LINE_SIZE_MAX - 1, "\"\r\n")) {
+        return check_size(l, in->size, JSON_TIMES, e);
+    }
+    while ((text = strchr(text, '\n'))) {
+        text++;
+        number++;
+    }
+    return refuse_long_line(l, number, e);
 }
 
 /* 0, or -errno. The file takes the place of standard input. */
@@ -192,16 +239,13 @@ static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     int more;
 
-    while ((more = read_text(l->name, in->size + max_u64(STEP_SIZE, in->size / 2), in, e)) > 0) {
-        const char *text = buf_str(in);
-        const bool is_text = l->number || !key_json_may_be(text, in->size);
-        const char *newline = is_text ? memrchr(text, '\n', in->size) : NULL;
-        const size_t size = newline ? (size_t)(newline + 1 - text) : 0;
+    while ((more = read_text(l->name, in->size + max_u64(LINE_SIZE_MAX, in->size / 2), in, e)) >
+           0) {
+        const bool is_text = l->number || !key_json_may_be(buf_str(in), in->size);
 
-        if (read_lines(l, text, size, e) || check_size(l, in->size - size, JSON_TIMES, e)) {
+        if (is_text ? read_lines(l, in, false, e) : check_json(l, in, e)) {
             return e->code;
         }
-        buf_drop(in, size);
     }
     return more;
 }
@@ -216,7 +260,7 @@ static int read_rest(struct lines *l, struct buf *in, bool is_file, struct ctl_e
                         "%s is empty: check that the command that wrote it has succeeded", l->name);
     }
     return l->number == 0 && key_json_is(text, in->size) ? key_json_read(text, in->size, l->list, e)
-                                                         : read_lines(l, text, in->size, e);
+                                                         : read_lines(l, in, true, e);
 }
 
 int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e)

@@ -74,14 +74,19 @@ int key_list_add(struct key_list *l, const struct buf *key, const struct buf *va
         return 0;
     }
     item_done(&item);
+    return key_list_refuse(l, place, e);
+}
+
+int key_list_refuse(struct key_list *l, uint64_t place, struct ctl_error *e)
+{
     if (l->force) {
         ctl_warn("import", "skipped %s", e->message);
         l->unfit++;
         return 0;
     }
-    (void)ctl_fail(e, code, "%s; nothing was imported. --force skips such keys", e->message);
+    (void)ctl_fail(e, e->code, "%s; nothing was imported. --force skips such keys", e->message);
     e->line = l->is_json ? 0 : place;
-    return code;
+    return e->code;
 }
 
 void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, uint64_t times)

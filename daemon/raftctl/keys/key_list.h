@@ -27,6 +27,8 @@ struct key_list {
 /* Adds a copy, if raftd can store it. 0, or a negative code and the error. */
 int key_list_add(struct key_list *l, const struct buf *key, const struct buf *value, uint64_t place,
                  struct ctl_error *e);
+/* `e` says why a key cannot be stored. With `force`, that is only a warning, and the result is 0. */
+int key_list_refuse(struct key_list *l, uint64_t place, struct ctl_error *e);
 void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, uint64_t times);
 
 /* Puts "line 3: " before the message, or in JSON "key 'a/b': ". Returns e->code. */

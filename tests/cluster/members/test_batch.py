@@ -100,3 +100,12 @@ def test_many_writes_of_a_file(trio):
     assert failed == [4000] and answers[4000]["error"]["line"] == 4001
     kvs = {kv["key"]: kv["value"] for kv in node.ok("list", "k")["kvs"]}
     assert kvs == {f"k{i % 300}": str(i) for i in range(5700, 6000)}
+
+
+def test_a_line_that_is_too_long_is_refused_before_its_end(single):
+    with single[1].batch() as batch:
+        batch.process.stdin.write(b"x" * (3 << 20))
+        batch.process.stdin.flush()
+        assert batch.line(10)["error"]["code"] == "too_large"
+        assert batch.ask("x" * (3 << 20) + "\nput k v")["revision"] == 2
+        assert batch.ask("nonsense")["error"]["line"] == 3

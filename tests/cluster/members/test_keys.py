@@ -105,7 +105,7 @@ def test_import_of_what_does_not_fit(make_cluster):
 @pytest.mark.parametrize("source, words", [
     ("seq -f '%.0f\t1' inf", "too large for storage.state_max_bytes, which is 20971520"),
     ("""yes '{"key": "a", "value": "1"}'""", "too large for storage.state_max_bytes"),
-    ("yes | tr -d '\n'", "too large for storage.state_max_bytes"),
+    ("yes | tr -d '\n'", "line 1: it has more than 6316032 bytes"),
     ("cat /dev/zero", "NUL byte")], ids=["keys", "json", "one line", "zeros"])
 def test_import_refuses_an_endless_input(make_cluster, source, words):
     node = make_cluster(1, options={"storage.state_max_bytes": "20M"}).formed()[1]
@@ -113,6 +113,26 @@ def test_import_refuses_an_endless_input(make_cluster, source, words):
     done = node.run("import", prefix=("bash", "-c", script, "bash"), text=True)
     assert done.stderr.startswith("raftctl: import: ") and words in done.stderr
     assert done.stdout.split() == ["141", "1"] and node.ok("list")["kvs"] == []
+
+
+@pytest.mark.parametrize("start, line", [("", 1), ("a\\t1\\nb\\t", 2), ("a\\t1\\rb\\t", 2), ("[", 1),
+                                         ('{\\n"key": "', 2)], ids=["text", "value", "mac", "bracket", "json"])
+def test_import_refuses_an_endless_line_whatever_the_quota(single, start, line):
+    script = f"""{{ printf '{start}'; yes | tr -d '\\n'; }} | head -c 20M | "$@"; echo "${{PIPESTATUS[@]: -2}}" """
+    done = single[1].run("import", prefix=("bash", "-c", script, "bash"), text=True)
+    assert f"line {line}: it has more than 6316032 bytes" in done.stderr and done.stdout.split() == ["141", "1"]
+
+
+def test_import_takes_the_longest_line_of_a_key(single):
+    assert single[1].ok("import", stdin=b"\\x01" * 480 + b"\t" + b"\\x01" * VALUE_MAX)["imported"] == 1
+
+
+@pytest.mark.no_sanitizer("it needs more memory than the limit")
+def test_import_by_force_skips_a_long_line_without_storing_it(single):
+    script = r"""{ printf 'a\t1\nb\t'; yes | tr -d '\n' | head -c 200M; printf '\nc\t3\n'; } | prlimit --data=100000000 "$@" """
+    done = single[1].run("import", "--force", prefix=("bash", "-c", script, "bash"), text=True)
+    assert done.returncode == 0 and done.stderr.count("skipped line") == 1 and "skipped line 2: " in done.stderr
+    assert [kv["key"] for kv in single[1].ok("list")["kvs"]] == ["a", "c"]
 
 
 @pytest.mark.parametrize("end", [b"\n", b"\r"])
