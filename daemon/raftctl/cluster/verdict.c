@@ -224,18 +224,20 @@ static bool is_stranded(const json_t *status)
            answer_number(json_object_get(status, "process"), "uptime_ms", 0) > PEER_SLOW_CALL_MS;
 }
 
+/* It asks for the overview, because a status is a claim, and would delay a hand-over. */
 bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms)
 {
+    const struct admin_request req = {.command = "overview", .timeout_ms = timeout_ms};
     const mono_ms until = ctl_deadline(min_u32(timeout_ms, START_MS));
     struct ctl_error ignored;
 
     for (;;) {
-        json_t *status = command_query(ctl, "status",
-                                       (struct admin_request){.timeout_ms = timeout_ms}, &ignored);
+        json_t *overview = command_query(ctl, "top", req, &ignored);
+        const json_t *status = json_object_get(overview, "status");
         const bool is_answered = status != NULL;
         const bool is_early = verdict_is_early(status) && !is_stranded(status);
 
-        json_decref(status);
+        json_decref(overview);
         if (!is_early || !wait_again(until, LOOK_MS)) {
             return is_answered;
         }

@@ -73,6 +73,19 @@ def test_hand_overs_with_100_pages(make_cluster):
         f"n{second.id} (node {second.id}) handed over before it stopped", "this node stopped", "this node started"]
 
 
+@needs_strace
+@pytest.mark.no_sanitizer("LeakSanitizer does not work under strace")
+@pytest.mark.parametrize("command", ["leader", "members", "top"])
+def test_the_wait_for_a_start_takes_no_claim(trio, command, tmp_path):
+    """The leader may be elected during that wait, and each answer to `status` is a claim."""
+    for node in trio:
+        node.kill()
+    node = trio[1].start()
+    node.run(command, prefix=["strace", "-o", tmp_path / "sent", "-e", "trace=sendto,sendmsg", "-s", "40"])
+    sent = (tmp_path / "sent").read_text()
+    assert "overview" in sent and "status" not in sent
+
+
 def test_failures(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "1500ms"}).formed()
     first = cluster.leader()
