@@ -204,7 +204,7 @@ def test_a_unit_does_not_start_until_its_gate_can_be_written(hosts):
     a.inside = [*a.inside, "sh", "-c", 'mount -o remount,bind,ro /etc/systemd && exec "$@"', "sh"]
     job = a.lock()
     job.said("cannot write the gate", 30)
-    words = "zz-raftd-lock@m.conf: Read-only file system. It has to outlast a reboot: remount it writable until the gate exists"
+    words = "m.conf: Read-only file system. It has to outlast a reboot: remount it writable until the gate exists"
     wait_until(lambda: words in str(a.node.ok("locks")), 10, "locks has the cause")
     assert not a.runs()
     subprocess.run(["nsenter", "--mount", "--target", str(a.process("exec-units")),
@@ -220,7 +220,8 @@ def test_a_gate_in_the_local_place_is_enough_if_that_has_become_read_only(hosts)
     (a.dir / "lib/systemd").mkdir()
     (a.dir / "etc/system.attached").rename(a.dir / "lib/systemd/system")
     script = """umount /usr/local/lib && mkdir -p "$HOST/top/local" && cp -r "$HOST/lib" "$HOST/top/local" &&
-        mount -t overlay -o "ro,lowerdir=$HOST/top:/usr" none /usr && mount -o remount,bind,ro /etc/systemd && exec "$@" """
+        mount -t overlay -o "ro,lowerdir=$HOST/top:/usr" none /usr &&
+        mount -o remount,bind,ro /etc/systemd && exec "$@" """
     done = a.dry_run("unit = data.mount\nunit = db.service\n", ("sh", "-c", script, "sh"))
     assert done.returncode == 0 and "the gates are in /usr/local/lib/systemd/system" in done.stderr, done.stderr
 

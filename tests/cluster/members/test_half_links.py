@@ -41,7 +41,8 @@ def test_add_server_names_an_advertised_address_at_which_nothing_listens(make_cl
     first = cluster.bootstrapped({"node.listen": "0.0.0.0:7400", "node.advertise": "[::1]:7400"})
     new = cluster.add_node()
     answer = first.ctl("add-server", new.id, new.address, timeout=AFTER_WRITES)
-    assert answer.error == "timeout" and "cannot connect back to n1 (node 1) at [::1]:7400: check listen" in answer.message
+    assert answer.error == "timeout"
+    assert "cannot connect back to n1 (node 1) at [::1]:7400: check listen" in answer.message
     assert "[::1]:7400: check listen" in new.status()["reason"]
 
 

@@ -129,7 +129,8 @@ def test_import_takes_the_longest_line_of_a_key(single):
 
 @pytest.mark.no_sanitizer("it needs more memory than the limit")
 def test_import_by_force_skips_a_long_line_without_storing_it(single):
-    script = r"""{ printf 'a\t1\nb\t'; yes | tr -d '\n' | head -c 200M; printf '\nc\t3\n'; } | prlimit --data=100000000 "$@" """
+    script = r"""{ printf 'a\t1\nb\t'; yes | tr -d '\n' | head -c 200M; printf '\nc\t3\n'; } |
+        prlimit --data=100000000 "$@" """
     done = single[1].run("import", "--force", prefix=("bash", "-c", script, "bash"), text=True)
     assert done.returncode == 0 and done.stderr.count("skipped line") == 1 and "skipped line 2: " in done.stderr
     assert [kv["key"] for kv in single[1].ok("list")["kvs"]] == ["a", "c"]

@@ -187,7 +187,6 @@ static bool accepts(struct rig *g, raft_id by, raft_id of, const struct peer_hel
 static bool hear(struct rig *g, raft_id from, raft_id to, struct peer_hello *answer)
 {
     struct peer_hello asked;
-
     hello_get(g, from, &asked);
     asked.dialled = to;
     if (!accepts(g, to, from, &asked)) {
