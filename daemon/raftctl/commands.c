@@ -291,7 +291,8 @@ const struct command command_table[] = {
          "work, the quota is not full, no application is down, and the "
          "cluster tolerates the failure of any one voter. If a link has just gone down, the "
          "command "
-         "waits about 2s for it. It also waits if raftd has just started. After an application "
+         "waits about 2s for it. It also waits if raftd has just started or joined. After an "
+         "application "
          "has failed, it waits until the new copy has run for 10s or has failed, too. That adds "
          "10s to the default timeout, and --tolerates does not wait for it. A setting that differs "
          "between the members is named, but is no fault. A cluster of one or two voters "
@@ -342,7 +343,8 @@ const struct command command_table[] = {
      .details =
          "If raftd does not run, or stops meanwhile, wait tries again until the timeout. The "
          "exit status is 5 if the condition was not true in time, and 3 if raftd cannot be "
-         "reached at that time. caught-up means that this node has applied all entries that were "
+         "reached at that time. On a removed node, wait fails at once. caught-up means that this "
+         "node has applied all entries that were "
          "committed when the wait began.\n\nWith --lock, has-leader means that the lock has a "
          "holder that is not stopping or evicted, and leader that such a holder has it "
          "through this node.",
