@@ -1,4 +1,4 @@
-"""The playbook of conf/examples/ansible, run by the real Ansible over ssh. The applications themselves give the verdict."""
+"""The playbook of conf/examples/ansible, run by the real Ansible over ssh. The applications give the verdict."""
 import contextlib
 import json
 import os
@@ -84,7 +84,8 @@ class Controller:
         for name, version in self.versions.items():
             (self.dir / f"{name}-{version}").write_text(PROGRAM.replace("NAME", name).replace("VERSION", version))
         programs = {name: f"{name}-{version}" for name, version in self.versions.items()}
-        for old, new in ((r"(    web\d: .*\n)+", "".join(f"    {x}: {{ansible_host: {x.address}}}\n" for x in self.listed)),
+        hosts = "".join(f"    {host}: {{ansible_host: {host.address}}}\n" for host in self.listed)
+        for old, new in ((r"(    web\d: .*\n)+", hosts),
                          (r"raftd_settings: {}", f"raftd_settings: {json.dumps(self.settings)}"),
                          (r"raftd_applications: {}", f"raftd_applications: {json.dumps(programs)}")):
             text, count = re.subn(old, new, text)
@@ -135,15 +136,15 @@ class Controller:
 
     def expect_rest(self) -> None:
         before = self.processes()
-        for words in ([], ["--check"]):
-            expect(self.run(*words) == 0, f"{self.log()}: the run {words} reports a change")
+        expect(self.run() == 0, f"{self.log()}: the second run reports a change")
+        expect(self.run("--check") == 0, f"{self.log()}: the check reports a change")
         expect(self.processes() == before, f"the second run has restarted one of {before}")
         members.await_voters(self.listed)
         for name, version in self.versions.items():
             self.beats.await_version(name, version)
         for host in self.listed:
             expect(host.ctl("status")["tls"], f"{host} has no TLS")
-            expect(not SECRETS.search(host.run("journalctl", "--all", "-o", "verbose")), f"a secret in {host}'s journal")
+            expect(not SECRETS.search(host.run("journalctl", "--all", "-o", "verbose")), f"a secret in {host}'s log")
         expect((self.dir / "ca.key").stat().st_mode & 0o777 == 0o600, "only its owner can read ca.key")
 
     def processes(self) -> list[str]:
