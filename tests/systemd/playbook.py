@@ -17,6 +17,7 @@ from harness import ROOT, SLOWDOWN
 from hosts import Host, Hosts, expect, sh, wait_until
 
 CONTROLLER = "10.0.0.254"
+ANSIBLE = os.environ.get("ANSIBLE_PLAYBOOK", "ansible-playbook")
 RUN_S = 900 * SLOWDOWN
 SECRETS = re.compile(r"raftd_invite_1|PRIVATE KEY|LS0tLS1CRUdJTi")  # the last one is "-----BEGIN" in base64
 # All hosts have the same monotonic clock. The time is read before the report, so no pause makes two copies overlap.
@@ -70,7 +71,7 @@ class Controller:
         self.hosts, self.package, self.renew = hosts, package, renew
         self.dir = hosts[0].root.parent / "controller"
         self.listed = hosts[:3]
-        self.settings: dict[str, dict[str, str]] = {"raft": {"election_timeout": f"{500 * SLOWDOWN:.0f}ms"}}
+        self.settings: dict[str, dict[str, object]] = {"raft": {"election_timeout": f"{500 * SLOWDOWN:.0f}ms"}}
         self.versions: dict[str, str] = {}
         self.beats = Beats(hosts[0].shared)
         self.runs = 0
@@ -86,6 +87,7 @@ class Controller:
         programs = {name: f"{name}-{version}" for name, version in self.versions.items()}
         hosts = "".join(f"    {host}: {{ansible_host: {host.address}}}\n" for host in self.listed)
         for old, new in ((r"(    web\d: .*\n)+", hosts),
+                         (r"raftd_checks: {}", """raftd_checks: {mail: 'test "$(printf %s x)" = x'}"""),
                          (r"raftd_settings: {}", f"raftd_settings: {json.dumps(self.settings)}"),
                          (r"raftd_applications: {}", f"raftd_applications: {json.dumps(programs)}")):
             text, count = re.subn(old, new, text)
@@ -100,7 +102,7 @@ class Controller:
               "-o ControlPersist=10s"
         with self.log().open("w") as log:
             process = subprocess.Popen(
-                ["nsenter", f"--net=/run/netns/{self.hosts[0].namespace}", "ansible-playbook", "-i", "inventory.yml",
+                ["nsenter", f"--net=/run/netns/{self.hosts[0].namespace}", ANSIBLE, "-i", "inventory.yml",
                  "site.yml", "-vvv", "--diff", *words], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 start_new_session=True,
                 env={"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "ANSIBLE_HOME": f"{self.dir}/home",
@@ -169,7 +171,7 @@ def setting(c: Controller) -> None:
     before = c.processes()
     c.settings["log"] = {"level": "warning"}
     expect(c.run() > 0 and c.processes() == before, "a reload restarts nothing")
-    c.settings["http"] = {"listen": "127.0.0.1:7481"}
+    c.settings["http"] = {"listen": ["127.0.0.1:7480", "127.0.0.1:7481"]}
     with c.running():
         host = wait_until(lambda: next((x for x in c.listed if (x.root / "var/lib/raftd-maintain/process").exists()
                                         and x.show("MainPID") not in before), None), 300, "the first restart")
@@ -198,7 +200,11 @@ def roll_back(c: Controller) -> None:
 
 
 def add(c: Controller) -> None:
+    """On web4, an earlier join was interrupted, and its invitation was withdrawn."""
     c.listed = c.hosts[:4]
+    c.hosts[3].install()
+    c.hosts[0].shell("raftctl invite web4 10.0.0.4 | ssh web4 raftctl join && raftctl remove-server web4")
+    (c.hosts[3].root / "etc/raftd/tls/UNFINISHED").write_text("command=join\n")
     expect(c.run("--limit", "web4") > 0, "web4 is added")
     c.expect_rest()
 
@@ -212,11 +218,13 @@ def remove(c: Controller) -> None:
 
 
 def power_loss(c: Controller) -> None:
-    """The run fails, and changes nothing."""
+    """The run fails, and changes nothing: no member is removed while a host of the inventory is missing."""
     leader = c.leader()
     c.listed.sort(key=lambda host: host is not leader)
     leader.end()
-    expect(c.run(failures=3) == 0, "a dead host is no reason for a change")
+    spare = c.listed.pop()
+    expect(c.run(failures=1) == 0, f"{c.log()}: a change beside a dead host")
+    c.listed.append(spare)
 
 
 def rebuild(c: Controller) -> None:

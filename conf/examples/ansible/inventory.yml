@@ -17,9 +17,12 @@ raftd:
     # The first run stores the key of the authority here. Keep it secret, for example with ansible-vault.
     raftd_ca_key: "{{ inventory_dir }}/ca.key"
 
-    # More settings for raftd.conf, by section. For example: {raft: {election_timeout: 1s}}
+    # More settings for raftd.conf, by section. A list repeats its key. Put a number such as '0660' in quotes.
+    # For example: {raft: {election_timeout: 1s}}
     raftd_settings: {}
 
     # The programs that run only on the leader, each under its name. For example: {billing: files/billing-1.0}
     # Another file deploys that version. A name that you delete keeps its unit, but no longer moves the leadership.
     raftd_applications: {}
+    # Shell commands that succeed while a program works. For example: {billing: "curl -fsS http://127.0.0.1:8080/"}
+    raftd_checks: {}

@@ -10,7 +10,7 @@
   until: reset.rc == 0
 
 # Without no_log, Ansible would show both keys, and write them to the journal. The errors have no secret.
-- name: Invite this host, in place of a dead member with its name
+- name: Invite this host. A dead member with its name is removed, which may take 5 minutes
   ansible.builtin.command:
     cmd: raftctl --json invite {{ inventory_hostname }} {{ raftd_address }} --replace {{ inventory_hostname }} --ca-key /dev/stdin
     stdin: "{{ lookup('ansible.builtin.file', raftd_ca_key, errors='ignore') or '' }}"

@@ -1,11 +1,14 @@
 # Afterwards each host is a voter. `status` is its raftctl status, and `members` are those from before the joins.
-- name: Look for the certificate of this host
-  ansible.builtin.stat: {path: /etc/raftd/tls/node.crt}
-  register: certificate
+- name: Ask whether init or join has finished on this host
+  ansible.builtin.command: test -e /etc/raftd/tls/node.crt -a ! -e /etc/raftd/tls/UNFINISHED
+  register: unprepared
+  check_mode: false
+  changed_when: false
+  failed_when: false
 
 - name: End a check here, because the later steps need a member
   ansible.builtin.meta: end_host
-  when: ansible_check_mode and not certificate.stat.exists
+  when: ansible_check_mode and unprepared.rc != 0
 
 # A cluster that is only down or out of reach must not get a rival.
 - name: Found the cluster, if there has never been one
@@ -14,8 +17,8 @@
   when:
     - raftd_ca_key is not exists
     - inventory_hostname == groups.raftd[0]
-    - groups.raftd | difference(ansible_play_hosts) | length == 0
-    - groups.raftd[1:] | map('extract', hostvars, ['certificate', 'stat', 'exists']) is not any
+    - has_all_hosts
+    - groups.raftd[1:] | map('extract', hostvars, ['unprepared', 'rc']) is all
   register: init
   changed_when: init.rc == 0 and (init.stdout | from_json).changed
 
@@ -36,14 +39,15 @@
 
 - name: Start the hosts that have joined
   ansible.builtin.include_tasks: start.yml
-  when: certificate.stat.exists or init is not skipped
+  when: unprepared.rc == 0 or init is not skipped
 
+# With run_once, a host that is out of reach would end the play.
 - name: Find the members that work, also outside --limit
   ansible.builtin.command: raftctl health --tolerates 0
   delegate_to: "{{ item }}"
-  loop: "{{ groups.raftd }}"
+  loop: "{{ ansible_play_hosts + groups.raftd | difference(ansible_play_hosts_all) }}"
+  when: inventory_hostname == ansible_play_hosts[0]
   register: asked
-  run_once: true
   ignore_unreachable: true
   check_mode: false
   changed_when: false
@@ -52,6 +56,7 @@
 - name: Choose one of them
   ansible.builtin.set_fact:
     inviter: "{{ asked.results | selectattr('rc', 'defined') | selectattr('rc', 'eq', 0) | map(attribute='item') | first | default('') }}"
+  run_once: true
 
 - name: Stop if the cluster does not work
   ansible.builtin.fail:

@@ -6,6 +6,8 @@
   gather_facts: false
   vars:
     dry_run: "{{ '--dry-run' if ansible_check_mode else '' }}"
+    # No host has failed, is out of reach, or is outside --limit.
+    has_all_hosts: "{{ groups.raftd | difference(ansible_play_hosts) | length == 0 }}"
   tasks:
     - name: Copy the package
       ansible.builtin.copy: {src: "{{ raftd_package }}", dest: /var/cache/raftd.deb, mode: "0644"}
@@ -26,13 +28,14 @@
       loop: "{{ raftd_applications | list }}"
       loop_control: {loop_var: name}
 
+    # A member has to stay if the host that replaces it has failed.
     - name: Remove the members that the inventory lacks
       ansible.builtin.command: raftctl remove-server {{ item.id }} {{ dry_run }}
       vars:
         ids: "{{ ansible_play_hosts | map('extract', hostvars, ['status', 'node', 'id']) }}"
       loop: "{{ members | rejectattr('name', 'in', groups.raftd) | rejectattr('id', 'in', ids) }}"
       loop_control: {label: "{{ item.name }}"}
-      when: ansible_limit is not defined
+      when: has_all_hosts
       run_once: true
       check_mode: false
 
