@@ -382,7 +382,7 @@ static int give_up(struct run *r)
                    interruption_signal() ? "interrupted" : "--wait-timeout has passed",
                    r->m.has_run ? "the maintenance stays open without the reboot"
                    : r->has_drained || r->back_off_ms
-                       ? "the maintenance has not begun (a lock that has moved does not move back)"
+                       ? "the maintenance has not begun (what has moved does not move back)"
                        : "nothing has changed",
                    r->reason.size ? ": " : "", buf_str(&r->reason));
     return fail(r, SUPERVISOR_WAITED);

@@ -223,7 +223,8 @@ void look_at_applications(struct look *l, const struct maintenance *m, struct ma
         f->has_heir = l->duties.has_heir;
     } else if (f->permit == MAINTENANCE_TAKEN) {
         yield_for(l, TURN_MS);
-    } else if (f->permit == MAINTENANCE_FREE && !m->force && mono_now_ms() < l->turn_at) {
+    } else if ((f->permit == MAINTENANCE_FREE || (m->is_resumed && m->is_untouched)) && !m->force &&
+               mono_now_ms() < l->turn_at) {
         f->obstacles |= obstacle_if(l->has_rescued || l->outlook.others_need_repair, OBSTACLE_TURN);
     }
 }

@@ -144,6 +144,19 @@ def test_a_version_that_is_bad_on_all_hosts_is_rolled_back(nodes, service):
     wait_until(lambda: web.starts()[-1][1] == "good", 30, "it runs")
 
 
+@pytest.mark.slow
+def test_a_roll_back_after_the_last_command_was_killed(nodes, service):
+    """The sound host is left drained, with the permit."""
+    web, sound = service(nodes), nodes[0]
+    for node in nodes[1:]:
+        web.deploy(node, "bad").ends()
+    web.deploy(sound, "bad").says("has to last").kill()
+    wait_until(lambda: web.starts()[-1][1] == "bad" or is_untouched(sound), 30, "a broken copy is tried")
+    commands = [web.deploy(node, "good") for node in nodes]
+    assert statuses(commands) == [0, 0, 0], [each.text for each in commands]
+    assert web.turns()[2] != sound.id
+
+
 def dry_run(node, *words):
     command = Command(node, *words, "--dry-run", "--json")
     statuses([command])
