@@ -39,8 +39,8 @@ const char invite_details[] =
     "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
     "invitation for the same member, also after the host has joined. " TELLS_CHANGE
     " The field silent says that this member does not answer.\n\n"
-    "--replace removes the member OLD when it has been silent for 10s, or for 5m if it is in "
-    "maintenance. A rebuilt host needs it, with its own name. If OLD is a learner, "
+    "--replace waits until the member OLD has been silent for 10s, or for 5m if it is in "
+    "maintenance, and removes it. A rebuilt host needs it, with its own name. If OLD is a learner, "
     "add --learner. With --renew, NAME is the "
     "name or id of a member, and the invitation has a new certificate for it. That needs no "
     "leader, and "

@@ -32,6 +32,7 @@ struct invite {
     /* this invitation from an earlier run, or the member that it has become; NULL: it is new */
     const struct roster_member *open;
     bool is_overtaken;               /* the leader knows a member that the roster lacks */
+    bool is_open_alive;              /* it has answered since the roster was read */
     bool is_old_dead;                /* it was watched already */
     const struct roster_member *old; /* the member to remove; NULL: none */
     struct invitation in;
@@ -288,6 +289,7 @@ static int judge_namesake(struct invite *v, struct ctl_error *e)
 
     if (code == -RD_EALREADY_MEMBER) {
         v->old = NULL;
+        v->is_open_alive = true;
         return 0;
     }
     v->open = NULL;
@@ -569,7 +571,7 @@ static void protect_output(const struct invite *v)
 /* Only that host can tell whether it is down or has lost its data. */
 static bool may_be_rebuilt(const struct invite *v)
 {
-    return has_joined(v) && v->open->is_silent;
+    return has_joined(v) && v->open->is_silent && !v->is_open_alive;
 }
 
 static void put_json(struct invite *v, struct buf *out)

@@ -336,6 +336,16 @@ def test_a_member_that_returns_is_not_replaced(first, has_permit):
     assert members(first)[node.name]["role"] == "voter"
 
 
+def test_a_namesake_that_returns_is_no_longer_silent(first):
+    _, node = grow(first), grow(first)
+    node.kill()
+    await_silence(first, node)
+    command = Command(first, "invite", node.name, node.address, "--replace", node.name, "-c", first.conf)
+    command.says("may be restarting")
+    node.start()
+    assert "does not answer;" not in command.ends(0, "is a member already").text
+
+
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftctl")
 @pytest.mark.parametrize("prefix, words", [(["faketime", "-f", "+0 x20"], []), ([], ["--force"])])
