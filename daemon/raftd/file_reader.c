@@ -3,6 +3,7 @@
  * A thread reads it, because its disk may hang. A request waits for a read that begins after it, so
  * a tool sees the file that it has just written. While a read hangs, no request waits. */
 #include <poll.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "raftd/internal.h"
@@ -51,6 +52,14 @@ void raftd_file_open(struct server *s)
     }
 }
 
+/* A restart would not apply such an id, but end with an error. */
+static bool contradicts_data(const struct server *s, const struct config *fresh)
+{
+    return fresh->node_id != s->config->node_id &&
+           strcmp(fresh->data_dir, s->config->data_dir) == 0 &&
+           raft_membership(node_raft(s->node))->members_count;
+}
+
 static void take_result(struct server *s, struct file_reader *r)
 {
     uint64_t took_us;
@@ -59,6 +68,7 @@ static void take_result(struct server *s, struct file_reader *r)
     if (!r->until || !store_worker_take(&r->worker, &code, &took_us)) {
         return;
     }
+    code = code || contradicts_data(s, &r->fresh);
     s->file.state = code ? SERVER_FILE_INVALID : SERVER_FILE_VALID;
     s->file.needs_restart.size = 0;
     if (code == 0) {

@@ -491,7 +491,7 @@ static void put_several_authorities(const json_t *members, struct buf *out)
 
 static void put_config(const json_t *config, struct buf *out)
 {
-    const json_t *valid = json_object_get(config, "valid");
+    const json_t *loads = json_object_get(config, "loads");
     const size_t begin = out->size;
 
     ANSWER_FOREACH (key, json_object_get(config, "needs_restart")) {
@@ -499,9 +499,9 @@ static void put_config(const json_t *config, struct buf *out)
                         out->size > begin ? ", " : "config    changes in the file need a restart: ",
                         json_is_string(key) ? json_string_value(key) : "?");
     }
-    if (json_is_false(valid)) {
+    if (json_is_false(loads)) {
         buf_put_str(out, "config    raftd cannot load its file now: run raftd --check-config");
-    } else if (json_is_null(valid)) {
+    } else if (json_is_null(loads)) {
         buf_put_str(out, "config    raftd could not read its file in time: check that disk");
     }
     buf_put_str(out, out->size > begin ? "\n" : "");

@@ -358,9 +358,9 @@ static void put_config(struct jw *j, const struct report_status *s)
 {
     jw_object(j, "config");
     if (s->config_known) {
-        jw_bool(j, "valid", s->config_valid);
+        jw_bool(j, "loads", s->config_loads);
     } else {
-        jw_null(j, "valid");
+        jw_null(j, "loads");
     }
     jw_array(j, "needs_restart");
     for (const char *key = s->needs_restart; key && *key; key += *key == ',') {

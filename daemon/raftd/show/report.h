@@ -123,7 +123,7 @@ struct report_status {
     const char *listen; /* the address on which it listens, in numbers */
     bool only_local;    /* this is a loopback address, and other hosts have to reach it */
     bool drained;
-    bool config_known, config_valid;
+    bool config_known, config_loads;
     const char *needs_restart; /* SECTION.KEY, separated by commas; may be NULL */
     /* the addresses of the three ports; NULL after the last */
     const char *http[REPORT_LISTEN_MAX], *api[REPORT_LISTEN_MAX], *dns[REPORT_LISTEN_MAX];

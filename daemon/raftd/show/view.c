@@ -544,7 +544,7 @@ void show_status(struct server *s, struct report_status *out)
                                   .only_local = s->only_local,
                                   .drained = s->calls.is_drained,
                                   .config_known = s->file.state != SERVER_FILE_UNKNOWN,
-                                  .config_valid = s->file.state == SERVER_FILE_VALID,
+                                  .config_loads = s->file.state == SERVER_FILE_VALID,
                                   .needs_restart = buf_str(&s->file.needs_restart),
                                   .store = s->info.store,
                                   .disk_format = s->info.format,

@@ -244,23 +244,24 @@ def test_while_it_stops(make_cluster, tmp_path):
 # ---- What `status` says of the file ----
 
 def test_status_shows_the_changes_that_need_a_restart(node):
-    assert node.status()["config"] == {"valid": True, "needs_restart": []}
+    assert node.status()["config"] == {"loads": True, "needs_restart": []}
     assert "\nconfig " not in node.run("status").stdout.decode()
     node.options |= {"node.uri": "amqp://other", "storage.map_size": "2G", "log.format": "json"}
     node.write_conf()
-    waiting = {"valid": True, "needs_restart": ["storage.map_size", "log.format"]}
+    waiting = {"loads": True, "needs_restart": ["storage.map_size", "log.format"]}
     assert node.status()["config"] == node.get("/v1/status").obj["config"] == waiting
     assert "need a restart: storage.map_size, log.format\n" in node.run("status").stdout.decode()
     assert node.ok("reload")["needs_restart"] == node.status()["config"]["needs_restart"]
-    node.conf.write_text("nonsense\n")
-    assert node.status()["config"] == {"valid": False, "needs_restart": []}
+    for text in (node.conf.read_text().replace(f"id = {node.id}\n", "id = 55\n"), "nonsense\n"):
+        node.conf.write_text(text)
+        assert node.status()["config"] == {"loads": False, "needs_restart": []}
     assert "cannot load its file now" in node.run("status").stdout.decode()
-    assert node.restart().status()["config"] == {"valid": True, "needs_restart": []}
+    assert node.restart().status()["config"] == {"loads": True, "needs_restart": []}
 
 
 @needs_strace
 def test_status_answers_while_the_file_hangs(node):
     with Attached(node, "openat:delay_enter=600s", thread="raftd-conf"):
-        assert node.status()["config"] == {"valid": None, "needs_restart": []}
+        assert node.status()["config"] == {"loads": None, "needs_restart": []}
         assert "could not read its file in time" in node.run("status").stdout.decode()
-    wait_until(lambda: node.status()["config"]["valid"], 10, "the file is read again")
+    wait_until(lambda: node.status()["config"]["loads"], 10, "the file is read again")

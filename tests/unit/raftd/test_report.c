@@ -189,7 +189,7 @@ static void test_status_of_a_leader(void **state)
         "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500},"
         "\"lease_cgroups\":[{\"path\":\"/a\",\"leases\":1,\"trouble\":null},"
         "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}],\"api_limits\":[],"
-        "\"admin_limits\":[],\"config\":{\"valid\":null,\"needs_restart\":[]}}");
+        "\"admin_limits\":[],\"config\":{\"loads\":null,\"needs_restart\":[]}}");
 }
 
 /* A fresh node: what it does not know is null, and nothing else is missing. */
@@ -244,7 +244,7 @@ static void test_status_of_an_unconfigured_node(void **state)
         "\"state_bytes\":0,\"log_commit_p50_us\":0,\"free_bytes\":null,\"reserve_bytes\":0,"
         "\"format\":0,\"state_used_bytes\":0,\"state_max_bytes\":0},"
         "\"process\":{\"rss_bytes\":0,\"fds\":0,\"uptime_ms\":0},\"lease_cgroups\":[],"
-        "\"api_limits\":[],\"admin_limits\":[],\"config\":{\"valid\":null,\"needs_restart\":[]}}");
+        "\"api_limits\":[],\"admin_limits\":[],\"config\":{\"loads\":null,\"needs_restart\":[]}}");
 }
 
 static void test_failure_tolerance_never_wraps(void **state)
