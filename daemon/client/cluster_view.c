@@ -113,6 +113,7 @@ static struct application_view application_of(const struct cluster_view *v, cons
     struct application_view a = {.name.is_given = answer_text(row, "name"),
                                  .has_finished = answer_is(row, "state", "finished"),
                                  .keeps_failing = answer_is(row, "state", "failing"),
+                                 .is_starting = answer_says(row, "starting"),
                                  .age_ms = answer_number(row, "age_ms", UINT64_MAX),
                                  .copies = cluster_view_bit(v, answer_number(row, "runs_on", 0)) |
                                            set_of(v, row, "waits_on")};

@@ -85,7 +85,8 @@ struct application_name {
 struct application_view {
     struct application_name name;
     bool has_finished, keeps_failing;
-    uint64_t age_ms; /* of the leader's copy */
+    bool is_starting; /* the leader's copy has not passed its check yet */
+    uint64_t age_ms;  /* of the leader's copy */
     uint32_t copies, failed;
     uint64_t failed_ms[CLUSTER_VIEW_MEMBERS_MAX];
 };

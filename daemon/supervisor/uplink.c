@@ -317,6 +317,7 @@ static void fill_hold(struct uplink *l, const struct query *q, struct admin_requ
                       ? UINT32_MAX
                       : (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX);
     r->timed = settings->wait_ms != UINT64_MAX;
+    r->starting = l->context->inv->text[OPT_CHECK] && !l->context->supervisor->tenure.runs;
     r->key = l->exec.name;
     r->setup = l->exec.command;
 }

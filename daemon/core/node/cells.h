@@ -48,6 +48,7 @@ struct application { /* a copy on this host */
     const char *name;  /* NULL or empty: it has none. Only node_application_begin() reads it */
     uint32_t command;  /* of an exec: a hash of its words; 0: not told */
     bool is_present;
+    bool is_starting; /* node_application_set_starting() */
     uint32_t record;
     mono_ms since;
     mono_ms asked_at; /* the caller sets it at each `hold` */
@@ -124,6 +125,7 @@ struct application_cell {
     uint32_t finishes; /* of a job, in this leadership. On a follower: 1 if its last copy has */
     enum handover_motive cause; /* of its last end in this leadership */
     bool is_trusted;            /* a user with rights has a copy */
+    bool is_starting;           /* a copy has not passed its check yet */
     bool has_crashed;           /* the last program has ended by itself */
 };
 extern const struct application_cell application_cell_empty;

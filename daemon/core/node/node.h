@@ -376,6 +376,8 @@ void node_application_end(struct node *n, struct application *app, enum applicat
 void node_set_applications(struct node *n, const struct application_list *expected);
 bool node_application_counts(const struct node *n,
                              const struct application *app); /* by that list */
+/* A copy that is present says whether its program has yet to pass its check for the first time. */
+void node_application_set_starting(struct node *n, struct application *app, bool is_starting);
 /* Ends an exec that hangs: it has not asked for a claim that it could have had. After node_end(). */
 void node_application_check(struct node *n, struct application *app);
 /* A client received the claim that node_public_get() shows now, and may act on it until the

@@ -24,6 +24,7 @@ static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
     m->finishes = e->cell.finishes;
     m->cause = e->cell.cause;
     m->trusted = e->cell.is_trusted;
+    m->starting = e->cell.is_starting;
     m->crashed = e->cell.has_crashed;
 }
 
@@ -73,6 +74,7 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .finishes = m->finishes,
                                             .cause = m->cause < MOTIVES ? m->cause : MOTIVE_STOPPED,
                                             .is_trusted = m->trusted,
+                                            .is_starting = m->starting,
                                             .has_crashed = m->crashed}};
     field_copy_text(&m->name, e->key.name);
 }

@@ -373,11 +373,12 @@ static int print_undecided(const struct ctl *ctl, bool is_proving, struct ctl_er
 {
     struct ctl_error why = {0};
 
-    (void)ctl_fail(&why, -RD_ETIMEOUT, "%s. Try again in a few seconds",
-                   is_proving
-                       ? "an application has failed, and its new copy has not run for 10s yet"
-                       : "a link between two followers has just gone down, and the cluster "
-                         "tolerates fewer failures without it");
+    (void)ctl_fail(
+        &why, -RD_ETIMEOUT, "%s. Try again in a few seconds",
+        is_proving
+            ? "an application has failed, and its new copy is starting or has not run for 10s yet"
+            : "a link between two followers has just gone down, and the cluster "
+              "tolerates fewer failures without it");
     return print_unanswered(ctl, &why, e);
 }
 

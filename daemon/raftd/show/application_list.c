@@ -65,6 +65,17 @@ static const char *const verbs[APPLICATION_STATES] = {
     [APPLICATION_DONE] = "has finished",           [APPLICATION_MOVING] = "moves away",
     [APPLICATION_FAILING] = "keeps failing",       [APPLICATION_NOWHERE] = "runs nowhere"};
 
+/* Only the views tell this from APPLICATION_RUNS. */
+static bool shows_start(const struct application_row *r)
+{
+    return r->state == APPLICATION_RUNS && r->is_starting;
+}
+
+static const char *verb_of(const struct application_row *r)
+{
+    return shows_start(r) ? "is starting" : verbs[r->state];
+}
+
 /* Why the leadership does not move to this member; NULL: no reason is known. */
 static const char *obstacle_of(const struct report_member *m)
 {
@@ -87,7 +98,7 @@ static void put_state(const struct report_status *s, const struct application_ro
 {
     const struct application_copy own = application_copy(s, r, s->public.leader);
 
-    buf_put_str(out, verbs[r->state]);
+    buf_put_str(out, verb_of(r));
     if (r->state == APPLICATION_UNKNOWN) {
         return;
     }
@@ -281,7 +292,7 @@ static void put_line(const struct report_status *s, struct buf *out)
         if (is_first || r->needs_lock) {
             put_summary(s, r, out);
         } else {
-            buf_put_str(out, verbs[r->state]);
+            buf_put_str(out, verb_of(r));
         }
     }
     if (out->size == 0 && all->state > APPLICATION_NONE) { /* only the leader knows of it */
@@ -340,6 +351,7 @@ static struct application_row row_of(const struct report_status *s, const struct
         r.is_down = application_is_down(all->state) &&
                     (is_guessed ? application_is_down(r.state) : a->is_down);
         r.finishes = cell_of(s, &r, s->public.leader)->finishes;
+        r.is_starting = cell_of(s, &r, s->public.leader)->is_starting;
         r.proving_ms = proving_ms(s, &r);
     } else if (!is_guessed) {
         MEMBER_EACH (m, s) {
@@ -425,7 +437,8 @@ void application_list_put(struct jw *j, const struct report_status *s)
         jw_object(j, NULL);
         jw_str_or_null(j, "name", r->column->key.name);
         jw_str(j, "label", application_label(&r->column->key).text);
-        jw_str(j, "state", application_state_text(r->state));
+        jw_str(j, "state", shows_start(r) ? "starting" : application_state_text(r->state));
+        jw_bool(j, "starting", r->is_starting);
         jw_bool(j, "down", r->is_down);
         jw_bool(j, "needs_lock", r->needs_lock);
         jw_u64(j, "finishes", r->finishes);

@@ -87,7 +87,8 @@ struct application_row {
     const struct table_column *column;
     enum application_state state;
     bool is_down;
-    bool needs_lock; /* it is down, because no voter has it and all others */
+    bool is_starting; /* the leader's copy has not passed its check yet */
+    bool needs_lock;  /* it is down, because no voter has it and all others */
     uint32_t finishes, proving_ms;
 };
 

@@ -252,3 +252,64 @@ def test_health_does_not_pass_a_version_that_may_still_fail(trio, start):
                 health.wait(0.5)
             copy.signal(signal.SIGKILL)
         assert health.wait(30) == 1
+
+
+# ---- A copy is starting until its check has passed ----
+
+def checked(node, name, path):
+    return Exec(node, "sleep", "1d", options=[*["--name", name] * bool(name), "--check", f"test -e {path}",
+                                              "--check-start", "1h", "--check-interval", "100ms"])
+
+
+@pytest.mark.parametrize("name", ["mail", None])
+def test_a_copy_is_starting_until_its_check_has_passed(trio, name, tmp_path):
+    with checked(trio[0], name, tmp_path / "ready"):
+        for node in trio:
+            row = application(node, name, state="starting", starting=True, down=False, proving_ms=0)
+            assert row["summary"].startswith("is starting on ")
+        all_say(trio, 0, "healthy")
+        (tmp_path / "ready").touch()
+        for node in trio:
+            application(node, name, state="runs", starting=False)
+
+
+def test_the_start_of_a_copy_without_a_name_outlasts_another_copy(trio, start, tmp_path):
+    leader = trio[0]
+    first = start(leader)
+    with checked(leader, None, tmp_path / "ready"):
+        application(leader, None, label="(exec 1)", state="runs")
+        application(leader, None, label="(exec 2)", state="starting")
+        first.signal(signal.SIGTERM)
+        application(leader, None, label="(exec 1)", state="starting")
+    wait_until(lambda: not copies(leader), 20, "both have ended")
+    start(leader)
+    application(leader, None, label="(exec 1)", state="runs")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("failures, state", [(1, "starting"), (2, "failing")])
+def test_health_does_not_pass_a_copy_that_is_only_starting_after_failures(trio, failures, state, tmp_path):
+    leader, other, _ = trio
+    for _ in range(failures):
+        crash(leader, "mail")
+    with checked(leader, "mail", tmp_path / "ready"):
+        wait_until(lambda: (application(other, "mail")["age_ms"] or 0) > 11000, 60, "it is older than the proof")
+        application(other, "mail", state=state, starting=True)
+        assert other.ctl("health", timeout="500ms").code == 1
+        (tmp_path / "ready").touch()
+        all_say(trio, 0, "healthy")
+
+
+@pytest.mark.upgrade
+def test_the_previous_release_takes_a_copy_that_is_starting_for_one_that_runs(trio, tmp_path):
+    leader, other, _ = trio
+    other.stop()
+    other.build = build_of(VERSIONS[-1])
+    other.start()
+    with checked(leader, None, tmp_path / "never"):
+        application(leader, None, state="starting")
+        wait_until(lambda: other.status()["application"]["state"] == "runs", 20, "it understands the verdict")
+        with checked(other, None, tmp_path / "never") as job:
+            wait_until(lambda: other.ctl("transfer", other.id).code == 0, 30, "the previous release leads")
+            job.running(seconds=20)
+            application(leader, None, state="runs", runs_on=other.id, starting=False)

@@ -23,6 +23,8 @@ done"""
 DEPLOY = """cd "$0" && echo $1 >new && mv new version && basename "$PWD" >>../turns && touch restart
 while [ -e restart ]; do kill -HUP $(cat pid); sleep 0.5; done"""
 PROGRAM = 'read v <version; echo $RAFTD_NODE_ID $v >>../starts; [ $v = good ] && exec sleep 1d; exit 1'
+CHECKED = ("--check", "grep -qx good version", "--check-start", "7s", "--check-interval", "200ms", "--", "sh", "-c",
+           "read v <version; echo $RAFTD_NODE_ID $v >>../starts; exec sleep 1d")
 SIDECAR = """import os, pathlib, sys, time
 from sidecar import Sidecar
 version = pathlib.Path("version").read_text().strip()
@@ -35,7 +37,10 @@ time.sleep(1 if version == "worse" else 86400)"""
 
 
 class Service:
-    """A `bad` version dies when it gets work. A `worse` sidecar also dies while it waits."""
+    """A `bad` version dies when it gets work. A `worse` sidecar also dies while it waits.
+
+    Of the kind `checked`, it stays alive and never passes its check, for longer than the proof of `maintain`.
+    """
 
     def __init__(self, cluster, name, kind, is_named):
         self.dir, self.name, self.kind, self.units = cluster.dir / name, name * is_named, kind, []
@@ -45,6 +50,8 @@ class Service:
     def words(self, node):
         if self.kind == "sidecar":
             return sys.executable, "-Bc", SIDECAR, node.http, self.name
+        if self.kind == "checked":
+            return RAFTCTL, "-s", node.sock, "exec", *["--name", self.name] * bool(self.name), *CHECKED
         how = ["lock", self.name, "--ttl", "1m"] if self.kind == "lock" else ["exec"]
         return RAFTCTL, "-s", node.sock, *how, *["--name", self.name] * bool(self.name and self.kind == "exec"), \
             "--", "sh", "-c", PROGRAM
@@ -124,7 +131,8 @@ def test_a_bad_version_and_its_roll_back_in_each_order(nodes, service, kind, ord
 @pytest.mark.slow
 @pytest.mark.parametrize("kind, is_named, version, has_second", [
     ("exec", False, "bad", False), ("sidecar", False, "bad", False), ("sidecar", True, "worse", False),
-    ("exec", True, "bad", True), ("sidecar", True, "bad", True), ("lock", True, "bad", False)])
+    ("exec", True, "bad", True), ("sidecar", True, "bad", True), ("lock", True, "bad", False),
+    ("checked", True, "bad", False)])
 def test_a_bad_version_on_all_hosts_at_once(nodes, service, kind, is_named, version, has_second):
     if has_second:
         service(nodes, "mail")

@@ -127,6 +127,18 @@ static uint32_t since_ms(const struct node *n, const struct application_cell *c)
     return works ? (uint32_t)min_u64(c->since_ms, n->now - n->led_since) : c->since_ms;
 }
 
+/* Copies without a name are only counted, so those with the highest numbers are starting. */
+static bool has_starting_copy(const struct applications *a, const struct application_record *r)
+{
+    const struct application_key *key = &r->told.key;
+
+    if (key->kind == KIND_NAMED) {
+        return r->starting > 0;
+    }
+    return cell_is_connected(&r->told.cell) &&
+           key->number + a->starting[key->kind] >= connected(a, key->kind);
+}
+
 struct blob *applications_row(const struct node *n)
 {
     const struct applications *a = &n->applications;
@@ -138,6 +150,7 @@ struct blob *applications_row(const struct node *n)
             e->cell.cause = MOTIVE_MAJORITY;
         }
         e->cell.is_trusted = r->copies[APPLICATION_TRUSTED] > 0;
+        e->cell.is_starting = has_starting_copy(a, r);
         e->cell.finishes = view_of(n).state == RAFT_LEADER
                                ? finishes_of(n, e)
                                : r->was_job && e->cell.gone_ms < APPLICATION_MEMORY_MS;
@@ -281,6 +294,21 @@ bool node_application_counts(const struct node *n, const struct application *app
            application_list_counts(&a->expected, &a->records[app->record].told.key);
 }
 
+void node_application_set_starting(struct node *n, struct application *app, bool is_starting)
+{
+    struct applications *a = &n->applications;
+    struct application_record *r = &a->records[app->record];
+    const enum application_kind kind = r->told.key.kind;
+    uint32_t *count = kind == KIND_NAMED ? &r->starting : &a->starting[kind];
+
+    rd_assert(app->is_present);
+    if (app->is_starting != is_starting) {
+        app->is_starting = is_starting;
+        *count = is_starting ? *count + 1 : *count - 1;
+        a->changes++;
+    }
+}
+
 /* ---- Going ---- */
 
 /* Counts one failure in each term, so that the count grows with the moves that did not help. */
@@ -402,6 +430,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     }
     r = kind == KIND_NAMED ? r : numbered(a, kind, connected(a, kind) - 1);
     rd_assert(r->copies[app->rank] > 0);
+    node_application_set_starting(n, app, false);
     app->is_present = false;
     r->copies[app->rank]--;
     r->execs -= app->is_exec;
@@ -460,7 +489,8 @@ void applications_begin(struct node *n, mono_ms gap)
 
         application_cell_age(c, gap);
         repair_if_due(a, r);
-        if (c->crashes && leads && cell_is_connected(c) && since_ms(n, c) >= APPLICATION_LASTS_MS) {
+        if (c->crashes && leads && cell_is_connected(c) && since_ms(n, c) >= APPLICATION_LASTS_MS &&
+            !has_starting_copy(a, r)) {
             c->crashes = 0;
         }
     }

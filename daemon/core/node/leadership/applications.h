@@ -13,6 +13,7 @@ struct application_record {
     bool was_job;     /* the last copy has finished */
     bool has_starved; /* its last copy has ended for a lost majority. Only the views need that */
     uint32_t copies[APPLICATION_RANKS], execs;
+    uint32_t starting;     /* copies with this name */
     uint32_t penalty_ms;   /* how long the last failure has made it suspect */
     mono_ms doubles_until; /* a further failure doubles that time */
     raft_term failed_in;
@@ -34,6 +35,7 @@ struct applications {
         bool runs_again;
         struct missed_command missed[APPLICATION_NUMBERS_MAX];
     } jobs[KIND_NAMED];
+    uint32_t starting[KIND_NAMED]; /* copies without a name */
     struct application_list expected;
     bool is_drained;
     bool is_told;      /* node_set_drained() was called */

@@ -191,11 +191,11 @@ static void judge_absent(const struct application_table *t, struct table_column 
 static void judge(const struct application_table *t, struct table_column *a, bool others_run)
 {
     const struct application_cell *own = &a->on[t->leader];
-    const bool is_young = own->since_ms < APPLICATION_LASTS_MS;
+    const bool is_young = own->since_ms < APPLICATION_LASTS_MS || own->is_starting;
 
     if (is_young && !own->finishes &&
         (own->crashes || past_of(t, a).failed_ms < own->since_ms + APPLICATION_LASTS_MS)) {
-        a->proving_ms = APPLICATION_LASTS_MS - own->since_ms;
+        a->proving_ms = APPLICATION_LASTS_MS - (own->is_starting ? 0 : own->since_ms);
     }
     if (own->finishes) {
         const bool is_news = members_with(t, a) || own->gone_ms < APPLICATION_MEMORY_MS;

@@ -36,8 +36,8 @@ static uint32_t failed_within(const struct application_view *a, uint64_t ms)
 static bool is_sound_on(const struct duty_facts *f, const struct application_view *a, uint32_t id)
 {
     const uint32_t bit = cluster_view_bit(f->cluster, id);
-    const bool has_lasted =
-        id == f->cluster->leader && a->age_ms >= f->proof_ms && !a->keeps_failing;
+    const bool has_lasted = id == f->cluster->leader && a->age_ms >= f->proof_ms &&
+                            !a->keeps_failing && !a->is_starting;
 
     return a->copies & bit && (!(a->failed & bit) || has_lasted || f->applications.is_sum);
 }
@@ -120,6 +120,7 @@ static enum exec_verdict prove(struct duty *duty, const struct duty_facts *f, ui
         .term = f->cluster->term,
         .is_known = f->applications.is_known,
         .runs = a->copies & leader,
+        .is_starting = a->is_starting,
         .has_finished = a->has_finished,
         .keeps_failing = failed & leader && (a->keeps_failing || failed != leader),
         .has_standby = standbys,

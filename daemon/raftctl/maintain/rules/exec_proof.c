@@ -12,6 +12,9 @@ enum exec_verdict exec_proof_judge(struct exec_proof *p, struct exec_facts f)
     const uint64_t watched_ms = min_u64(f.now - p->last.now, EXEC_PROOF_GAP_MS);
 
     p->steady_ms = f.runs == p->last.runs ? p->steady_ms + watched_ms : 0;
+    if (f.is_starting || p->last.is_starting) {
+        p->steady_ms = 0;
+    }
     p->ends += p->last.runs && !f.runs;
     p->last = f;
     if (!f.is_known) {

@@ -31,6 +31,7 @@ struct exec_facts {    /* about the leader */
     uint64_t proof_ms; /* for so long, its exec has to last. Less than EXEC_PROOF_GONE_MS */
     uint64_t term;
     bool is_known, runs;
+    bool is_starting; /* it runs, but has not passed its check yet */
     bool has_finished;
     bool keeps_failing;   /* there, or on one leader after the other */
     bool has_standby;     /* raftd would try another voter, on which it has not failed */
@@ -39,7 +40,7 @@ struct exec_facts {    /* about the leader */
 
 struct exec_proof { /* all zeros at first */
     struct exec_facts last;
-    uint64_t steady_ms; /* for so long, `runs` has not changed */
+    uint64_t steady_ms; /* for so long, `runs` has not changed, and it was not starting */
     uint64_t broken_ms; /* for so long, raftd has not moved it to a standby */
     uint32_t ends;
 };

@@ -178,6 +178,40 @@ static void m12_only_the_duty_that_fails_here_is_waived(void **state)
     JUDGED(1, LASTS);
 }
 
+static void m12_the_proof_begins_when_the_check_has_passed(void **state)
+{
+    (void)state;
+    hand_over("ccc", "---");
+    set(0, "ccc")->is_starting = true;
+    JUDGED(120, PROVING);
+    set(0, "ccc");
+    JUDGED(10, PROVING);
+    JUDGED(1, LASTS);
+}
+
+static void m12_a_try_waits_for_the_check_too(void **state)
+{
+    (void)state;
+    hand_over("cFF", "---");
+    JUDGED(1, RESTARTS);
+    lead(1);
+    set(0, "cFF")->is_starting = true;
+    TRIED(120, PROVING);
+    set(0, "cFF");
+    TRIED(10, PROVING);
+    TRIED(1, LASTS);
+}
+
+static void m14_a_copy_that_is_starting_after_a_failure_has_not_lasted(void **state)
+{
+    (void)state;
+    begin(1, "---", "---");
+    struct application_view *a = set(0, "fff");
+    a->age_ms = 30000;
+    a->is_starting = true;
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +222,9 @@ int main(void)
         cmocka_unit_test(m12_a_standby_that_raftd_does_not_try_is_not_awaited_for_ever),
         cmocka_unit_test(m12_a_program_that_is_gone_is_tried_unless_it_may_be_a_job),
         cmocka_unit_test(m12_only_the_duty_that_fails_here_is_waived),
+        cmocka_unit_test(m12_the_proof_begins_when_the_check_has_passed),
+        cmocka_unit_test(m12_a_try_waits_for_the_check_too),
+        cmocka_unit_test(m14_a_copy_that_is_starting_after_a_failure_has_not_lasted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
