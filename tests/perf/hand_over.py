@@ -40,8 +40,8 @@ Round = Callable[[], Times]
 
 
 class Application:
-    """One copy on each node. A copy prints `gain` and `lose`. The leader's starts first, so that no other draws the
-    leadership to its node."""
+    """One copy on each node. A copy prints `gain` and `lose`. The leader's starts first, so that the leadership
+    stays there."""
 
     def __init__(self, stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
         self.stack, self.cluster = stack, cluster
@@ -139,6 +139,13 @@ class Killed(Stopped):
         return int((node.dir / "program.pid").read_text()), signal.SIGKILL
 
 
+class Orphaned(Stopped):
+    """The leader's raftd gets SIGKILL."""
+
+    def victim(self, node: harness.Node) -> tuple[int, int]:
+        return node.process.pid, signal.SIGKILL
+
+
 def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
     def run() -> None:
         while not stop.wait(SCRAPE_S):
@@ -188,6 +195,7 @@ CASES: dict[str, tuple[Callable[[contextlib.ExitStack, pathlib.Path], Round], st
     "HAProxy": (functools.partial(step_downs, BehindHAProxy), "-"),
     "stopped": (functools.partial(endings, Stopped), "50"),
     "killed": (functools.partial(endings, Killed), "50"),
+    "raftd": (functools.partial(endings, Orphaned), "-"),
 }
 
 
