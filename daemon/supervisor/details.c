@@ -33,7 +33,7 @@ const char exec_details[] =
     "and without a terminal also HUP. So a reload ends no standby.\n\n"
     "Before a planned hand-over, CMD gets SIGTERM and has its whole --grace. When this node no "
     "longer leads, CMD and all processes that it has started get SIGTERM, and "
-    "SIGKILL after --grace, but never later than the end of the lease. The lease ends 0.8 of the "
+    "SIGKILL after --grace, but never later than the end of the claim. The claim ends 0.8 of the "
     "election timeout (400ms by default) after raftd last confirmed it. Leadership also counts "
     "as lost if raftd does not answer, or if SIGSTOP keeps raftctl from asking. If CMD is "
     "missing at the start, raftctl prints a warning and looks for it again when this node "
