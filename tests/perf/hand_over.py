@@ -143,6 +143,7 @@ class Orphaned(Stopped):
     """The leader's raftd gets SIGKILL."""
 
     def victim(self, node: harness.Node) -> tuple[int, int]:
+        assert node.process
         return node.process.pid, signal.SIGKILL
 
 
