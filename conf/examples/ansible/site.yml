@@ -20,6 +20,9 @@
     - name: Install the package
       ansible.builtin.apt: {deb: /var/cache/raftd.deb}
 
+    - name: Restart an older raftd
+      ansible.builtin.import_tasks: upgrade.yml
+
     - name: Form the cluster, or join it
       ansible.builtin.import_tasks: members.yml
 

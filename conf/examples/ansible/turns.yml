@@ -1,16 +1,6 @@
 # Restarts what has changed. raftctl maintain lets the hosts take turns, and keeps a bad version off the last sound one.
-- name: Compare the versions
-  ansible.builtin.command: raftctl --json version
-  register: versions
-  check_mode: false
-  changed_when: false
-
-- name: Note whether raftd is outdated
-  ansible.builtin.set_fact: {is_outdated: "{{ (versions.stdout | from_json).values() | unique | length > 1 }}"}
-
 - name: Apply the settings that need no restart
   ansible.builtin.command: raftctl --json reload
-  when: not is_outdated
   register: reload
   changed_when: reload.rc == 0 and (reload.stdout | from_json).changed | length > 0
 
@@ -28,7 +18,7 @@
 - name: Restart in turns
   vars:
     # A host that still has the permit was interrupted in its turn.
-    restarts_all: "{{ is_outdated or (status.maintenance or {}).member | default(0) == status.node.id }}"
+    restarts_all: "{{ (status.maintenance or {}).member | default(0) == status.node.id }}"
     applications: "{{ units.results | rejectattr('rc', 'eq', -1 if restarts_all else 0) | map(attribute='item') }}"
     restarts_raftd: "{{ restarts_all or status.config.needs_restart | length > 0 }}"
     script: |
@@ -37,7 +27,6 @@
       {% endfor %}
       systemctl daemon-reload
       systemctl restart {{ 'raftd' if restarts_raftd else '' }} {{ applications | product(['.service']) | map('join') | join(' ') }}
-      {{ "systemctl try-restart 'raftd-lock@*'" if restarts_all else '' }}
   ansible.builtin.command: raftctl maintain --wait-timeout 10m {{ dry_run }} -- sh -ec {{ script | quote }}
   when: restarts_raftd or applications | length > 0
   check_mode: false
