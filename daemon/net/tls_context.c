@@ -11,7 +11,9 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "net/modules.h"
 #include "net/tls_internal.h"
 
@@ -110,6 +112,28 @@ int tls_no_password(char *text, int size, int writing, void *asked)
         *(bool *)asked = true;
     }
     return -1;
+}
+
+raft_id tls_node_id(const char *cert_path)
+{
+    /* It must not wait for the writer of a pipe. */
+    const int fd = open(cert_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    struct stat st;
+    const bool is_file = fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
+    BIO *in = is_file ? BIO_new_fd(fd, BIO_NOCLOSE) : NULL;
+    X509 *cert = in ? PEM_read_bio_X509_AUX(in, NULL, tls_no_password, NULL) : NULL;
+    char uri[TLS_URI_SIZE] = "";
+    uint64_t id = 0;
+
+    if (cert) {
+        tls_name_of(cert, uri);
+    }
+    X509_free(cert);
+    BIO_free(in);
+    fd_close(fd);
+    ERR_clear_error();
+    return uri[0] && !units_parse_number(strrchr(uri, '/') + 1, 1, UINT32_MAX, &id) ? (raft_id)id
+                                                                                    : 0;
 }
 
 static int check_key_mode(const char *path, struct buf *why)

@@ -1,17 +1,11 @@
 /* The name in a certificate: the URI raftd://CLUSTER/ID. It is written in exactly one way, so
  * names are compared as bytes. The common name is ignored, as everywhere today. */
-#include <fcntl.h>
 #include <inttypes.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/err.h"
-#include "base/fd.h"
-#include "base/units.h"
 #include "net/tls_internal.h"
 
 #define TLS_SCHEME "raftd://"
@@ -51,28 +45,6 @@ void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE])
     if (found > 1) {
         uri[0] = 0; /* a certificate for two nodes is not accepted */
     }
-}
-
-raft_id tls_node_id(const char *cert_path)
-{
-    /* It must not wait for the writer of a pipe. */
-    const int fd = open(cert_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    struct stat st;
-    const bool is_file = fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
-    BIO *in = is_file ? BIO_new_fd(fd, BIO_NOCLOSE) : NULL;
-    X509 *cert = in ? PEM_read_bio_X509_AUX(in, NULL, tls_no_password, NULL) : NULL;
-    char uri[TLS_URI_SIZE] = "";
-    uint64_t id = 0;
-
-    if (cert) {
-        tls_name_of(cert, uri);
-    }
-    X509_free(cert);
-    BIO_free(in);
-    fd_close(fd);
-    ERR_clear_error();
-    return uri[0] && !units_parse_number(strrchr(uri, '/') + 1, 1, UINT32_MAX, &id) ? (raft_id)id
-                                                                                    : 0;
 }
 
 bool tls_is_prepared(const X509 *cert)
