@@ -66,9 +66,10 @@ static struct table_column *guess(struct application_table *t, uint32_t at,
     struct table_column *missed = NULL;
 
     TABLE_EACH (a, t) {
-        /* Only a copy shows the rank of a name. */
-        const bool has_any_rank =
-            a->is_expected || (a->key.kind == KIND_NAMED && !members_with(t, a));
+        /* Only a copy shows the rank of a name. If a count without rights stood for the leader's copy
+         * with rights, that member would hand back at once. */
+        const bool has_any_rank = (a->is_expected && !a->on[t->leader].is_trusted) ||
+                                  (a->key.kind == KIND_NAMED && !members_with(t, a));
 
         if (cell_is_connected(&a->on[at])) {
             next.number += a->key.kind == next.kind;

@@ -6,7 +6,7 @@
  *                                or with `exits` it ends with 0, and its unit restarts it after 1 s
  *   stop, fail, finish NODES NAME
  *   drain, undrain, kill, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
- *   expect NODES [NAME]          [cluster] applications
+ *   expect NODES [NAME,...]      [cluster] applications
  *   step-down NODE, transfer NODE
  *   wait SECONDS
  *
@@ -182,9 +182,14 @@ static void run_on(raft_id id, const char *name, const char *line)
     } else if (has(line, "old")) {
         s.old |= 1U << id;
     } else if (has(line, "expect")) {
-        struct application_list list = {.is_set = true, .count = name[0] != '\0'};
+        struct application_list list = {.is_set = true};
 
-        (void)snprintf(list.names[0], sizeof list.names[0], "%s", name);
+        for (const char *at = name; *at; at += *at == ',') {
+            const size_t size = strcspn(at, ",");
+
+            memcpy(list.names[list.count++], at, size);
+            at += size;
+        }
         node_set_applications(g.nodes[id], &list);
     } else {
         const struct peer_change c =
