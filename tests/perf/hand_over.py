@@ -146,6 +146,11 @@ class Orphaned(Stopped):
         assert node.process
         return node.process.pid, signal.SIGKILL
 
+    def end_s(self, leader: harness.Node) -> float:
+        took = super().end_s(leader)
+        leader.kill()  # so the harness expects its status
+        return took
+
 
 def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
     def run() -> None:
