@@ -79,7 +79,7 @@ uint64_t contact_silent_ms(const struct node *n, raft_id id, mono_ms now)
     return peer && peer->up && answers_leader(n, &view, silent_ms, now) ? 0 : silent_ms;
 }
 
-/* Before 0.7.0, a hello does not tell who has dialled. Then only a message shows it. */
+/* Before 0.7.0, a hello does not say which node has dialled. Then only a message shows it. */
 bool contact_is_one_way(const struct node *n, raft_id id, char why[PEER_WHY_SIZE])
 {
     const struct node_peer *peer = known_find(n, id);
