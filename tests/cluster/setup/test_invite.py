@@ -10,6 +10,7 @@ from admin_socket import AdminSocket
 from harness import RAFTCTL, SLOWDOWN, wait_until
 from maintenance import Command, maintain
 from new_hosts import found
+from timers import faked
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
 EC = "ec -pkeyopt ec_paramgen_curve:P-256"
@@ -348,13 +349,13 @@ def test_a_namesake_that_returns_is_no_longer_silent(first):
 
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftctl")
-@pytest.mark.parametrize("prefix, words", [(["faketime", "-f", "+0 x20"], []), ([], ["--force"])])
-def test_a_member_that_has_died_in_its_maintenance_is_replaced(first, prefix, words):
+@pytest.mark.parametrize("speed, words", [(20, []), (1, ["--force"])])
+def test_a_member_that_has_died_in_its_maintenance_is_replaced(first, speed, words):
     _, node = grow(first), grow(first)
     maintain(node).ends()
     node.kill()
     line = ["invite", node.name, node.address, "--replace", node.name]
     assert "in maintenance" in refused(first, *line, status=5, timeout="2s")
-    done = subprocess.run([*prefix, RAFTCTL, *line, *words, "-c", first.conf], capture_output=True, text=True,
-                          timeout=120 * SLOWDOWN, check=False)
+    done = subprocess.run([RAFTCTL, *line, *words, "-c", first.conf], env=faked(f"+0 x{speed}"), capture_output=True,
+                          text=True, timeout=120 * SLOWDOWN, check=False)
     assert done.returncode == 0 and members(first)[node.name]["invited"], done.stderr
