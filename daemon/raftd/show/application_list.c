@@ -224,6 +224,20 @@ static bool put_suspicion(const struct report_status *s, const struct applicatio
     return suspect != NULL;
 }
 
+/* If a drained voter could take over, names it and returns true. */
+static bool put_drain(const struct report_status *s, const struct application_row *r,
+                      struct buf *out)
+{
+    MEMBER_EACH (m, s) {
+        if (waits_on_voter(s, r, m) && m->host.is_drained && has_all_that_run(s, m->id)) {
+            buf_put_str(out, ". To let it move, run raftctl undrain on ");
+            human_node(out, m->id, m->name);
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_known(const struct report_status *s, const struct application_row *r)
 {
     MEMBER_EACH (m, s) {
@@ -264,6 +278,9 @@ static void put_summary(const struct report_status *s, const struct application_
     put_state(s, r, out);
     const bool could_move = put_standbys(s, r, out);
     put_other_losses(s, r, out);
+    if (r->is_down && put_drain(s, r, out)) {
+        return;
+    }
     if (r->state == APPLICATION_NOWHERE && r->is_down) {
         put_remedy(s, r, could_move, out);
     } else if (r->finishes > 1 && r->column->rank != APPLICATION_TIMED) {

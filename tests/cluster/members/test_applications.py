@@ -99,7 +99,9 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     old.signal(signal.SIGTERM)
     assert missing.wait() == 127
     all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application runs nowhere: it failed")
-    assert f"It waits on n{sound.id} (node {sound.id}), which is drained" in leader.run("health", text=True).stdout
+    said = leader.run("health", text=True).stdout
+    assert f"It waits on n{sound.id} (node {sound.id}), which is drained" in said
+    assert f"raftctl undrain on n{sound.id} " in said
     sound.ok("undrain")
     new.running()
 
