@@ -12,11 +12,12 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import harness
 from example_sidecars import EXAMPLES
+from exec_jobs import family
 from failover import REST_S, leader_of, raftd_cluster, start_all
 
 sys.path.append(str(harness.ROOT / "tests/campaigns"))
@@ -152,6 +153,28 @@ class Orphaned(Stopped):
         return took
 
 
+@contextlib.contextmanager
+def frozen(pids: list[int]) -> Iterator[None]:
+    def send(number: int) -> None:
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+    try:
+        send(signal.SIGSTOP)
+        yield
+    finally:
+        send(signal.SIGCONT)
+
+
+class Silent(Stopped):
+    """The leader's raftd, its `raftctl exec` and the program stand still."""
+
+    def end_s(self, leader: harness.Node) -> float:
+        with frozen([leader.pid, *family(self.copies[leader.id].pid)]):
+            began = time.monotonic()
+            return self.events["gain"].get(timeout=30) - began
+
+
 def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
     def run() -> None:
         while not stop.wait(SCRAPE_S):
@@ -202,6 +225,7 @@ CASES: dict[str, tuple[Callable[[contextlib.ExitStack, pathlib.Path], Round], st
     "stopped": (functools.partial(endings, Stopped), "50"),
     "killed": (functools.partial(endings, Killed), "50"),
     "raftd": (functools.partial(endings, Orphaned), "-"),
+    "silent": (functools.partial(endings, Silent), "-"),
 }
 
 

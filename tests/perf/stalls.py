@@ -1,17 +1,15 @@
 """The longest stall that a program under `raftctl exec` outlasts, and its move from a silent host."""
 import contextlib
-import os
 import pathlib
 import random
-import signal
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import harness
 from exec_jobs import Exec, family
 from failover import figures, leader_of
-from hand_over import UnderExec, new_cluster
+from hand_over import Silent, frozen, new_cluster
 from lan import AddressEvents, Host, make_bridge
 
 sys.path.append(str(harness.ROOT / "tests/campaigns"))
@@ -23,19 +21,6 @@ STALLS = [twentieths / 20 for twentieths in range(12, 0, -1)]  # in T
 GOAL_STALL = 0.5
 GOAL_MOVE_MS = 300
 ADVERT_S = 0.1
-
-
-@contextlib.contextmanager
-def frozen(pids: list[int]) -> Iterator[None]:
-    def send(number: int) -> None:
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, number)
-    try:
-        send(signal.SIGSTOP)
-        yield
-    finally:
-        send(signal.SIGCONT)
 
 
 # ---- Stalls ----
@@ -73,12 +58,9 @@ def report_stalls(builds: dict[str, pathlib.Path], rounds: int) -> None:
 def silence_raftd(build: pathlib.Path) -> float:
     """Each round has a new cluster, because earlier failures delay a move."""
     with contextlib.ExitStack() as stack:
-        application = UnderExec(stack, new_cluster(stack, build, TIMING))
+        application = Silent(stack, new_cluster(stack, build, TIMING))
         time.sleep(random.uniform(1.2, 1.4) * TIMEOUT_S)  # a new raftd gives no vote for T
-        leader = leader_of(application.cluster)[0]
-        with frozen([leader.pid, *family(application.copies[leader.id].pid)]):
-            began = time.monotonic()
-            took = application.events["gain"].get(timeout=30) - began
+        took = application.end_s(leader_of(application.cluster)[0])
     return took
 
 
