@@ -163,7 +163,7 @@ const struct option ctl_options[OPT_COUNT] = {
                           "give up if CMD cannot start by then (default: never; 0: try once)",
                           KEY_FIXED},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
-                   "time from SIGTERM to SIGKILL, less if the lease ends before (default 2s)",
+                   "time from SIGTERM to SIGKILL, less if a lease or claim ends (default 2s)",
                    KEY_LIVE},
     [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                    "a shell command that exits with 0 while CMD works", KEY_LIVE, SCRIPT_PLAIN},

@@ -119,7 +119,7 @@ const struct option option_table[OPTIONS] = {
      1, 65536, FIELD(admin_max_sidecars), OPTION_COUNT, 0},
 
     {"http", "listen", "127.0.0.1:7480",
-     "Address and port of the read-only HTTP interface: discovery, health and metrics, without "
+     "Address and port of the HTTP interface for the leader, health checks and metrics, without "
      "authentication. Or a Unix socket, such as unix:/run/raftd/http.sock. One line for each, "
      "at most 8. An empty value removes the earlier ones; alone, it switches HTTP off.",
      0, 0, FIELD(http_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},

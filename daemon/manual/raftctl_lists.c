@@ -64,10 +64,6 @@ static void put_command(struct buf *out, const struct command *c)
     if (c->terms) {
         put_terms(out, c->terms);
     }
-    if (c->needs == NEEDS_OPERATOR) {
-        buf_put_str(out, ".Pp\n");
-        roff_put_text(out, "Allowed for root, raftd's own user, and the group in [admin] group.");
-    }
     if (c->options[0] != OPT_END) {
         buf_put_str(out, ".Bl -tag -width Ds\n");
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
@@ -84,6 +80,21 @@ static int put_commands(const char *word, struct buf *out)
         put_command(out, c);
     }
     buf_put_str(out, ".El\n");
+    return *word ? -1 : 0;
+}
+
+/* The names of the commands that need rights. */
+static int put_restricted(const char *word, struct buf *out)
+{
+    const char *before = ".Ic ";
+
+    for (const struct command *c = command_table; c->name; c++) {
+        if (c->needs == NEEDS_OPERATOR) {
+            buf_printf(out, "%s%s", before, c->name);
+            before = " ,\n.Ic ";
+        }
+    }
+    buf_put_str(out, " .\n");
     return *word ? -1 : 0;
 }
 
@@ -136,9 +147,11 @@ static int put_errors(const char *word, struct buf *out)
 int main(int argc, char **argv)
 {
     static const struct template_list lists[] = {
-        {"commands", put_commands}, {"command", put_one},       {"globals", put_globals},
-        {"errors", put_errors},     {"markdown", markdown_put}, {"bash", completions_bash},
-        {"zsh", completions_zsh},   {"fish", completions_fish}, {0}};
+        {"commands", put_commands}, {"restricted", put_restricted},
+        {"command", put_one},       {"globals", put_globals},
+        {"errors", put_errors},     {"markdown", markdown_put},
+        {"bash", completions_bash}, {"zsh", completions_zsh},
+        {"fish", completions_fish}, {0}};
 
     return template_main(argc, argv, lists);
 }

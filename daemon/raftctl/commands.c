@@ -103,10 +103,8 @@ const struct command command_table[] = {
      .progress = true,
      .help = "let the leader, or the holder of a lock, hand over",
      .details =
-         "The leader prefers a voter that has the application, is not drained, and is not this "
-         "node. It first lets the claims of sidecars run out, for up to 0.8 election timeouts. "
-         "Then exec stops its program, with its --grace. Without --timeout, that may take 90s. "
-         "The command waits until the new leader has committed an entry, and prints "
+         "The leader chooses its successor, and first lets its applications stop: see HANDING OVER "
+         "in raftctl(1). The command waits until the new leader has committed an entry, and prints "
          "how long writes had to wait.\n\n"
          "With --lock, the holder stops its program with its --grace, releases the lock and exits "
          "with 75. The next holder is the first suitable contestant, on another member if "
