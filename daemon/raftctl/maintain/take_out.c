@@ -337,6 +337,20 @@ static void take_former_namesake(struct take_out *t)
     json_decref(overview);
 }
 
+/* Fails if this node is to remove itself, and is removed already. */
+static int fail_if_gone(const struct take_out *t, struct ctl_error *e)
+{
+    const uint32_t member = t->drain->member;
+
+    if (!t->cluster->is_removed || t->cluster->self != member || t->drain->step != PLANNED_REMOVE) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_ENOT_FOUND,
+                    "this node, %" PRIu32 ", was removed already. Only a member can tell whether "
+                    "its id is in use again",
+                    member);
+}
+
 /* It fails for the view only if raftd may answer later. Otherwise the leader gives the reason. */
 int take_out_open(struct take_out *t, struct ctl_error *e)
 {
@@ -369,11 +383,8 @@ int take_out_open(struct take_out *t, struct ctl_error *e)
         *e = t->error;
         return e->code;
     }
-    if (t->cluster->is_removed && t->cluster->self == *member && d->step == PLANNED_REMOVE) {
-        return ctl_fail(e, -RD_ENOT_FOUND,
-                        "this node, %" PRIu32 ", was removed already. Only a member can tell "
-                        "whether its id is in use again",
-                        *member);
+    if (fail_if_gone(t, e)) {
+        return e->code;
     }
     take_former_namesake(t);
     return t->machine.is_replaced ? 0 : mind_namesake(t, e);
@@ -431,6 +442,9 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
             intent_drop(&t.intent, t.drain);
         }
         *e = code ? t.error : *e;
+    }
+    if (code == -RD_EREMOVED && look(&t) == 0 && fail_if_gone(&t, e)) {
+        code = e->code; /* the order of an interrupted run has taken effect meanwhile */
     }
     put_answer(&t, answer);
     take_out_close(&t);

@@ -3,6 +3,7 @@ import concurrent.futures
 import subprocess
 
 import pytest
+from admin_socket import relayed
 from harness import CALM, free_address, wait_until
 from inject import kills_at_each
 from needs import needs_strace
@@ -111,6 +112,19 @@ def test_a_removal_is_repeated_on_the_removed_host(trio):
     new.ok("wait", "--for", "voter")
     new.ok("remove-server", f"n{new.id}", timeout="30s")
     assert {new.ctl("remove-server", word).code for word in (new.id, f"n{new.id}", new.address)} == {7}
+
+
+@pytest.mark.parametrize("request_name", [b"status", b"locks", b"remove-server"])
+def test_an_earlier_removal_ends_during_its_repeat_on_the_removed_host(trio, request_name):
+    def remove_first(data):
+        if request_name in data and not removals:
+            removals.append(trio[1].ok("remove-server", new.id, timeout="30s"))
+            wait_until(lambda: new.status()["state"] == "removed", 30, "it knows of its removal")
+    new, removals = added(trio), []
+    new.ok("wait", "--for", "voter")
+    with relayed(new.sock, remove_first) as path:
+        assert new.ctl("-s", path, "remove-server", f"n{new.id}", timeout="60s").code == 7
+    assert removals
 
 
 @pytest.mark.parametrize("name", ["n3", "n4"])
