@@ -105,6 +105,8 @@ def test_an_older_copy_of_a_leader_is_refused(trio):
     copy = copy_of(victim, "copy")
     term = victim.status()["term"]
     fill(victim, "late", 20)
+    trio.settled()
+    victim.ok("put", "last", "v")  # its message says that the leader has those entries durably
     states = trio.settled()
     assert {s["term"] for s in states} == {term}, "there was no election"
     victim.kill()
