@@ -153,13 +153,18 @@ def test_a_version_that_is_bad_on_all_hosts_is_rolled_back(nodes, service):
 
 
 @pytest.mark.slow
-def test_a_roll_back_after_the_last_command_was_killed(nodes, service):
-    """The sound host is left drained, with the permit."""
+@pytest.mark.parametrize("awaits_return", [False, True])
+def test_a_roll_back_after_the_last_command_was_killed(nodes, service, awaits_return):
+    """The sound host is left drained, with the permit. The command may have taken the leadership back."""
+    def has_returned():
+        return web.starts().count((sound.id, "good")) > 1
     web, sound = service(nodes), nodes[0]
     for node in nodes[1:]:
         web.deploy(node, "bad").ends()
-    web.deploy(sound, "bad").says("has to last").kill()
-    wait_until(lambda: web.starts()[-1][1] == "bad" or is_untouched(sound), 30, "a broken copy is tried")
+    last = web.deploy(sound, "bad").says("has to last")
+    wait_until(lambda: has_returned() or not awaits_return, 60, "the sound copy runs again")
+    last.kill()
+    wait_until(lambda: web.starts()[-1][1] == "bad" or has_returned(), 30, "a copy is started")
     commands = [web.deploy(node, "good") for node in nodes]
     assert statuses(commands) == [0, 0, 0], [each.text for each in commands]
     assert web.turns()[2] != sound.id
