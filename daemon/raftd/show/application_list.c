@@ -317,6 +317,33 @@ static void put_line(const struct report_status *s, struct buf *out)
     }
 }
 
+static bool has_failed_on_each_standby(const struct report_status *s,
+                                       const struct application_row *r)
+{
+    bool has_one = false;
+
+    MEMBER_EACH (m, s) {
+        if (waits_on_voter(s, r, m)) {
+            if (!cell_of(s, r, m->id)->suspect_ms ||
+                application_copy(s, r, m->id).loss != LOSS_FAILED) {
+                return false;
+            }
+            has_one = true;
+        }
+    }
+    return has_one;
+}
+
+void application_list_remark(const struct report_status *s, struct buf *line)
+{
+    APPLICATION_ROW_EACH (r, s) {
+        if (r->state == APPLICATION_RUNS && r->column->key.kind == KIND_NAMED &&
+            has_failed_on_each_standby(s, r)) {
+            buf_printf(line, "; %s has failed on each standby", r->column->key.name);
+        }
+    }
+}
+
 /* ---- The rows ---- */
 
 /* Does it wait only on voters that lack another application? */

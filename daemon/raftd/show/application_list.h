@@ -26,6 +26,8 @@ struct application_copy application_copy(const struct report_status *s,
 
 /* Completes s->application. Needs the members. `is_guessed`: the leader tells only counts. */
 void application_list_fill(struct report_status *s, bool is_guessed);
+/* For the verdict: names each application that runs, but may not after a fail-over. */
+void application_list_remark(const struct report_status *s, struct buf *line);
 void application_list_put(struct jw *j, const struct report_status *s);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "core/raft/membership.h"
 #include "core/state/permit.h"
+#include "raftd/show/application_list.h"
 #include "raftd/show/lock_survey.h"
 #include "raftd/show/show.h"
 
@@ -461,6 +462,9 @@ static void judge(struct server *s, const struct node_health *now, const struct 
     }
     out->health.verdict = health_judge(&facts, &line);
     put_remarks(s, &out->health, &line);
+    if (out->health.verdict.status <= HEALTH_DEGRADED) {
+        application_list_remark(out, &line);
+    }
     (void)snprintf(out->health.line, sizeof out->health.line, "%s", buf_str(&line));
     buf_done(&line);
 }

@@ -170,6 +170,19 @@ def test_a_roll_back_after_the_last_command_was_killed(nodes, service, awaits_re
     assert web.turns()[2] != sound.id
 
 
+@pytest.mark.slow
+def test_the_verdict_names_an_application_without_a_sound_standby(nodes, service):
+    def is_named():
+        return "; web has failed on each standby" in nodes[0].status()["health"]["summary"]
+    web = service(nodes)
+    assert not is_named()
+    for node, status in zip(reversed(nodes), (0, 0, 125)):
+        web.deploy(node, "bad").ends(status)
+    wait_until(is_named, 30, "the verdict names it")
+    web.deploy(nodes[1], "good").ends()
+    wait_until(lambda: not is_named(), 30, "one standby is repaired")
+
+
 def dry_run(node, *words):
     command = Command(node, *words, "--dry-run", "--json")
     statuses([command])
