@@ -480,7 +480,7 @@ static void put_failed(const struct look *l, struct buf *out)
     buf_put_str(out, " works on ");
     cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
     buf_put_str(out, ", but has failed on each voter that could take over. Repair one of those "
-                     "with raftctl maintain, or restart its waiting copy");
+                     "with raftctl maintain. If the cause is gone, restart its waiting copy");
 }
 
 static void put_no_heir(const struct look *l, struct buf *out)
