@@ -88,6 +88,7 @@ class Controller:
         hosts = "".join(f"    {host}: {{ansible_host: {host.address}}}\n" for host in self.listed)
         for old, new in ((r"(    web\d: .*\n)+", hosts),
                          (r"raftd_checks: {}", """raftd_checks: {mail: 'test "$(printf %s x)" = x'}"""),
+                         (r"raftd_services: {}", "raftd_services: {mail: {Environment: MODE=live}}"),
                          (r"raftd_settings: {}", f"raftd_settings: {json.dumps(self.settings)}"),
                          (r"raftd_applications: {}", f"raftd_applications: {json.dumps(programs)}")):
             text, count = re.subn(old, new, text)
@@ -164,6 +165,7 @@ def form(c: Controller) -> None:
 def first_deploy(c: Controller) -> None:
     c.versions = {"billing": "1", "mail": "1"}
     c.apply()
+    expect([c.listed[0].show("Environment", name) for name in c.versions] == ["", "MODE=live"], "raftd_services")
 
 
 def setting(c: Controller) -> None:
@@ -194,9 +196,30 @@ def bad_version(c: Controller) -> None:
     c.beats.await_version("billing", "2")
 
 
+def repeat(c: Controller) -> None:
+    """The sound host gives up before the failures are forgotten, so it does not try the others again."""
+    leader = c.leader()
+    term = leader.ctl("leader")["term"]
+    c.run(failures=1)
+    expect(leader.ctl("leader")["term"] == term, "the leadership has moved")
+
+
 def roll_back(c: Controller) -> None:
     c.versions["billing"] = "2"
     c.apply()
+
+
+def worst_day(c: Controller) -> None:
+    """The last sound host loses its power. The roll-back fails there, and in the test of the cluster."""
+    bad_version(c)
+    sound = c.leader()
+    sound.end()
+    c.versions["billing"] = "2"
+    c.run(failures=2)
+    c.beats.await_version("billing", "2")
+    sound.boot()
+    c.run()
+    c.expect_rest()
 
 
 def add(c: Controller) -> None:
@@ -263,7 +286,8 @@ def upgrade(c: Controller) -> None:
 Step = Callable[[Controller], None]
 # Each story has new hosts. Its steps build on each other.
 STORIES: dict[str, list[Step]] = {
-    "new": [form, first_deploy, setting, deploy, bad_version, roll_back, add, remove, power_loss, rebuild, put_back],
+    "new": [form, first_deploy, setting, deploy, bad_version, repeat, roll_back, worst_day, add, remove, power_loss,
+            rebuild, put_back],
     "upgrade": [by_hand, upgrade]}
 
 

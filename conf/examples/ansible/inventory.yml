@@ -21,8 +21,12 @@ raftd:
     # For example: {raft: {election_timeout: 1s}}
     raftd_settings: {}
 
-    # The programs that run only on the leader, each under its name. For example: {billing: files/billing-1.0}
-    # Another file deploys that version. A name that you delete keeps its unit, but no longer moves the leadership.
+    # The programs that run only on the leader, each one executable file. For example: {billing: files/billing-1.0}
+    # Another file deploys that version, or rolls back to it.
+    # A name that you delete keeps its unit, but no longer moves the leadership.
     raftd_applications: {}
+    # More settings for the [Service] of a program. Without them, it can write only to /var/lib/NAME.
+    # For example: {billing: {ReadWritePaths: /srv/invoices, Environment: MODE=live}}
+    raftd_services: {}
     # Shell commands that succeed while a program works. For example: {billing: "curl -fsS http://127.0.0.1:8080/"}
     raftd_checks: {}
