@@ -349,13 +349,14 @@ def test_a_namesake_that_returns_is_no_longer_silent(first):
 
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftctl")
-@pytest.mark.parametrize("speed, words", [(20, []), (1, ["--force"])])
-def test_a_member_that_has_died_in_its_maintenance_is_replaced(first, speed, words):
+@pytest.mark.parametrize("clock, words", [("+0 i0.2", []), ("+0", ["--force"])])
+def test_a_member_that_has_died_in_its_maintenance_is_replaced(first, clock, words):
+    """The five minutes pass by 0.2 s at each look at the clock. A fast clock would also shorten the time of a write."""
     _, node = grow(first), grow(first)
     maintain(node).ends()
     node.kill()
     line = ["invite", node.name, node.address, "--replace", node.name]
     assert "in maintenance" in refused(first, *line, status=5, timeout="2s")
-    done = subprocess.run([RAFTCTL, *line, *words, "-c", first.conf], env=faked(f"+0 x{speed}"), capture_output=True,
+    done = subprocess.run([RAFTCTL, *line, *words, "-c", first.conf], env=faked(clock), capture_output=True,
                           text=True, timeout=120 * SLOWDOWN, check=False)
     assert done.returncode == 0 and members(first)[node.name]["invited"], done.stderr
