@@ -70,7 +70,8 @@ void raftd_space_turn(struct server *s)
                                         .free_bytes = space.free_bytes,
                                         .reserve_bytes = space.log_bytes + space.state_bytes,
                                         .log_reserve_bytes = space.log_bytes,
-                                        .log_kept_bytes = space.log_kept_bytes});
+                                        .log_kept_bytes = space.log_kept_bytes,
+                                        .log_tail_bytes = space.log_tail_bytes});
     const enum server_room room = room_of(s, &space);
     if (room != s->room) {
         s->room = room;

@@ -320,6 +320,7 @@ void store_space_get(const struct store *s, struct store_space *out)
                                 .log_bytes = log.ahead_bytes > tails ? log.ahead_bytes - tails : 0,
                                 .state_bytes = state.ahead_bytes,
                                 .log_kept_bytes = log.kept_bytes,
+                                .log_tail_bytes = tails,
                                 .wanted_bytes = log.wanted_bytes};
 }
 

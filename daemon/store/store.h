@@ -197,6 +197,7 @@ struct store_space {
     uint64_t free_bytes;             /* of the file system at the last attempt */
     uint64_t log_bytes, state_bytes; /* reserved ahead, beyond what each uses */
     uint64_t log_kept_bytes;         /* of log_bytes: for the time in which the disk is low */
+    uint64_t log_tail_bytes;         /* of the records that only the journal has */
     uint64_t wanted_bytes;           /* the target for each of the two */
 };
 

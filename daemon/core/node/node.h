@@ -302,6 +302,7 @@ struct node_space {             /* on the file system of the data directory */
     uint64_t reserve_bytes;     /* reserved in all */
     uint64_t log_reserve_bytes; /* the part of it that is for the log */
     uint64_t log_kept_bytes;    /* the part of that for a low disk; 0: it cannot become low */
+    uint64_t log_tail_bytes;    /* of entries that are durable, but have no pages yet */
 };
 /* While its disk is low, a leader hands over to a voter with disk space. If there is none, it
  * refuses transactions with a put; the others use the reserve. Hellos report the state. */

@@ -266,6 +266,7 @@ static void tails_count_as_used_reserve(void **state)
     store_space_get(rig.store, &space);
     assert_in_range(space.log_bytes, rig.reserve_bytes - 3 * QUARTER,
                     rig.reserve_bytes - 2 * QUARTER);
+    assert_int_equal(space.log_tail_bytes, 2 * (STORE_ENTRY_HEADER_SIZE + QUARTER));
 }
 
 static void a_replay_fits_into_the_map(void **state)

@@ -13,17 +13,30 @@ enum {
     STEADY_COMMITS = 128,              /* in a row, each with at most that gap */
 };
 
-/* The size of the log with one more entry: what is on disk, entries on their way there, and the
- * new one. Entries count as on their way until they are applied, which is a little too long. */
+/* Entries count as on their way to the disk until they are both saved and applied. The followers
+ * commit without the leader's disk, so either can come first. */
+static uint64_t bytes_on_their_way(const struct node *n)
+{
+    return max_u64(n->proposals.open_bytes, n->proposals.unsaved_bytes);
+}
+
+/* The size of the log with one more entry. */
 static uint64_t log_use_with(const struct node *n, size_t size)
 {
-    return n->disk.log_used + n->proposals.open_bytes + size;
+    return n->disk.log_used + bytes_on_their_way(n) + size;
 }
 
 static bool log_is_full(const struct node *n, size_t size)
 {
     return n->disk.log_limit > 0 &&
            log_use_with(n, size) > n->disk.log_limit / 100 * NODE_LOG_FULL_PERCENT;
+}
+
+/* Could the log turn out to be full, once the earlier entries have their pages? An entry counts with
+ * its bytes until then, and its pages can be twice as large. */
+static bool outruns_map(const struct node *n, size_t size)
+{
+    return log_is_full(n, size + n->proposals.unsaved_bytes + n->disk.space.log_tail_bytes);
 }
 
 /* Can it make the state larger? */
@@ -37,7 +50,7 @@ static bool grows(const struct blob *txn)
 /* The last part of the reserve is kept for terms, votes, no-ops and memberships. */
 static bool is_reserve_used_up(const struct node *n, size_t size)
 {
-    return n->disk.space.log_reserve_bytes < n->proposals.open_bytes + size + NODE_SPACE_KEPT_BYTES;
+    return n->disk.space.log_reserve_bytes < bytes_on_their_way(n) + size + NODE_SPACE_KEPT_BYTES;
 }
 
 /* Deletes are accepted until the rest of the reserve is needed. */
@@ -67,7 +80,7 @@ static int check_space(const struct node *n, const struct blob *txn)
     if (disk_refuses(n, txn)) {
         return motives_find_space(n) ? -RD_ETRANSFER : -RD_ENO_SPACE;
     }
-    return outruns_disk(n, txn) ? -RD_ENOT_READY : 0;
+    return outruns_disk(n, txn) || outruns_map(n, txn->size) ? -RD_ENOT_READY : 0;
 }
 
 bool proposals_have_room(const struct node *n, size_t size)

@@ -336,6 +336,69 @@ static void puts_do_not_use_up_the_reserve_while_the_disk_of_the_leader_is_slow(
     rig_done(&g);
 }
 
+static void deletes_that_the_disk_of_the_leader_lacks_use_the_reserve(void **state)
+{
+    (void)state;
+    struct rig g;
+    uint64_t token = 0;
+
+    rig_init(&g, 3, 3);
+    all_low(&g, true);
+    const raft_id leader = rig_leader(&g);
+    rig_run(&g, 300);
+    set_room(&g, leader, true, NODE_SPACE_KEPT_BYTES + 300);
+    g.disk_held[leader] = true;
+    do {
+        assert_true(token < 10);
+        write_txn(&g, leader, ++token, txn_of(&del, 1, false));
+    } while (rig_wait(&g, token)->code == 0);
+    assert_true(token > 2);
+    assert_code(rig_answer(&g, token), -RD_ENO_SPACE);
+    rig_done(&g);
+}
+
+enum { MAP = 100000, MAP_FULL = MAP / 100 * NODE_LOG_FULL_PERCENT };
+
+static void puts_do_not_fill_the_map_while_the_disk_of_the_leader_is_slow(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_init(&g, 3, 3);
+    const raft_id leader = rig_leader(&g);
+    rig_run(&g, 300);
+    node_set_log_use(g.nodes[leader], MAP_FULL - 500, MAP);
+    const uint64_t delayed = outrun_disk(&g, leader, 0);
+    g.disk_held[leader] = false;
+    assert_code(rig_wait(&g, delayed), 0);
+
+    const uint64_t refused = outrun_disk(&g, leader, 30);
+    node_set_log_use(g.nodes[leader], MAP_FULL, MAP);
+    g.disk_held[leader] = false;
+    assert_code(rig_wait(&g, refused), -RD_ENO_SPACE);
+    rig_done(&g);
+}
+
+static void a_put_waits_if_the_pages_of_the_tail_may_fill_the_map(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_init(&g, 1, 1);
+    (void)rig_leader(&g);
+    node_set_log_use(g.nodes[1], MAP_FULL - 5000, MAP);
+    node_set_space(g.nodes[1], &(struct node_space){.log_tail_bytes = 4000});
+    write_txn(&g, 1, 1, txn_of(&put, 1, false));
+    assert_code(rig_wait(&g, 1), 0);
+    node_set_space(g.nodes[1], &(struct node_space){.log_tail_bytes = 5000});
+    write_txn(&g, 1, 2, txn_of(&put, 1, false));
+    rig_run(&g, 1000);
+    assert_null(rig_answer(&g, 2));
+    node_set_space(g.nodes[1], &(struct node_space){0});
+    assert_code(rig_wait(&g, 2), 0);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +412,9 @@ int main(void)
         cmocka_unit_test(membership_changes_still_work),
         cmocka_unit_test(waiting_writes_are_counted_once),
         cmocka_unit_test(puts_do_not_use_up_the_reserve_while_the_disk_of_the_leader_is_slow),
+        cmocka_unit_test(deletes_that_the_disk_of_the_leader_lacks_use_the_reserve),
+        cmocka_unit_test(puts_do_not_fill_the_map_while_the_disk_of_the_leader_is_slow),
+        cmocka_unit_test(a_put_waits_if_the_pages_of_the_tail_may_fill_the_map),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
