@@ -21,14 +21,28 @@ static bool has_recovered(const struct application_cell *c)
     return c->suspect_ms && !c->crashes && c->failed_ms == c->lost_ms;
 }
 
+/* Any user can start a program with a name. That alone must keep no service with rights down. */
+static bool yields_to(const struct table_column *a, const struct table_column *gain)
+{
+    return a->is_stray ||
+           (a->is_alone && !a->is_expected && gain->rank < a->rank && !gain->is_alone);
+}
+
 /* ---- The leader ---- */
+
+/* Is this a job of a user with rights that may be starting again and again? */
+static bool repeats(const struct table_column *a, const struct application_cell *own)
+{
+    return own->finishes && a->rank == APPLICATION_TRUSTED &&
+           (cell_is_connected(own) || own->gone_ms < RETURN_MS);
+}
 
 struct standing {
     bool runs_one;
     bool has_trusted_stray;
     bool has_copy;                  /* also one that has not lasted yet */
     enum application_rank finished; /* the best rank of a finished job */
-    bool repeats; /* a job of a user with rights may be starting again and again */
+    bool repeats;                   /* one of its jobs does */
     mono_ms led_ms;
 };
 
@@ -42,11 +56,23 @@ static struct standing standing_of(const struct application_table *t, mono_ms le
         s.runs_one |= cell_works(own);
         s.has_trusted_stray |= cell_is_recent(own) && a->is_stray && a->rank == APPLICATION_TRUSTED;
         s.has_copy |= cell_is_connected(own);
-        s.repeats |= own->finishes && a->rank == APPLICATION_TRUSTED &&
-                     (cell_is_connected(own) || own->gone_ms < RETURN_MS);
+        s.repeats |= repeats(a, own);
         s.finished = own->finishes && a->rank < s.finished ? a->rank : s.finished;
     }
     return s;
+}
+
+/* Would that member give the application up again, for a job that repeats here? */
+static bool would_yield(const struct application_table *t, const struct table_column *a,
+                        uint32_t member)
+{
+    TABLE_EACH (job, t) {
+        if (repeats(job, &job->on[t->leader]) && !cell_is_connected(&job->on[member]) &&
+            yields_to(a, job)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Is this application a reason to move to that member? A new copy on the leader gets its chance. A
@@ -57,7 +83,7 @@ static bool is_gain(const struct application_table *t, const struct standing *s,
     const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
 
     if (cell_is_connected(own) || own->finishes || a->rank == APPLICATION_TIMED ||
-        !cell_is_connected(other)) {
+        !cell_is_connected(other) || would_yield(t, a, member)) {
         return false;
     }
     const bool would_return = s->repeats || (s->has_trusted_stray && other->finishes);
@@ -80,13 +106,6 @@ static bool goes_on(const struct application_cell *own, const struct application
 
     return is_offered(other) ||
            (cell_is_connected(other) && other->since_ms >= APPLICATION_LASTS_MS && is_excused);
-}
-
-/* Any user can start a program with a name. That alone must keep no service with rights down. */
-static bool yields_to(const struct table_column *a, const struct table_column *gain)
-{
-    return a->is_stray ||
-           (a->is_alone && !a->is_expected && gain->rank < a->rank && !gain->is_alone);
 }
 
 /* An application that works, and that a move for `gain` would give up; NULL: there is none. */
