@@ -32,6 +32,7 @@ foreach seed : ['1300014945', '2100012398', '2100039214', '2100068784', '2100167
     '2400057244', '2400086648', '2400089811', '2400177242', '930100350']
   tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed], 'suite': 'sim'}}
 endforeach
-foreach seed, mode : {'910100507': '--dense', '910102997': '--planned', '910101999': '--rollouts'}
+foreach seed, mode : {'910100507': '--dense', '910102997': '--planned', '910101999': '--rollouts',
+    '930103865': '--rollouts'}
   tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, mode], 'suite': 'sim'}}
 endforeach

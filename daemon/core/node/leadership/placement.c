@@ -108,14 +108,21 @@ static bool goes_on(const struct application_cell *own, const struct application
            (cell_is_connected(other) && other->since_ms >= APPLICATION_LASTS_MS && is_excused);
 }
 
-/* An application that works, and that a move for `gain` would give up; NULL: there is none. */
+/* An application that works, and that a move for `gain` would give up; NULL: there is none.
+ * An earlier release hands back after a job, and cannot tell that it was one. So a leader that was
+ * drawn here lets nothing yield to such a member, other than for a loss of its own. */
 static const struct table_column *given_up(const struct application_table *t,
-                                           const struct table_column *gain, uint32_t member)
+                                           const struct table_column *gain, uint32_t member,
+                                           bool was_drawn)
 {
+    const bool may_yield =
+        !was_drawn || !t->members[member].is_guessed || gain->on[t->leader].cause;
+
     TABLE_EACH (a, t) {
         const struct application_cell *own = &a->on[t->leader];
 
-        if (cell_works(own) && !yields_to(a, gain) && !goes_on(own, &a->on[member])) {
+        if (cell_works(own) && !(may_yield && yields_to(a, gain)) &&
+            !goes_on(own, &a->on[member])) {
             return a;
         }
     }
@@ -185,7 +192,7 @@ const struct table_column *placement_obstacle(const struct application_table *t,
     const struct application_cell *other = table_cell_on(t, gain, id);
 
     return hope_of(&gain->on[t->leader], other, false)
-               ? given_up(t, gain, (uint32_t)(other - gain->on))
+               ? given_up(t, gain, (uint32_t)(other - gain->on), false)
                : gain;
 }
 
@@ -200,7 +207,8 @@ static struct placement follow(const struct application_table *t, struct placeme
         const struct application_cell *own = &a->on[t->leader];
 
         for (uint32_t i = 0; i < t->members_count; i++) {
-            const bool is_better = f.voters >> i & 1 && is_gain(t, &s, a, i) && !given_up(t, a, i);
+            const bool is_better =
+                f.voters >> i & 1 && is_gain(t, &s, a, i) && !given_up(t, a, i, f.was_drawn);
             const uint64_t hope = is_better ? hope_of(own, &a->on[i], may_try) : 0;
 
             if (hope > most ||

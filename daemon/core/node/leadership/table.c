@@ -105,6 +105,7 @@ static void add_counts(struct application_table *t, uint32_t at,
     const struct peer_host *host = &t->members[at].host;
     struct application_cell cell = application_cell_empty;
 
+    t->members[at].is_guessed = true;
     cell.since_ms = APPLICATION_LONG_AGO;
     if (host->failures) {
         cell.failures = host->failures;

@@ -13,6 +13,7 @@ struct table_member {
     raft_id id;
     bool is_voter;
     struct peer_host host;
+    bool is_guessed; /* table_fill() has made its cells from counts */
     /* Only during table_fill(): */
     const struct blob *row; /* NULL: it tells only the counts in `host`, as before 0.8.0 */
     mono_ms row_age_ms;
