@@ -120,8 +120,11 @@ class Sidecar(Exec):
     port = 7003
 
     def install(self, host: Host) -> None:
+        """It has a name if the example of the installed release has one."""
+        name = "Environment=RAFTD_APPLICATION=%N\n"
+        name *= name in (host.root / DOCUMENTS / "examples" / self.unit).read_text()
         write(host, {self.unit: "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
-                                f"User=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
+                                f"{name}User=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
 
     def has_standbys(self, hosts: Hosts) -> bool:
         """The unit is active before the program has announced itself."""

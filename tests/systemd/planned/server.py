@@ -44,7 +44,8 @@ def store() -> Work:
 def sidecar() -> Work:
     sys.path.append("/usr/share/doc/raftd/examples")
     from sidecar import Sidecar
-    claim = Sidecar(name="sidecar")
+    name = os.environ.get("RAFTD_APPLICATION")
+    claim = Sidecar(name=name) if name else Sidecar()
     claim.start()
     return lambda _: claim.fence()
 
