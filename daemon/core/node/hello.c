@@ -183,10 +183,7 @@ void node_hello(struct node *n, const struct peer_hello *hello)
         if (!same) { /* what the earlier process did does not count for this one */
             peer->up = false;
             peer->heard = 0;
-            peer->host = (struct peer_host){0};
-            peer->host_term = 0;
-            blob_unref(blob_take(&peer->row));
-            n->hosts.taken++;
+            hosts_forget(n, hello->id);
             promises_meet(n, peer, hello);
             address_met(n, hello->id);
         }

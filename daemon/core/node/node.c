@@ -44,6 +44,7 @@ void node_free(struct node *n)
     report_free(n);
     refusals_free(n);
     known_free(n);
+    hosts_free(n);
     buf_done(&n->scratch);
     apply_free(n);
     state_free(n->state);

@@ -2,46 +2,90 @@
 
 #include "core/node/internal.h"
 
-struct peer_host node_member_host(const struct node *n, raft_id id)
+/* RAFT_MEMBERS_MAX: it has none. */
+static uint32_t place_of(const struct node *n, raft_id id)
 {
-    const struct node_peer *peer = known_find(n, id);
+    uint32_t at = 0;
 
-    if (id == n->config.raft.id) {
-        return applications_of_host(n);
+    while (at < RAFT_MEMBERS_MAX && n->hosts.told[at].id != id) {
+        at++;
     }
-    return peer ? peer_host_aged(peer->host, n->now - peer->host_at) : (struct peer_host){0};
+    return at;
 }
 
+/* It is empty if nothing was told. */
+static struct told_host told_of(const struct node *n, raft_id id)
+{
+    const uint32_t at = place_of(n, id);
+
+    return at < RAFT_MEMBERS_MAX ? n->hosts.told[at] : (struct told_host){.at = n->now};
+}
+
+struct peer_host node_member_host(const struct node *n, raft_id id)
+{
+    const struct told_host told = told_of(n, id);
+
+    return id == n->config.raft.id ? applications_of_host(n)
+                                   : peer_host_aged(told.host, n->now - told.at);
+}
+
+raft_term hosts_told_in(const struct node *n, raft_id id)
+{
+    return told_of(n, id).term;
+}
+
+void hosts_forget(struct node *n, raft_id id)
+{
+    const uint32_t at = place_of(n, id);
+
+    if (at < RAFT_MEMBERS_MAX) {
+        blob_unref(n->hosts.told[at].row);
+        n->hosts.told[at] = (struct told_host){0};
+        n->hosts.taken++;
+    }
+}
+
+void hosts_free(struct node *n)
+{
+    for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        blob_unref(n->hosts.told[i].row);
+    }
+}
+
+/* There is a place for each member, because that of a former one is used again. */
 void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row)
 {
-    struct node_peer *peer = known_find(n, id);
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_view view = view_of(n);
+    struct told_host *told = n->hosts.told;
 
-    if (peer && host.is_told) {
-        const struct raft_view view = view_of(n);
-
-        blob_unref(peer->row);
-        peer->row = blob_ref(row);
-        peer->host = host;
-        n->hosts.taken++;
-        peer->host_at = n->now;
-        peer->host_term = view.state == RAFT_LEADER ? view.term : 0;
+    if (!host.is_told || !membership_find(m, id)) {
+        return;
     }
+    hosts_forget(n, id);
+    while (told->id && membership_find(m, told->id)) {
+        told++;
+    }
+    blob_unref(told->row);
+    *told = (struct told_host){id, host, blob_ref(row), n->now,
+                               view.state == RAFT_LEADER ? view.term : 0};
+    n->hosts.taken++;
 }
 
 struct blob *hosts_row(const struct node *n, raft_id id)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct told_host told = told_of(n, id);
 
     if (id == n->config.raft.id) {
         return applications_row(n);
     }
-    if (!peer || !peer->row) {
+    if (!told.row) {
         return NULL;
     }
-    struct blob *row = blob_copy(peer->row->data, peer->row->size);
+    struct blob *row = blob_copy(told.row->data, told.row->size);
     struct application_entry *entries = (void *)row->data;
     for (uint32_t i = 0; i < application_row_count(row); i++) {
-        application_cell_age(&entries[i].cell, n->now - peer->host_at);
+        application_cell_age(&entries[i].cell, n->now - told.at);
     }
     return row;
 }
@@ -54,12 +98,12 @@ const struct application_table *node_applications(const struct node *n)
 /* A member of 0.6.0 does not say whether its exec is timed. */
 static struct table_member member_of(const struct node *n, const struct raft_member *member)
 {
-    const struct node_peer *peer = known_find(n, member->id);
+    const struct told_host told = told_of(n, member->id);
     struct table_member m = {.id = member->id,
                              .is_voter = member->role == RAFT_VOTER,
                              .host = node_member_host(n, member->id),
-                             .row = peer ? peer->row : NULL,
-                             .row_age_ms = peer ? n->now - peer->host_at : 0};
+                             .row = told.row,
+                             .row_age_ms = n->now - told.at};
 
     if (!m.host.is_counted && n->applications.had_timed) {
         m.host.applications[APPLICATION_TIMED] = m.host.applications[APPLICATION_OTHER];

@@ -136,7 +136,7 @@ static bool could_take_over(const struct node *n, raft_id id, raft_term term)
     const bool is_spared = id == n->motives.predecessor.id && term == n->motives.predecessor.term &&
                            n->now < n->motives.predecessor.spared_until;
 
-    return peer && peer->up && peer->host_term == term && !is_spared &&
+    return peer && peer->up && hosts_told_in(n, id) == term && !is_spared &&
            (has_space(n, id) || n->disk.space.low) && can_write(n, id);
 }
 

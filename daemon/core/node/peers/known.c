@@ -40,7 +40,6 @@ static struct node_peer *free_unwanted(struct node *n)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
         if (!known_address(n, n->known.items[i].hello.id)) {
-            blob_unref(blob_take(&n->known.items[i].row));
             return &n->known.items[i];
         }
     }
@@ -66,9 +65,6 @@ struct node_peer *known_add(struct node *n)
 
 void known_free(struct node *n)
 {
-    for (uint32_t i = 0; i < n->known.count; i++) {
-        blob_unref(n->known.items[i].row);
-    }
     mem_free(n->known.items);
 }
 

@@ -2,8 +2,7 @@
  * is up.
  *
  * Each node has one row (struct node_peer). These files change the rows, each of them the fields
- * that it is responsible for: hello.c, links.c, targets.c, contact.c, hosts.c, promises.c and
- * slowness.c. */
+ * that it is responsible for: hello.c, links.c, targets.c, contact.c, promises.c and slowness.c. */
 #ifndef RAFTD_CORE_NODE_PEERS_KNOWN_H
 #define RAFTD_CORE_NODE_PEERS_KNOWN_H
 
@@ -24,10 +23,6 @@ struct node_peer {
     mono_ms answered; /* when it last answered a leader, as that leader reported; 0: not known */
     struct peer_memory seen; /* what its data directory has promised to this node (promises.c) */
     struct slowness slowness;
-    struct peer_host host;
-    struct blob *row;    /* of its applications; one reference owned. NULL: not told */
-    mono_ms host_at;     /* when those were told */
-    raft_term host_term; /* the term in which this node led then; 0: it did not lead */
 };
 
 struct known {

@@ -5,7 +5,7 @@
  *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
  *                                or with `exits` it ends with 0, and its unit restarts it after 1 s
  *   stop, fail, finish NODES NAME
- *   drain, undrain, kill, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
+ *   drain, undrain, kill, restart, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
  *   expect NODES [NAME,...]      [cluster] applications
  *   step-down NODE, transfer NODE
  *   wait SECONDS
@@ -177,6 +177,8 @@ static void run_on(raft_id id, const char *name, const char *line)
         node_set_drained(g.nodes[id], has(line, "drain"));
     } else if (has(line, "kill")) {
         rig_kill(&g, id);
+    } else if (has(line, "restart")) {
+        rig_restart(&g, id);
     } else if (has(line, "freeze") || has(line, "thaw")) {
         g.stopped[id] = has(line, "freeze");
     } else if (has(line, "old")) {
