@@ -543,30 +543,34 @@ static void a_refusal_by_the_quota_has_numbers(void **state)
 }
 
 /* Writes on their way to the disk count, too, so that one commit cannot exceed the limit of the
- * map. */
+ * map. One that fits only if their pages are small waits for those. */
 static void writes_that_would_fill_the_log_are_refused(void **state)
 {
     (void)state;
-    enum { BIG = 400 * 1024 };
+    enum { BIG = 400 * 1024, BIGGER = 500 * 1024 };
     struct rig g;
-    char *big = mem_zalloc(BIG + 1);
+    char *bigger = mem_zalloc(BIGGER + 1);
+    const char *big = bigger + BIGGER - BIG;
 
-    memset(big, 'v', BIG);
+    memset(bigger, 'v', BIGGER);
     rig_init(&g, 1, 1);
     (void)rig_leader(&g);
     set_log_use(&g, 1, 100 * 1024);
     g.disk_held[1] = true;
     rig_write(&g, 1, 1, "a", big, 60000);
+    const raft_index first = rig_view(&g, 1).last;
     rig_write(&g, 1, 2, "b", big, 60000);
-    rig_write(&g, 1, 3, "c", big, 60000);
+    rig_write(&g, 1, 3, "c", bigger, 60000);
+    assert_int_equal(rig_view(&g, 1).last, first);
+    assert_refused(&g, 3, "the log fills 9% of storage.map_size (1M), with this write 97%");
     rig_write(&g, 1, 4, "d", "v", 60000);
-    assert_refused(&g, 3, "the log fills 9% of storage.map_size (1M), with this write 126%");
+    assert_int_equal(rig_view(&g, 1).last, first + 1);
     g.disk_held[1] = false;
     rig_run(&g, 100);
     assert_int_equal(rig_answer(&g, 1)->code, 0);
-    assert_int_equal(rig_answer(&g, 2)->code, 0);
     assert_int_equal(rig_answer(&g, 4)->code, 0); /* small enough */
-    mem_free(big);
+    assert_code(rig_wait(&g, 2), 0);              /* it is tried again with each heartbeat */
+    mem_free(bigger);
     rig_done(&g);
 }
 
