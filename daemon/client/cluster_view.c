@@ -143,10 +143,13 @@ struct applications_view applications_view_of(const struct cluster_view *v)
     view.is_known =
         view.moves_by_itself || (leader && leader->reports_exec && self && self->has_exec);
     for (uint32_t i = 0; i < v->count; i++) {
-        view.untold |= (uint32_t)(view.is_sum && !v->members[i].reports_exec) << i;
-        view.sum.copies |= (uint32_t)v->members[i].has_application << i;
-        view.sum.failed |= (uint32_t)(v->members[i].failed_ms != UINT64_MAX) << i;
-        view.sum.failed_ms[i] = v->members[i].failed_ms;
+        const struct member_view *m = &v->members[i];
+        const uint32_t bit = cluster_view_bit(v, m->id);
+
+        view.untold |= view.is_sum && !m->reports_exec ? bit : 0;
+        view.sum.copies |= m->has_application ? bit : 0;
+        view.sum.failed |= m->failed_ms != UINT64_MAX ? bit : 0;
+        view.sum.failed_ms[i] = m->failed_ms;
     }
     view.count = view.is_sum ? 1 : (uint32_t)min_u64(json_array_size(rows), APPLICATIONS_VIEW_MAX);
     for (uint32_t i = 0; i < view.count; i++) {

@@ -17,7 +17,9 @@ static uint32_t successors(const struct duty_facts *f)
     for (uint32_t i = 0; i < f->cluster->count; i++) {
         const struct member_view *m = &f->cluster->members[i];
 
-        set |= (uint32_t)(m->is_voter && !m->is_silent && m->can_write && !m->is_drained) << i;
+        if (m->is_voter && !m->is_silent && m->can_write && !m->is_drained) {
+            set |= 1U << i;
+        }
     }
     return set & ~cluster_view_bit(f->cluster, f->member);
 }
