@@ -26,10 +26,16 @@ Outputs = dict[Host, str]
 
 # ---- The operator ----
 
+def in_order(cluster: Cluster, block: str) -> list[tuple[int, str]]:
+    """The page says at its top that Patroni's primary stops last."""
+    last = cluster.kinds["patroni"].place().number if "stop $APPLICATIONS" in block else None
+    return sorted(steps(block), key=lambda step: step[0] == last)
+
+
 def type_block(cluster: Cluster, block: str) -> Outputs:
     """Returns what the block has printed on each of its hosts."""
     outputs: Outputs = {}
-    for number, command in steps(block):
+    for number, command in in_order(cluster, block):
         host = cluster.hosts[number - 1]
         line = with_ids(command, lambda n: cluster.hosts[n - 1].id())
         shell = ["env", f"APPLICATIONS={cluster.units(host)}", "SCOPE=test", "bash", "-o", "pipefail", "-c"]
@@ -84,18 +90,20 @@ def type_on_newest(cluster: Cluster, checks: Outputs, *texts: str) -> None:
         type_block(cluster, exchanged(block, 1, newest(checks).number))
 
 
-def start_applications(cluster: Cluster) -> None:
+def start_applications(cluster: Cluster) -> Host:
     """The page's web2 has led last. The stand-in for LavinMQ has no messages to lose, so this checks that its last
-    leader leads again."""
+    leader leads again. Returns Patroni's primary."""
     in_sync, find_primary, promote, start = blocks("After recover or restore")
     broker = cluster.kinds["lavinmq"]
     leader, since = broker.place(), time.monotonic()
     type_block(cluster, exchanged(in_sync, 2, leader.number))
     lines = type_block(cluster, find_primary)
-    type_block(cluster, exchanged(promote, 2, max(lines, key=lambda host: lines[host]).number))
+    primary = max(lines, key=lambda host: lines[host])
+    type_block(cluster, exchanged(promote, 2, primary.number))
     type_block(cluster, start)
     wait_until(lambda: broker.record.sent > since, 40, "LavinMQ has a leader")
     expect(broker.place() == leader, f"LavinMQ's last leader was {leader}, but {broker.place()} leads")
+    return primary
 
 
 # ---- What happens to the hosts ----
@@ -134,14 +142,17 @@ def make_primary(cluster: Cluster, host: Host) -> None:
                                            host, "--force", check=False), 30, f"Patroni switches over to {host}"))
 
 
+def await_row(cluster: Cluster) -> None:
+    since = time.monotonic()
+    wait_until(lambda: cluster.kinds["patroni"].record.sent > since, 30, "Patroni commits a row")
+
+
 def outdate_primary(cluster: Cluster, successor: Host) -> None:
     """Afterwards the present primary lacks committed rows, so they are lost if it becomes the primary again."""
-    patroni = cluster.kinds["patroni"]
-    old = patroni.place()
+    old = cluster.kinds["patroni"].place()
     make_primary(cluster, successor)
     old.run("systemctl", "stop", "patroni")
-    since = time.monotonic()
-    wait_until(lambda: patroni.record.sent > since, 30, "Patroni commits a row")
+    await_row(cluster)
 
 
 def fence(host: Host) -> int:
@@ -245,8 +256,10 @@ def new_cluster_stays(cluster: Cluster) -> None:
 
 
 def snapshots(cluster: Cluster) -> None:
-    """Only raftd's data goes back, so that each lost row counts. The applications start at the boot."""
+    """Only raftd's data goes back, so that each lost row counts. The applications start at the boot. Patroni's primary
+    is on the first host of the page's lists."""
     stop, check, *recover = blocks("All members went back to snapshots")
+    make_primary(cluster, cluster.members[0])
     for host in cluster.members:
         host.shell(f"systemctl stop {RAFTD}; cp -a {DATA} {DATA}.snapshot; systemctl start raftd")
         members.await_voters(cluster.members)
@@ -258,10 +271,11 @@ def snapshots(cluster: Cluster) -> None:
         shutil.rmtree(host.root / DATA[1:])
         (host.root / f"{DATA[1:]}.snapshot").rename(host.root / DATA[1:])
     power_on(cluster, cluster.members)
+    await_row(cluster)
 
     type_block(cluster, stop)
     type_on_newest(cluster, type_block(cluster, check), *recover)
-    start_applications(cluster)
+    expect(start_applications(cluster) == cluster.members[0], "Patroni has failed over while the hosts were stopped")
     expect_higher_fence(cluster.members[0], before)
 
 
