@@ -290,6 +290,7 @@ class Vault(Program):
         if not self.active:
             self.call("sys/mounts/secret", {"type": "kv", "options": {"version": "2"}})
         wait_until(lambda: self.ask("secret/config")[0] == 200, 60, "Vault has its engine", 0.2)
+        self.store("first")  # its key raises the level, and for that all members have to be up
         self.leader = self.call("sys/leader")
 
     def store(self, name: str) -> None:
