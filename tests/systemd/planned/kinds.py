@@ -121,8 +121,8 @@ class Sidecar(Exec):
 
     def install(self, host: Host) -> None:
         """It has a name if the example of the installed release has one."""
-        name = "Environment=RAFTD_APPLICATION=%N\n"
-        name *= name in (host.root / DOCUMENTS / "examples" / self.unit).read_text()
+        line = "Environment=RAFTD_APPLICATION=%N\n"
+        name = line if line in (host.root / DOCUMENTS / "examples" / self.unit).read_text() else ""
         write(host, {self.unit: "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
                                 f"{name}User=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
 
