@@ -11,7 +11,7 @@
 #include "client/cluster_view.h"
 #include "client/lock_view.h"
 
-enum { LAST_RELEASE = 7 }; /* the N of 0.N.0 */
+enum { LAST_RELEASE = 8 }; /* the N of 0.N.0 */
 
 static json_t *answer_of(int release, const char *command)
 {
