@@ -51,7 +51,9 @@ struct application { /* a copy on this host */
     bool is_starting; /* node_application_set_starting() */
     uint32_t record;
     mono_ms since;
-    mono_ms asked_at; /* the caller sets it at each `hold` */
+    /* The caller sets these two at each `hold`: */
+    mono_ms asked_at;
+    bool has_claim;
 };
 
 enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FAILED };

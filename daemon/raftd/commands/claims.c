@@ -102,6 +102,7 @@ static void answer_hold(struct server *s, struct slot *slot)
         hold.stop_limit = stop_limit(s, stop, slot->call);
     }
     tell_claim(s, slot->call, &now);
+    admin_call_application(slot->call)->has_claim = now.is_leader;
     hold.counts = node_application_counts(s->node, admin_call_application(slot->call));
     report_hold(&s->json, &now, &hold);
     commands_reply(s, slot, &s->json);

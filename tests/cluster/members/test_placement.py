@@ -4,11 +4,13 @@ The verdict comes from what the programs write, and not from raftd's views."""
 import contextlib
 import os
 import signal
+import subprocess
 import threading
 
 import pytest
-from exec_jobs import Exec, announce, told_of
-from harness import as_nobody, wait_until
+from exec_jobs import Exec, announce, claims_expire, told_of
+from harness import CALM, as_nobody, wait_until
+from maintenance import Command
 from views import leader_of
 
 SOUND, BROKEN = "exec sleep 1d", "exit 1"
@@ -170,6 +172,25 @@ def test_a_program_that_comes_during_a_hand_over_starts_once(trio, unit):
     wait_until(lambda: leader.status()["state"] != "leader", 30, "the hand-over has begun")
     unit(leader, "web", is_named=False)
     assert early.runs().starts() == [other.id]
+
+
+@pytest.mark.slow
+def test_a_copy_that_restarts_during_the_slow_stop_of_another_one_stays_a_standby(make_cluster, stack, unit, tmp_path):
+    cluster = make_cluster(2, options={**CALM, "raft.election_timeout": "2s"}).formed()
+    leader, other = leader_first(cluster)
+    slow = stack.enter_context(Exec(leader, "sh", "-c", "trap '' TERM; echo deaf >&2; read line", stdin=subprocess.PIPE,
+                                    options=["--name", "slow", "--grace", "1h"]))
+    slow.said("deaf")
+    quick, heir = unit(leader, "quick").runs(), unit(other, "quick")
+    first = quick.job
+    command = Command(other, "step-down")
+    wait_until(lambda: quick.job is not first and "waiting" in quick.job.err, 30, "the next copy is told to wait")
+    claims_expire(3)
+    slow.process.stdin.close()
+    command.ends()
+    heir.runs().stop()
+    quick.runs()
+    assert not any(loss["cause"] == "failed" for row in leader.status()["applications"] for loss in row["losses"])
 
 
 def test_a_drained_voter_that_wins_an_election_hands_over(trio, unit):

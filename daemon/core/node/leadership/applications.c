@@ -457,10 +457,12 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     }
 }
 
-/* Only an exec with a grace has promised to keep asking. */
+/* Ends an exec that has not asked for an election timeout in which it could have had a claim. Only an
+ * exec with a grace has promised to ask. A copy that was told to wait asks only when its stream calls it. */
 void node_application_check(struct node *n, struct application *app)
 {
-    const mono_ms since = n->applications.claims_since;
+    const struct applications *a = &n->applications;
+    const mono_ms since = app->has_claim ? a->claims_since : a->offers_since;
 
     if (app->grace_ms && since &&
         n->now > mono_later(since, app->asked_at) + n->config.raft.election_timeout_ms) {
@@ -507,7 +509,9 @@ void applications_turn(struct node *n)
     }
     const struct raft_view view = view_of(n);
     const bool has_claim = raft_claim_remaining(n->raft, n->now) > 0;
+    const bool offers = has_claim && !view.transfer && !n->handover.retiring;
     a->claims_since = !has_claim ? 0 : a->claims_since ? a->claims_since : n->now;
+    a->offers_since = !offers ? 0 : a->offers_since ? a->offers_since : n->now;
     if (view.state == RAFT_LEADER) {
         a->had_timed |= connected(a, KIND_TIMED) > 0;
     } else if (view.leader) {

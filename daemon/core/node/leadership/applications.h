@@ -44,6 +44,7 @@ struct applications {
     uint32_t grace_ms; /* node_set_grace() */
 
     mono_ms claims_since;  /* this node has had a claim to give since then; 0: it has none */
+    mono_ms offers_since;  /* the same, for a copy that has no claim yet */
     mono_ms starves_until; /* a program that ends until then has lacked its claim */
     bool had_timed;        /* since another node last led */
     raft_term named_in;    /* a request has named this node as the leader of this term; 0: none */

@@ -134,6 +134,50 @@ static void the_command_waits_beyond_its_timeout_for_a_program(void **state)
     assert_code(rig_answer(g, 900), 0);
 }
 
+static void check_for(struct rig *g, struct application *app, int ms)
+{
+    for (; ms > 0; ms -= 10) {
+        rig_run(g, 10);
+        node_application_check(g->nodes[1], app);
+    }
+}
+
+static void a_copy_that_waits_during_a_slow_stop_does_not_hang(void **state)
+{
+    struct rig *g = begin_to_stop(state, 2000, 90000);
+    struct application waiting = {.is_exec = true, .name = "a", .grace_ms = 1, .asked_at = g->now},
+                       holder = waiting;
+
+    holder.name = "b";
+    holder.has_claim = true;
+    assert_int_equal(node_application_begin(g->nodes[1], &waiting), 0);
+    assert_int_equal(node_application_begin(g->nodes[1], &holder), 0);
+    check_for(g, &holder, 600);
+    assert_false(holder.is_present);
+    check_for(g, &waiting, 4000);
+    assert_true(waiting.is_present);
+}
+
+static void a_copy_that_has_waited_gets_its_time_after_a_failed_hand_over(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    const struct peer_change c = {.kind = PEER_CHANGE_TRANSFER, .id = 2, .grace_ms = 90000};
+    struct application waiting = {.is_exec = true, .grace_ms = 1, .asked_at = g->now};
+
+    node_set_grace(g->nodes[1], 20000);
+    rig_change(g, 3, 900, &c, 2000);
+    assert_int_equal(node_application_begin(g->nodes[1], &waiting), 0);
+    check_for(g, &waiting, 1000);
+    rig_kill(g, 2);
+    for (int i = 0; i < 3000 && rig_view(g, 1).transfer; i++) {
+        check_for(g, &waiting, 10);
+    }
+    check_for(g, &waiting, 400);
+    assert_true(rig_public(g, 1).is_leader && waiting.is_present);
+    check_for(g, &waiting, 200);
+    assert_false(waiting.is_present);
+}
+
 static void sidecars_work_during_a_slow_stop(void **state)
 {
     struct rig *g = begin_to_stop(state, 2000, 90000);
@@ -395,6 +439,8 @@ int main(void)
         rig_test(a_short_timeout_on_a_follower_ends_the_wait),
         rig_test(a_hasty_stop_ends_the_wait),
         rig_test(the_command_waits_beyond_its_timeout_for_a_program),
+        rig_test(a_copy_that_waits_during_a_slow_stop_does_not_hang),
+        rig_test(a_copy_that_has_waited_gets_its_time_after_a_failed_hand_over),
         rig_test(sidecars_work_during_a_slow_stop),
         rig_test(a_holder_gets_nearly_whole_claims),
         cmocka_unit_test(a_hand_over_waits_for_the_first_rank),
