@@ -86,6 +86,7 @@ def test_it_is_the_last_resort_unless_a_transfer_names_it(members):
 
 def test_an_intended_change_host_by_host(members):
     jobs = {number: serve(members, number) for number in (1, 2, 3)}
+    members.until_on(1)  # the first holder probes for 0.2 s before it adds the address
     for number in (2, 3, 1):
         restart(members, jobs[number], number, TYPO)
     wait_until(lambda: members.owners(TYPO)[1] in (2, 3), 30, "a standby has the new address")
