@@ -91,7 +91,9 @@ class Sidecar:
         return fence if now() < until else None
 
     def alive(self):
-        """Feeds WatchdogSec= of the unit, unless on_gain or on_lose hangs or has raised an exception."""
+        """Feeds WatchdogSec= of the unit, unless on_gain or on_lose hangs or has raised an exception.
+        If the application handles SIGTERM, it must not call this afterwards. systemd would start the watchdog
+        again, and end the stop after WatchdogSec= instead of TimeoutStopSec=."""
         with self._changed:
             self._is_alive = True
             self._changed.notify()

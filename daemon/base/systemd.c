@@ -104,9 +104,13 @@ void systemd_ready(struct systemd *s)
     }
 }
 
+/* systemd ends the watchdog at a stop, but a ping would start it again. Its time would then replace
+ * the longer one of the stop. If the message is lost, systemd may still expect pings. */
 void systemd_stopping(struct systemd *s)
 {
-    (void)notify(s, "STOPPING=1");
+    if (notify(s, "STOPPING=1") == 0) {
+        s->watchdog_ms = 0;
+    }
 }
 
 void systemd_status(struct systemd *s, const char *status)

@@ -27,7 +27,7 @@ enum { SYSTEMD_READY_WAIT_MS = 5000 };
 
 /* waits while the queue is full, at most SYSTEMD_READY_WAIT_MS */
 void systemd_ready(struct systemd *s);
-void systemd_stopping(struct systemd *s);
+void systemd_stopping(struct systemd *s); /* it also ends the pings */
 /* One line for `systemctl status`. Sent if it differs from the last one. */
 void systemd_status(struct systemd *s, const char *status);
 /* The start or the stop may take this much longer from now on. */

@@ -177,6 +177,35 @@ static void test_watchdog_pings_at_half_the_time(void **state)
     systemd_done(&s);
 }
 
+static void test_no_ping_follows_the_start_of_a_stop(void **state)
+{
+    struct systemd s;
+
+    (void)state;
+    (void)setenv("WATCHDOG_USEC", "10000000", 1);
+    systemd_init(&s);
+    systemd_stopping(&s);
+    expect("STOPPING=1");
+    assert_true(systemd_watchdog(&s, 1000) == UINT64_MAX);
+    expect_nothing();
+    systemd_done(&s);
+}
+
+static void test_pings_go_on_if_systemd_has_missed_the_stop(void **state)
+{
+    struct systemd s;
+
+    (void)state;
+    (void)setenv("WATCHDOG_USEC", "10000000", 1);
+    systemd_init(&s);
+    for (int i = 0; i < 10000; i++) {
+        systemd_extend(&s, 1000);
+    }
+    systemd_stopping(&s);
+    assert_true(systemd_watchdog(&s, 1000) != UINT64_MAX);
+    systemd_done(&s);
+}
+
 /* The manager counts in microseconds: 72 minutes are more than 32 bits hold. */
 static void test_watchdogs_of_hours(void **state)
 {
@@ -287,6 +316,8 @@ int main(void)
         SYSTEMD_TEST(test_full_queue),
         SYSTEMD_TEST(test_abstract_socket),
         SYSTEMD_TEST(test_watchdog_pings_at_half_the_time),
+        SYSTEMD_TEST(test_no_ping_follows_the_start_of_a_stop),
+        SYSTEMD_TEST(test_pings_go_on_if_systemd_has_missed_the_stop),
         SYSTEMD_TEST(test_watchdogs_of_hours),
         SYSTEMD_TEST(test_watchdog_of_another_process),
         SYSTEMD_TEST(test_no_process_listens),
