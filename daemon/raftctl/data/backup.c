@@ -149,6 +149,50 @@ static int to_stdout(struct taking *t, struct ctl_error *e)
     return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
 }
 
+/* Leaves a backup with its final name. */
+static int add_to_series(struct taking *t, struct series *series, struct ctl_error *e)
+{
+    const int code = take(t, buf_str(&series->stem), e);
+
+    return code ? code : backup_commit(&t->file, series_name(series, &t->backup.origin.cluster), e);
+}
+
+/* Drops the file and the connection, so that another backup can be taken. */
+static void forget(struct taking *t)
+{
+    backup_close(&t->file);
+    backup_done(&t->backup);
+    client_close(&t->ctl->client);
+}
+
+/* Removes old backups, and tries again. It first takes a backup in memory. That names the cluster,
+ * and shows that only the disk is at fault. */
+static int add_to_full_series(struct taking *t, struct series *series, uint64_t keep,
+                              uint64_t *removed, struct ctl_error *e)
+{
+    forget(t);
+    int code = take(t, NULL, e);
+    if (code == 0) {
+        (void)series_name(series, &t->backup.origin.cluster);
+        code = series_make_room(series, keep, removed, e);
+    }
+    if (code) {
+        return code;
+    }
+    const uint64_t bytes = t->backup.bytes;
+    forget(t);
+    code = add_to_series(t, series, e);
+    if (code != -RD_ENO_SPACE) {
+        return code;
+    }
+    return ctl_fail(e, code,
+                    "%s has no space for a backup of %" PRIu64 " bytes, and %" PRIu64
+                    " older backup%s removed. There is no new backup. %s",
+                    series->path, bytes, *removed, *removed == 1 ? " was" : "s were",
+                    keep > 2 ? "Lower --keep, or free space there"
+                             : "Free space there: the newest intact backup always stays");
+}
+
 static int to_series(struct taking *t, const char *directory, uint64_t keep, struct ctl_error *e)
 {
     struct series series;
@@ -158,13 +202,12 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
     if (code) {
         return code;
     }
-    code = take(t, buf_str(&series.stem), e);
-    if (code == 0) {
-        const char *path = series_name(&series, &t->backup.origin.cluster);
-        code = backup_commit(&t->file, path, e);
-        code = code ? code : series_trim(&series, keep, &removed, e);
-        code = code ? code : print(t, path, &removed, e);
+    code = add_to_series(t, &series, e);
+    if (code == -RD_ENO_SPACE) {
+        code = add_to_full_series(t, &series, keep, &removed, e);
     }
+    code = code ? code : series_trim(&series, keep, &removed, e);
+    code = code ? code : print(t, buf_str(&series.file), &removed, e);
     backup_close(&t->file); /* while the directory is locked */
     series_close(&series);
     return code;

@@ -18,7 +18,8 @@ const char backup_details[] =
     "output goes to standard error, also with --json.\n\n"
     "With --keep, FILE is a directory, which is made if it is missing. The backup is named after "
     "the time in UTC and the cluster. When it is on disk, all but the N newest backups of that "
-    "cluster are removed. A backup with a later date stays, and does not count. "
+    "cluster are removed. A backup with a later date stays, and does not count. If the disk is "
+    "full, the old backups are removed first, but never the newest one that is intact. "
     "raftd-backup.timer does this every day.";
 
 const char restore_details[] =

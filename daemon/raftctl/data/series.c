@@ -12,6 +12,7 @@
 #include "base/fd.h"
 #include "base/mono.h"
 #include "client/output.h"
+#include "raftctl/data/backup_file.h"
 
 #define STEM "raftd-unfinished"
 #define ANY_TIME "raftd-????????T??????Z"
@@ -83,22 +84,37 @@ const char *series_name(struct series *s, const struct uuid *cluster)
     struct tm utc;
 
     (void)strftime(name, sizeof name, "raftd-%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+    s->file.size = 0;
     buf_put(&s->file, s->stem.data, s->stem.size - strlen(STEM));
     buf_printf(&s->file, "%s-%.8s.backup", name, UUID_TEXT(cluster));
     return buf_str(&s->file);
+}
+
+static const char *name_of_new(const struct series *s)
+{
+    return base_of((const char *)s->file.data);
+}
+
+/* The backups of the cluster that the new one is of. */
+static glob_t find_alike(const struct series *s)
+{
+    struct buf pattern = BUF_INIT;
+
+    buf_printf(&pattern, ANY_TIME "%s", strrchr(name_of_new(s), '-'));
+    const glob_t all = find(s, buf_str(&pattern));
+    buf_done(&pattern);
+    return all;
 }
 
 /* A backup with a later date may be the last good one, or a remnant of a wrong clock. So it stays,
  * and does not take the place of another. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
-    const char *fresh = base_of((const char *)s->file.data);
-    struct buf pattern = BUF_INIT;
+    const char *fresh = name_of_new(s);
+    glob_t all = find_alike(s);
     uint64_t kept = 1;
     int code = 0;
 
-    buf_printf(&pattern, ANY_TIME "%s", strrchr(fresh, '-'));
-    glob_t all = find(s, buf_str(&pattern));
     for (size_t i = all.gl_pathc; code == 0 && i > 0; i--) {
         const char *path = all.gl_pathv[i - 1];
         const int order = strcmp(base_of(path), fresh);
@@ -120,7 +136,59 @@ int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct
         }
     }
     globfree(&all);
-    buf_done(&pattern);
+    return code;
+}
+
+static bool is_intact(const char *path)
+{
+    struct backup backup;
+    struct ctl_error ignored;
+
+    if (backup_load(path, path, &backup, &ignored)) {
+        return false;
+    }
+    backup_done(&backup);
+    return true;
+}
+
+/* The position of the newest intact backup among the first `count`. If none can be verified, the
+ * fault may be that of this raftctl, so the newest one counts as intact. */
+static size_t newest_intact(const glob_t *all, size_t count)
+{
+    for (size_t i = count; i-- > 0;) {
+        if (is_intact(all->gl_pathv[i])) {
+            return i;
+        }
+    }
+    return count - 1;
+}
+
+/* Some file systems free the space of a file only at a sync. */
+int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
+{
+    glob_t all = find_alike(s);
+    size_t count = all.gl_pathc;
+    int code = 0;
+
+    while (count && strcmp(base_of(all.gl_pathv[count - 1]), name_of_new(s)) > 0) {
+        count--;
+    }
+    const size_t spared = count < keep ? 0 : newest_intact(&all, count);
+    for (size_t i = 0; code == 0 && i + keep <= count; i++) {
+        if (i == spared) {
+            continue;
+        }
+        if (unlink(all.gl_pathv[i]) == 0) {
+            ++*removed;
+        } else {
+            code = ctl_fail(e, -RD_ENO_SPACE,
+                            "the disk is full, and the old %s cannot be removed: %s. There is no "
+                            "new backup",
+                            all.gl_pathv[i], err_text(-errno));
+        }
+    }
+    globfree(&all);
+    (void)syncfs(s->fd);
     return code;
 }
 

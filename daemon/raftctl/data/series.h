@@ -24,6 +24,9 @@ int series_open(struct series *s, const char *path, struct ctl_error *e);
 const char *series_name(struct series *s, const struct uuid *cluster);
 /* Removes all backups of that cluster but the new one and the `keep` - 1 newest others. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
+/* Makes room for that backup before it is written. It removes the same ones, but spares the newest
+ * one that is intact. */
+int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
 void series_close(struct series *s);
 
 #endif

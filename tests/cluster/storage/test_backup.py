@@ -272,6 +272,42 @@ def test_old_backups_go_after_a_new_one(single):
     assert "--keep" in node.ctl("backup", where).message
 
 
+@pytest.mark.parametrize("newest", ["good", "damaged"])
+def test_a_full_disk_gets_room_by_keep(single, small_disks, newest):
+    def fill_and_back_up(keep):
+        disk.fill()
+        return node.ctl("backup", where, "--keep", keep)
+
+    node, disk = single[1], small_disks(1)[0]
+    where = disk.at / "backups"
+    node.ok("put", "large", "x" * 50000)
+    first = pathlib.Path(node.ok("backup", where, "--keep", 9)["file"])
+    ours = [where / f"raftd-{year}0101T000000Z-{first.name[-15:]}" for year in range(2001, 2006)]
+    foreign = where / "raftd-20000101T000000Z-0123abcd.backup"
+    content = first.read_bytes()
+    first.unlink()
+    for file in (foreign, *ours):
+        file.write_bytes(content)
+    if newest == "damaged":
+        ours[4].write_bytes(content[:-1])
+    good = ours[4 if newest == "good" else 3]
+
+    refused = fill_and_back_up(6)
+    assert refused.error == "no_space" and {*where.iterdir()} == {foreign, *ours}
+    made = fill_and_back_up(4)
+    assert made.code == 0 and made.obj["removed"] == 2, made
+    new = pathlib.Path(made.obj["file"])
+    assert {*where.iterdir()} == {foreign, *ours[2:], new} and node.ok("check", new)["ok"]
+    assert "Lower --keep" in refused.message
+
+    new.unlink()
+    for key in range(8):  # the next backup is larger than all old ones together
+        node.ok("put", key, "x" * 50000)
+    refused = fill_and_back_up(1)
+    assert refused.error == "no_space" and "2 older backups were removed" in refused.message
+    assert {*where.iterdir()} == {foreign, good}
+
+
 def test_the_commands_of_the_timer(single):
     unit = (BUILD / "conf/raftd-backup.service").read_text()
     env = dict(x.split("=") for x in re.search(r"^Environment=(.*)", unit, re.M)[1].split())
