@@ -200,6 +200,12 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
     mind_preferred(l, json);
 }
 
+static void read_news(struct uplink *l, const json_t *json, struct answer *a)
+{
+    (void)l;
+    a->fence = answer_number(json, "fence", 0);
+}
+
 static void read_pause(struct uplink *l, const json_t *json, struct answer *a)
 {
     struct buf name = BUF_INIT, text = BUF_INIT;
@@ -366,7 +372,7 @@ static const struct {
     [QUERY_ADD_LEASE] = {"add-lease", fill_renewal, read_lease},
     [QUERY_ENTER_LOCK] = {"enter-lock", fill_renewal, read_entry},
     [QUERY_HOLD_LOCK] = {"hold-lock", fill_renewal, read_holder},
-    [QUERY_WATCH_HOLDER] = {"watch-holder", name_lock, NULL},
+    [QUERY_WATCH_HOLDER] = {"watch-holder", name_lock, read_news},
     [QUERY_REMOVE_LEASE] = {"remove-lease", fill_removal, NULL},
     [QUERY_HOLD] = {"hold", fill_hold, read_hold},
     [QUERY_WATCH] = {"watch", NULL, read_change},

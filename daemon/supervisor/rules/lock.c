@@ -171,6 +171,17 @@ static enum deadline_verdict take_value(const struct step *x)
     return DEADLINE_NONE;
 }
 
+/* The next holder may be starting, so SIGKILL comes soon, also if a stop has begun already. */
+static void make_way(const struct step *x)
+{
+    struct deadline *d = &x->t->deadline;
+
+    if (!x->in->answer.is_evicted) {
+        x->t->is_replaced = true;
+        d->ends_at = mono_earlier(d->ends_at, x->now + REPLACED_MS + deadline_margin_ms(d));
+    }
+}
+
 /* A contestant begins again at the end of the line. It tries its lease first, because a transfer
  * that passes it removes only its key. */
 static enum deadline_verdict take_loss(const struct step *x, const char *why)
@@ -181,6 +192,7 @@ static enum deadline_verdict take_loss(const struct step *x, const char *why)
     deadline_skip_answer(&t->deadline);
     if (t->deadline.fence) {
         deadline_lose(&t->deadline);
+        make_way(x);
         return DEADLINE_LOST;
     }
     t->lease = t->entered ? t->lease : 0;
@@ -201,6 +213,9 @@ static enum deadline_verdict take_claim(const struct step *x)
         t->deadline.grace_ms = x->s->settings.grace_ms;
     }
     const enum deadline_verdict verdict = step_take_claim(x);
+    if (verdict == DEADLINE_LOST && !(a->holds && a->fence == t->deadline.fence)) {
+        make_way(x);
+    }
     if (t->runs && a->holds && a->is_awaited && !t->is_awaited) {
         deadline_wake(&t->deadline);
     }
@@ -220,9 +235,15 @@ static enum deadline_verdict take_claim(const struct step *x)
 }
 
 /* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait
- * for the next renewal: until then no change of the holder would be noticed. */
+ * for the next renewal: until then no change of the holder would be noticed. After the deadline
+ * no question is sent, so only the stream can report the next holder. */
 static enum deadline_verdict take_news(const struct step *x)
 {
+    const struct deadline *d = &x->t->deadline;
+
+    if (d->lost && d->fence && x->in->answer.fence > d->fence) {
+        make_way(x);
+    }
     x->s->has_stream = x->in->answer.has_more;
     deadline_ask_by(&x->t->deadline, x->s->has_stream ? 0 : x->now + RETRY_MS);
     return DEADLINE_NONE;
@@ -250,7 +271,6 @@ static bool take(const struct step *x, enum deadline_verdict *out)
         [QUERY_SET_VALUE] = take_value};
     const enum query_type to = x->in->answer.to;
     const struct trouble *refusal = &x->in->trouble;
-    struct deadline *d = &x->t->deadline;
 
     if (supervisor_raises_alarm(x->s) && (to == QUERY_ADD_LEASE || to == QUERY_NOTE_LOCK)) {
         take_alarm(x);
@@ -263,10 +283,6 @@ static bool take(const struct step *x, enum deadline_verdict *out)
         *out = take_loss(x, refusal->text);
     } else {
         return false;
-    }
-    if (*out == DEADLINE_LOST && !x->in->answer.is_evicted) {
-        x->t->is_replaced = true;
-        d->ends_at = mono_earlier(d->ends_at, x->now + REPLACED_MS + deadline_margin_ms(d));
     }
     return true;
 }

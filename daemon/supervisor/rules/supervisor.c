@@ -317,8 +317,7 @@ static void on_answer(const struct step *x)
         s->told_missing = false;
         s->retry.last_ms = 0;
     }
-    take_verdict(x, verdict,
-                 before.fence && !before.lost && x->t->deadline.ends_at < before.ends_at);
+    take_verdict(x, verdict, before.fence && x->t->deadline.ends_at < before.ends_at);
     mind_standing(x);
     mind_pause(x);
 }
