@@ -14,6 +14,8 @@ import sys
 import go
 import pytest
 from harness import SLOWDOWN, WITH_PARENT, wait_until
+from needs import needs_namespaces
+from shaped import slow_loopback
 
 HERE = pathlib.Path(__file__).parent
 ENV = {**os.environ, "no_proxy": "*", "no_grpc_proxy": "*"}
@@ -95,3 +97,14 @@ def test_applications(make_cluster, request, mode):
         counts = application.counts()
         print(application.name, counts)
         assert mode == "kills" or counts["failed calls"] == 0
+
+
+@pytest.mark.slow
+@needs_namespaces
+def test_go_keeps_its_lease_during_a_large_read_on_a_slow_link(make_cluster):
+    program = go.build(HERE / "go_client")
+    with slow_loopback() as slow_down:
+        node = make_cluster(1, api=True).formed()[1]
+        subprocess.run([program, "fill-large", node.api], env=ENV, timeout=PATIENCE_S, check=True)
+        slow_down(10)
+        subprocess.run([program, "read-slowly", node.api], env=ENV, timeout=PATIENCE_S, check=True)

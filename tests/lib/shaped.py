@@ -1,14 +1,16 @@
 """Slow links. Each node of a cluster has its own network namespace. Wires join each two nodes, and
 Uplinks join each node with a router. Each direction of a link has a rate in Mbit/s and a queue of
 limited length, as in a router, which all connections of the link share. TCP is the kernel's."""
+import contextlib
 import itertools
 import socket
 import subprocess
 import threading
 import time
+from collections.abc import Callable, Iterator
 from types import SimpleNamespace
 
-from harness import WITH_PARENT, enter_network
+from harness import WITH_PARENT, enter_network, new_network
 
 PORT = 7000
 PLAIN_PORT = 9000
@@ -27,6 +29,18 @@ def hold_namespace() -> subprocess.Popen[bytes]:
                                "ip link set lo up && echo && exec sleep infinity"], stdout=subprocess.PIPE)
     assert holder.stdout and holder.stdout.readline() == b"\n", "no namespace"
     return holder
+
+
+@contextlib.contextmanager
+def slow_loopback() -> Iterator[Callable[[int], None]]:
+    """As new_network(). Yields a function that limits its loopback to a rate in Mbit/s, with a queue of 100 ms."""
+    def slow_down(mbit: int) -> None:
+        subprocess.run(["tc", "qdisc", "replace", "dev", "lo", "root", "tbf", "rate", f"{mbit}mbit", "burst", "16kb",
+                        "latency", "100ms"], check=True)
+
+    with new_network():
+        subprocess.run(["ip", "link", "set", "lo", "mtu", "1500", "gso_max_segs", "1"], check=True)
+        yield slow_down
 
 
 class Wires:

@@ -92,13 +92,14 @@ static mono_ms patience_for_reader(const struct rpc *r)
     return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
 }
 
-/* nghttp2 sends the answers of a connection in the order of their calls. So a client that reads all
- * the time may still get nothing of a later one. */
+/* Whether its client is reading other answers. With many answers on a slow link, a round takes
+ * seconds. That time counts against the client only if the memory is needed for other calls. */
 static bool waits_for_turn(const struct rpc *r)
 {
     const struct session *s = r->session;
 
-    return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0;
+    return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0 &&
+           (s->grpc->config.entrance->is_draining || !grpc_is_crowded(s->grpc, FLOW_OUT));
 }
 
 static void cut_slow_writer(struct rpc *r)
@@ -139,8 +140,7 @@ static bool sweep_rpc(struct rpc *r, struct share *ends)
     } else if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
                (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
         end_within(ends, r, cut_slow_writer);
-    } else if (waited(r, FLOW_OUT, owes && !(is_stopping && waits_for_turn(r))) >=
-               patience_for_reader(r)) {
+    } else if (waited(r, FLOW_OUT, owes && !waits_for_turn(r)) >= patience_for_reader(r)) {
         end_within(ends, r, reset_slow_reader);
     }
     return owes || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);

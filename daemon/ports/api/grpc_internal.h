@@ -2,7 +2,9 @@
  *
  * A *session* is one connection, and an *rpc* is one of its streams. An rpc exists until its stream,
  * its call and its requests have all ended, so one that was reset still counts. A session exists as
- * long as its connection or one of its rpcs. */
+ * long as its connection or one of its rpcs.
+ *
+ * A session sends its answers in *rounds*. In each round, an rpc sends at most one frame of data. */
 #ifndef RAFTD_PORTS_API_GRPC_INTERNAL_H
 #define RAFTD_PORTS_API_GRPC_INTERNAL_H
 
@@ -29,6 +31,7 @@ TAILQ_HEAD(sessions, session);
 struct rpc {
     TAILQ_ENTRY(rpc) link; /* while its stream is open */
     TAILQ_ENTRY(rpc) ready;
+    TAILQ_ENTRY(rpc) postponed;
     struct session *session;
     int32_t id; /* of its stream; 0: that is closed */
     bool is_ready, is_lasting;
@@ -47,8 +50,11 @@ struct rpc {
     struct call *call; /* NULL: it has not begun, or has ended */
 
     STAILQ_HEAD(, parcel) out;
-    bool has_headers, is_deferred;
-    bool has_status; /* nothing more is read, and nothing is added to `out` */
+    uint64_t round; /* the first one in which it may send */
+    bool has_headers;
+    bool is_deferred;  /* nghttp2 does not ask it for data, because `out` was empty */
+    bool is_postponed; /* the same, because it waits for the next round */
+    bool has_status;   /* nothing more is read, and nothing is added to `out` */
     unsigned code;
     char *text; /* percent-encoded; NULL: none */
 };
@@ -69,6 +75,8 @@ struct session {
     uint32_t lasting;     /* its rpcs that may stay open for ever */
     uint32_t streams_max; /* all rpcs that it may have */
     size_t memory[FLOWS];
+    uint64_t round;
+    struct rpcs postponed;
     enum farewell farewell;
     mono_ms farewell_at; /* when it takes no more, even without the answer to its ping */
 };
@@ -98,6 +106,7 @@ void rpc_set_lasting(struct rpc *r);
 void session_time(struct session *s, bool is_timed);
 void session_wake(struct session *s); /* it has something to write */
 void rpc_set_ready(struct rpc *r, bool is_ready);
+void rpc_set_postponed(struct rpc *r, bool is_postponed);
 void rpc_charge(struct rpc *r, enum flow flow, size_t size);
 void rpc_refund(struct rpc *r, enum flow flow, size_t size);
 void rpc_drop_input(struct rpc *r, size_t size);
@@ -112,6 +121,8 @@ void rpc_refuse_http(struct rpc *r, const char *status, const char *why);
 void rpc_cut(struct rpc *r, const char *why);
 void rpc_expire(struct rpc *r);
 void rpc_reset(struct rpc *r); /* drops what the client has not read */
+/* Call this when nghttp2 has nothing to send. False: no round has begun, so that stays true. */
+bool session_next_round(struct session *s);
 
 /* grpc_request.c: requests. */
 void rpc_header(struct rpc *r, nghttp2_rcbuf *name, nghttp2_rcbuf *value);

@@ -44,6 +44,24 @@ static size_t put_status(nghttp2_nv to[2], const struct rpc *r)
 
 /* ---- Messages ---- */
 
+/* If the connection's window is closed, some rpcs may not have had their frame of this round. */
+bool session_next_round(struct session *s)
+{
+    struct rpc *r;
+
+    if (TAILQ_EMPTY(&s->postponed) || nghttp2_session_get_remote_window_size(s->h2) <= 0) {
+        return false;
+    }
+    s->round++;
+    while ((r = TAILQ_FIRST(&s->postponed)) != NULL) {
+        rpc_set_postponed(r, false);
+        (void)nghttp2_session_resume_data(s->h2, r->id);
+    }
+    return true;
+}
+
+/* Fills one frame. nghttp2 asks the oldest stream until that has nothing, so an rpc that has had its
+ * frame of this round gives nothing. */
 static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room, uint32_t *flags,
                        nghttp2_data_source *source, void *session)
 {
@@ -52,6 +70,10 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
     nghttp2_nv trailers[2];
 
     (void)session;
+    if (r->round > r->session->round && !STAILQ_EMPTY(&r->out)) {
+        rpc_set_postponed(r, true);
+        return NGHTTP2_ERR_DEFERRED;
+    }
     while (size < room && !STAILQ_EMPTY(&r->out)) {
         size += parcel_read(STAILQ_FIRST(&r->out), to + size, room - size);
         if (STAILQ_FIRST(&r->out)->left == 0) {
@@ -59,7 +81,10 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
         }
     }
     r->waits_since[FLOW_OUT] = 0;
-    r->session->has_sent |= size > 0;
+    if (size > 0) {
+        r->round = r->session->round + 1;
+        r->session->has_sent = true;
+    }
     if (STAILQ_EMPTY(&r->out) && r->has_status) {
         *flags = NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         (void)nghttp2_submit_trailer(h2, id, trailers, put_status(trailers, r));
@@ -69,13 +94,27 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
     return r->is_deferred ? NGHTTP2_ERR_DEFERRED : (ssize_t)size;
 }
 
-static void flush(struct rpc *r)
+/* A new answer does not join a round for whose end others wait: a steady flow of calls would keep
+ * that round from ending. Only keepalives and revocations do, and they are the first in it. */
+static void begin_answer(struct rpc *r)
 {
+    static const nghttp2_extpri first = {.urgency = NGHTTP2_EXTPRI_URGENCY_HIGH};
     const nghttp2_data_provider body = {{.ptr = r}, provide};
+    struct session *s = r->session;
     nghttp2_nv head[2];
 
+    if (method_lane(&r->method->method) == LANE_URGENT) {
+        (void)nghttp2_session_change_extpri_stream_priority(s->h2, r->id, &first, 1);
+    } else if (!TAILQ_EMPTY(&s->postponed)) {
+        r->round = s->round + 1;
+    }
+    (void)nghttp2_submit_response(s->h2, r->id, head, put_head(head, "200"), &body);
+}
+
+static void flush(struct rpc *r)
+{
     if (!r->has_headers) {
-        (void)nghttp2_submit_response(r->session->h2, r->id, head, put_head(head, "200"), &body);
+        begin_answer(r);
     } else if (r->is_deferred) {
         (void)nghttp2_session_resume_data(r->session->h2, r->id);
     }

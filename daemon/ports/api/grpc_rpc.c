@@ -114,6 +114,16 @@ void rpc_set_ready(struct rpc *r, bool is_ready)
     r->is_ready = is_ready;
 }
 
+void rpc_set_postponed(struct rpc *r, bool is_postponed)
+{
+    if (is_postponed && !r->is_postponed) {
+        TAILQ_INSERT_TAIL(&r->session->postponed, r, postponed);
+    } else if (!is_postponed && r->is_postponed) {
+        TAILQ_REMOVE(&r->session->postponed, r, postponed);
+    }
+    r->is_postponed = is_postponed;
+}
+
 void rpc_release(struct rpc *r)
 {
     struct heap *heap = &r->session->grpc->heap;
@@ -134,6 +144,7 @@ void rpc_closed(struct rpc *r)
     r->id = 0;
     r->has_status = true;
     rpc_set_ready(r, false);
+    rpc_set_postponed(r, false);
     rpc_drop_input(r, r->in.size);
     while (!STAILQ_EMPTY(&r->out)) {
         rpc_drop_output(r);

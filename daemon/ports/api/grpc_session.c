@@ -219,13 +219,21 @@ void session_read(struct session *s)
     session_wake(s);
 }
 
+/* The size of the next frame. 0: there is none; below 0: the session has failed. */
+static ssize_t next_frame(struct session *s, const uint8_t **frame)
+{
+    ssize_t size = nghttp2_session_mem_send(s->h2, frame);
+
+    return size == 0 && session_next_round(s) ? nghttp2_session_mem_send(s->h2, frame) : size;
+}
+
 static bool on_write(void *session, struct buf *out, size_t room)
 {
     struct session *s = session;
     const uint8_t *frame;
     ssize_t size = s->is_broken ? -1 : 1;
 
-    while (size > 0 && out->size < room && (size = nghttp2_session_mem_send(s->h2, &frame)) > 0) {
+    while (size > 0 && out->size < room && (size = next_frame(s, &frame)) > 0) {
         buf_put(out, frame, (size_t)size);
     }
     line_up(s);
@@ -252,6 +260,7 @@ static void *on_open(void *grpc, struct http_conn *conn)
                           .farewell_at = UINT64_MAX,
                           .streams_max = GRPC_STREAMS_MIN};
     TAILQ_INIT(&s->streams);
+    TAILQ_INIT(&s->postponed);
     LIST_INSERT_HEAD(&g->sessions, s, link);
     rd_assert(nghttp2_session_server_new3(&s->h2, g->callbacks, s, g->option, &memory) == 0);
     rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,

@@ -1,5 +1,8 @@
 /* What a client sends: the choice of the protocol, requests, and their refusals. */
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -105,6 +108,15 @@ static void refuse_protocol(struct http_conn *c, bool is_tls)
 
 /* ---- Requests ---- */
 
+/* Limits the bytes that wait in the kernel, because no later answer can overtake them. Bytes that
+ * are under way do not count, so a fast link stays fast. This fails for a Unix socket. */
+static void keep_send_queue_short(const struct http_conn *c)
+{
+    const int bytes = 16 << 10;
+
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
 static void begin_session(struct http_conn *c)
 {
     const struct http_server_config *config = &c->http->config;
@@ -119,6 +131,7 @@ static void begin_session(struct http_conn *c)
         http_conn_wake(instead_of);
     }
     request_free(c->request);
+    keep_send_queue_short(c);
     http_conn_enter(c, CONN_HTTP2);
     c->session = config->http2->open(config->http2_user, c);
 }

@@ -1,8 +1,9 @@
 // An application on etcd's Go client, for test_grpc_clients.py.
 //
-// usage: go_client fill|restarts|kills ENDPOINT,...
+// usage: go_client fill|fill-large|read-slowly|restarts|kills ENDPOINT,...
 //
-// fill writes the large prefixes. The other modes run all jobs at once. After the input "read", the program reads
+// fill writes the large prefixes, and fill-large only the one with large values. read-slowly reads that one beside
+// small calls. The other modes run all jobs at once. After the input "read", the program reads
 // the large prefixes. After "work", it waits until every job has done a whole new round. At the end of the input it
 // makes the last checks. It prints its counts after each of the three.
 // A failed check or call ends it with status 1. Only with kills may a call fail, as "unavailable".
@@ -108,8 +109,9 @@ func untilAllJobsWork() {
 
 func main() {
 	client := connect()
-	if os.Args[1] == "fill" {
-		fill(client)
+	modes := map[string]func(*clientv3.Client){"fill": fill, "fill-large": fillLarge, "read-slowly": readSlowly}
+	if run := modes[os.Args[1]]; run != nil {
+		run(client)
 		return
 	}
 	withKills = os.Args[1] == "kills"

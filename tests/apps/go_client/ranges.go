@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -43,6 +45,10 @@ func fill(client *clientv3.Client) {
 		}(writer * txnKeys)
 	}
 	group.Wait()
+	fillLarge(client)
+}
+
+func fillLarge(client *clientv3.Client) {
 	for i := 0; i < largeKeys; i++ {
 		must(client.Put(ctx, fmt.Sprintf("large/%02d", i), largeValue(i)))
 	}
@@ -92,4 +98,33 @@ func readLarge(client *clientv3.Client) {
 	}()
 	readPages(client, withKills)
 	<-done
+}
+
+// readSlowly reads the large prefix while it renews a lease and writes. It is meant for a link on which the read takes
+// longer than the TTL. It prints the longest put.
+func readSlowly(client *clientv3.Client) {
+	var isRead atomic.Bool
+	id := must(client.Grant(ctx, ttl)).ID
+	answers := must(client.KeepAlive(ctx, id))
+	go func() {
+		for range answers {
+		}
+		check(false, "the client has given up its lease")
+	}()
+	go func() {
+		readPrefix(client)
+		isRead.Store(true)
+	}()
+	var longest time.Duration
+	puts := 0
+	for ; !isRead.Load(); puts++ {
+		began := time.Now()
+		must(client.Put(ctx, "beside", "", clientv3.WithLease(id)))
+		if took := time.Since(began); took > longest {
+			longest = took
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	check(puts > 5, "only %d puts have ended during the read", puts)
+	fmt.Println(puts, "puts, the longest", longest)
 }

@@ -18,7 +18,7 @@
     "raftd: this node has had no leader for 10 election timeouts, and does not know what has "     \
     "changed: ask another member; "
 
-enum { WIDE = 1 << 30 };
+enum { WIDE = 1 << 30, FRAME = 16 << 10 };
 
 static struct buf bytes, text;
 
@@ -268,6 +268,80 @@ static void a_large_answer_outlives_its_keys(void **state)
     frames_expect("3 end 0; ");
     const char *value = strstr(take_message(3, TYPE(range_response)), "\"value\":\"");
     assert_int_equal(strspn(value + strlen("\"value\":\""), "A"), 400000);
+}
+
+static void open_connection_window(uint32_t more)
+{
+    send_number(NGHTTP2_WINDOW_UPDATE, 0, more);
+    frames_run(2);
+}
+
+/* Streams 3, 5 and so on each owe a large answer, and the connection's window is used up. */
+static void open_with_large_answers(void **state, uint32_t count)
+{
+    port_open(state, 1, 1);
+    frames_open_narrow(WIDE);
+    put_large(1);
+    for (uint32_t id = 3; id < 3 + 2 * count; id += 2) {
+        ask(id, RANGE, "{'key':'aw=='}");
+        text.size = 0;
+        buf_printf(&text, "%u 200; ", id);
+        frames_expect(buf_str(&text));
+    }
+}
+
+static void a_small_answer_overtakes_a_large_one(void **state)
+{
+    open_with_large_answers(state, 1);
+    ask(5, RANGE, "{'key':'YQ=='}");
+    frames_expect("5 200; ");
+    open_connection_window(2 * FRAME);
+    frames_expect("5 end 0; ");
+}
+
+static void large_answers_share_a_narrow_window(void **state)
+{
+    open_with_large_answers(state, 3);
+    for (int i = 0; i < 8; i++) {
+        open_connection_window(FRAME);
+    }
+    assert_in_range(peer.data[5].size, 2 * FRAME, 3 * FRAME);
+    assert_in_range(peer.data[7].size, 2 * FRAME, 3 * FRAME);
+}
+
+static void a_keepalive_overtakes_all_large_answers(void **state)
+{
+    open_with_large_answers(state, 4);
+    open_stream(11, KEEP_ALIVE, "{'ID':'1'}", "");
+    frames_expect("11 200; ");
+    frames_run(timeouts(1));
+    open_connection_window(100);
+    assert_true(peer.data[11].size > 0);
+}
+
+/* There is always a new answer that has not had its first frame. */
+static void new_calls_do_not_starve_an_answer(void **state)
+{
+    open_with_large_answers(state, 1);
+    const size_t before = peer.data[3].size;
+
+    for (uint32_t id = 5; id < 15; id += 2) {
+        ask(id, RANGE, "{'key':'aw=='}");
+        frames_run(20);
+        open_connection_window(id == 5 ? 1 : FRAME);
+    }
+    assert_true(peer.data[3].size >= before + FRAME);
+}
+
+static void the_wait_for_a_round_does_not_count_as_a_stall(void **state)
+{
+    open_with_large_answers(state, 3);
+    for (int i = 0; i < 3; i++) {
+        frames_run(HTTP_STALL_MS / 2);
+        open_connection_window(1000);
+    }
+    open_connection_window(WIDE);
+    frames_expect("3 end 0; 5 end 0; 7 end 0; ");
 }
 
 /* Its answers are not read, so its handler takes no more requests. */
@@ -586,23 +660,17 @@ static void a_stop_does_not_wait_for_a_silent_client(void **state)
     assert_true(api_is_drained(port));
 }
 
-/* The small answer waits behind the large one, which gets all that the connection can carry. */
+/* The connection carries so little that each of three answers waits for more than a second. */
 static void a_stop_waits_for_a_client_that_reads_another_answer(void **state)
 {
-    port_open(state, 1, 1);
-    frames_open_narrow(WIDE);
-    put_large(1);
-    ask(3, RANGE, "{'key':'aw=='}");
-    frames_expect("3 200; ");
-    ask(5, RANGE, "{'key':'YQ=='}");
-    frames_expect("5 200; ");
+    open_with_large_answers(state, 3);
     api_drain(port);
     for (int i = 0; i < 4; i++) {
         frames_run(HTTP_CROWDED_MS / 2);
-        send_number(NGHTTP2_WINDOW_UPDATE, 0, 1000);
+        open_connection_window(1000);
     }
-    send_number(NGHTTP2_WINDOW_UPDATE, 0, WIDE);
-    frames_expect("goaway 2147483647; ping; goaway 5; 3 end 0; 5 end 0; ");
+    open_connection_window(WIDE);
+    frames_expect("goaway 2147483647; ping; goaway 7; 3 end 0; 7 end 0; 5 end 0; ");
 }
 
 #define grpc_test(f) cmocka_unit_test_setup_teardown(f, leasing_setup, teardown)
@@ -620,6 +688,11 @@ int main(void)
         grpc_test(a_request_has_10_s),
         grpc_test(an_answer_has_10_s_and_a_watch_has_for_ever),
         grpc_test(a_large_answer_outlives_its_keys),
+        grpc_test(a_small_answer_overtakes_a_large_one),
+        grpc_test(large_answers_share_a_narrow_window),
+        grpc_test(a_keepalive_overtakes_all_large_answers),
+        grpc_test(new_calls_do_not_starve_an_answer),
+        grpc_test(the_wait_for_a_round_does_not_count_as_a_stall),
         grpc_test(only_the_window_of_a_full_stream_is_withheld),
         grpc_test(each_ping_is_answered),
         grpc_test(thousands_of_resets_are_allowed),
