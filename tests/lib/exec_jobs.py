@@ -43,11 +43,11 @@ def told_of(node):
     return next(m for m in leader_of(node.cluster).ok("members")["members"] if m["id"] == node.id)
 
 
-def announce(stack, node):
+def announce(stack, node, name=""):
     """Opens the stream of a sidecar."""
     stream = stack.enter_context(socket.socket(socket.AF_UNIX))
     stream.connect(str(node.http_sock))
-    stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: here\r\n\r\n")
+    stream.sendall(f"GET /v1/watch?application{name and '&name='}{name} HTTP/1.1\r\nHost: here\r\n\r\n".encode())
     assert stream.recv(15) == b"HTTP/1.1 200 OK"
     wait_until(lambda: told_of(node)["applications"], 10, f"the leader knows of the sidecar on n{node.id}")
     return stream

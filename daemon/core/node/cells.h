@@ -50,6 +50,7 @@ struct application { /* a copy on this host */
     bool is_present;
     bool is_starting; /* node_application_set_starting() */
     uint32_t record;
+    uint64_t serial; /* grows with each copy of this process */
     mono_ms since;
     /* The caller sets these two at each `hold`: */
     mono_ms asked_at;

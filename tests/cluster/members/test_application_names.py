@@ -139,7 +139,7 @@ def test_only_the_names_of_the_setting_count(make_cluster, stack):
     node = make_cluster(1, options={"cluster.applications": "billing, mail"}).formed()[1]
     billing, other = named(stack, node, "billing"), named(stack, node, "other")
     bare = stack.enter_context(Exec(node, "sleep", "1d"))
-    assert not any(announce(stack, node, query) for query in ("", "&name=mail", "&name=other"))
+    assert not any(announce(stack, node, query) for query in ("", "&name=mail", "&name=another"))
     for job in (other, bare):
         job.said("[cluster] applications")
         job.running()

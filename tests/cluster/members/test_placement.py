@@ -110,6 +110,21 @@ def test_a_forgotten_stream_does_not_hide_a_stopped_service(trio, stack):
     new.running(seconds=30)
 
 
+@pytest.mark.parametrize("stream_is_first", [False, True])
+def test_a_stream_with_its_name_does_not_hide_a_stopped_service(trio, stack, unit, stream_is_first):
+    leader, _, other = leader_first(trio)
+    if stream_is_first:
+        announce(stack, leader, "app")
+    old = stack.enter_context(Exec(leader, "sleep", "1d", options=["--name", "app"]))
+    old.running()
+    new = unit(other, "app")
+    announce(stack, leader, "app")
+    old.signal(signal.SIGTERM)
+    new.runs()
+    new.stop()
+    wait_until(lambda: other.status()["applications"][0]["state"] == "nowhere", 30, "the streams do not count")
+
+
 def test_a_named_service_that_ends_with_0_moves(trio, unit):
     leader, _, other = leader_first(trio)
     leader.ok("transfer", leader.id)

@@ -193,6 +193,7 @@ static struct application_record *record_of(struct applications *a,
     rd_assert(is_full ? oldest != NULL : a->count < APPLICATION_ROW_MAX);
     struct application_record *r = is_full ? oldest : &a->records[a->count++];
     *r = (struct application_record){.told = {*key, application_cell_empty},
+                                     .first_serial = a->serial,
                                      .repair_ms = APPLICATION_NEVER};
     return r;
 }
@@ -260,6 +261,30 @@ static void repair_if_due(struct applications *a, struct application_record *r)
     }
 }
 
+/* Adds a copy to its record. Any user can give any name. So a copy without rights stops counting for
+ * good when it meets one with rights, and cannot hide the end of that one. */
+static void count_copy(struct application_record *r, struct application *app)
+{
+    if (app->rank == APPLICATION_OTHER && r->copies[APPLICATION_TRUSTED]) {
+        app->serial = 0;
+        return;
+    }
+    if (app->rank == APPLICATION_TRUSTED && r->copies[APPLICATION_OTHER]) {
+        r->copies[APPLICATION_OTHER] = r->execs = r->starting = 0;
+        r->first_serial = app->serial;
+        r->told.cell.since_ms = 0;
+    }
+    r->copies[app->rank]++;
+    r->execs += app->is_exec;
+    r->told.cell.since_ms = cell_is_connected(&r->told.cell) ? r->told.cell.since_ms : 0;
+    r->told.cell.has_crashed = false;
+}
+
+static bool is_counted(const struct applications *a, const struct application *app)
+{
+    return app->is_present && app->serial >= a->records[app->record].first_serial;
+}
+
 int node_application_begin(struct node *n, struct application *app)
 {
     struct applications *a = &n->applications;
@@ -273,14 +298,12 @@ int node_application_begin(struct node *n, struct application *app)
     if (is_named && !has_room(a, &key, app->rank == APPLICATION_TRUSTED)) {
         return -RD_ETOO_LARGE;
     }
+    app->serial = ++a->serial;
     struct application_record *r = is_named ? record_of(a, &key) : come_without_name(a, app);
     app->is_present = true;
     app->since = n->now;
     app->record = (uint32_t)(r - a->records);
-    r->copies[app->rank]++;
-    r->execs += app->is_exec;
-    r->told.cell.since_ms = cell_is_connected(&r->told.cell) ? r->told.cell.since_ms : 0;
-    r->told.cell.has_crashed = false;
+    count_copy(r, app);
     repair_if_due(a, r);
     a->changes++;
     return 0;
@@ -302,7 +325,7 @@ void node_application_set_starting(struct node *n, struct application *app, bool
     uint32_t *count = kind == KIND_NAMED ? &r->starting : &a->starting[kind];
 
     rd_assert(app->is_present);
-    if (app->is_starting != is_starting) {
+    if (app->is_starting != is_starting && is_counted(a, app)) {
         app->is_starting = is_starting;
         *count = is_starting ? *count + 1 : *count - 1;
         a->changes++;
@@ -425,7 +448,8 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     const enum application_kind kind = r->told.key.kind;
     const struct raft_view view = view_of(n);
 
-    if (!app->is_present) {
+    if (!is_counted(a, app)) {
+        app->is_present = false;
         return;
     }
     r = kind == KIND_NAMED ? r : numbered(a, kind, connected(a, kind) - 1);
@@ -435,8 +459,7 @@ void node_application_end(struct node *n, struct application *app, enum applicat
     r->copies[app->rank]--;
     r->execs -= app->is_exec;
     a->changes++;
-    if (r->copies[APPLICATION_TRUSTED] || r->copies[APPLICATION_OTHER] ||
-        r->copies[APPLICATION_TIMED]) {
+    if (r->copies[app->rank]) {
         return;
     }
     struct application_cell *c = &r->told.cell;

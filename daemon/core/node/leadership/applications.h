@@ -13,6 +13,7 @@ struct application_record {
     bool was_job;     /* the last copy has finished */
     bool has_starved; /* its last copy has ended for a lost majority. Only the views need that */
     uint32_t copies[APPLICATION_RANKS], execs;
+    uint64_t first_serial; /* an earlier copy no longer counts */
     uint32_t starting;     /* copies with this name */
     uint32_t penalty_ms;   /* how long the last failure has made it suspect */
     mono_ms doubles_until; /* a further failure doubles that time */
@@ -29,6 +30,7 @@ struct missed_command { /* it has no name, was lost, and is not back */
 struct applications {
     struct application_record records[APPLICATION_ROW_MAX];
     uint32_t count;
+    uint64_t serial; /* of the last copy */
     struct {
         uint32_t finishes; /* since another node last led */
         uint32_t command;  /* of the last one */

@@ -15,6 +15,12 @@ static bool is_offered(const struct application_cell *c)
     return cell_is_connected(c) && !c->suspect_ms;
 }
 
+/* Any user can give any name. So a copy without rights does not replace one with rights. */
+static bool replaces(const struct application_cell *copy, const struct application_cell *other)
+{
+    return cell_is_connected(copy) && (copy->is_trusted || !other->is_trusted);
+}
+
 /* It is suspect, but a copy has lasted there since the last failure. */
 static bool has_recovered(const struct application_cell *c)
 {
@@ -81,9 +87,10 @@ static bool is_gain(const struct application_table *t, const struct standing *s,
                     const struct table_column *a, uint32_t member)
 {
     const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
+    const bool has_it = is_offered(other) ? replaces(own, other) : cell_is_connected(own);
 
-    if (cell_is_connected(own) || own->finishes || a->rank == APPLICATION_TIMED ||
-        !cell_is_connected(other) || would_yield(t, a, member)) {
+    if (has_it || own->finishes || a->rank == APPLICATION_TIMED || !cell_is_connected(other) ||
+        would_yield(t, a, member)) {
         return false;
     }
     const bool would_return = s->repeats || (s->has_trusted_stray && other->finishes);
@@ -104,8 +111,8 @@ static bool goes_on(const struct application_cell *own, const struct application
     const bool is_excused =
         !other->crashes || (has_recovered(own) && own->lost_ms < other->lost_ms);
 
-    return is_offered(other) ||
-           (cell_is_connected(other) && other->since_ms >= APPLICATION_LASTS_MS && is_excused);
+    return replaces(other, own) &&
+           (!other->suspect_ms || (other->since_ms >= APPLICATION_LASTS_MS && is_excused));
 }
 
 /* An application that works, and that a move for `gain` would give up; NULL: there is none.
@@ -136,7 +143,7 @@ bool placement_keeps_all(const struct application_table *t, uint32_t member)
     TABLE_EACH (a, t) {
         const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
         const bool keeps_failing = !cell_works(own) && own->gone_ms >= APPLICATION_LASTS_MS;
-        const bool is_kept = keeps_failing ? cell_is_connected(other) : is_offered(other);
+        const bool is_kept = replaces(other, own) && (keeps_failing || !other->suspect_ms);
 
         if (a->rank == APPLICATION_TIMED ? cell_is_connected(own)
                                          : cell_is_recent(own) && !is_kept) {

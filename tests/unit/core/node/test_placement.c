@@ -4,7 +4,7 @@
  *   start NODES NAME [OPTION]... a copy on each of these nodes, such as 23. It has no name if NAME begins with
  *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
  *                                or with `exits` it ends with 0, and its unit restarts it after 1 s
- *   stop, fail, finish NODES NAME
+ *   stop, fail, finish NODES NAME [root]
  *   drain, undrain, kill, restart, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
  *   expect NODES [NAME,...]      [cluster] applications
  *   step-down NODE, transfer NODE
@@ -153,11 +153,13 @@ static void start(raft_id id, const char *name, const char *line)
     (void)snprintf(c->name, sizeof c->name, "%s", name);
 }
 
-static void end(raft_id id, const char *name, enum application_end how)
+/* Ends the first copy of that name, or with `is_root` the first one with rights. */
+static void end(raft_id id, const char *name, bool is_root, enum application_end how)
 {
     struct copy *c = s.copies;
 
-    while (c->id != id || strcmp(c->name, name) != 0) {
+    while (c->id != id || strcmp(c->name, name) != 0 ||
+           (is_root && c->app.rank != APPLICATION_TRUSTED)) {
         assert_true(++c < s.copies + s.count);
     }
     node_application_end(g.nodes[id], &c->app, how);
@@ -169,7 +171,7 @@ static void run_on(raft_id id, const char *name, const char *line)
     if (has(line, "start")) {
         start(id, name, line);
     } else if (has(line, "stop") || has(line, "fail") || has(line, "finish")) {
-        end(id, name,
+        end(id, name, has(line, "root"),
             has(line, "stop")   ? APPLICATION_STOPPED
             : has(line, "fail") ? APPLICATION_FAILED
                                 : APPLICATION_FINISHED);
