@@ -249,3 +249,12 @@ uint64_t listed_copies_without(const struct listed_lock *lock, uint32_t member)
     return leaving || (host && host->fault == LISTED_UNAVAILABLE) ? 1 + lock->standbys - leaving
                                                                   : UINT64_MAX;
 }
+
+bool listed_waits_only_on(const struct listed_lock *lock, uint32_t member)
+{
+    const uint32_t waiting = listed_waiting_on(lock, member),
+                   unready = listed_unready_on(lock, member) != NULL;
+
+    return waiting + unready && !lock->fence && !lock->is_cut && lock->waiting_count == waiting &&
+           lock->unready_count == unready;
+}

@@ -55,5 +55,7 @@ const struct listed_host *listed_unready_on(const struct listed_lock *lock,
 /* The holder and the standbys that the lock would have left. One that is unavailable would be a
  * standby again if its member recovered. UINT64_MAX: the lock loses none. */
 uint64_t listed_copies_without(const struct listed_lock *lock, uint32_t member);
+/* Does the lock have a contestant on that member, and no holder or other contestant? */
+bool listed_waits_only_on(const struct listed_lock *lock, uint32_t member);
 
 #endif

@@ -88,19 +88,31 @@ static void count_lease(struct clients *c, const json_t *lease, uint64_t waited_
         struct client_group *group = group_of(c, key, text);
 
         if (group) {
+            group->is_shared |= group->lease && group->lease != id;
+            group->lease = id;
             presence_add(&group->found, id, ttl_ms);
         }
     }
 }
 
+/* The caller frees the answer, also after an error. */
+static int list_leases(struct drain *d, json_t **answer, struct ctl_error *e)
+{
+    const struct invocation all = {.command = command_find(d->ctl->commands, "leases")};
+    struct buf text = BUF_INIT;
+    const int code = leases_list(d->ctl, &all, &text, e);
+
+    *answer = answer_parse(&text);
+    buf_done(&text);
+    return code;
+}
+
 static int count_all(struct clients *c, struct drain *d, const struct cluster_view *v,
                      struct ctl_error *e)
 {
-    const struct invocation all = {.command = command_find(d->ctl->commands, "leases")};
     const uint64_t waited_ms = mono_now_ms() - c->began;
-    struct buf text = BUF_INIT;
-    const int code = leases_list(d->ctl, &all, &text, e);
-    json_t *answer = answer_parse(&text);
+    json_t *answer;
+    const int code = list_leases(d, &answer, e);
 
     for (uint32_t i = 0; i < c->count; i++) {
         const char *label = label_of(&c->groups[i]);
@@ -112,7 +124,6 @@ static int count_all(struct clients *c, struct drain *d, const struct cluster_vi
         count_lease(c, lease, waited_ms);
     }
     json_decref(answer);
-    buf_done(&text);
     return code;
 }
 
@@ -145,16 +156,52 @@ int clients_count(struct clients *c, struct drain *d, const struct cluster_view 
     return count_all(c, d, v, e);
 }
 
+/* An application renews a short lease. A long one only lets a key expire. */
+static bool is_of_application(const struct client_group *g)
+{
+    return !g->is_queue && g->found.ttl_ms && g->found.ttl_ms <= ABSENCE_LIMIT_MS;
+}
+
 const char *clients_of_application(const struct clients *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
-        const struct client_group *g = &c->groups[i];
-
-        if (!g->is_queue && g->found.ttl_ms && g->found.ttl_ms <= ABSENCE_LIMIT_MS) {
-            return g->name;
+        if (is_of_application(&c->groups[i])) {
+            return c->groups[i].name;
         }
     }
     return NULL;
+}
+
+/* The first directory of this lease, if none of its directories has a key of another lease. */
+static const char *lone_directory(struct clients *c, const json_t *lease)
+{
+    const struct client_group *first = NULL;
+
+    ANSWER_FOREACH (key, json_object_get(lease, "keys")) {
+        const struct client_group *g = group_of(c, key, answer_or_dash(lease, "lease"));
+
+        if (g && g->is_shared) {
+            return NULL;
+        }
+        first = first || !g || !is_of_application(g) ? first : g;
+    }
+    return first ? first->name : NULL;
+}
+
+const char *clients_find_lone(struct clients *c, struct drain *d)
+{
+    const char *directory = NULL;
+    json_t *answer;
+
+    (void)list_leases(d, &answer, &(struct ctl_error){0});
+    ANSWER_FOREACH (lease, json_object_get(answer, "leases")) {
+        count_lease(c, lease, 0);
+    }
+    ANSWER_FOREACH (lease, json_object_get(answer, "leases")) {
+        directory = directory ? directory : lone_directory(c, lease);
+    }
+    json_decref(answer);
+    return directory;
 }
 
 json_t *clients_encode(const struct clients *c)

@@ -12,6 +12,8 @@
 struct client_group {
     char *name; /* a directory with its slash, or "", or "exec", or "exec NAME" */
     bool is_queue;
+    bool is_shared; /* it has keys of several leases */
+    uint64_t lease; /* of the last key that was counted */
     struct presence found;
     struct absence absence;
     enum absence_verdict verdict;
@@ -31,7 +33,9 @@ void clients_done(struct clients *c);
 int clients_count(struct clients *c, struct drain *d, const struct cluster_view *v,
                   const struct duties *duties, struct ctl_error *e);
 const char *clients_of_application(const struct clients *c); /* a directory; NULL: there is none */
-json_t *clients_encode(const struct clients *c);             /* for the record */
+/* The directory of an application that has only one client; NULL: none is known. `c` is empty. */
+const char *clients_find_lone(struct clients *c, struct drain *d);
+json_t *clients_encode(const struct clients *c); /* for the record */
 void clients_decode(struct clients *c, json_t *groups);
 
 /* After the work. Sets `worst`. */

@@ -474,22 +474,25 @@ static void put_application(const struct application_name *name, struct buf *out
     terminal_safe(out, name->is_given ? name->label : "the application");
 }
 
-static void put_failed(const struct look *l, struct buf *out)
-{
-    put_application(&l->outlook.application, out);
-    buf_put_str(out, " works on ");
-    cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
-    buf_put_str(out, ", but has failed on each voter that could take over. Repair one of those "
-                     "with raftctl maintain. If the cause is gone, restart its waiting copy");
-}
-
-static void put_no_heir(const struct look *l, struct buf *out)
+static void put_outage(const struct look *l, struct buf *out)
 {
     terminal_printf(out, "%s%s would run nowhere without ",
                     l->outlook.application.is_given ? l->outlook.application.label
                                                     : "an application",
                     l->outlook.application.is_given ? "" : " that has no name");
-    cluster_view_put_member(&l->view.cluster, l->view.cluster.leader, out);
+    cluster_view_put_member(&l->view.cluster, l->outlook.member, out);
+}
+
+static void put_failed(const struct look *l, struct buf *out)
+{
+    put_outage(l, out);
+    buf_put_str(out, ", because it has failed on each voter that could take over. Repair one of "
+                     "those with raftctl maintain. If the cause is gone, start it there again");
+}
+
+static void put_no_heir(const struct look *l, struct buf *out)
+{
+    put_outage(l, out);
     buf_put_str(out, l->outlook.is_split
                          ? ", because no other voter has all of its applications. Start them on one"
                          : ". Start it on another voter that is not drained");
@@ -528,6 +531,7 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
                                                        [OBSTACLE_FAILED] = put_failed,
                                                        [OBSTACLE_APPLICATION] = put_no_heir,
                                                        [OBSTACLE_UNNAMED] = put_no_heir,
+                                                       [OBSTACLE_LAST_COPY] = put_no_heir,
                                                        [OBSTACLE_TURN] = put_turn,
                                                        [OBSTACLE_BUSY] = put_busy,
                                                        [OBSTACLE_NO_RETURN] = put_no_return,

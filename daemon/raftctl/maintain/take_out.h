@@ -38,7 +38,7 @@ void take_out_tell(struct take_out *t, uint32_t notices); /* a bit for each enum
 void take_out_tell_locks(struct take_out *t);             /* what is new about each of them */
 void take_out_tell_leftovers(struct take_out *t);         /* of a removed member, in the queues */
 void take_out_warn_of_authority(struct take_out *t);
-void take_out_warn_of_last_standbys(struct take_out *t);
+void take_out_warn_of_last_copies(struct take_out *t);
 void take_out_warn_of_applications(struct take_out *t);
 void take_out_warn_of_interruption(struct take_out *t);
 /* Sets `error` for an end that is no success. Returns its code. */

@@ -74,7 +74,22 @@ void take_out_tell_leftovers(struct take_out *t)
     }
 }
 
-void take_out_warn_of_last_standbys(struct take_out *t)
+/* raftd does not know on which host a client with a plain lease runs, such as Patroni. */
+static void warn_of_lone_client(struct take_out *t)
+{
+    struct clients clients = {0};
+    const char *directory = clients_find_lone(&clients, t->drain);
+
+    if (directory) {
+        warn(t,
+             json_sprintf("only one client has keys with a lease under '%s'. If it uses the raftd "
+                          "of %s, its application stops. Start a second copy on another host",
+                          directory, leaver(t).text));
+    }
+    clients_done(&clients);
+}
+
+void take_out_warn_of_last_copies(struct take_out *t)
 {
     const struct locks_view *list = &t->drain->list;
 
@@ -82,7 +97,13 @@ void take_out_warn_of_last_standbys(struct take_out *t)
         if (listed_copies_without(&list->locks[i], t->machine.member) == 1) {
             warn(t, json_sprintf("%s: loses its last standby. Start raftctl lock on another host",
                                  list->locks[i].label));
+        } else if (listed_waits_only_on(&list->locks[i], t->machine.member)) {
+            warn(t, json_sprintf("%s: loses its only copy. Start raftctl lock on another host",
+                                 list->locks[i].label));
         }
+    }
+    if (t->machine.step == PLANNED_REMOVE && !t->unlisted) {
+        warn_of_lone_client(t);
     }
 }
 
@@ -214,7 +235,7 @@ static void warn_of_unlisted(struct take_out *t)
 static void tell_plan(struct take_out *t)
 {
     take_out_tell_locks(t);
-    take_out_warn_of_last_standbys(t);
+    take_out_warn_of_last_copies(t);
     if (t->machine.newcomer) { /* which votes now */
         take_out_warn_of_applications(t);
     }

@@ -106,12 +106,14 @@ static void answer_change(struct server *s, struct slot *slot)
     commands_reply(s, slot, &s->json);
 }
 
-/* Warns of the target of a transfer before the leader is asked. */
+/* Warns of a step-down, or of the target of a transfer, before the leader is asked. */
 static void warn_of_target(struct server *s, struct admin_call *call, const struct slot_change *c)
 {
     struct buf warning = BUF_INIT;
 
-    if (c->asked.id != c->leader) {
+    if (!c->asked.id) {
+        show_warn_of_step_down(s, &warning);
+    } else if (c->asked.id != c->leader) {
         warn_of_successor(s, c, c->asked.id, &warning);
     }
     if (warning.size) {

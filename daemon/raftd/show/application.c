@@ -109,3 +109,32 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
             out, ". If it fails there again, it may be down for some seconds. Check its log there");
     }
 }
+
+/* A member of 0.6.0 or earlier does not tell of all its applications, so it may have each one. */
+static bool has_standby(const struct application_table *t, const struct table_column *a)
+{
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        if (i != t->leader && t->members[i].is_voter &&
+            (cell_is_connected(&a->on[i]) || !t->members[i].host.is_counted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void show_warn_of_step_down(const struct server *s, struct buf *out)
+{
+    const struct application_table *t = node_applications(s->node);
+    const bool has_successor = membership_voters(raft_membership(node_raft(s->node))) > 1;
+    uint32_t count = 0;
+
+    TABLE_EACH (a, t) {
+        if (has_successor && cell_is_connected(&a->on[t->leader]) && !has_standby(t, a)) {
+            buf_printf(out, "%s%s", count++ ? " or " : "no other voter has ",
+                       application_label(&a->key).text);
+        }
+    }
+    if (count) {
+        buf_printf(out, ", so the step-down stops the only %s", count > 1 ? "copies" : "copy");
+    }
+}

@@ -88,6 +88,29 @@ def test_it_warns_before_it_acts(three, start):
     assert alone.wait() == LOST and lines(a) == {"apart": [a.id, b.id], "moves": [a.id], "stays": [b.id]}
 
 
+def test_it_warns_of_the_only_copy_of_a_free_lock(three, start):
+    a, b, c = three
+    c.ok("drain")
+    start(c)
+    wait_until(lambda: any(lock.get("unready") for lock in a.ok("locks")["free_locks"]), 30, "it waits outside the queue")
+    assert "only copy" not in Command(a, "remove-server", b.id, "--dry-run").ends().text
+    assert "m: loses its only copy" in remove(a, c.id)[1]
+
+
+def test_it_warns_of_an_application_with_one_lease(three):
+    """As Patroni, whose primary has two keys on its lease."""
+    def put(lease, *keys):
+        for key in keys:
+            a.ok("put", key, "v", "--lease", lease)
+
+    a, _, c = three
+    put(a.ok("add-lease", "--ttl", "2m")["lease"], "/db/leader", "/db/members/one")
+    a.ok("put", "cache/old", "v", "--ttl", "1h")
+    Command(a, "remove-server", c.id, "--dry-run").ends(0, "would warn: only one client has keys with a lease under '/db/")
+    put(a.ok("add-lease", "--ttl", "2m")["lease"], "/db/members/two")
+    assert "one client" not in remove(a, c.id)[1]
+
+
 def test_it_warns_of_a_last_standby_on_a_dead_member(three, start):
     a, _, c = three
     holding(start(a))

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import pytest
-from exec_jobs import Exec, told_of
+from exec_jobs import Exec, announce, told_of
 from harness import RAFTCTL, ROOT, wait_until
 from maintenance import USUAL_PROOF, Command, holder, is_untouched, line, maintain
 from views import leader_of
@@ -213,6 +213,41 @@ def test_each_step_warns_before_it_stops_the_only_copy_without_a_name(nodes, ste
         assert dry_run(leader, *words) == {"unnamed": "warn"}
         command = Command(leader, *words).says("would run nowhere")
         assert job.commands()
+        command.kill()
+
+
+@pytest.mark.parametrize("kind", ["exec", "sidecar"])
+@pytest.mark.parametrize("is_named", [True, False])
+def test_each_step_warns_of_the_only_copy_also_if_its_member_does_not_lead(nodes, service, kind, is_named):
+    only, other, _ = nodes
+    service([only], kind=kind, is_named=is_named)
+    other.ok("transfer", other.id)
+    wait_until(lambda: [row["waits_on"] for row in only.status()["applications"]] == [[only.id]], 30, "it waits")
+    for words in ["maintain"], ["drain"], ["demote", only.id], ["remove-server", only.id]:
+        assert dry_run(only, *words) == {"last_copy": "warn"}
+    assert not dry_run(other, "maintain")
+    assert f"would run nowhere without n{only.id}" in Command(other, "remove-server", only.id).ends().text
+
+
+def test_a_removal_says_that_a_sidecar_stops_whose_standbys_have_just_gone(nodes):
+    with contextlib.ExitStack() as stack:
+        streams = [announce(stack, node, "web") for node in nodes]
+        for stream in streams[1:]:
+            stream.close()
+        wait_until(lambda: not nodes[0].status()["applications"][0]["waits_on"], 30, "the standbys have gone")
+        Command(nodes[0], "remove-server", nodes[0].id, "--dry-run").ends(0, "would warn: web would run nowhere")
+
+
+@pytest.mark.parametrize("has_standby", [False, True])
+def test_a_step_down_warns_before_it_stops_the_only_copy(nodes, has_standby):
+    with contextlib.ExitStack() as stack:
+        job = stack.enter_context(Exec(nodes[0], "sh", "-c", "trap '' TERM; echo deaf >&2; sleep 1d",
+                                       options=["--name", "web", "--grace", "1h"]))
+        job.said("deaf")
+        if has_standby:
+            announce(stack, nodes[1], "web")
+        command = Command(nodes[0], "step-down").says("waiting until the program")
+        assert job.commands() and ("no other voter has web" in command.text) != has_standby
         command.kill()
 
 

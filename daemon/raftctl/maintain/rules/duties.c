@@ -56,6 +56,15 @@ static enum obstacle obstacle_of(const struct duty_facts *f, const struct applic
     return a->name.is_given ? OBSTACLE_APPLICATION : OBSTACLE_UNNAMED;
 }
 
+/* Has only this member a copy that could run? */
+static bool has_last_copy(const struct duty_facts *f, const struct application_view *a)
+{
+    const uint32_t own = cluster_view_bit(f->cluster, f->member),
+                   others = successors(f) | cluster_view_bit(f->cluster, f->cluster->leader);
+
+    return a->copies & own && !((a->copies | f->applications.untold) & others & ~own);
+}
+
 /* The applications with a name come first, so they choose the heirs. */
 struct duty_outlook duties_outlook(const struct duty_facts *f)
 {
@@ -65,17 +74,21 @@ struct duty_outlook duties_outlook(const struct duty_facts *f)
     APPLICATION_VIEW_EACH (a, &f->applications) {
         const uint32_t failed = f->applications.is_sum ? 0 : a->failed;
         const uint32_t sound = (a->copies | f->applications.untold) & ~failed;
-        const enum obstacle obstacle = obstacle_of(f, a, failed & heirs);
+        const bool works = f->member == f->cluster->leader && is_sound_on(f, a, f->member);
+        const enum obstacle obstacle =
+            works ? obstacle_of(f, a, failed & heirs) : OBSTACLE_LAST_COPY;
 
         all_failed |= failed;
-        if (f->member != f->cluster->leader || a->has_finished || !is_sound_on(f, a, f->member)) {
+        if (a->has_finished || !(works || has_last_copy(f, a))) {
             continue;
         }
-        if (sound & heirs) {
+        if (works && sound & heirs) {
             heirs &= sound;
         } else if (!out.obstacle || obstacle < out.obstacle) {
-            out = (struct duty_outlook){
-                .obstacle = obstacle, .application = a->name, .is_split = sound & successors(f)};
+            out = (struct duty_outlook){.obstacle = obstacle,
+                                        .member = f->member,
+                                        .application = a->name,
+                                        .is_split = sound & successors(f)};
         }
     }
     out.others_need_repair = all_failed && !(all_failed & cluster_view_bit(f->cluster, f->member));

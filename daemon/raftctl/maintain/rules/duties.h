@@ -19,12 +19,13 @@ struct duty_facts {
 
 struct duty_outlook {
     enum obstacle obstacle;
+    uint32_t member;
     struct application_name application; /* of that obstacle */
     bool is_split;                       /* it waits only on voters that lack another one */
     bool others_need_repair; /* one has failed on another member, and none on this one */
 };
 
-/* Could another voter take over all that works on this member? */
+/* Could another voter take over all that works on this member, or that only this member has? */
 struct duty_outlook duties_outlook(const struct duty_facts *f);
 
 struct duty {

@@ -81,7 +81,7 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
         enum obstacle obstacle;
     } cases[] = {{"ccc", "c-c", OBSTACLE_NONE},         {"ccc", "c--", OBSTACLE_APPLICATION},
                  {"cc-", "c-c", OBSTACLE_APPLICATION},  {"ccc", "c--?", OBSTACLE_UNNAMED},
-                 {"c--", "c--?", OBSTACLE_APPLICATION}, {"ccc", "F--", OBSTACLE_NONE},
+                 {"c--", "c--?", OBSTACLE_APPLICATION}, {"ccc", "F--", OBSTACLE_LAST_COPY},
                  {"cfc", "---", OBSTACLE_NONE},         {"cff?", "---", OBSTACLE_FAILED},
                  {"cFf", "---", OBSTACLE_FAILED},       {"cFF", "---", OBSTACLE_BROKEN},
                  {"cfc", "ccf", OBSTACLE_FAILED},       {"fff", "---", OBSTACLE_NONE}};
@@ -91,7 +91,10 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
         begin(1, cases[i].first, cases[i].second);
         assert_int_equal(duties_outlook(&facts).obstacle, cases[i].obstacle);
         lead(2);
-        assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+        assert_int_equal(duties_outlook(&facts).obstacle,
+                         cases[i].second[0] != '-' && strncmp(cases[i].second + 1, "--", 2) == 0
+                             ? OBSTACLE_LAST_COPY
+                             : OBSTACLE_NONE);
     }
     begin(1, "ccc", "---");
     cluster.members[1].is_drained = cluster.members[2].is_silent = true;
