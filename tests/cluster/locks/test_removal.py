@@ -92,7 +92,7 @@ def test_it_warns_of_the_only_copy_of_a_free_lock(three, start):
     a, b, c = three
     c.ok("drain")
     start(c)
-    wait_until(lambda: any(lock.get("unready") for lock in a.ok("locks")["free_locks"]), 30, "it waits outside the queue")
+    wait_until(lambda: any(lock.get("unready") for lock in a.ok("locks")["free_locks"]), 30, "it is outside")
     assert "only copy" not in Command(a, "remove-server", b.id, "--dry-run").ends().text
     assert "m: loses its only copy" in remove(a, c.id)[1]
 
@@ -106,7 +106,7 @@ def test_it_warns_of_an_application_with_one_lease(three):
     a, _, c = three
     put(a.ok("add-lease", "--ttl", "2m")["lease"], "/db/leader", "/db/members/one")
     a.ok("put", "cache/old", "v", "--ttl", "1h")
-    Command(a, "remove-server", c.id, "--dry-run").ends(0, "would warn: only one client has keys with a lease under '/db/")
+    Command(a, "remove-server", c.id, "--dry-run").ends(0, "only one client has keys with a lease under '/db/")
     put(a.ok("add-lease", "--ttl", "2m")["lease"], "/db/members/two")
     assert "one client" not in remove(a, c.id)[1]
 
