@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "store/fault.h"
+#include "store/lock_table.h"
 #include "store/pages.h"
 
 #define NAME_SIZE 32
@@ -86,6 +87,18 @@ static int rewrite_lock_file(const struct store_env *env)
     return rc;
 }
 
+/* Without /proc, raftd works all the same, but a frozen file system stops it. */
+static void detach_lock_table(const struct store_env *env)
+{
+    const int code = store_lock_table_detach(env->path, LOCK_FILE_USED);
+
+    if (code) {
+        log_warning("store",
+                    "lock.mdb stays mapped: raftd will wait while its file system is frozen",
+                    LOG_STR("path", env->path), LOG_ERR(code), LOG_STR("do", "mount /proc"));
+    }
+}
+
 static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned flags)
 {
     MDB_env *mdb = env->mdb;
@@ -115,6 +128,9 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
     if (rc == 0 && !(flags & MDB_NOLOCK)) {
         int dead; /* readers that were killed would keep pages in use for ever */
         rc = mdb_reader_check(mdb, &dead);
+    }
+    if (rc == 0 && !(flags & MDB_NOLOCK)) {
+        detach_lock_table(env);
     }
     if (rc == 0) {
         rc = store_env_open_database(mdb, NULL, 0, &env->named);
@@ -222,6 +238,18 @@ int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, c
         memcpy(value.mv_data, data, size);
     }
     return rc;
+}
+
+uint64_t store_env_used(const struct store_env *env, MDB_dbi dbi)
+{
+    MDB_txn *txn;
+    uint64_t bytes = 0;
+
+    if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn) == 0) {
+        bytes = store_env_bytes(txn, env->named) + store_env_bytes(txn, dbi);
+        mdb_txn_abort(txn);
+    }
+    return bytes;
 }
 
 uint64_t store_env_bytes(MDB_txn *txn, MDB_dbi dbi)

@@ -3,7 +3,7 @@
  * Errors:    functions that return `rc` return LMDB's code unchanged, for the files of this
  *            directory only. store_env_open() returns a negative code of base/err.h after one log
  *            line.
- * Threads:   write transactions on one thread at a time, read transactions on the loop thread. */
+ * Threads:   write transactions on one thread at a time, read transactions on any thread. */
 #ifndef RAFTD_STORE_ENV_H
 #define RAFTD_STORE_ENV_H
 
@@ -43,5 +43,7 @@ int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, c
 
 /* Bytes in the pages of a database. 0: LMDB does not say. */
 uint64_t store_env_bytes(MDB_txn *txn, MDB_dbi dbi);
+/* The same as of the last commit, together with the named records. */
+uint64_t store_env_used(const struct store_env *env, MDB_dbi dbi);
 
 #endif

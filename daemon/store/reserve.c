@@ -122,7 +122,15 @@ static uint64_t allocated_before(const struct store_reserve *r)
 
 void store_reserve_init(struct store_reserve *r, const struct store_env *env)
 {
-    *r = (struct store_reserve){.env = env};
+    *r = (struct store_reserve){.env = env, .free = UINT64_MAX};
+}
+
+uint64_t store_reserve_measure_free(struct store_reserve *r)
+{
+    const uint64_t free_bytes = store_free_bytes(r->env->path);
+
+    atomic_store(&r->free, free_bytes);
+    return free_bytes;
 }
 
 int store_reserve_unshare(const struct store_reserve *r)
@@ -145,18 +153,10 @@ static void publish(struct store_reserve *r, const struct measures *m, bool low,
     atomic_store(&r->low, low);
 }
 
-static void publish_free(struct store_reserve *r, uint64_t free_bytes)
-{
-    atomic_store(&r->free, free_bytes == UINT64_MAX ? 0 : free_bytes);
-}
-
 /* The free space is shared by two environments, so each counts half of it. */
 static void look(struct store_reserve *r, uint64_t used, uint64_t target)
 {
-    uint64_t free_bytes = store_free_bytes(r->env->path);
-
-    publish_free(r, free_bytes);
-    r->end = min_u64(used + free_bytes / 2, target);
+    r->end = min_u64(used + store_reserve_measure_free(r) / 2, target);
 }
 
 /* Returns true if the reservation ends at `target` now. */
@@ -172,7 +172,7 @@ static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
     } else if (r->end == 0) {
         r->end = min_u64(allocated_before(r), target);
     }
-    publish_free(r, store_free_bytes(r->env->path));
+    (void)store_reserve_measure_free(r);
     return r->end >= target;
 }
 

@@ -10,7 +10,7 @@
  * end the process, as any failed write does.
  *
  * Threads:   the environment's worker, or the thread that opens the environment before there is
- *            a worker; store_reserve_get() any. */
+ *            a worker; store_reserve_get() and store_reserve_measure_free() any. */
 #ifndef RAFTD_STORE_RESERVE_H
 #define RAFTD_STORE_RESERVE_H
 
@@ -36,10 +36,12 @@ struct store_reserve_state {
     uint64_t ahead_bytes;  /* beyond what LMDB uses */
     uint64_t wanted_bytes; /* the target for ahead_bytes */
     uint64_t kept_bytes;   /* of ahead_bytes: what has to be left when it becomes low */
-    uint64_t free_bytes;   /* of the file system at the last attempt */
+    uint64_t free_bytes;   /* of the file system, as last measured; UINT64_MAX: unknown */
 };
 
 void store_reserve_init(struct store_reserve *r, const struct store_env *env);
+/* Asks the file system for its free bytes, and keeps them for store_reserve_get(). */
+uint64_t store_reserve_measure_free(struct store_reserve *r);
 /* Call this at a start, before the functions below: copies the blocks that the file shares with
  * another, if there is space. Returns 0, or the code of a stop (long_work.h). */
 int store_reserve_unshare(const struct store_reserve *r);

@@ -100,7 +100,7 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
 {
     const uint32_t page = r->env->page;
     uint64_t pages = (uint64_t)checkpoint->rows_count * page;
-    uint64_t bytes = store_rows_bytes(r);
+    uint64_t bytes = atomic_load(&r->bytes);
     uint64_t copied = min_u64(pages, bytes);
     /* The list of free pages has eight bytes for each page. */
     struct store_need need = {.bytes =
@@ -129,16 +129,21 @@ static int run(void *arg, const void *job)
         return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
     }
     int rc = write_checkpoint(r, job);
+    atomic_store(&r->bytes, store_env_used(r->env, r->dbi));
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
                            : "the state cannot be written, raftd ends";
     return store_fault_of_commit(what, r->env->path, rc);
 }
 
+/* When this reserve stops being low, the loop thread must not see the free space from before. */
 static uint32_t keep_space(void *arg, bool *news)
 {
     struct store_rows *r = arg;
 
+    if (r->log_reserve && atomic_load(&r->reserve.low)) {
+        (void)store_reserve_measure_free(r->log_reserve);
+    }
     return store_reserve_keep(&r->reserve, news);
 }
 
@@ -152,6 +157,7 @@ int store_rows_init(struct store_rows *r, const struct store_env *env)
     if (rc != 0) {
         return store_fault_report("the state cannot be opened", env->path, rc);
     }
+    atomic_store(&r->bytes, store_env_used(env, r->dbi));
     int code = store_worker_init(&r->worker, "raftd-state", env->path, run, keep_space, r);
     if (code != 0) {
         log_error("store", "the state thread cannot be prepared", LOG_ERR(code));
@@ -263,16 +269,4 @@ int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg, str
     }
     mdb_txn_abort(txn);
     return code;
-}
-
-uint64_t store_rows_bytes(const struct store_rows *r)
-{
-    MDB_txn *txn;
-    uint64_t bytes = 0;
-
-    if (mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn) == 0) {
-        bytes = store_env_bytes(txn, r->env->named) + store_env_bytes(txn, r->dbi);
-        mdb_txn_abort(txn);
-    }
-    return bytes;
 }

@@ -20,7 +20,9 @@ struct store_rows {
     MDB_dbi dbi;
     struct store_worker worker;
     struct store_reserve reserve;
+    struct store_reserve *log_reserve;  /* has the free space that the node shows; may be NULL */
     struct store_checkpoint checkpoint; /* being written */
+    _Atomic uint64_t bytes;             /* store_env_used(), as of the last result or later */
 };
 
 /* 0; -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL after one log line; -errno. Creates the database if
@@ -41,8 +43,6 @@ int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark 
 /* Does the work of store_state_load() in store.h. */
 int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
                     struct store_mark *out);
-
-uint64_t store_rows_bytes(const struct store_rows *r); /* in used pages; 0: LMDB does not say */
 
 /* snapshot.c: reads all rows as they are at one moment, while checkpoints go on. An open read
  * transaction keeps old pages in use, so each checkpoint makes the file grow. That growth is limited. */

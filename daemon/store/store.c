@@ -45,6 +45,7 @@ static int open_access(struct store *s, const struct store_contents *c)
         store_committer_done(&s->committer);
         store_reader_close(&s->reader);
     }
+    s->rows.log_reserve = &s->committer.writer.reserve;
     return code;
 }
 
@@ -295,14 +296,7 @@ uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t by
 
 uint64_t store_log_bytes(struct store *s)
 {
-    uint64_t bytes = 0;
-
-    if (store_reader_begin(&s->reader) == 0) {
-        bytes = store_env_bytes(s->reader.txn, s->files.log.named) +
-                store_env_bytes(s->reader.txn, s->files.dbi);
-        store_reader_end(&s->reader);
-    }
-    return bytes + store_committer_bytes(&s->committer);
+    return atomic_load(&s->committer.writer.bytes) + store_committer_bytes(&s->committer);
 }
 
 void store_space_get(const struct store *s, struct store_space *out)
@@ -314,9 +308,10 @@ void store_space_get(const struct store *s, struct store_space *out)
     store_reserve_get(&s->rows.reserve, &state);
     uint64_t tails = store_committer_bytes(&s->committer);
     bool by_state = state.low && !log.low;
+    uint64_t free_bytes = by_state ? state.free_bytes : log.free_bytes;
     *out = (struct store_space){.low = log.low || state.low,
                                 .path = by_state ? s->files.state.path : s->files.log.path,
-                                .free_bytes = by_state ? state.free_bytes : log.free_bytes,
+                                .free_bytes = free_bytes == UINT64_MAX ? 0 : free_bytes,
                                 .log_bytes = log.ahead_bytes > tails ? log.ahead_bytes - tails : 0,
                                 .state_bytes = state.ahead_bytes,
                                 .log_kept_bytes = log.kept_bytes,
@@ -326,7 +321,7 @@ void store_space_get(const struct store *s, struct store_space *out)
 
 uint64_t store_disk_free(const struct store *s)
 {
-    return store_free_bytes(s->files.log.path);
+    return atomic_load(&s->committer.writer.reserve.free);
 }
 
 void store_stats_get(struct store *s, struct store_stats *out)
@@ -335,7 +330,7 @@ void store_stats_get(struct store *s, struct store_stats *out)
         .commit_p50_us = store_latency_percentile(&s->latency, 50),
         .commit_p99_us = store_latency_percentile(&s->latency, 99),
         .log_bytes = store_log_bytes(s),
-        .state_bytes = store_rows_bytes(&s->rows),
+        .state_bytes = atomic_load(&s->rows.bytes),
         .free_bytes = store_disk_free(s),
     };
 }

@@ -208,8 +208,9 @@ void store_space_get(const struct store *s, struct store_space *out);
 struct store_stats {
     uint32_t commit_p50_us, commit_p99_us; /* of the last 1,000 commits */
     uint64_t log_bytes, state_bytes;       /* of pages in use, and of the tails */
-    uint64_t free_bytes;                   /* of the file system; UINT64_MAX: unknown */
+    uint64_t free_bytes; /* of the file system, up to 1 s old; UINT64_MAX: unknown */
 };
+/* These three touch no file: the store's threads keep the numbers up to date. */
 void store_stats_get(struct store *s, struct store_stats *out); /* sorts the commit times */
 uint64_t store_disk_free(const struct store *s);                /* only its free_bytes */
 uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for every commit */

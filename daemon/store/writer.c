@@ -78,31 +78,44 @@ static int run(void *arg, const void *job)
 {
     struct store_writer *w = arg;
 
+    w->needs_reserve = true;
     if (!wait_for_space(w, job)) {
         return -RD_EDISK_FULL;
     }
     int code = store_fault_of_commit("the log cannot be written, raftd ends", w->env->path,
                                      write_commit(w->env, w->dbi, job));
     atomic_store(&w->room, store_reserve_room(&w->reserve));
+    atomic_store(&w->bytes, store_env_used(w->env, w->dbi));
     return code;
 }
 
-static uint32_t keep_space(void *arg, bool *news)
+static uint32_t keep_space(struct store_writer *w, bool *news)
 {
-    struct store_writer *w = arg;
     uint32_t again_ms = store_reserve_keep(&w->reserve, news);
 
     atomic_store(&w->room, store_reserve_room(&w->reserve));
     return again_ms;
 }
 
+/* Fills up the reserve after a commit, and measures the free space for the loop thread. */
+static uint32_t watch_space(void *arg, bool *news)
+{
+    struct store_writer *w = arg;
+
+    w->needs_reserve = w->needs_reserve && keep_space(w, news) != 0;
+    (void)store_reserve_measure_free(&w->reserve);
+    return STORE_RESERVE_AGAIN_MS; /* other programs change the free space, too */
+}
+
 /* ---- Loop thread ---- */
 
 int store_writer_init(struct store_writer *w, const struct store_env *env, MDB_dbi dbi)
 {
-    *w = (struct store_writer){.env = env, .dbi = dbi};
+    *w = (struct store_writer){
+        .env = env, .dbi = dbi, .needs_reserve = true, .bytes = store_env_used(env, dbi)};
     store_reserve_init(&w->reserve, env);
-    return store_worker_init(&w->worker, "raftd-log", env->path, run, keep_space, w);
+    (void)store_reserve_measure_free(&w->reserve);
+    return store_worker_init(&w->worker, "raftd-log", env->path, run, watch_space, w);
 }
 
 int store_writer_now(struct store_writer *w, const struct store_commit *commit)

@@ -22,7 +22,9 @@ struct store_writer {
     struct store_worker worker;
     struct store_reserve reserve;
     struct store_commit commit; /* being written */
+    bool needs_reserve;         /* since the last commit, the reserve has not been filled up */
     _Atomic uint64_t room;
+    _Atomic uint64_t bytes; /* store_env_used(), as of the last result or later */
 };
 
 int store_writer_init(struct store_writer *w, const struct store_env *env,

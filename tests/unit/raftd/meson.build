@@ -7,7 +7,7 @@ exe = executable('test_raftd_backup', 'test_backup.c', '../../../daemon/raftd/co
   dependencies: [base, libevent, cmocka], kwargs: unit_build)
 tests += {'raftd/backup': {'program': exe}}
 # The other files: the binary itself, over its socket and signals.
-exe = executable('test_raftd_server', 'test_server.c', 'process.c', dependencies: [wire, lmdb, cmocka],
+exe = executable('test_raftd_server', 'test_server.c', 'process.c', dependencies: [wire, cmocka],
   kwargs: unit_build)
 tests += {'raftd/server': {'program': exe, 'args': [raftd_exe], 'timeout': 120}}
 exe = executable('test_raftd_shared_read', 'test_shared_read.c', '../../../daemon/raftd/server/shared_read.c',

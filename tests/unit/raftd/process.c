@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -12,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -118,6 +120,43 @@ static void spawn(struct process *p, const char *const *arguments)
     }
 }
 
+static pid_t thread_named(const struct process *p, const char *name)
+{
+    char pattern[64];
+    glob_t files;
+    pid_t thread = 0;
+
+    (void)snprintf(pattern, sizeof pattern, "/proc/%d/task/*/stat", p->pid);
+    assert_int_equal(glob(pattern, 0, NULL, &files), 0);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        FILE *file = fopen(files.gl_pathv[i], "re");
+        char found[16];
+        pid_t id;
+
+        assert_non_null(file);
+        if (fscanf(file, "%d (%15[^)]", &id, found) == 2 && strcmp(found, name) == 0) {
+            thread = id;
+        }
+        (void)fclose(file);
+    }
+    globfree(&files);
+    assert_int_not_equal(thread, 0);
+    return thread;
+}
+
+bool process_hang_thread(struct process *p, const char *name)
+{
+    const pid_t thread = thread_named(p, name);
+
+    if (ptrace(PTRACE_SEIZE, thread, NULL, NULL)) {
+        return false;
+    }
+    p->hung_thread = thread;
+    assert_int_equal(ptrace(PTRACE_INTERRUPT, thread, NULL, NULL), 0);
+    assert_int_equal(waitpid(thread, NULL, __WALL), thread);
+    return true;
+}
+
 static int wait_end(struct process *p)
 {
     mono_ms end = mono_now_ms() + PATIENCE_MS;
@@ -126,10 +165,13 @@ static int wait_end(struct process *p)
 
     while ((got = waitpid(p->pid, &status, WNOHANG)) == 0) {
         assert_true(mono_now_ms() < end);
+        if (p->hung_thread) { /* the process ends only after its tracer has reaped that thread */
+            (void)waitpid(p->hung_thread, NULL, WNOHANG | __WALL);
+        }
         pause_briefly();
     }
     assert_int_equal(got, p->pid);
-    p->pid = 0;
+    p->pid = p->hung_thread = 0;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 

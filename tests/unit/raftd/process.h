@@ -9,7 +9,8 @@
 extern const char *process_binary; /* of raftd; the test's first argument */
 
 struct process {
-    pid_t pid; /* 0: not running */
+    pid_t pid;         /* 0: not running */
+    pid_t hung_thread; /* 0: none */
     char directory[64];
     char socket[96];
     char config[96];
@@ -34,6 +35,8 @@ void process_start(struct process *p);
 int process_run(struct process *p, const char *const *arguments);
 /* Send a signal and wait for the end: its exit status. */
 int process_stop(struct process *p, int number);
+/* Stops this thread for good, as a disk that hangs would. False: ptrace() is not allowed. */
+bool process_hang_thread(struct process *p, const char *name);
 void process_connect(struct process *p);
 void process_disconnect(struct process *p);
 

@@ -1,4 +1,3 @@
-#include <lmdb.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -520,11 +519,6 @@ static void test_an_open_write_is_answered_at_the_end(void **state)
 
 /* ---- A disk that hangs ---- */
 
-struct held { /* this process holds the log's writer lock, as a disk that never answers would */
-    MDB_env *env;
-    MDB_txn *txn;
-};
-
 /* Writes succeed until the journal is full. */
 static void write_until_the_disk_hangs(struct process *p)
 {
@@ -544,36 +538,24 @@ static void write_until_the_disk_hangs(struct process *p)
 }
 
 /* A leader with a write that cannot be made durable, and that knows. */
-static void start_with_hanging_disk(struct process *p, struct held *held)
+static void start_with_hanging_disk(struct process *p)
 {
-    char path[96];
-
     process_configure(p, "[storage]\nmap_size = 64M\nstall_timeout = 200ms\n");
     start_leader(p);
     expect_has(put(p, "before", "v"), "{\"revision\":2,");
-    (void)snprintf(path, sizeof path, "%s/data/log", p->directory);
-    assert_int_equal(mdb_env_create(&held->env), 0);
-    assert_int_equal(mdb_env_set_maxdbs(held->env, 4), 0);
-    assert_int_equal(mdb_env_open(held->env, path, MDB_NOTLS, 0600), 0);
-    assert_int_equal(mdb_txn_begin(held->env, NULL, 0, &held->txn), 0);
+    if (!process_hang_thread(p, "raftd-log")) {
+        skip();
+    }
     write_until_the_disk_hangs(p);
-}
-
-static void release(struct held *held)
-{
-    mdb_txn_abort(held->txn);
-    mdb_env_close(held->env);
 }
 
 static void test_a_hanging_disk_cannot_keep_it_from_stopping(void **state)
 {
     struct process *p = *state;
-    struct held held;
 
-    start_with_hanging_disk(p, &held);
+    start_with_hanging_disk(p);
     assert_int_equal(process_stop(p, SIGTERM), RD_EXIT_IO);
     expect_has(process_log(p), "raftd ends without it");
-    release(&held);
     process_start(p);
     process_wait_leader(p);
     expect_has(get(p, "before"), "\"value\":\"v\"");
@@ -582,9 +564,8 @@ static void test_a_hanging_disk_cannot_keep_it_from_stopping(void **state)
 static void test_a_second_signal_ends_it_at_once(void **state)
 {
     struct process *p = *state;
-    struct held held;
 
-    start_with_hanging_disk(p, &held);
+    start_with_hanging_disk(p);
     mono_ms begun = mono_now_ms();
     assert_int_equal(kill(p->pid, SIGTERM), 0);
     process_wait_log(p, "stopping");
@@ -595,7 +576,6 @@ static void test_a_second_signal_ends_it_at_once(void **state)
     assert_int_equal(process_stop(p, SIGINT), 128 + SIGINT);
     assert_true(mono_now_ms() < begun + 4000);
     expect_has(process_log(p), "second signal: exiting at once");
-    release(&held);
 }
 
 /* ---- What cannot be meant ---- */

@@ -194,9 +194,31 @@ static void no_space_for_the_lock_file_is_no_signal(void **state)
     assert_int_equal(status, 0);
 }
 
+static void open_as_a_tool(void *dir)
+{
+    char path[PATH_MAX];
+    MDB_env *mdb;
+
+    fixture_path(path, sizeof path, dir, "log");
+    assert_int_equal(mdb_env_create(&mdb), 0);
+    _exit(mdb_env_open(mdb, path, MDB_RDONLY, 0600) == MDB_INVALID);
+}
+
+/* A commit would not see the readers of such a tool, and would reuse their pages. */
+static void another_process_is_refused_until_the_close(void **state)
+{
+    make(*state, "log");
+    struct store_env env = open_in(*state);
+
+    assert_int_equal(fixture_child(open_as_a_tool, *state), 1);
+    store_env_close(&env);
+    assert_int_equal(fixture_child(open_as_a_tool, *state), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        WITH_DIR(another_process_is_refused_until_the_close),
         cmocka_unit_test_setup_teardown(no_space_for_the_lock_file_is_no_signal, fixture_setup,
                                         fixture_teardown),
         WITH_DIR(named_records_survive),

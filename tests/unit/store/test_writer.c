@@ -11,13 +11,14 @@
 #include <glob.h>
 #include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/err.h"
@@ -218,90 +219,52 @@ static void the_log_thread_takes_no_signals(void **state)
 
 /* ---- A disk that hangs ---- */
 
-struct hang {
-    const char *dir;
-    int ready;
-    int wait;
-};
+static pthread_mutex_t disk = PTHREAD_MUTEX_INITIALIZER; /* LMDB's disk hangs while it is locked */
 
-/* Another process is in a write transaction. The log thread waits for it in LMDB, as it would
- * for a disk that does not answer. */
-static void hold_writer(MDB_txn *txn, MDB_dbi named, void *arg)
+/* Replaces the function of libc, also for LMDB. */
+int fdatasync(int fildes)
 {
-    const struct hang *h = arg;
-    char byte = 0;
+    char thread[16] = "";
 
-    (void)txn;
-    (void)named;
-    (void)!write(h->ready, &byte, 1);
-    (void)!read(h->wait, &byte, 1);
+    (void)pthread_getname_np(pthread_self(), thread, sizeof thread);
+    if (strcmp(thread, "raftd-log") == 0) {
+        (void)pthread_mutex_lock(&disk);
+        (void)pthread_mutex_unlock(&disk);
+    }
+    return (int)syscall(SYS_fdatasync, fildes);
 }
 
 static void a_batch_waits_for_a_hanging_commit(void **state)
 {
-    struct store_config config = fixture_config(*state);
     struct fixture_log log = {0};
     struct store_info info;
     struct store_stats stats = {0};
-    struct store *s;
-    int go[2];
-    int ready[2];
-    int wait[2];
-    int status;
-    char byte = 0;
+    struct store *s = fixture_open(*state, &info);
     uint64_t seq = 0;
 
-    assert_true(pipe(go) == 0 && pipe(ready) == 0 && pipe(wait) == 0);
-    pid_t pid = fork(); /* before there is a thread or an environment to inherit */
-    if (pid == 0) {
-        (void)setenv("CMOCKA_TEST_ABORT", "1", 1);
-        struct hang h = {*state, ready[1], wait[0]};
-        (void)close(go[1]);
-        (void)close(wait[1]);
-        (void)!read(go[0], &byte, 1);
-        fixture_edit(*state, "log", hold_writer, &h);
-        _exit(0);
-    }
-    assert_int_equal(store_open(&config, &s, &info), 0);
     assert_int_equal(store_start(s), 0);
-    assert_int_equal(write(go[1], &byte, 1), 1);
-    assert_int_equal(read(ready[0], &byte, 1), 1);
-
+    (void)pthread_mutex_lock(&disk);
     struct store_batch batch = direct_batch(&log, 1);
     store_submit(s, &batch);
     store_stats_get(s, &stats); /* does not wait for the disk */
-    assert_false(completes(s, 30, &seq));
+    const bool has_completed = completes(s, 30, &seq);
+    (void)pthread_mutex_unlock(&disk);
 
-    assert_int_equal(write(wait[1], &byte, 1), 1);
+    assert_false(has_completed);
     assert_int_equal(fixture_wait(s, &seq), 0);
     assert_int_equal(seq, 1);
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    assert_int_equal(status, 0);
     store_close(s);
     fixture_log_done(&log);
-    for (int i = 0; i < 2; i++) {
-        (void)close(go[i]);
-        (void)close(ready[i]);
-        (void)close(wait[i]);
-    }
 }
 
-struct closing {
-    const char *dir;
-    int go, ready;
-};
-
-static void close_while_it_hangs(void *arg)
+static void close_while_it_hangs(void *dir)
 {
-    struct closing *c = arg;
     struct fixture_log log = {0};
     struct store_info info;
-    char byte = 0;
-    struct store *s = fixture_open(c->dir, &info);
+    struct store *s = fixture_open(dir, &info);
 
     assert_int_equal(store_start(s), 0);
-    assert_int_equal(write(c->go, &byte, 1), 1);
-    assert_int_equal(read(c->ready, &byte, 1), 1);
+    (void)pthread_mutex_lock(&disk);
     fixture_log_add(&log, 1, 10, 1);
     struct store_batch batch = fixture_batch(&log, 1, 1);
     store_submit(s, &batch);
@@ -311,39 +274,14 @@ static void close_while_it_hangs(void *arg)
 /* The wait for a dead disk is limited. */
 static void closing_gives_up_on_a_hanging_disk(void **state)
 {
-    int go[2];
-    int ready[2];
-    int wait[2];
-    int status;
-    char byte = 0;
-
-    assert_true(pipe(go) == 0 && pipe(ready) == 0 && pipe(wait) == 0);
-    pid_t pid = fork();
-    if (pid == 0) {
-        (void)setenv("CMOCKA_TEST_ABORT", "1", 1);
-        struct hang h = {*state, ready[1], wait[0]};
-        (void)close(wait[1]);
-        (void)!read(go[0], &byte, 1);
-        fixture_edit(*state, "log", hold_writer, &h);
-        _exit(0);
-    }
-    struct closing c = {*state, go[1], ready[0]};
     mono_ms begun = mono_now_ms();
     fixture_capture_begin();
-    status = fixture_child(close_while_it_hangs, &c);
+    int status = fixture_child(close_while_it_hangs, *state);
     const char *text = fixture_capture_end();
     assert_int_equal(status, RD_EXIT_IO);
     assert_true(mono_now_ms() - begun >= 4900);
     assert_non_null(strstr(text, "the disk hangs"));
     assert_non_null(strstr(text, "waited_ms=5000"));
-    assert_int_equal(write(wait[1], &byte, 1), 1);
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    assert_int_equal(status, 0);
-    for (int i = 0; i < 2; i++) {
-        (void)close(go[i]);
-        (void)close(ready[i]);
-        (void)close(wait[i]);
-    }
 }
 
 /* ---- A disk that fails ---- */

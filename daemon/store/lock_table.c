@@ -1,0 +1,75 @@
+#include "store/lock_table.h"
+
+#include <errno.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include "base/buf.h"
+#include "base/check.h"
+#include "base/mem.h"
+
+struct map {
+    void *start, *end;
+};
+
+/* Is this line of /proc/self/maps a writable, shared map of a lock.mdb with this inode? The device
+ * is not compared, because on btrfs and overlayfs it differs from that of stat(). */
+static bool is_table(const char *line, uintmax_t inode, struct map *out)
+{
+    char found[24], wanted[24];
+
+    (void)snprintf(wanted, sizeof wanted, "%ju", inode);
+    return sscanf(line, "%p-%p rw-s %*s %*s %23s", &out->start, &out->end, found) == 3 &&
+           strcmp(found, wanted) == 0 && strstr(line, "/lock.mdb\n");
+}
+
+static int find_table(uintmax_t inode, struct map *out)
+{
+    FILE *maps = fopen("/proc/self/maps", "re");
+    char *line = NULL;
+    size_t capacity = 0;
+    bool is_found = false;
+
+    if (!maps) {
+        return -errno;
+    }
+    while (!is_found && getline(&line, &capacity, maps) >= 0) {
+        is_found = is_table(line, inode, out);
+    }
+    mem_free(line);
+    (void)fclose(maps);
+    return is_found ? 0 : -ENOENT;
+}
+
+/* Puts memory with the same content at the same address, because LMDB has pointers into it. */
+static void replace(const struct map *table, size_t used)
+{
+    const size_t size = (size_t)((char *)table->end - (char *)table->start);
+    struct buf content = BUF_INIT;
+
+    rd_assert(table->start && used <= size);
+    buf_put(&content, table->start, used);
+    memset(table->start, 0, used);
+    rd_assert(mmap(table->start, size, PROT_READ | PROT_WRITE,
+                   MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) == table->start);
+    memcpy(table->start, content.data, used);
+    buf_done(&content);
+}
+
+int store_lock_table_detach(const char *path, size_t used)
+{
+    struct buf name = BUF_INIT;
+    struct map table = {0};
+    struct stat file = {0};
+
+    buf_printf(&name, "%s/lock.mdb", path);
+    const int code = stat(buf_str(&name), &file) ? -errno : find_table(file.st_ino, &table);
+    if (code == 0) {
+        replace(&table, used);
+    }
+    buf_done(&name);
+    return code;
+}
