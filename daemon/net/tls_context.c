@@ -245,15 +245,15 @@ static int verify_chain(const SSL_CTX *ctx, X509 *cert, STACK_OF(X509) * chain, 
 
 static bool is_authority(const SSL_CTX *ctx, const X509 *cert)
 {
-    STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
+    bool is_among = false;
 
-    for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
-        const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
-        if (ca && X509_cmp(ca, cert) == 0) {
-            return true;
-        }
+    rd_assert(trusted);
+    for (int i = 0; !is_among && i < sk_X509_num(trusted); i++) {
+        is_among = X509_cmp(sk_X509_value(trusted, i), cert) == 0;
     }
-    return false;
+    sk_X509_pop_free(trusted, X509_free);
+    return is_among;
 }
 
 /* Signatures are verified again only if the chain has lost an authority or has expired. Those of
@@ -266,7 +266,7 @@ bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_e
 
     for (int i = 0; is_intact && i < sk_X509_num(chain); i++) {
         const X509 *cert = sk_X509_value(chain, i);
-        is_intact = X509_cmp_current_time(X509_get0_notAfter(cert)) > 0 &&
+        is_intact = tls_is_future(X509_get0_notAfter(cert)) &&
                     (is_authority(ctx, cert) || !is_authority(SSL_get_SSL_CTX(ssl), cert));
     }
     if (is_intact) {

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/mono.h"
 #include "net/tls_internal.h"
 
 /* ---- Authorities ---- */
@@ -59,6 +60,11 @@ static int64_t seconds_of(const ASN1_TIME *time)
     struct tm tm;
 
     return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+bool tls_is_future(const ASN1_TIME *when)
+{
+    return seconds_of(when) > (int64_t)(mono_wall_ms() / 1000);
 }
 
 static void note_cert_times(struct tls_times *t, const X509 *cert)
@@ -146,19 +152,39 @@ bool tls_context_has_useless_key(const struct tls_context *x, struct buf *why)
     return true;
 }
 
-bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file file,
-                                     struct buf *why)
+static bool has_revocations(const STACK_OF(X509_OBJECT) * all)
 {
-    STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store_of(x, file));
-
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         if (X509_OBJECT_get_type(sk_X509_OBJECT_value(all, i)) == X509_LU_CRL) {
-            buf_put_str(why, "raftd ignores the revocation list in this file, and admits the "
-                             "certificates on it. To shut them out, change to a new authority");
             return true;
         }
     }
     return false;
+}
+
+/* OpenSSL 4 deprecates the function that lends the objects, and 3.0 lacks the one that copies them. */
+static bool store_has_revocations(X509_STORE *store)
+{
+#if OPENSSL_VERSION_MAJOR >= 4
+    STACK_OF(X509_OBJECT) *all = X509_STORE_get1_objects(store);
+    const bool has = has_revocations(all);
+
+    sk_X509_OBJECT_pop_free(all, X509_OBJECT_free);
+    return has;
+#else
+    return has_revocations(X509_STORE_get0_objects(store));
+#endif
+}
+
+bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file file,
+                                     struct buf *why)
+{
+    if (!store_has_revocations(store_of(x, file))) {
+        return false;
+    }
+    buf_put_str(why, "raftd ignores the revocation list in this file, and admits the "
+                     "certificates on it. To shut them out, change to a new authority");
+    return true;
 }
 
 static void put_subject(const char *before, const X509 *cert, struct buf *out)

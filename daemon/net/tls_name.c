@@ -49,11 +49,15 @@ void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE])
 
 bool tls_is_prepared(const X509 *cert)
 {
-    char unit[sizeof TLS_PREPARED + 1] = "";
+    const X509_NAME *subject = X509_get_subject_name(cert);
+    const int at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, -1);
 
-    (void)X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_organizationalUnitName, unit,
-                                    sizeof unit);
-    return strcmp(unit, TLS_PREPARED) == 0;
+    if (at < 0) {
+        return false;
+    }
+    const ASN1_STRING *unit = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    return (size_t)ASN1_STRING_length(unit) == strlen(TLS_PREPARED) &&
+           memcmp(ASN1_STRING_get0_data(unit), TLS_PREPARED, strlen(TLS_PREPARED)) == 0;
 }
 
 static bool is_unreserved(char c)

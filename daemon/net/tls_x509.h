@@ -16,7 +16,8 @@ X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known);
 
 /* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
-bool tls_is_prepared(const X509 *cert); /* has it TLS_PREPARED? */
+bool tls_is_future(const ASN1_TIME *when); /* false also if it is no valid time */
+bool tls_is_prepared(const X509 *cert);    /* has it TLS_PREPARED? */
 /* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */
 void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE]);
 

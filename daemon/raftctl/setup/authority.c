@@ -71,8 +71,14 @@ static EVP_PKEY *new_key(void)
 
 static bool add_to_subject(X509 *cert, int nid, const char *text)
 {
-    return X509_NAME_add_entry_by_NID(X509_get_subject_name(cert), nid, MBSTRING_UTF8,
-                                      (const unsigned char *)text, -1, -1, 0) == 1;
+    X509_NAME *subject = X509_NAME_dup(X509_get_subject_name(cert));
+    const bool is_done = subject &&
+                         X509_NAME_add_entry_by_NID(subject, nid, MBSTRING_UTF8,
+                                                    (const unsigned char *)text, -1, -1, 0) == 1 &&
+                         X509_set_subject_name(cert, subject) == 1;
+
+    X509_NAME_free(subject);
+    return is_done;
 }
 
 /* The validity begins a day ago, because the clock of another host may be behind. The days count
@@ -199,14 +205,14 @@ static int check_times(const struct authority *a, const char *key_path, struct c
     for (uint32_t i = 0; i < a->chain_count; i++) {
         const ASN1_TIME *from = X509_get0_notBefore(a->chain[i]);
         const ASN1_TIME *until = X509_get0_notAfter(a->chain[i]);
-        if (X509_cmp_current_time(until) <= 0) {
+        if (!tls_is_future(until)) {
             return ctl_fail(e, -RD_EINVALID,
                             "the authority of %s was valid from %s to %s, and the clock of this "
                             "host shows %s. " IF_CLOCK_IS_RIGHT,
                             key_path, pem_date(from).text, pem_date(until).text,
                             pem_date(NULL).text);
         }
-        if (X509_cmp_current_time(from) > 0) {
+        if (tls_is_future(from)) {
             return ctl_fail(e, -RD_EINVALID,
                             "the authority of %s is not valid before %s, and the clock of this "
                             "host shows %s. " IF_CLOCK_IS_RIGHT,

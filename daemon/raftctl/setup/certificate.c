@@ -77,9 +77,9 @@ struct issuers certificate_issuers(const struct buf *cert, const struct buf *ca,
 static int check_time(const X509 *cert, struct ctl_error *e)
 {
     const ASN1_TIME *from = X509_get0_notBefore(cert), *until = X509_get0_notAfter(cert);
-    const bool is_early = X509_cmp_current_time(from) > 0;
+    const bool is_early = tls_is_future(from);
 
-    if (!is_early && X509_cmp_current_time(until) > 0) {
+    if (!is_early && tls_is_future(until)) {
         return 0;
     }
     return ctl_fail(

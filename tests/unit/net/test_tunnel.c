@@ -514,7 +514,7 @@ static void expect_protocol(struct rig *r, const char *offered, const char *expe
 
     assert_int_equal(
         SSL_set_alpn_protos(e.tls, (const unsigned char *)offered, (unsigned)strlen(offered)), 0);
-    assert_int_equal(SSL_set1_host(e.tls, "localhost"), 1);
+    assert_int_equal(X509_VERIFY_PARAM_set1_host(SSL_get0_param(e.tls), "localhost", 0), 1);
     assert_int_equal(shake(&e), 1);
     SSL_get0_alpn_selected(e.tls, &chosen, &size);
     assert_int_equal(size, strlen(expected));
