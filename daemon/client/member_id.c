@@ -1,5 +1,6 @@
 #include "client/member_id.h"
 
+#include <arpa/inet.h>
 #include <string.h>
 
 #include "base/units.h"
@@ -25,6 +26,25 @@ static bool is_number(const char *text)
     text += strspn(text, digits);
     text += text[0] == '.';
     return text[strspn(text, digits)] == 0;
+}
+
+/* inet_aton() also takes the short forms that a resolver takes, such as 10.1. */
+static bool is_address(const char *text)
+{
+    struct host_port with_port;
+    struct in6_addr six;
+    struct in_addr four;
+
+    return (inet_aton(text, &four) && !strchr(text, ' ')) || inet_pton(AF_INET6, text, &six) == 1 ||
+           text[0] == '[' || units_parse_host_port(text, &with_port) == 0;
+}
+
+const char *member_name_mistaken_for(const char *name)
+{
+    if (is_number(name)) {
+        return "an id";
+    }
+    return is_address(name) ? "an address" : name[0] == '-' ? "an option" : NULL;
 }
 
 int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,

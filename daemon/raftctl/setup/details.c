@@ -30,7 +30,7 @@ const char bootstrap_details[] =
 
 const char invite_details[] =
     "Adds NAME as a learner with a new id, and prints its invitation: one line of text that join "
-    "reads on that host. HOST is the "
+    "reads on that host. NAME must not look like an id or an address. HOST is the "
     "address that the members connect to; the default port is 7400. The invitation is a secret, "
     "because "
     "it has the certificate and the key of the new node. Only one host can join with it. That node "

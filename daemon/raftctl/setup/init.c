@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/typed.h"
 #include "client/call.h"
+#include "client/member_id.h"
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/endpoint.h"
@@ -248,6 +249,21 @@ static int check_callers(struct ctl *ctl, const struct init *i, struct ctl_error
                                                      i->site->plan.config.advertise, e);
 }
 
+/* Warns of a name that `invite` would not take. It is no error, because it may be the host's. */
+static void warn_of_name(const struct init *i)
+{
+    const char *name = i->site->plan.config.node_name;
+    const char *mistaken = member_name_mistaken_for(name);
+
+    if (mistaken || !invitation_is_plain(name)) {
+        ctl_warn("init",
+                 "the name of this node, '%s', %s%s. Call the member by its id, %" PRIu32
+                 ", or set another name, such as web1, in [node] of %s",
+                 name, mistaken ? "looks like " : "cannot be written into an invitation",
+                 mistaken ? mistaken : "", i->node.id, i->site->config);
+    }
+}
+
 static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
     int code = check_address(i, e);
@@ -259,6 +275,9 @@ static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
     code = code ? code : check_callers(ctl, i, e);
     code = code ? code : site_stop_idle(ctl, i->site, e);
     code = code ? code : write_all(i, e);
+    if (code == 0) {
+        warn_of_name(i);
+    }
     if (code == 0 && !endpoint_is_here(&i->own)) {
         ctl_note(ctl,
                  "%s is not an address of this host. Unless a router forwards it here, the other "

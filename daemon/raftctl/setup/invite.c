@@ -15,6 +15,7 @@
 #include "base/jw.h"
 #include "base/mem.h"
 #include "client/call.h"
+#include "client/member_id.h"
 #include "client/node_config.h"
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
@@ -70,15 +71,36 @@ static int take_renewal_arguments(struct invite *v, struct ctl_error *e)
     return 0;
 }
 
+/* Earlier releases have accepted each name that begins with a letter, so fd00::2 gets a warning. */
+static int check_name(const char *name, struct ctl_error *e)
+{
+    const char *mistaken = member_name_mistaken_for(name);
+
+    if (!invitation_is_plain(name)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "'%s' cannot be the name of a node. A name, such as web2, has at most 64 "
+                        "bytes and no quotes, ';' or '#'",
+                        name);
+    }
+    if (mistaken && !isalpha((unsigned char)name[0])) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "'%s' cannot be the name of a node, because it looks like %s. Give a name "
+                        "first and the address second, as in: raftctl invite web2 10.0.0.2",
+                        name, mistaken);
+    }
+    if (mistaken) {
+        ctl_warn("invite", "the name '%s' looks like %s, so call this member by its id", name,
+                 mistaken);
+    }
+    return 0;
+}
+
 static int take_arguments(struct invite *v, struct ctl_error *e)
 {
     const char *name = v->inv->args[0];
 
-    if (!isalpha((unsigned char)name[0]) || !invitation_is_plain(name)) {
-        return ctl_fail(e, -RD_EUSAGE,
-                        "'%s' cannot be the name of a node. A name, such as web2, begins with a "
-                        "letter, and has at most 64 bytes and no quotes, ';' or '#'",
-                        name);
+    if (check_name(name, e)) {
+        return e->code;
     }
     if (v->inv->args_count < 2) {
         return ctl_fail(e, -RD_EUSAGE,

@@ -7,6 +7,7 @@
 
 #include "client/answer.h"
 #include "client/call.h"
+#include "client/member_id.h"
 #include "client/output.h"
 #include "client/wait.h"
 
@@ -142,7 +143,7 @@ struct human_label roster_word(const struct roster_member *m)
     static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
     struct human_label word;
 
-    if (m->name[0] && !m->name[strspn(m->name, safe)]) {
+    if (m->name[0] && !m->name[strspn(m->name, safe)] && !member_name_mistaken_for(m->name)) {
         (void)snprintf(word.text, sizeof word.text, "%s", m->name);
     } else {
         (void)snprintf(word.text, sizeof word.text, "%" PRIu32, m->id);

@@ -10,6 +10,7 @@ from admin_socket import AdminSocket
 from harness import RAFTCTL, SLOWDOWN, wait_until
 from maintenance import Command, maintain
 from new_hosts import found
+from releases import VERSIONS, with_each
 from timers import faked
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
@@ -105,10 +106,54 @@ def test_the_certificate_suits_strict_clients(first):
         context.wrap_socket(node.connect_http(), server_hostname=name).close()
 
 
+def test_commands_take_names_without_a_first_letter(first):
+    for name in ("2b", "10-0-0-2.example", "_db"):
+        use_name(first, host(first.cluster, raft=TIMEOUT), name)
+
+
+@with_each([version for version in VERSIONS if version.name == "0.8.0"])
+def test_an_earlier_release_takes_such_a_name(first, old):
+    """Only invite is of this version."""
+    node = host(first.cluster, raft=TIMEOUT)
+    first.stop()
+    first.build = node.build = old
+    first.start()
+    use_name(first, node, "2b")
+
+
+def use_name(first, node, name):
+    """The host joins with this name, gets each command that takes a member, and is removed."""
+    node.conf.write_text(node.conf.read_text().replace(node.name, name))
+    node.name = name
+    works(node, "join", stdin=works(first, "invite", name, node.address, program=RAFTCTL).stdout.encode())
+    start_as_voter(node, first)
+    assert f"DNS:{name}," in sh("openssl x509 -in node.crt -noout -ext subjectAltName", node.tls).stdout
+    assert first.run("lock", "--prefer", name, "job", "--", "true").returncode == 0
+    first.ok("transfer", name)
+    assert node.status()["leader"]["name"] == name
+    first.ok("transfer", first.name)
+    for words in (["set-address", node.address], ["demote"], ["promote"], ["demote"]):
+        first.ok(words[0], name, *words[1:])
+    works(node, "join", stdin=works(first, "invite", name, "--renew").stdout.encode())
+    first.ok("remove-server", name)
+    assert list(members(first)) == [first.name]
+    node.stop()
+
+
+@pytest.mark.parametrize("name, warning", [("10.0.0.1", "looks like an address"), ("42", "looks like an id"),
+                                           ("o'hare", "cannot be written into an invitation"), ("1a", None)])
+def test_init_warns_of_a_name_that_invite_refuses(make_cluster, name, warning):
+    node = host(make_cluster(0))
+    node.conf.write_text(node.conf.read_text().replace(node.name, name))
+    said = works(node, "init", "--name", "prod", "--advertise", node.address).stderr
+    assert f"the name of this node, '{name}', {warning}" in said if warning else "the name of this node" not in said
+
+
 def test_mistakes_change_nothing(first, single):
     free = host(first.cluster).address
     for words, status, expected in [
-            (["2web", free], 2, "begins with a letter"),
+            *(([name, free], 2, "looks like an id") for name in ("2", "0", "1.5", "123456789012")),
+            *(([name, free], 2, "looks like an address") for name in ("10.0.0.2", "10.1.2", "::2", "[::2]", "2b:7400")),
             (["w" * 65, free], 2, "at most 64 bytes"),
             (["web2"], 2, "add --renew"),
             (["web2", "a b"], 2, "is not HOST[:PORT]"),
