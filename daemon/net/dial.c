@@ -13,14 +13,16 @@ static const struct conn_ops address_ops;
 
 static bool is_winner(const struct dial *d, const struct dial_address *a)
 {
-    return a->size == d->winner.size && memcmp(&a->to, &d->winner.to, a->size) == 0;
+    return !a->is_recalled && ip_address_same(&a->to, &d->winner);
 }
 
 /* Ranks an address; the lowest is dialled next. The last winner is first, and then the families
- * take turns. An address gets a second dial only after each other one has had its first. */
+ * take turns. A recalled address is last. An address gets a second dial only after each other one has had its first. */
 static uint32_t rank_of(const struct dial *d, const struct dial_address *a)
 {
-    return 4 * a->dials + (is_winner(d, a) ? 0U : 2U) + (a->to.ss_family == d->family);
+    const uint32_t group = is_winner(d, a) ? 0 : a->is_recalled ? 2 : 1;
+
+    return 6 * a->dials + 2 * group + (a->to.any.sa_family == d->family);
 }
 
 /* The address to dial next, or NULL. */
@@ -46,17 +48,36 @@ static bool has_other_address(const struct dial *d, const struct dial_address *t
     return false;
 }
 
-bool dial_take(struct dial *d, const struct evutil_addrinfo *list)
+static bool has_address(const struct dial *d, const union ip_address *to)
 {
-    for (d->count = 0; list && d->count < DIAL_ADDRESSES_MAX; list = list->ai_next) {
-        if (list->ai_addrlen <= sizeof d->addresses[0].to) {
-            struct dial_address *a = &d->addresses[d->count++];
-
-            *a = (struct dial_address){.dial = d, .size = (socklen_t)list->ai_addrlen};
-            memcpy(&a->to, list->ai_addr, list->ai_addrlen);
+    for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
+        if (ip_address_same(&a->to, to)) {
+            return true;
         }
     }
+    return false;
+}
+
+bool dial_take(struct dial *d, const struct address_list *list, bool recalls)
+{
+    for (d->count = 0; d->count < list->count && d->count < DIAL_ADDRESSES_MAX; d->count++) {
+        d->addresses[d->count] = (struct dial_address){.dial = d, .to = list->items[d->count]};
+    }
+    if (recalls && d->winner.any.sa_family != AF_UNSPEC && !has_address(d, &d->winner)) {
+        d->addresses[d->count++] =
+            (struct dial_address){.dial = d, .to = d->winner, .is_recalled = true};
+    }
     return d->count > 0;
+}
+
+bool dial_lacks(const struct dial *d, const struct address_list *list)
+{
+    for (uint32_t i = 0; i < list->count && i < DIAL_ADDRESSES_MAX; i++) {
+        if (!has_address(d, &list->items[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- One address ---- */
@@ -75,7 +96,7 @@ static void note_no_connection(struct dial_address *a, int code, const char *why
 {
     char peer[SOCKET_TEXT_SIZE], sentence[SOCKET_TEXT_SIZE + CONN_WHY_SIZE + 32];
 
-    socket_text((const struct sockaddr *)&a->to, peer, NULL);
+    socket_text(&a->to.any, peer, NULL);
     if (code == -RD_ETLS) {
         (void)snprintf(sentence, sizeof sentence, "%s %s", peer, why);
     } else if (code == -ECONNREFUSED) {
@@ -91,7 +112,7 @@ static void note_no_connection(struct dial_address *a, int code, const char *why
 static bool connect_to(struct dial_address *a, struct tls_context *tls)
 {
     const struct dial *d = a->dial;
-    const int code = conn_dial(d->env, (const struct sockaddr *)&a->to, a->size,
+    const int code = conn_dial(d->env, &a->to.any, ip_address_size(&a->to),
                                d->manner.user_timeout_ms, &address_ops, a, &a->conn);
 
     if (code) {
@@ -124,7 +145,7 @@ static void give_up(struct dial *d)
 
 static bool begin_address(struct dial_address *a)
 {
-    a->dial->family = a->to.ss_family;
+    a->dial->family = a->to.any.sa_family;
     a->began = mono_now_ms();
     a->dials++;
     return connect_to(a, a->dial->manner.tls);
@@ -169,9 +190,13 @@ static void address_failed(void *arg, int code, const char *why)
     struct dial *d = a->dial;
     const bool goes_plain = a->conn->speaks_plain && d->manner.plain_too;
 
-    d->signs.is_mute |= code == -ETIMEDOUT && a->conn->has_begun;
-    d->signs.lacks_tls |= a->conn->signs.lacks_tls && !goes_plain;
-    d->signs.foreign = d->signs.foreign ? d->signs.foreign : a->conn->signs.foreign;
+    if (a->is_recalled) { /* its signs may be those of another host */
+        d->has_met_stranger |= a->conn->signs.foreign != 0;
+    } else {
+        d->signs.is_mute |= code == -ETIMEDOUT && a->conn->has_begun;
+        d->signs.lacks_tls |= a->conn->signs.lacks_tls && !goes_plain;
+        d->signs.foreign = d->signs.foreign ? d->signs.foreign : a->conn->signs.foreign;
+    }
     a->conn = NULL;
     if (!goes_plain) {
         note_no_connection(a, code, why);
@@ -205,6 +230,7 @@ void dial_start(struct dial *d, const struct dial_manner *manner)
 {
     d->manner = *manner;
     d->code = 0;
+    d->has_met_stranger = false;
     d->family = AF_UNSPEC;
     d->why[0] = d->silent[0] = 0;
     for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
@@ -227,7 +253,7 @@ void dial_stop(struct dial *d)
 
 void dial_accept(struct dial *d)
 {
-    d->winner = *d->given;
+    d->winner = d->given->to;
 }
 
 void dial_reject(struct dial *d, int code, const char *why)
@@ -242,14 +268,14 @@ void dial_reject(struct dial *d, int code, const char *why)
     }
 }
 
-bool dial_is_beside_winner(const struct dial *d)
+bool dial_may_be_astray(const struct dial *d)
 {
     for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
         if (is_winner(d, a)) {
             return a != d->given;
         }
     }
-    return false;
+    return d->given->is_recalled;
 }
 
 bool dial_is_answered(const struct dial *d)

@@ -11,8 +11,7 @@
 #ifndef RAFTD_NET_DIAL_H
 #define RAFTD_NET_DIAL_H
 
-#include <event2/util.h>
-
+#include "net/addresses.h"
 #include "net/conn.h"
 
 enum {
@@ -39,8 +38,8 @@ struct dial_manner {
 
 struct dial_address {
     struct dial *dial;
-    struct sockaddr_storage to;
-    socklen_t size;
+    union ip_address to;
+    bool is_recalled;  /* it has won last, but the name does not lead to it now */
     struct conn *conn; /* NULL: it is not being dialled */
     mono_ms began;     /* of its last dial */
     uint32_t dials;    /* since dial_start() */
@@ -52,30 +51,34 @@ struct dial {
     const struct dial_ops *ops;
     void *arg;
     struct dial_manner manner;
-    struct event timer; /* for the next address */
-    struct dial_address addresses[DIAL_ADDRESSES_MAX];
+    struct event timer;                                    /* for the next address */
+    struct dial_address addresses[DIAL_ADDRESSES_MAX + 1]; /* of the name, and a recalled one */
     uint32_t count;
     sa_family_t family;         /* of the address that was dialled last */
     struct dial_address *given; /* the owner has its connection */
     bool is_hurried;            /* that connection has a short deadline, because others wait */
-    struct dial_address winner; /* the last accepted address. It is dialled first */
+    union ip_address winner;    /* the last accepted address, or all zeros. It is dialled first */
     int code;                   /* of the first failure; 0: no address has failed */
     struct peer_signs signs;    /* of all addresses */
+    bool has_met_stranger;      /* another node is at the recalled address */
     char why[DIAL_WHY_SIZE];
     char silent[SOCKET_TEXT_SIZE]; /* an address that a later one has overtaken, or "" */
 };
 
 void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops, void *arg);
-/* Copies the addresses for the next starts. False: there is none. */
-bool dial_take(struct dial *d, const struct evutil_addrinfo *list);
+/* Copies the addresses for the next starts. With `recalls`, the last winner is dialled after them
+ * if it is not among them. False: there is no address. */
+bool dial_take(struct dial *d, const struct address_list *list, bool recalls);
+bool dial_lacks(const struct dial *d, const struct address_list *list); /* would that add one? */
 void dial_start(struct dial *d, const struct dial_manner *manner);
 void dial_stop(struct dial *d);
 void dial_accept(struct dial *d); /* the address of the owner's connection wins */
 /* Goes on with the other addresses. The owner has closed its connection. `why` names the address. */
 void dial_reject(struct dial *d, int code, const char *why);
 
-/* The name still has the address that won last, and the owner's connection is to another one. */
-bool dial_is_beside_winner(const struct dial *d);
+/* May the owner's connection lead to another host than the member's? That is so if its address is
+ * recalled, or if the name still has the address that won last, and this is another one. */
+bool dial_may_be_astray(const struct dial *d);
 bool dial_is_answered(const struct dial *d);   /* a handshake of TLS is under way */
 bool dial_awaits_kernel(const struct dial *d); /* conn_awaits_kernel(), of the first address */
 

@@ -3,6 +3,7 @@
  * net.c       the targets, sending, and struct net, which has all connections
  * hello.c     our hello, and what both kinds of connections do with a peer's hello
  * link.c      a connection that this node dials, with dial.c
+ * recall.c    the address at which a link has last reached its peer
  * inbound.c   a connection that another node has dialled
  * duplicates.c  which of two processes with the same id counts
  * renew.c     replaces connections after a reload of certificates
@@ -27,6 +28,7 @@ enum {
     NET_HELLO_MS = 3000, /* for the peer's hello */
     NET_TRIAL_MS = 5000, /* for a member to dial back */
     NET_RESOLVE_MS = 3000,
+    NET_RECALL_MS = 250, /* for the name servers, if the peer has been reached before */
     NET_PROBE_MS = 1000, /* for this long a probe dials again, because the node may be starting */
     NET_STALE_CONNECT_MS = 100, /* when a peer dials us, an older dial to it is repeated */
     NET_REDIAL_MS = 10, /* for the peer's kernel to acknowledge the dial after a lost link */
@@ -90,12 +92,15 @@ struct link {
     bool name_valid;
     enum link_state state;
     mono_ms since; /* in this state */
-    /* WAITING: until the next attempt; RESOLVING: until it is given up; later: see is_urgent */
+    /* WAITING: until the next attempt; RESOLVING: until the wait ends; later: see is_urgent */
     struct event timer;
-    struct conn *conn;                /* HELLO, UP */
-    struct resolver_request *request; /* RESOLVING */
-    struct dial dial;                 /* CONNECTING, HELLO */
-    struct verdict verdict;           /* it counts if no other address of the name wins */
+    struct conn *conn; /* HELLO, UP */
+    /* A link keeps it beyond RESOLVING, so that the answer of a slow name server still counts. */
+    struct resolver_request *request;
+    mono_ms asked;                 /* when that request began */
+    struct resolver_answer answer; /* to the last request that has ended */
+    struct dial dial;              /* CONNECTING, HELLO */
+    struct verdict verdict;        /* it counts if no other address of the name wins */
     uint64_t poked; /* the peer's last incarnation whose hello has restarted an attempt */
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
@@ -143,6 +148,18 @@ void link_close(struct link *l);                            /* net_turn() frees 
 /* Has net_ops.link_down() called from the loop, at once. */
 void link_owe_down(struct link *l);
 void link_owe_gone(struct link *l); /* the same for net_ops.gone(), if the peer is gone then */
+
+/* ---- The last address of a peer (recall.c) ---- */
+
+/* Does the link dial that address? A trial does not, because it has to show whether the name still
+ * works: a host may get another address when it restarts. */
+bool recall_is_possible(const struct link *l);
+const char *recall_name_trouble(const struct link *l); /* why the name has not led to the peer */
+/* Has the member taken another name, and the old one has left DNS? The link to the old name has to
+ * fail then, because only that brings the new one into the membership. */
+bool recall_is_renamed(const struct link *l, const struct peer_hello *hello);
+void recall_note_success(struct link *l); /* after dial_accept() */
+void recall_note_failure(struct link *l); /* all addresses have failed */
 
 /* ---- Accepted side (inbound.c) ---- */
 

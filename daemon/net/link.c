@@ -24,13 +24,20 @@ static void link_arm(struct link *l, uint32_t ms)
     (void)event_add(&l->timer, MONO_TIMEVAL(ms));
 }
 
-/* Ends whatever is under way: the connection, or the request for an address. */
-static void link_let_go(struct link *l)
+static void link_cancel_request(struct link *l)
 {
-    (void)event_del(&l->timer);
     if (l->request) {
         resolver_cancel(l->request);
         l->request = NULL;
+    }
+}
+
+/* Ends the dial or the connection. Only a probe and a trial also end their request for an address. */
+static void link_let_go(struct link *l)
+{
+    (void)event_del(&l->timer);
+    if (!l->id) {
+        link_cancel_request(l);
     }
     dial_stop(&l->dial);
     if (l->conn) {
@@ -136,10 +143,10 @@ static void link_lost(struct link *l, int code)
     }
 }
 
-/* Is the end of the connection only the end of one of several addresses? */
+/* Is the end of the connection only the end of one of several addresses, or of a recalled one? */
 static bool link_has_choice(const struct link *l)
 {
-    return l->state != LINK_UP && l->dial.count > 1;
+    return l->state != LINK_UP && (l->dial.count > 1 || l->dial.addresses[0].is_recalled);
 }
 
 static void link_try_next_address(struct link *l, int code, const char *sentence)
@@ -189,7 +196,8 @@ static void link_refused(struct link *l, const struct verdict *v, const char *se
         link_end_refused(l, v, sentence);
         return;
     }
-    if (!l->verdict.refusal.code && !dial_is_beside_winner(&l->dial)) {
+    l->dial.has_met_stranger |= l->dial.given->is_recalled;
+    if (!l->verdict.refusal.code && !dial_may_be_astray(&l->dial)) {
         l->verdict = *v;
     }
     link_try_next_address(l, code, sentence);
@@ -259,6 +267,7 @@ static void link_log_silent(struct link *l)
 static void link_up(struct link *l, const struct peer_hello *hello)
 {
     dial_accept(&l->dial);
+    recall_note_success(l);
     link_log_silent(l);
     link_set_state(l, LINK_UP);
     (void)event_del(&l->timer);
@@ -336,6 +345,11 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
                        "%s answers as node %" PRIu32 ", not as node %" PRIu32, l->conn->peer,
                        hello->id, l->id);
         link_refuse(l, hello, &refusal);
+        return;
+    }
+    if (recall_is_renamed(l, hello)) {
+        link_set_why(l, "%s advertises %s now", l->conn->peer, hello->address);
+        link_try_next_address(l, -RD_ENOT_FOUND, l->why);
         return;
     }
     enum said_news news = net_said(n, &l->said, hello);
@@ -480,7 +494,13 @@ static void link_dial_failed(void *arg, int code, const char *why)
 {
     struct link *l = arg;
 
-    link_set_why(l, "%s", why);
+    if (l->dial.addresses[0].is_recalled) {
+        link_set_why(l, "resolving %s: %s; at its last address: %s", l->name.host,
+                     recall_name_trouble(l), why);
+    } else {
+        link_set_why(l, "%s", why);
+    }
+    recall_note_failure(l);
     if (l->known) {
         probe_end(l, l->known);
     } else if (l->verdict.refusal.code) {
@@ -509,34 +529,63 @@ static void link_connect(struct link *l)
     dial_start(&l->dial, &manner);
 }
 
-static void link_resolved(void *arg, const struct evutil_addrinfo *list, const char *why)
+/* Dials the addresses of the last answer, and the recalled one. */
+static void link_use_answer(struct link *l)
 {
-    struct link *l = arg;
-
     (void)event_del(&l->timer);
-    l->request = NULL;
-    if (dial_take(&l->dial, list)) {
+    if (dial_take(&l->dial, &l->answer.list, recall_is_possible(l))) {
         link_connect(l);
     } else {
-        link_set_why(l, "resolving %s: %s", l->name.host, why ? why : "no addresses");
+        link_set_why(l, "resolving %s: %s", l->name.host, recall_name_trouble(l));
+        l->dial.signs.is_unresolved = true;
         link_lost(l, -RD_ENOT_FOUND);
     }
 }
 
-void link_dial(struct link *l)
+static void link_begin_attempt(struct link *l)
 {
-    if (l->state != LINK_WAITING || !l->name_valid) {
-        return;
-    }
     (void)event_del(&l->timer);
     l->tries++;
     l->dial.signs = (struct peer_signs){0};
     l->refused = l->unreachable = false;
     link_set_state(l, LINK_RESOLVING);
-    struct resolver_request *request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
-    if (request) { /* NULL: it was answered, and the state has changed */
-        l->request = request;
-        link_arm(l, NET_RESOLVE_MS);
+}
+
+static bool link_is_unanswered(const struct link *l)
+{
+    return l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
+}
+
+/* A late answer with a new address begins another attempt, because the peer may have moved. */
+static void link_resolved(void *arg, const struct resolver_answer *answer)
+{
+    struct link *l = arg;
+
+    l->request = NULL;
+    l->answer = *answer;
+    if ((l->state == LINK_WAITING || link_is_unanswered(l)) &&
+        dial_lacks(&l->dial, &answer->list)) {
+        link_let_go(l);
+        link_begin_attempt(l);
+    }
+    if (l->state == LINK_RESOLVING) {
+        link_use_answer(l);
+    }
+}
+
+/* The dial after a lost link waits for no name server, because it shows whether the peer is gone. */
+void link_dial(struct link *l)
+{
+    if (l->state != LINK_WAITING || !l->name_valid) {
+        return;
+    }
+    link_begin_attempt(l);
+    if (!l->request) {
+        l->asked = l->since;
+        l->request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
+    }
+    if (l->request) { /* NULL: it was answered, and the state has changed */
+        link_arm(l, !recall_is_possible(l) ? NET_RESOLVE_MS : l->is_urgent ? 0 : NET_RECALL_MS);
     }
 }
 
@@ -560,8 +609,7 @@ static void link_timer(evutil_socket_t fd, short what, void *arg)
     if (l->state == LINK_WAITING) {
         link_dial(l);
     } else if (l->state == LINK_RESOLVING) {
-        link_set_why(l, "resolving %s: no name server answers", l->name.host);
-        link_lost(l, -ETIMEDOUT);
+        link_use_answer(l);
     } else {
         link_repeat_lost_dial(l);
     }
@@ -583,6 +631,7 @@ void link_renew(struct link *l)
 
 void link_restart(struct link *l)
 {
+    link_cancel_request(l);
     link_let_go(l);
     link_set_state(l, LINK_WAITING);
     link_dial(l);
@@ -591,7 +640,7 @@ void link_restart(struct link *l)
 void link_poke(struct link *l, uint64_t incarnation)
 {
     bool stale_link = l->state == LINK_UP && incarnation > l->hello->incarnation;
-    bool is_silent = l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
+    bool is_silent = link_is_unanswered(l);
     bool is_old = mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
     bool stale_dial = l->state == LINK_RESOLVING ? is_old : is_silent && (is_old || l->dial.code);
     bool is_dialling = l->state == LINK_CONNECTING || l->state == LINK_HELLO;
@@ -605,6 +654,9 @@ void link_poke(struct link *l, uint64_t incarnation)
     if (stale_link) {
         link_set_why(l, "node %" PRIu32 " has restarted", l->id);
         link_lost(l, -ECONNRESET);
+    }
+    if (l->state == LINK_WAITING && mono_now_ms() - l->asked >= NET_STALE_CONNECT_MS) {
+        link_cancel_request(l);
     }
     if (stale_dial) { /* it began when the peer was down, or its name was not known */
         link_restart(l);
@@ -649,6 +701,7 @@ struct link *link_new(struct net *n, const struct node_target *target)
     link_set_state(l, LINK_WAITING);
     rd_assert(!event_assign(&l->timer, n->base, -1, 0, link_timer, l));
     if (l->name_valid) {
+        l->dial.winner = address_book_get(l->id ? n->config.book : NULL, &l->name).items[0];
         link_set_why(l, "connecting to %s", l->address);
     } else {
         link_set_why(l, "the address \"%s\" is not HOST:PORT", l->address);
@@ -663,6 +716,7 @@ struct link *link_new(struct net *n, const struct node_target *target)
 
 static void link_bury(struct link *l)
 {
+    link_cancel_request(l);
     link_let_go(l);
     tls_context_unref(l->errand.tls);
     l->state = LINK_WAITING;

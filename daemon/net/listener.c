@@ -5,7 +5,6 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -13,15 +12,20 @@
 #include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "net/socket.h"
 
-enum { LISTENER_BACKLOG = 128 };
-
-union listener_place {
-    struct sockaddr any;
-    struct sockaddr_in in;
-    struct sockaddr_in6 in6;
+enum {
+    LISTENER_BACKLOG = 128,
+    LOOK_UP_MS = 2000, /* for a host whose last addresses are known */
 };
+
+static struct address_book *book; /* NULL: nothing is remembered */
+
+void listener_use_book(struct address_book *remembered)
+{
+    book = remembered;
+}
 
 void listener_start(struct listener *l)
 {
@@ -90,46 +94,45 @@ static void listener_readable(evutil_socket_t fd, short what, void *arg)
 }
 
 /* These two return 0, or -errno. */
-static int bind_tcp(int fd, const struct evutil_addrinfo *ai, uint32_t user_timeout_ms)
+static int bind_tcp(int fd, const union ip_address *at, uint32_t user_timeout_ms)
 {
     const int on = 1;
     int err = socket_tune(fd, user_timeout_ms);
 
-    if (!err &&
-        (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
-         bind(fd, ai->ai_addr, (socklen_t)ai->ai_addrlen) || listen(fd, LISTENER_BACKLOG))) {
+    if (!err && (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
+                 bind(fd, &at->any, ip_address_size(at)) || listen(fd, LISTENER_BACKLOG))) {
         err = -errno;
     }
     return err;
 }
 
 /* Without SO_REUSEADDR, with which a second process could take the packets. */
-static int bind_udp(int fd, const struct evutil_addrinfo *ai)
+static int bind_udp(int fd, const union ip_address *at)
 {
     const int on = 1;
-    bool is_six = ai->ai_family == AF_INET6;
+    bool is_six = at->any.sa_family == AF_INET6;
 
     if (setsockopt(fd, is_six ? IPPROTO_IPV6 : IPPROTO_IP, is_six ? IPV6_RECVPKTINFO : IP_PKTINFO,
                    &on, sizeof on)) {
         return -errno;
     }
-    return bind(fd, ai->ai_addr, (socklen_t)ai->ai_addrlen) ? -errno : 0;
+    return bind(fd, &at->any, ip_address_size(at)) ? -errno : 0;
 }
 
 /* A listening socket on this address, or -errno. */
-static int listener_socket(const struct evutil_addrinfo *ai, int type, uint32_t user_timeout_ms)
+static int listener_socket(const union ip_address *at, int type, uint32_t user_timeout_ms)
 {
     const int off = 0;
-    int fd = socket(ai->ai_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(at->any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     if (fd < 0) {
         return -errno;
     }
     /* [::] means every address, IPv4 included, whatever the default of the machine is. */
-    if (ai->ai_family == AF_INET6) {
+    if (at->any.sa_family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
     }
-    int err = type == SOCK_STREAM ? bind_tcp(fd, ai, user_timeout_ms) : bind_udp(fd, ai);
+    int err = type == SOCK_STREAM ? bind_tcp(fd, at, user_timeout_ms) : bind_udp(fd, at);
     if (err) {
         (void)close(fd);
         return err;
@@ -137,17 +140,58 @@ static int listener_socket(const struct evutil_addrinfo *ai, int type, uint32_t 
     return fd;
 }
 
-/* 0, or an error of getaddrinfo(). */
-static int look_up(const struct host_port *address, struct evutil_addrinfo **out)
-{
-    struct evutil_addrinfo hints = {.ai_family = AF_UNSPEC,
-                                    .ai_socktype = SOCK_STREAM,
-                                    .ai_protocol = IPPROTO_TCP,
-                                    .ai_flags = EVUTIL_AI_PASSIVE};
-    char port[8];
+struct look_up {
+    struct host_port address;
+    struct address_list list;
+    int code; /* of getaddrinfo() */
+};
 
-    (void)snprintf(port, sizeof port, "%u", address->port);
-    return evutil_getaddrinfo(address->host, port, &hints, out);
+static void look_up(void *job)
+{
+    struct look_up *l = job;
+
+    l->code = address_list_look_up(&l->list, l->address.host, l->address.port, 0);
+}
+
+static bool has_own_address(const struct address_list *list)
+{
+    bool has = false;
+
+    for (uint32_t i = 0; i < list->count && !has; i++) {
+        union ip_address any_port = list->items[i];
+
+        ip_address_set_port(&any_port, 0);
+        const int fd = listener_socket(&any_port, SOCK_DGRAM, 0);
+        has = fd >= 0;
+        fd_close(fd);
+    }
+    return has;
+}
+
+/* Resolves the host. If that fails or takes long, the addresses of the last start are used, as long
+ * as this machine has one of them. 0, or an error of getaddrinfo(). */
+static int find_addresses(const struct host_port *address, const char *option,
+                          struct address_list *out)
+{
+    const struct address_list last = address_book_get(book, address);
+    const bool can_recall = has_own_address(&last);
+    struct look_up found = {.address = *address, .code = EAI_AGAIN};
+
+    if (can_recall) {
+        (void)thread_call_within(LOOK_UP_MS, "raftd-name", look_up, &found, sizeof found);
+    } else {
+        look_up(&found);
+    }
+    if (!can_recall || has_own_address(&found.list)) {
+        *out = found.list;
+        return found.code;
+    }
+    log_warning("net", "the host to listen on does not lead here, so its last addresses are used",
+                LOG_STR("option", option), LOG_STR("host", address->host),
+                LOG_STR("why", found.code ? gai_strerror(found.code) : "it has other addresses"),
+                LOG_STR("do", "repair the name server, or /etc/hosts"));
+    *out = last;
+    return 0;
 }
 
 /* Tells errors that may go away by themselves from those that need another configuration. */
@@ -176,9 +220,9 @@ static int listener_refuse(const struct host_port *address, const char *option, 
     return reasons[i].code;
 }
 
-static union listener_place place_of(int fd)
+static union ip_address place_of(int fd)
 {
-    union listener_place place = {.in6 = {0}};
+    union ip_address place = {.in6 = {0}};
     socklen_t size = sizeof place;
 
     rd_assert(getsockname(fd, &place.any, &size) == 0);
@@ -187,69 +231,42 @@ static union listener_place place_of(int fd)
 
 static uint16_t port_of(int fd)
 {
-    const union listener_place place = place_of(fd);
+    const union ip_address place = place_of(fd);
 
     return ntohs(place.any.sa_family == AF_INET6 ? place.in6.sin6_port : place.in.sin_port);
-}
-
-static void set_port(struct sockaddr *address, uint16_t port)
-{
-    union listener_place *place = (union listener_place *)(void *)address;
-
-    if (address->sa_family == AF_INET6) {
-        place->in6.sin6_port = htons(port);
-    } else {
-        place->in.sin_port = htons(port);
-    }
-}
-
-/* /etc/hosts may list an address twice. */
-static bool is_repeated(const struct evutil_addrinfo *list, const struct evutil_addrinfo *ai)
-{
-    for (; list != ai; list = list->ai_next) {
-        if (list->ai_addrlen == ai->ai_addrlen &&
-            memcmp(list->ai_addr, ai->ai_addr, ai->ai_addrlen) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static int bind_all(const struct host_port *address, const char *option, int type,
                     uint32_t user_timeout_ms, int fds[LISTENER_SOCKETS_MAX])
 {
-    struct evutil_addrinfo *list = NULL;
+    struct address_list list;
     int error = 0;
     int count = 0;
-    int code = look_up(address, &list);
+    int code = find_addresses(address, option, &list);
 
     if (code) {
         log_error("net",
                   "cannot listen: the host cannot be resolved (yet), write an address of this "
                   "machine or see to its resolver",
                   LOG_STR("option", option), LOG_STR("host", address->host),
-                  LOG_STR("error", evutil_gai_strerror(code)));
+                  LOG_STR("error", gai_strerror(code)));
         return -RD_ENO_ADDRESS;
     }
-    for (struct evutil_addrinfo *ai = list; ai && count < LISTENER_SOCKETS_MAX; ai = ai->ai_next) {
-        if (count > 0) { /* use the port of the first socket */
-            set_port(ai->ai_addr, port_of(fds[0]));
-        }
-        if (is_repeated(list, ai)) {
-            continue;
-        }
-        int fd = listener_socket(ai, type, user_timeout_ms);
+    for (uint32_t i = 0; i < list.count && count < LISTENER_SOCKETS_MAX; i++) {
+        union ip_address at = list.items[i];
+
+        ip_address_set_port(&at, count ? port_of(fds[0]) : address->port);
+        int fd = listener_socket(&at, type, user_timeout_ms);
         if (fd < 0) {
             error = fd;
         } else {
-            set_port(ai->ai_addr, port_of(fd));
             fds[count++] = fd;
         }
     }
-    evutil_freeaddrinfo(list);
     if (count == 0) {
         return listener_refuse(address, option, error);
     }
+    address_book_put(book, address, &list);
     /* It is normal that this machine lacks some addresses of the host. */
     if (error && error != -EADDRNOTAVAIL && error != -EAFNOSUPPORT) {
         log_warning("net", "listening on some addresses of this host only",
@@ -340,7 +357,7 @@ void listener_address(const struct listener *l, char *text, size_t size)
 
     text[0] = 0;
     for (int i = 0; i < l->count && used < size; i++) {
-        const union listener_place place = place_of(l->fds[i]);
+        const union ip_address place = place_of(l->fds[i]);
         char host[NI_MAXHOST] = "";
         (void)getnameinfo(&place.any, sizeof place, host, sizeof host, NULL, 0, NI_NUMERICHOST);
         bool is_six = place.any.sa_family == AF_INET6;
@@ -349,7 +366,7 @@ void listener_address(const struct listener *l, char *text, size_t size)
     }
 }
 
-static bool is_loopback(const union listener_place *place)
+static bool is_loopback(const union ip_address *place)
 {
     const struct in6_addr *in6 = &place->in6.sin6_addr;
 
@@ -361,7 +378,7 @@ static bool is_loopback(const union listener_place *place)
 
 bool listener_client_is_local(int fd)
 {
-    union listener_place place = {.in6 = {0}};
+    union ip_address place = {.in6 = {0}};
     socklen_t size = sizeof place;
 
     return getpeername(fd, &place.any, &size) == 0 &&
@@ -370,84 +387,69 @@ bool listener_client_is_local(int fd)
 
 bool listener_would_be_local(const struct host_port *address)
 {
-    struct evutil_addrinfo *list = NULL;
-    bool is_local = true;
+    struct address_list list = {0};
+    bool is_local = address_list_look_up(&list, address->host, 0, 0) == 0;
 
-    if (look_up(address, &list)) {
-        return false;
+    for (uint32_t i = 0; i < list.count; i++) {
+        is_local = is_local && is_loopback(&list.items[i]);
     }
-    for (const struct evutil_addrinfo *ai = list; ai; ai = ai->ai_next) {
-        is_local = is_local && is_loopback((const void *)ai->ai_addr);
-    }
-    evutil_freeaddrinfo(list);
     return is_local;
 }
 
 /* Does a socket that is bound to `own` get the packets for `to`? With `any_host`: could it? */
-static bool serves(const struct evutil_addrinfo *own, const struct evutil_addrinfo *to,
-                   bool any_host)
+static bool serves(const union ip_address *own, const union ip_address *to, bool any_host)
 {
-    const union listener_place *place = (const void *)own->ai_addr;
+    const sa_family_t family = own->any.sa_family;
 
-    if (own->ai_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&place->in6.sin6_addr)) {
+    if (family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&own->in6.sin6_addr)) {
         return true;
     }
-    return own->ai_family == to->ai_family &&
-           (any_host || (own->ai_family == AF_INET && place->in.sin_addr.s_addr == INADDR_ANY) ||
-            evutil_sockaddr_cmp(own->ai_addr, to->ai_addr, 0) == 0);
+    return family == to->any.sa_family &&
+           (any_host || (family == AF_INET && own->in.sin_addr.s_addr == INADDR_ANY) ||
+            evutil_sockaddr_cmp(&own->any, &to->any, 0) == 0);
 }
 
 /* A router may forward an address of another host to any address and port of its family. */
-static bool reaches(const struct evutil_addrinfo *to, const struct evutil_addrinfo *owns,
-                    bool is_same_port)
+static bool reaches(const union ip_address *to, const struct address_list *owns, bool is_same_port)
 {
     const int fd = listener_socket(to, SOCK_DGRAM, 0);
     bool does = false;
 
     fd_close(fd);
-    for (const struct evutil_addrinfo *own = owns; own; own = own->ai_next) {
-        does = does || (serves(own, to, fd < 0) && (fd < 0 || is_same_port));
+    for (uint32_t i = 0; i < owns->count; i++) {
+        does = does || (serves(&owns->items[i], to, fd < 0) && (fd < 0 || is_same_port));
     }
     return does;
 }
 
 bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve)
 {
-    const struct evutil_addrinfo hints = {.ai_socktype = SOCK_STREAM,
-                                          .ai_flags = may_resolve ? 0 : EVUTIL_AI_NUMERICHOST};
-    struct evutil_addrinfo *owns = NULL, *all = NULL;
+    const int flags = may_resolve ? 0 : AI_NUMERICHOST;
+    struct address_list owns = {0}, all = {0};
     struct host_port to;
 
     if (units_parse_host_port(address, &to) ||
-        evutil_getaddrinfo(listen->host, NULL, &hints, &owns)) {
+        address_list_look_up(&owns, listen->host, 0, flags)) {
         return false;
     }
-    bool misses = evutil_getaddrinfo(to.host, NULL, &hints, &all) == 0;
-    for (const struct evutil_addrinfo *ai = all; ai; ai = ai->ai_next) {
+    bool misses = address_list_look_up(&all, to.host, 0, flags) == 0;
+    for (const union ip_address *a = all.items; a < all.items + all.count; a++) {
         /* Other hosts do not resolve the name of this one to 127.0.1.1. */
-        const bool is_unknown =
-            is_loopback((const void *)ai->ai_addr) && !units_is_loopback(address);
+        const bool is_unknown = is_loopback(a) && !units_is_loopback(address);
 
-        misses = misses && !is_unknown && !reaches(ai, owns, to.port == listen->port);
+        misses = misses && !is_unknown && !reaches(a, &owns, to.port == listen->port);
     }
-    if (all) {
-        evutil_freeaddrinfo(all);
-    }
-    evutil_freeaddrinfo(owns);
     return misses;
 }
 
 int listener_try(const struct host_port *address, int type)
 {
-    const struct evutil_addrinfo hints = {.ai_socktype = type, .ai_flags = EVUTIL_AI_NUMERICHOST};
-    struct evutil_addrinfo *list = NULL;
+    struct address_list list = {0};
 
-    if (evutil_getaddrinfo(address->host, NULL, &hints, &list)) {
+    if (address_list_look_up(&list, address->host, address->port, AI_NUMERICHOST)) {
         return 0;
     }
-    set_port(list->ai_addr, address->port);
-    const int fd = listener_socket(list, type, 0);
-    evutil_freeaddrinfo(list);
+    const int fd = listener_socket(&list.items[0], type, 0);
     fd_close(fd);
     return fd < 0 ? fd : 0;
 }
@@ -455,7 +457,7 @@ int listener_try(const struct host_port *address, int type)
 bool listener_is_local(const struct listener *l)
 {
     for (int i = 0; i < l->count; i++) {
-        const union listener_place place = place_of(l->fds[i]);
+        const union ip_address place = place_of(l->fds[i]);
 
         if (place.any.sa_family != AF_UNIX && !is_loopback(&place)) {
             return false;

@@ -17,6 +17,7 @@
 
 #include "base/mono.h"
 #include "base/units.h"
+#include "net/address_book.h"
 
 enum {
     LISTENER_SOCKETS_MAX = 8, /* of one host name */
@@ -27,6 +28,10 @@ enum {
     SHORTAGE_REST_MS = 250,
     SHORTAGE_SAID_MS = 60000,
 };
+
+/* All listeners of the process then remember the addresses of their hosts in this book, and use them
+ * if the name servers fail. Borrowed until the next call; NULL ends that. */
+void listener_use_book(struct address_book *remembered);
 
 /* Opens listening TCP sockets (non-blocking, close-on-exec, tuned) on each address of this
  * machine that the host resolves to. Returns how many. Or, after one log line with the name of

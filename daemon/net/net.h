@@ -32,6 +32,7 @@
 
 #include "base/units.h"
 #include "core/node/node.h"
+#include "net/address_book.h"
 #include "net/socket.h"
 #include "net/tls.h"
 
@@ -86,9 +87,10 @@ struct net_config {
     uint32_t backoff_max_ms;
     /* TCP_USER_TIMEOUT: a link with unacknowledged bytes for this long is dead. */
     uint32_t user_timeout_ms;
-    uint64_t queue_bytes_max; /* per peer */
-    struct tls_context *tls;  /* NULL: no TLS. net_open() takes a reference of its own */
-    bool plain_too;           /* with tls: use plain frames with peers that have no TLS */
+    uint64_t queue_bytes_max;  /* per peer */
+    struct tls_context *tls;   /* NULL: no TLS. net_open() takes a reference of its own */
+    bool plain_too;            /* with tls: use plain frames with peers that have no TLS */
+    struct address_book *book; /* where the members were reached last. Borrowed; may be NULL */
 };
 
 /* 0; or after one log line -RD_ENO_ADDRESS (not an address of this machine, or cannot be

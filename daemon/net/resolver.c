@@ -1,23 +1,31 @@
 #include "net/resolver.h"
 
 #include <event2/dns.h>
-#include <netinet/in.h>
-#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/queue.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/mono.h"
+#include "net/search_list.h"
+
+/* libevent 2.2 has a cache with one entry for each name. It would answer a query for one family with
+ * the other one, and hide the new address of a member. */
+#ifndef EVDNS_BASE_NO_CACHE
+#define EVDNS_BASE_NO_CACHE 0
+#endif
 
 enum {
     RESOLVER_SERVERS_MAX = 8,
     RESOLVER_FAMILIES = 2, /* IPv4, then IPv6 */
     RESOLVER_FAMILY_MS = 50,
     RESOLVER_FAMILY_MAX_MS = 2200,
-    /* For how long a name server may be silent before a later one decides. */
+    /* For how long a name server or a domain may be silent before a later one decides. */
     RESOLVER_PATIENCE_MS = 500,
     RESOLVER_LONG_PATIENCE_MS = 2500, /* a link waits for 3 s */
 };
@@ -27,26 +35,33 @@ struct resolver_servers { /* of one version of the files, in their order */
     struct evdns_base *dns[RESOLVER_SERVERS_MAX];
     int count;
     struct evdns_base *hosts; /* has the hosts file, and no name server */
-    int references;           /* the resolver, and its requests */
-    uint64_t skew_ms;         /* by which the addresses of the second family have last come later */
-    bool is_slow;             /* an address that would have won came too late */
+    struct search_list search;
+    int references;   /* the resolver, and its requests */
+    uint64_t skew_ms; /* by which the addresses of the second family have last come later */
+    bool is_slow;     /* an address that would have won came too late */
 };
 
-struct resolver_query { /* to one name server, for one family */
-    struct resolver_request *request;
-    const struct resolver_query *sibling;  /* for the other family */
-    struct evdns_getaddrinfo_request *dns; /* NULL unless libevent works on it */
-    struct evutil_addrinfo *list;
-    bool has_address; /* stays when the list is moved */
-    int code;
+struct resolver_query { /* for one family */
+    struct resolver_pair *pair;
+    struct evdns_request *dns; /* NULL unless libevent works on it */
+    struct address_list list;
+    int code;      /* DNS_ERR_... */
     mono_ms ended; /* 0: not yet */
+};
+
+struct resolver_pair { /* asks one name server for one name */
+    struct resolver_request *request;
+    struct resolver_query queries[RESOLVER_FAMILIES];
 };
 
 struct resolver_request {
     LIST_ENTRY(resolver_request) entry;
     struct resolver_servers *servers;
-    /* evdns has one wait for the second family, also after an answer without an address. */
-    struct resolver_query queries[RESOLVER_SERVERS_MAX][RESOLVER_FAMILIES];
+    struct buf names; /* from the search list */
+    size_t next_name; /* the offset of the first one that was not asked yet */
+    uint16_t port;
+    struct resolver_pair *pairs; /* a row for each name, with a pair for each server */
+    int asked;                   /* pairs */
     struct event *patience, *family;
     bool is_overdue, is_family_overdue;
     int references;  /* the queries that libevent works on, and the function that decides */
@@ -81,18 +96,27 @@ static bool resolver_files_changed(struct resolver *r)
     return changed;
 }
 
-static void resolver_add_server(struct resolver *r, const char *address)
+static struct evdns_base *resolver_new_dns(const struct resolver *r)
 {
-    struct evdns_base *dns = evdns_base_new(r->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+    struct evdns_base *dns =
+        evdns_base_new(r->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE | EVDNS_BASE_NO_CACHE);
 
     rd_assert(dns);
+    return dns;
+}
+
+static void resolver_add_server(struct resolver *r, const char *address)
+{
+    struct evdns_base *dns = resolver_new_dns(r);
+
     if (evdns_base_nameserver_ip_add(dns, address)) {
         evdns_base_free(dns, 0);
         return;
     }
-    (void)evdns_base_resolv_conf_parse(dns, DNS_OPTION_SEARCH | DNS_OPTION_MISC, r->paths[0]);
+    (void)evdns_base_resolv_conf_parse(dns, DNS_OPTION_MISC, r->paths[0]);
+    /* An answer may take 5 s, as with glibc. */
     (void)evdns_base_set_option(dns, "timeout:", "1");
-    (void)evdns_base_set_option(dns, "attempts:", "3");
+    (void)evdns_base_set_option(dns, "attempts:", "5");
     /* Queries for a family that is never answered must not hold up the others. */
     (void)evdns_base_set_option(dns, "max-inflight:", "1000");
     /* The name server of podman 4.3 does not find a name in mixed case. */
@@ -104,14 +128,17 @@ static void resolver_add_server(struct resolver *r, const char *address)
 static void resolver_read_files(struct resolver *r)
 {
     FILE *conf = fopen(r->paths[0], "re");
-    char line[1024], address[128];
+    char line[4096], address[128], own_name[UNITS_HOST_SIZE] = "";
 
     r->servers = mem_zalloc(sizeof *r->servers);
     r->servers->references = 1;
-    while (conf && r->servers->count < RESOLVER_SERVERS_MAX && fgets(line, sizeof line, conf)) {
-        if (sscanf(line, " nameserver %127s", address) == 1) {
+    search_list_init(&r->servers->search);
+    while (conf && fgets(line, sizeof line, conf)) {
+        if (r->servers->count < RESOLVER_SERVERS_MAX &&
+            sscanf(line, " nameserver %127s", address) == 1) {
             resolver_add_server(r, address);
         }
+        search_list_take_line(&r->servers->search, line);
     }
     if (conf) {
         (void)fclose(conf);
@@ -119,8 +146,10 @@ static void resolver_read_files(struct resolver *r)
     if (r->servers->count == 0) {
         resolver_add_server(r, "127.0.0.1"); /* as resolv.conf(5) says */
     }
-    r->servers->hosts = evdns_base_new(r->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    rd_assert(r->servers->hosts);
+    (void)gethostname(own_name, sizeof own_name - 1);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread changes the environment */
+    search_list_finish(&r->servers->search, getenv("LOCALDOMAIN"), getenv("RES_OPTIONS"), own_name);
+    r->servers->hosts = resolver_new_dns(r);
     (void)evdns_base_load_hosts(r->servers->hosts, r->paths[1]);
 }
 
@@ -131,24 +160,12 @@ static void resolver_servers_unref(struct resolver_servers *servers)
             evdns_base_free(servers->dns[i], 0);
         }
         evdns_base_free(servers->hosts, 0);
+        search_list_done(&servers->search);
         mem_free(servers);
     }
 }
 
 /* ---- Requests ---- */
-
-static const char *resolver_why(int code)
-{
-    switch (code) {
-    case EVUTIL_EAI_NONAME:
-    case EVUTIL_EAI_NODATA:
-        return "no such name";
-    case EVUTIL_EAI_AGAIN:
-        return "no name server answers";
-    default:
-        return evutil_gai_strerror(code);
-    }
-}
 
 static void resolver_release(evutil_socket_t fd, short what, void *servers)
 {
@@ -168,40 +185,31 @@ static void resolver_request_unref(struct resolver_request *request)
         (void)event_base_once(event_get_base(request->patience), -1, EV_TIMEOUT, resolver_release,
                               request->servers, NULL);
     }
-    for (int i = 0; i < RESOLVER_SERVERS_MAX; i++) {
-        for (int k = 0; k < RESOLVER_FAMILIES; k++) {
-            if (request->queries[i][k].list) {
-                evutil_freeaddrinfo(request->queries[i][k].list);
-            }
-        }
-    }
     if (request->entry.le_prev) {
         LIST_REMOVE(request, entry);
     }
     event_free(request->patience);
     event_free(request->family);
+    buf_done(&request->names);
+    mem_free(request->pairs);
     mem_free(request);
 }
 
-static void resolver_cancel_query(struct resolver_query *query)
-{
-    struct evdns_getaddrinfo_request *dns = query->dns;
-
-    query->dns = NULL;
-    if (dns) {
-        evdns_getaddrinfo_cancel(dns);
-    }
-}
-
-/* The queries to the servers before `first` go on, and show whether these are slow or silent. */
+/* The pairs before `first` go on, and show whether they are slow or silent. */
 static void resolver_end(struct resolver_request *request, int first)
 {
     request->cb = NULL;
     (void)event_del(request->patience);
     (void)event_del(request->family);
-    for (int i = first; i < RESOLVER_SERVERS_MAX; i++) {
+    for (int i = first; i < request->asked; i++) {
         for (int k = 0; k < RESOLVER_FAMILIES; k++) {
-            resolver_cancel_query(&request->queries[i][k]);
+            struct resolver_query *query = &request->pairs[i].queries[k];
+
+            if (query->dns) {
+                evdns_cancel_request(request->servers->dns[i % request->servers->count],
+                                     query->dns);
+                query->dns = NULL;
+            }
         }
     }
 }
@@ -211,33 +219,152 @@ void resolver_cancel(struct resolver_request *request)
     resolver_end(request, 0);
 }
 
-static bool resolver_has_address(const struct resolver_query *pair)
+static void resolver_finish(struct resolver_request *request, int first,
+                            const struct resolver_answer *answer)
 {
-    return pair[0].has_address || pair[1].has_address;
+    resolver_cb *cb = request->cb;
+
+    resolver_end(request, first);
+    cb(request->arg, answer);
 }
 
-static bool resolver_is_open(const struct resolver_query *pair)
+/* ---- What the answers say ---- */
+
+static bool resolver_has_address(const struct resolver_pair *pair)
 {
-    return !pair[0].ended || !pair[1].ended;
+    return pair->queries[0].list.count || pair->queries[1].list.count;
 }
 
-/* Moves the addresses of IPv6 behind those of IPv4, and returns that list. */
-static const struct evutil_addrinfo *resolver_join(struct resolver_query *pair)
+static bool resolver_is_open(const struct resolver_pair *pair)
 {
-    struct evutil_addrinfo **end = &pair[0].list;
+    return !pair->queries[0].ended || !pair->queries[1].ended;
+}
 
-    while (*end) {
-        end = &(*end)->ai_next;
+/* Has the server said that the name does not exist, or has no address? */
+static bool resolver_denies(const struct resolver_pair *pair)
+{
+    const int four = pair->queries[0].code, six = pair->queries[1].code;
+
+    return !resolver_has_address(pair) && (four == DNS_ERR_NOTEXIST || six == DNS_ERR_NOTEXIST ||
+                                           (four == DNS_ERR_NODATA && six == DNS_ERR_NODATA));
+}
+
+struct resolver_choice {
+    int winner;   /* the first pair with an address; -1: there is none */
+    bool is_open; /* an earlier pair may still get one */
+};
+
+/* Looks through the pairs in their order. glibc asks no further server for a name that one has
+ * denied. But in a container, often only a later server knows the members. */
+static struct resolver_choice resolver_choose(const struct resolver_request *request, bool as_glibc)
+{
+    struct resolver_choice choice = {.winner = -1};
+    bool is_denied = false;
+
+    for (int i = 0; i < request->asked && choice.winner < 0; i++) {
+        const struct resolver_pair *pair = &request->pairs[i];
+
+        is_denied = is_denied && i % request->servers->count > 0;
+        if (!is_denied && resolver_has_address(pair)) {
+            choice.winner = i;
+        } else if (!is_denied) {
+            choice.is_open |= resolver_is_open(pair);
+            is_denied = as_glibc && resolver_denies(pair);
+        }
     }
-    *end = pair[1].list;
-    pair[1].list = NULL;
-    return pair[0].list;
+    return choice;
+}
+
+/* Has each name been denied by a server? */
+static bool resolver_is_denied(const struct resolver_request *request)
+{
+    int denied_until = 0;
+
+    for (int i = 0; i < denied_until + request->servers->count && i < request->asked; i++) {
+        if (i >= denied_until && resolver_denies(&request->pairs[i])) {
+            denied_until += request->servers->count;
+        }
+    }
+    return request->asked > 0 && denied_until == request->asked;
+}
+
+/* evdns reports SERVFAIL as a timeout. */
+static struct resolver_answer resolver_failure(const struct resolver_request *request)
+{
+    if (resolver_is_denied(request)) {
+        return (struct resolver_answer){.why = "no such name", .is_denied = true};
+    }
+    return (struct resolver_answer){.why = "no name server answers, or they report an error"};
+}
+
+/* The addresses of IPv6 come behind those of IPv4. */
+static struct resolver_answer resolver_success(const struct resolver_pair *pair)
+{
+    struct resolver_answer answer = {.list = pair->queries[0].list};
+
+    for (uint32_t i = 0; i < pair->queries[1].list.count; i++) {
+        address_list_add(&answer.list, &pair->queries[1].list.items[i]);
+    }
+    return answer;
+}
+
+static bool resolver_has_more_names(const struct resolver_request *request)
+{
+    return request->next_name < request->names.size && request->servers->count > 0;
+}
+
+/* Is it time for the next name? One server without an address is enough, because the other servers
+ * and the other family may be silent. */
+static bool resolver_may_go_on(const struct resolver_request *request)
+{
+    for (int i = request->asked - request->servers->count; i >= 0 && i < request->asked; i++) {
+        const struct resolver_pair *pair = &request->pairs[i];
+
+        if (resolver_denies(pair) || (pair->queries[0].ended && !resolver_has_address(pair))) {
+            return true;
+        }
+    }
+    return request->asked == 0;
+}
+
+/* ---- Asking and deciding ---- */
+
+static void resolver_answered(int code, char type, int count, int ttl, void *addresses, void *arg);
+
+static void resolver_ask_pair(struct resolver_pair *pair, struct evdns_base *dns, const char *name)
+{
+    for (int k = 0; k < RESOLVER_FAMILIES; k++) {
+        struct resolver_query *query = &pair->queries[k];
+
+        query->pair = pair;
+        query->dns = (k ? evdns_base_resolve_ipv6 : evdns_base_resolve_ipv4)(
+            dns, name, DNS_QUERY_NO_SEARCH, resolver_answered, query);
+        if (query->dns) {
+            pair->request->references++;
+        } else { /* the name or one of its labels is too long */
+            query->code = DNS_ERR_NOTEXIST;
+            query->ended = mono_now_ms();
+        }
+    }
+}
+
+static void resolver_ask_next_name(struct resolver_request *request)
+{
+    const char *name = (const char *)request->names.data + request->next_name;
+
+    request->next_name += strlen(name) + 1;
+    for (int i = 0; i < request->servers->count; i++) {
+        struct resolver_pair *pair = &request->pairs[request->asked++];
+
+        pair->request = request;
+        resolver_ask_pair(pair, request->servers->dns[i], name);
+    }
 }
 
 /* Does the server that has won still get time for its other family? The wait is longer if that
  * family was late before, because its addresses may be the only ones that work. */
 static bool resolver_awaits_family(struct resolver_request *request,
-                                   const struct resolver_query *pair)
+                                   const struct resolver_pair *pair)
 {
     const uint64_t ms =
         min_u64(RESOLVER_FAMILY_MS + 2 * request->servers->skew_ms, RESOLVER_FAMILY_MAX_MS);
@@ -251,71 +378,93 @@ static bool resolver_awaits_family(struct resolver_request *request,
     return true;
 }
 
-/* The first server with an address wins. Without one, the first server says why. */
 static void resolver_decide(struct resolver_request *request)
 {
-    const struct resolver_query *first = request->queries[0];
-    const int code = first[1].code == EVUTIL_EAI_NONAME ? first[1].code : first[0].code;
-    resolver_cb *cb = request->cb;
-    bool is_open = false;
-    int i = 0;
+    struct resolver_choice choice = resolver_choose(request, true);
 
-    for (; i < request->servers->count && !resolver_has_address(request->queries[i]); i++) {
-        is_open |= resolver_is_open(request->queries[i]);
+    while (choice.winner < 0 && resolver_has_more_names(request) && resolver_may_go_on(request)) {
+        resolver_ask_next_name(request);
     }
-    struct resolver_query *winner = i < request->servers->count ? request->queries[i] : NULL;
-    const bool has_answer = winner || code == EVUTIL_EAI_NONAME;
-    if (!cb || (winner && resolver_awaits_family(request, winner)) ||
-        (is_open && !(request->is_overdue && has_answer))) {
+    if (choice.winner < 0 && resolver_has_more_names(request)) {
         return;
     }
-    resolver_end(request, i + 1);
-    cb(request->arg, winner ? resolver_join(winner) : NULL, winner ? NULL : resolver_why(code));
+    if (choice.winner < 0) {
+        const bool is_open = resolver_choose(request, true).is_open;
+
+        choice = resolver_choose(request, false);
+        choice.is_open |= is_open;
+    }
+    const struct resolver_pair *winner = choice.winner < 0 ? NULL : &request->pairs[choice.winner];
+    if ((winner && resolver_awaits_family(request, winner)) ||
+        (choice.is_open && !(request->is_overdue && (winner || resolver_is_denied(request))))) {
+        return;
+    }
+    const struct resolver_answer answer =
+        winner ? resolver_success(winner) : resolver_failure(request);
+    resolver_finish(request, winner ? choice.winner + 1 : request->asked, &answer);
 }
 
 /* Remembers how late an address has come, for the next request. */
 static void resolver_note_delay(const struct resolver_query *query)
 {
-    struct resolver_servers *servers = query->request->servers;
+    const struct resolver_pair *pair = query->pair;
+    const struct resolver_query *sibling = &pair->queries[query == pair->queries];
 
-    if (query->sibling->has_address) {
-        servers->skew_ms = mono_now_ms() - query->sibling->ended;
-    } else if (!query->request->cb) {
-        servers->is_slow = true;
+    if (sibling->list.count) {
+        pair->request->servers->skew_ms = mono_now_ms() - sibling->ended;
+    } else if (!pair->request->cb) {
+        pair->request->servers->is_slow = true;
     }
 }
 
-static void resolver_answered(int code, struct evutil_addrinfo *list, void *arg)
+static union ip_address resolver_address(char type, const void *addresses, int i, uint16_t port)
+{
+    union ip_address a = {.in6 = {0}};
+
+    if (type == DNS_IPv4_A) {
+        a.in.sin_family = AF_INET;
+        a.in.sin_addr = ((const struct in_addr *)addresses)[i];
+    } else {
+        a.in6.sin6_family = AF_INET6;
+        a.in6.sin6_addr = ((const struct in6_addr *)addresses)[i];
+    }
+    ip_address_set_port(&a, port);
+    return a;
+}
+
+static void resolver_answered(int code, char type, int count, int ttl, void *addresses, void *arg)
 {
     struct resolver_query *query = arg;
-    struct resolver_request *request = query->request;
+    struct resolver_request *request = query->pair->request;
 
-    if (list && query->dns) {
+    (void)ttl;
+    for (int i = 0; code == DNS_ERR_NONE && i < count; i++) {
+        const union ip_address a = resolver_address(type, addresses, i, request->port);
+
+        address_list_add(&query->list, &a);
+    }
+    if (query->list.count && query->dns) {
         resolver_note_delay(query);
     }
     query->dns = NULL;
-    if (request->cb) {
-        query->list = list;
-    } else if (list) {
-        evutil_freeaddrinfo(list);
-    }
-    query->has_address = list != NULL;
     query->code = code;
     query->ended = mono_now_ms();
-    resolver_decide(request);
+    if (request->cb) {
+        resolver_decide(request);
+    }
     resolver_request_unref(request);
 }
 
 static void resolver_found_in_hosts(int code, struct evutil_addrinfo *list, void *arg)
 {
     struct resolver_request *request = arg;
-    resolver_cb *cb = request->cb;
+    struct resolver_answer answer = {0};
 
     (void)code;
     if (list) {
-        resolver_end(request, 0);
-        cb(request->arg, list, NULL);
+        address_list_add_all(&answer.list, list);
         evutil_freeaddrinfo(list);
+        resolver_finish(request, 0, &answer);
     }
     resolver_request_unref(request);
 }
@@ -333,8 +482,13 @@ static void resolver_overdue(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    request->is_overdue = true;
     request->servers->is_slow = false;
+    if (resolver_choose(request, true).winner < 0 && resolver_has_more_names(request)) {
+        resolver_ask_next_name(request);
+        (void)evtimer_add(request->patience, MONO_TIMEVAL(RESOLVER_PATIENCE_MS));
+    } else {
+        request->is_overdue = true;
+    }
     resolver_decide_late(request);
 }
 
@@ -349,7 +503,8 @@ static void resolver_family_overdue(evutil_socket_t fd, short what, void *arg)
     resolver_decide_late(request);
 }
 
-static struct resolver_request *resolver_request_new(struct resolver *r, resolver_cb *cb, void *arg)
+static struct resolver_request *
+resolver_request_new(struct resolver *r, const struct host_port *name, resolver_cb *cb, void *arg)
 {
     struct resolver_request *request = mem_alloc(sizeof *request);
 
@@ -362,11 +517,15 @@ static struct resolver_request *resolver_request_new(struct resolver *r, resolve
         (struct resolver_request){.servers = r->servers,
                                   .patience = evtimer_new(r->base, resolver_overdue, request),
                                   .family = evtimer_new(r->base, resolver_family_overdue, request),
+                                  .names = BUF_INIT,
+                                  .port = name->port,
                                   .references = 1,
                                   .cb = cb,
                                   .arg = arg};
     rd_assert(request->patience && request->family &&
               evtimer_add(request->patience, MONO_TIMEVAL(ms)) == 0);
+    const size_t names = search_list_names(&r->servers->search, name->host, &request->names);
+    request->pairs = mem_zalloc(names * (size_t)r->servers->count * sizeof *request->pairs);
     r->servers->references++;
     LIST_INSERT_HEAD(&r->requests, request, entry);
     return request;
@@ -374,56 +533,32 @@ static struct resolver_request *resolver_request_new(struct resolver *r, resolve
 
 /* Answers the request at once if the hosts file has the name. One query covers both families, so
  * that the order of the file stays. */
-static void resolver_ask_hosts(struct resolver_request *request, const char *host, const char *port,
-                               const struct evutil_addrinfo *hints)
+static void resolver_ask_hosts(struct resolver_request *request, const char *host)
 {
+    const struct evutil_addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_protocol = IPPROTO_TCP};
+    char port[sizeof "65535"];
+
+    (void)snprintf(port, sizeof port, "%u", request->port);
     request->references++;
     struct evdns_getaddrinfo_request *dns = evdns_getaddrinfo(
-        request->servers->hosts, host, port, hints, resolver_found_in_hosts, request);
+        request->servers->hosts, host, port, &hints, resolver_found_in_hosts, request);
     if (dns) {
         evdns_getaddrinfo_cancel(dns);
-    }
-}
-
-static void resolver_ask_server(struct resolver_request *request, int server, const char *host,
-                                const char *port, struct evutil_addrinfo hints)
-{
-    struct resolver_query *pair = request->queries[server];
-
-    for (int k = 0; k < RESOLVER_FAMILIES; k++) {
-        pair[k].request = request;
-        pair[k].sibling = &pair[1 - k];
-        hints.ai_family = k ? AF_INET6 : AF_INET;
-        request->references++;
-        pair[k].dns = evdns_getaddrinfo(request->servers->dns[server], host, port, &hints,
-                                        resolver_answered, &pair[k]);
     }
 }
 
 struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
                                       resolver_cb *cb, void *arg)
 {
-    struct evutil_addrinfo hints = {.ai_family = AF_UNSPEC,
-                                    .ai_socktype = SOCK_STREAM,
-                                    .ai_protocol = IPPROTO_TCP,
-                                    .ai_flags = EVUTIL_AI_NUMERICHOST};
-    struct evutil_addrinfo *list = NULL;
-    char port[8];
+    struct resolver_answer numeric = {0};
 
-    (void)snprintf(port, sizeof port, "%u", name->port);
-    if (evutil_getaddrinfo(name->host, port, &hints, &list) == 0) {
-        cb(arg, list, NULL);
-        evutil_freeaddrinfo(list);
+    if (address_list_look_up(&numeric.list, name->host, name->port, AI_NUMERICHOST) == 0) {
+        cb(arg, &numeric);
         return NULL;
     }
-    struct resolver_request *request = resolver_request_new(r, cb, arg);
-    hints.ai_flags = 0;
-    resolver_ask_hosts(request, name->host, port, &hints);
-    for (int i = 0; i < request->servers->count && request->cb; i++) {
-        resolver_ask_server(request, i, name->host, port, hints);
-    }
-    if (request->servers->count == 0) { /* no socket can be opened */
-        request->queries[0][0].code = EVUTIL_EAI_AGAIN;
+    struct resolver_request *request = resolver_request_new(r, name, cb, arg);
+    resolver_ask_hosts(request, name->host);
+    if (request->cb) {
         resolver_decide(request);
     }
     struct resolver_request *open = request->cb ? request : NULL;

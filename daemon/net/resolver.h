@@ -1,26 +1,31 @@
 /* resolver.h - resolves names to addresses without blocking the loop.
  *
  * Numeric addresses are answered at once; names come from /etc/hosts, then from the name servers
- * of resolv.conf (libevent's evdns). These are all asked at once, and the first in the file that has
- * an address wins. A silent one is passed over after 0.5 s. After an address of one family, the other
- * family gets 50 ms (RFC 8305). Both files are read again when they have changed.
+ * of resolv.conf (libevent's evdns). The names of the search list are asked in their order, each of
+ * all servers at once, and the address wins that glibc would find. Where glibc would give up, the
+ * search goes on. A silent server or domain is passed over after 0.5 s. After an address of one
+ * family, the other family gets 50 ms (RFC 8305). Both files are read again when they have changed.
  *
  * Threads:   loop thread only.
- * Ownership: the list given to the callback is borrowed for the call. */
+ * Ownership: the answer given to the callback is borrowed for the call. */
 #ifndef RAFTD_NET_RESOLVER_H
 #define RAFTD_NET_RESOLVER_H
 
 #include <event2/event.h>
-#include <event2/util.h>
 
 #include "base/units.h"
+#include "net/addresses.h"
 
 struct resolver;
 struct resolver_request;
 
-/* On success `why` is NULL; otherwise it says what went wrong (static text), and there is no
- * list. */
-typedef void resolver_cb(void *arg, const struct evutil_addrinfo *list, const char *why);
+struct resolver_answer {
+    struct address_list list;
+    const char *why; /* the list is empty; static text. NULL if it is not */
+    bool is_denied;  /* the name servers work, and say that the host has no address */
+};
+
+typedef void resolver_cb(void *arg, const struct resolver_answer *answer);
 
 /* The paths have to stay valid as long as the resolver. */
 struct resolver *resolver_new(struct event_base *base, const char *resolv_conf, const char *hosts);

@@ -1,5 +1,5 @@
-/* Keeps the memos: the histories of leadership and locks, the names of the members, the drain, and
- * what is known about copies of data directories. */
+/* Keeps the memos: the histories of leadership and locks, the names of the members, the drain,
+ * what is known about copies of data directories, and the last addresses of host names. */
 #include <stdio.h>
 
 #include "base/log.h"
@@ -31,6 +31,11 @@ static bool restore_copies(struct server *s, const struct buf *in)
     return node_restore_copies(s->node, in->data, in->size);
 }
 
+static bool restore_addresses(struct server *s, const struct buf *in)
+{
+    return address_book_decode(&s->book, in->data, in->size);
+}
+
 /* One byte needs no sum. */
 static bool restore_drained(struct server *s, const struct buf *in)
 {
@@ -56,6 +61,11 @@ static void encode_names(const struct server *s, struct buf *out)
 static void encode_copies(const struct server *s, struct buf *out)
 {
     node_save_copies(s->node, out);
+}
+
+static void encode_addresses(const struct server *s, struct buf *out)
+{
+    address_book_encode(&s->book, out);
 }
 
 static void encode_drained(const struct server *s, struct buf *out)
@@ -85,6 +95,8 @@ static const struct {
                       .needs_cluster = false},
     [MEMO_COPIES] = {"copies", NODE_COPIES_BYTES_MAX, restore_copies, encode_copies,
                      "known copies of data directories are forgotten", .needs_cluster = true},
+    [MEMO_ADDRESSES] = {"addresses", ADDRESS_BOOK_BYTES_MAX, restore_addresses, encode_addresses,
+                        "the last addresses of host names are forgotten", .needs_cluster = false},
 };
 
 static uint64_t edits_of(const struct server *s, enum memo m)
@@ -93,7 +105,8 @@ static uint64_t edits_of(const struct server *s, enum memo m)
                                    [MEMO_LOCKS] = node_lock_history(s->node)->edits,
                                    [MEMO_NAMES] = node_names_edits(s->node),
                                    [MEMO_DRAINED] = s->drain_requests,
-                                   [MEMO_COPIES] = node_copies_edits(s->node)};
+                                   [MEMO_COPIES] = node_copies_edits(s->node),
+                                   [MEMO_ADDRESSES] = s->book.edits};
 
     return edits[m];
 }
@@ -164,13 +177,15 @@ mono_ms raftd_memos_due(const struct server *s)
 
 void raftd_memos_close(struct server *s)
 {
-    leader_history_stop(&s->leaders, mono_wall_ms());
+    if (s->ran) {
+        leader_history_stop(&s->leaders, mono_wall_ms());
+    }
     /* Also without an edit: the revision in the file shows the next process that it has missed nothing. */
-    if (node_lock_history(s->node)->count > 0) {
+    if (s->ran && node_lock_history(s->node)->count > 0) {
         s->memos[MEMO_LOCKS].saved = UINT64_MAX;
     }
     for (enum memo m = 0; m < MEMOS; m++) {
-        if (is_unsaved(s, m) && store_memo_wait(s->memos[m].file)) {
+        if (s->ran && is_unsaved(s, m) && store_memo_wait(s->memos[m].file)) {
             save(s, m);
         }
         if (s->memos[m].file) {

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/minmax.h"
+#include "net/listener.h"
 #include "ports/openapi/documents.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
@@ -322,6 +323,14 @@ static int open_calls(struct server *s)
     return 0;
 }
 
+/* Before the ports, because a host name in `listen` may need its last addresses. */
+static int open_memos(struct server *s)
+{
+    raftd_memos_open(s);
+    listener_use_book(&s->book);
+    return 0;
+}
+
 static int open_net(struct server *s)
 {
     const struct config *c = s->config;
@@ -333,6 +342,7 @@ static int open_net(struct server *s)
         .queue_bytes_max = PEER_QUEUE_BYTES,
         .tls = s->certs,
         .plain_too = c->tls_optional,
+        .book = &s->book,
     };
     const struct net_ops ops = raftd_inbox_ops(s);
 
@@ -449,9 +459,9 @@ static void log_started(const struct server *s)
 
 static int open_parts(struct server *s)
 {
-    static int (*const parts[])(struct server *) = {raftd_certs_open, open_data,     open_calls,
-                                                    open_net,         open_admin,    open_monitor,
-                                                    open_dns,         raftd_api_open};
+    static int (*const parts[])(struct server *) = {raftd_certs_open, open_data, open_calls,
+                                                    open_memos,       open_net,  open_admin,
+                                                    open_monitor,     open_dns,  raftd_api_open};
     int code = 0;
 
     for (size_t i = 0; code == 0 && i < sizeof parts / sizeof *parts; i++) {
@@ -489,7 +499,6 @@ int raftd_open(struct config *config, const struct config_source *source, struct
     }
     s->ran = true;
     store_remove_history(s->store); /* only now: a start that fails leaves it for the next */
-    raftd_memos_open(s);
     raftd_file_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
@@ -543,11 +552,13 @@ void raftd_close(struct server *s)
             /* the store, which snapshots are read from, is about to be closed */
             node_close_source(s->node);
             raftd_checkpoint_last(s);
-            raftd_memos_close(s);
             raftd_key_history_save(s);
         }
+        raftd_memos_close(s);
         store_close(s->store); /* before the node, because it may be reading the node's batch */
     }
+    listener_use_book(NULL);
+    address_book_done(&s->book);
     raftd_inbox_free(s);
     commands_free(s);
     buf_done(&s->lock_lists[0].json);

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 enum { CLOSE_WAIT_MS = 5000 }; /* for a disk that may never answer */
 
@@ -146,26 +146,10 @@ int store_worker_init(struct store_worker *w, const char *name, const char *path
 
 int store_worker_start(struct store_worker *w)
 {
-    sigset_t blocked;
-    sigset_t before;
+    const int code = thread_start(&w->thread, w->name, worker_main, w);
 
-    /* Signals are handled by the loop thread. But a fault has to reach its handler in the thread
-     * that caused it: if that thread blocks the signal, the kernel kills the process. */
-    (void)sigfillset(&blocked);
-    (void)sigdelset(&blocked, SIGBUS);
-    (void)sigdelset(&blocked, SIGSEGV);
-    (void)sigdelset(&blocked, SIGFPE);
-    (void)sigdelset(&blocked, SIGILL);
-    (void)sigdelset(&blocked, SIGABRT);
-    rd_assert(pthread_sigmask(SIG_SETMASK, &blocked, &before) == 0);
-    int error = pthread_create(&w->thread, NULL, worker_main, w);
-    rd_assert(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-    if (error) {
-        return -error;
-    }
-    (void)pthread_setname_np(w->thread, w->name);
-    w->started = true;
-    return 0;
+    w->started = code == 0;
+    return code;
 }
 
 /* false: the thread still works after CLOSE_WAIT_MS. pthread_timedjoin_np() was not used because

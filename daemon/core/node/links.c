@@ -71,5 +71,5 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
         refusals_note_conflict(n, &n->refusals.estranged, peer);
     }
     change_server_unreachable(n, peer, code, why, signs);
-    address_failed(n, peer);
+    address_failed(n, peer, signs.is_unresolved);
 }

@@ -243,9 +243,10 @@ enum { PEER_DIAL_MS = 500, PEER_CALL_MS = 750, PEER_SLOW_CALL_MS = 5000 };
 
 struct peer_signs { /* what a failed dial has shown of the other side */
     bool lacks_tls;
-    bool is_mute;    /* a listener has accepted the connection, and has not answered */
-    bool is_emptied; /* as in its refusal */
-    raft_id foreign; /* the id in its certificate, if the authority is unknown; else 0 */
+    bool is_mute;       /* a listener has accepted the connection, and has not answered */
+    bool is_emptied;    /* as in its refusal */
+    bool is_unresolved; /* the peer may well run, because its name has led to no address */
+    raft_id foreign;    /* the id in its certificate, if the authority is unknown; else 0 */
 };
 
 /* Sent before a connection is closed because the hello does not fit. */

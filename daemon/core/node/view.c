@@ -98,11 +98,10 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
         (void)snprintf(text + used, size - used, "; votes are slow: %s", slow);
     } else if (misses_quorum(n, last, now)) {
         size_t used = strlen(text);
-        (void)snprintf(text + used, size - used, "; %s",
-                       self_is_learner(n)
-                           ? NODE_LEARNER_ADVICE
-                           : "start the voters that are missing, or see " NODE_RECOVERY_PAGE
-                             " if they are lost for good");
+        (void)snprintf(
+            text + used, size - used, "; %s",
+            node_quorum_advice(n, "start the voters that are missing, or see " NODE_RECOVERY_PAGE
+                                  " if they are lost for good"));
     }
 }
 

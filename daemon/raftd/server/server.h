@@ -47,7 +47,15 @@ struct server_shown {
     struct node_public public;    /* as `status` has it */
 };
 
-enum memo { MEMO_LEADERS, MEMO_LOCKS, MEMO_NAMES, MEMO_DRAINED, MEMO_COPIES, MEMOS };
+enum memo {
+    MEMO_LEADERS,
+    MEMO_LOCKS,
+    MEMO_NAMES,
+    MEMO_DRAINED,
+    MEMO_COPIES,
+    MEMO_ADDRESSES,
+    MEMOS
+};
 
 struct server_memo {
     struct store_memo *file; /* may be NULL */
@@ -211,6 +219,7 @@ struct server {
     struct leader_history leaders;
     struct server_lock_history lock_history;
     struct server_memo memos[MEMOS];
+    struct address_book book;
     uint64_t drain_requests;               /* `drain` and `undrain`: the edits of their memo */
     struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
 };

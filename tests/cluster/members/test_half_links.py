@@ -82,6 +82,8 @@ def test_ipv6_is_dropped(placed):
                        check=True)
     node = placed.others(placed.formed().leader())[0]
     mark = node.log_mark()
-    node.restart().ok("put", "k", "v")
+    node.stop()
+    (node.data / "log/addresses").unlink()  # it would dial the working addresses first
+    node.start().ok("put", "k", "v")
     # The line comes only if the first address was still being dialled.
     wait_until(lambda: node.logged_since(mark).count("silent=[fd00::") == 2, 30, "the log names both dead addresses")

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import pytest
 from harness import new_network, wait_until
 from needs import needs_program
+from releases import VERSIONS, change_to, with_each
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make namespaces")
 
@@ -21,22 +22,28 @@ DEBIANS_HOSTS = "127.0.0.1\tlocalhost\n127.0.1.1\thost.lan\thost\n\n# IPv6\n::1 
 
 
 class Server(NamedTuple):
-    """Knows the names under members.test."""
+    """Knows the names under members.test, and those of `zones`."""
     address: str | None = None
     code: int = 0
     delay_s: float = 0
     drops: tuple[int, ...] = ()  # types of queries
+    zones: tuple[tuple[str, "Server"], ...] = ()  # the end of a name, and how it is answered
 
-    def answer(self, query: bytes) -> bytes | None:
+    def answer(self, query: bytes, knows_all: bool = False) -> tuple[bytes, float] | None:
+        """The reply and its delay."""
         question = query[12:query.index(0, 12) + 5]
+        for zone, server in self.zones:
+            labels = b"".join(bytes([len(label)]) + label for label in zone.encode().split(b"."))
+            if question[:-5].lower().endswith(labels):
+                return server.answer(query, knows_all=True)
         kind = int.from_bytes(question[-4:-2], "big")
-        code = self.code or (0 if b"\7members\4test\0" in question.lower() else NXDOMAIN)
+        code = self.code or (0 if knows_all or b"\7members\4test\0" in question.lower() else NXDOMAIN)
         record = b""
         if self.address and not code and kind == (AAAA if ":" in self.address else A):
             data = socket.inet_pton(socket.AF_INET6 if kind == AAAA else socket.AF_INET, self.address)
             record = struct.pack("!HHHIH", 0xc00c, kind, 1, 0, len(data)) + data
         header = query[:2] + struct.pack("!5H", 0x8180 | code, 1, bool(record), 0, 0)
-        return None if kind in self.drops else header + question + record
+        return None if kind in self.drops else (header + question + record, self.delay_s)
 
 
 SILENT = Server(drops=(A, AAAA))
@@ -50,7 +57,7 @@ def serving(server: Server, address: str) -> Iterator[None]:
             with contextlib.suppress(TimeoutError):
                 query, client = udp.recvfrom(512)
                 if answer := server.answer(query):
-                    replies.append(threading.Timer(server.delay_s, udp.sendto, [answer, client]))
+                    replies.append(threading.Timer(answer[1], udp.sendto, [answer[0], client]))
                     replies[-1].start()
 
     ended = threading.Event()
@@ -72,7 +79,7 @@ def serving(server: Server, address: str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def named(make_cluster: Any, servers: list[Server | None], domain: str = ".members.test", search: str = "",
-          hosts: str = "", listen: str = RIGHT) -> Iterator[Any]:
+          hosts: str = "", listen: str = RIGHT, more: str = "") -> Iterator[Any]:
     """Three nodes, not started yet."""
     with new_network(), contextlib.ExitStack() as stack:
         cluster = make_cluster(3)
@@ -81,7 +88,7 @@ def named(make_cluster: Any, servers: list[Server | None], domain: str = ".membe
             if server:
                 stack.enter_context(serving(server, address))
         lines = "".join(f"nameserver {address}\n" for address in addresses)
-        files = {"resolv.conf": f"{lines}search {search or '.'}\n",
+        files = {"resolv.conf": f"{lines}search {search or '.'}\n{more}",
                  "hosts": DEBIANS_HOSTS + hosts, "nsswitch.conf": "hosts: files dns\n"}
         for name, text in files.items():
             (cluster.dir / name).write_text(text)
@@ -101,7 +108,13 @@ def getent(cluster: Any) -> str:
                           env={**os.environ, "RES_OPTIONS": "timeout:1"}).stdout.partition(" ")[0]
 
 
+def behind(lan: Server, address: str = RIGHT) -> Server:
+    """A server that answers the domain `lan` in another way than members.test."""
+    return Server(address, zones=(("lan", lan),))
+
+
 SLOW_RIGHT = Server(RIGHT, delay_s=0.05)
+SHORT = {"domain": "", "search": "lan members.test"}
 CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the servers, what glibc finds, other settings
     "the first is slower": ([SLOW_RIGHT, Server(WRONG)], RIGHT, {}),
     "the first is very slow": ([Server(RIGHT, delay_s=0.7), Server(WRONG)], RIGHT, {}),
@@ -119,6 +132,24 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the ser
     "AAAA is dropped": ([Server(RIGHT, drops=(AAAA,))], RIGHT, {}),
     "A is dropped": ([Server("::1", drops=(A,))], "", {"listen": "[::1]"}),
     "hosts": ([Server(WRONG)], RIGHT, {"hosts": "".join(f"{RIGHT}\tn{i}.members.test\tn{i}\n" for i in (1, 2, 3))}),
+    "the only one needs 4 s": ([Server(RIGHT, delay_s=4)], "", {}),  # getent waits for 1 s here
+    "a domain fails": ([behind(Server(code=SERVFAIL))], RIGHT, SHORT),
+    "a domain fails late": ([behind(Server(code=SERVFAIL, delay_s=0.7))], RIGHT, SHORT),
+    "a domain fails on two servers": ([behind(Server(code=SERVFAIL))] * 2, RIGHT, SHORT),
+    "a domain has no address": ([behind(Server())], RIGHT, SHORT),
+    "a domain is refused": ([behind(Server(code=REFUSED))], "", SHORT),
+    "a domain is silent": ([behind(SILENT)], "", SHORT),
+    "a domain is slow": ([behind(Server(RIGHT, delay_s=0.7), WRONG)], RIGHT, SHORT),
+    "a failed domain is on the second": ([behind(Server(code=SERVFAIL), WRONG), behind(SLOW_RIGHT)], RIGHT, SHORT),
+    "a denied domain is on the second": ([behind(Server(code=NXDOMAIN)), behind(Server(WRONG))], RIGHT, SHORT),
+    "the whole name fails": ([Server(RIGHT, zones=(("members", Server(code=SERVFAIL)),))], RIGHT,
+                             {"domain": ".members", "search": "test"}),
+    "the whole name is first": ([behind(Server(WRONG))], RIGHT, {"search": "lan"}),
+    "ndots": ([behind(Server(RIGHT), WRONG)], RIGHT, {"search": "lan", "more": "options ndots:3\n"}),
+    "ndots and a silent domain": ([behind(SILENT)], RIGHT, {"search": "lan", "more": "options ndots:3\n"}),
+    "a final dot": ([behind(Server(WRONG))], RIGHT,
+                    {"domain": ".members.test.", "search": "lan", "more": "options ndots:5\n"}),
+    "domain replaces search": ([behind(Server(WRONG))], RIGHT, SHORT | {"more": "domain members.test.\n"}),
 }
 
 
@@ -129,7 +160,7 @@ def test_members_find_each_other(make_cluster, case):
     with named(make_cluster, servers, **settings) as cluster:
         cluster.start()
         assert getent(cluster) == of_glibc
-        cluster.leader()
+        cluster.leader(seconds=30)
 
 
 @pytest.mark.smoke
@@ -140,3 +171,131 @@ def test_a_changed_resolv_conf_is_read_while_queries_wait(make_cluster):
         wait_until(lambda: all("resolving n" in node.log_text() for node in cluster), 20, "no name server answers")
         (cluster.dir / "resolv.conf").write_text("nameserver 127.0.53.9\n")
         cluster.leader()
+
+
+# ---- The last address ----
+
+FIRST = "127.0.53.1"
+OUTAGES = {"closed": CLOSED, "silent": SILENT, "SERVFAIL": Server(code=SERVFAIL), "NXDOMAIN": Server(code=NXDOMAIN),
+           "wrong": Server("192.0.2.9")}  # the test's network has no route to it
+
+
+def outage(kind: str) -> contextlib.AbstractContextManager[None]:
+    server = OUTAGES[kind]
+    return serving(server, FIRST) if server else contextlib.nullcontext()
+
+
+def form(cluster: Any) -> None:
+    with serving(Server(RIGHT), FIRST):
+        cluster.formed().linked()
+
+
+def troubles(node: Any) -> dict[int, str | None]:
+    return {member["id"]: member["trouble"] for member in node.status()["members"] if member["id"] != node.id}
+
+
+def works(cluster: Any) -> None:
+    cluster.linked(30)
+    cluster.leader().ok("put", "k", "v")
+
+
+@needs_program("ip")
+@pytest.mark.parametrize("kind", ["closed", "silent"])
+def test_the_switch_restarts_without_a_name_server(make_cluster, kind):
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        with outage(kind):
+            subprocess.run(["ip", "link", "set", "lo", "down"], check=True)
+            wait_until(lambda: all(all(troubles(node).values()) for node in cluster), 60, "all links are lost")
+            subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+            works(cluster)
+
+
+@needs_program("ip")
+@pytest.mark.parametrize("kind", OUTAGES)
+def test_all_members_restart_without_a_name_server(make_cluster, kind):
+    with named(make_cluster, [CLOSED]) as cluster:
+        cluster[1].options["node.listen"] = cluster[1].options["node.advertise"]
+        cluster[2].options["http.listen"] = "n2.members.test:7480"
+        form(cluster)
+        wait_until(lambda: all((node.data / "log/addresses").exists() and all(
+            f"n{other.id}.members.test:740{other.id} {RIGHT}".encode() in (node.data / "log/addresses").read_bytes()
+            for other in cluster.others(node)) for node in cluster), 20, "the addresses are saved")
+        cluster.kill()
+        with outage(kind):
+            cluster.start()
+            works(cluster)
+        assert cluster[1].status()["node"]["listen"] == f"{RIGHT}:7401"
+        socket.create_connection((RIGHT, 7480), timeout=5).close()
+        assert all("so its last address is used" in node.log_text() for node in cluster)
+
+
+@needs_program("ip")
+@pytest.mark.parametrize("delay_s", [0, 0.7])
+def test_a_member_moves_and_keeps_its_name(make_cluster, delay_s):
+    """Its new address is then the last one."""
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        cluster[3].stop()
+        cluster[3].options["node.listen"] = "127.0.0.3:7403"
+        with serving(Server(RIGHT, zones=(("n3.members.test", Server("127.0.0.3", delay_s=delay_s)),)), FIRST):
+            cluster[3].start()
+            works(cluster)
+        cluster[1].restart()
+        works(cluster)
+
+
+@needs_program("ip")
+def test_a_new_name_replaces_one_that_has_left_dns(make_cluster):
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        with serving(Server(RIGHT, zones=(("n3.members.test", Server(code=NXDOMAIN)),)), FIRST):
+            cluster[3].stop()
+            cluster[3].options["node.advertise"] = "new.members.test:7403"
+            cluster[3].start()
+            wait_until(lambda: "new.members.test:7403" in [m["address"] for m in cluster[1].ok("members")["members"]],
+                       30, "the membership has the new name")
+
+
+@needs_program("ip")
+def test_an_address_that_another_cluster_has_got_is_forgotten(make_cluster):
+    """The name of a container ends with it, and the next container gets its address."""
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        with serving(Server(RIGHT, zones=(("n3.members.test", Server(code=NXDOMAIN)),)), FIRST):
+            cluster[3].stop()
+            wait_until(lambda: "no such name; at its last address" in (troubles(cluster[1])[3] or ""), 20,
+                       "the name is gone")
+            other = make_cluster(1, founding=False)
+            other[1].options |= {"node.listen": f"{RIGHT}:7403", "node.advertise": f"{RIGHT}:7403"}
+            other[1].start().ok("bootstrap", "--force")
+            wait_until(lambda: "last address" not in troubles(cluster[1])[3], 20, "the address is forgotten")
+            assert not cluster[1].status()["two_clusters"]
+
+
+@needs_program("ip")
+@pytest.mark.parametrize("damage", [b"", b"\xff" * 100], ids=["empty", "corrupt"])
+def test_health_names_the_name_server(make_cluster, damage):
+    """The members have lost their last addresses."""
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        for node in cluster:
+            node.stop()
+            (node.data / "log/addresses").write_bytes(damage)
+        with outage("SERVFAIL"):
+            cluster.start()
+            wait_until(lambda: "repair the name server" in cluster[1].status()["health"]["summary"], 20, "the advice")
+            said = cluster[1].run("health", text=True).stdout + cluster[1].ctl("put", "k", "v", timeout="1s").message
+            assert said.count("repair the name server") == 2 and "recovery" not in said
+        with serving(Server(RIGHT), FIRST):
+            works(cluster)
+
+
+@needs_program("ip")
+@with_each(VERSIONS[-1:])
+def test_the_previous_release_opens_a_directory_with_last_addresses(make_cluster, old):
+    with named(make_cluster, [Server(RIGHT)]) as cluster:
+        cluster.formed().linked()
+        change_to(cluster[1], old)
+        assert (cluster[1].data / "log/addresses").exists()
+        works(cluster)

@@ -23,20 +23,13 @@ static struct {
     char why[128];
 } answer;
 
-static void answered(void *arg, const struct evutil_addrinfo *list, const char *why)
+static void answered(void *arg, const struct resolver_answer *got)
 {
     (void)arg;
     answer.count++;
-    answer.addresses = 0;
-    answer.why[0] = 0;
-    if (why) {
-        (void)snprintf(answer.why, sizeof answer.why, "%s", why);
-    }
-    for (; list; list = list->ai_next) {
-        if (answer.addresses++ == 0) {
-            socket_text(list->ai_addr, answer.first, NULL);
-        }
-    }
+    answer.addresses = got->list.count;
+    (void)snprintf(answer.why, sizeof answer.why, "%s", got->why ? got->why : "");
+    socket_text(&got->list.items[0].any, answer.first, NULL);
 }
 
 static struct resolver_request *ask(struct resolver *r, const char *host)

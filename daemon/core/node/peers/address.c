@@ -161,7 +161,7 @@ static uint32_t patience_of(const struct node *n, const struct node_address *w)
                                                                           : w->patience_ms;
 }
 
-void address_failed(struct node *n, raft_id id)
+void address_failed(struct node *n, raft_id id, bool is_unresolved)
 {
     const struct node_peer *peer = known_find(n, id);
 
@@ -170,6 +170,7 @@ void address_failed(struct node *n, raft_id id)
     }
     struct node_address *w = where_get(n, id);
     bool likely = is_likely(n, w);
+    w->is_unresolved = is_unresolved;
     if (n->now < w->since + (likely ? patience_of(n, w) : PATIENCE_MIN_MS) ||
         !may_have_moved(n, id)) {
         return;
@@ -182,6 +183,23 @@ void address_failed(struct node *n, raft_id id)
     if (next != w->place) {
         try_place(n, w, next);
     }
+}
+
+const char *node_quorum_advice(const struct node *n, const char *usual)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (const struct raft_member *member = m->members; member < m->members + m->members_count;
+         member++) {
+        const struct node_address *w = where_find(n, member->id);
+        const struct node_peer *peer = known_find(n, member->id);
+
+        if (member->role == RAFT_VOTER && w && w->is_unresolved && !(peer && peer->up)) {
+            return "host names of voters cannot be resolved: repair the name server or /etc/hosts, "
+                   "and start the voters that are down";
+        }
+    }
+    return self_is_learner(n) ? NODE_LEARNER_ADVICE : usual;
 }
 
 void address_met(struct node *n, raft_id id)

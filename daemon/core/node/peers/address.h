@@ -23,6 +23,7 @@ struct node_address { /* the address to dial for one member or founder */
     mono_ms since;         /* since when it is dialled there, or the link is lost */
     uint32_t patience_ms;  /* without a link for this time, the next address is tried */
     uint32_t listed;       /* CRC32C of the address in the membership; 0: not known */
+    bool is_unresolved;    /* as in the signs of the last failed dial */
 };
 
 struct addresses {
@@ -34,9 +35,12 @@ struct addresses {
 
 /* The address to dial. `listed`: the one in the membership or the configuration. */
 const char *address_to_dial(const struct node *n, raft_id id, const char *listed);
-void address_met(struct node *n, raft_id id);    /* a new process of this member sent its hello */
-void address_failed(struct node *n, raft_id id); /* a connection to the dialled address failed */
-void address_lost(struct node *n, raft_id id);   /* our link to it went down */
+void address_met(struct node *n, raft_id id); /* a new process of this member sent its hello */
+/* A connection to the dialled address failed. */
+void address_failed(struct node *n, raft_id id, bool is_unresolved);
+void address_lost(struct node *n, raft_id id); /* our link to it went down */
+/* What to do about a missing quorum: `usual`, unless this node knows of a more likely cause. */
+const char *node_quorum_advice(const struct node *n, const char *usual);
 /* Where the sender of this hello reaches the member; "": it does not say. */
 const char *address_found(const struct peer_hello *hello, raft_id id);
 /* Is the member reached at its address in the membership? */

@@ -69,13 +69,12 @@ void requests_refuse(struct node *n, uint64_t token, const char *consequence)
     bool quorum = health.tally.reachable >= health.need;
     struct node_answer *a = output_answer(n, token, quorum ? -RD_ENO_LEADER : -RD_ENO_QUORUM);
 
-    (void)snprintf(a->message, sizeof a->message,
-                   "no leader by the deadline, %" PRIu32 " of %" PRIu32
-                   " voters reachable, %" PRIu32 " needed: %s%s",
-                   health.tally.reachable, health.voters, health.need, consequence,
-                   quorum               ? ""
-                   : self_is_learner(n) ? "; " NODE_LEARNER_ADVICE
-                                        : "; if voters are lost for good: " NODE_RECOVERY_PAGE);
+    (void)snprintf(
+        a->message, sizeof a->message,
+        "no leader by the deadline, %" PRIu32 " of %" PRIu32 " voters reachable, %" PRIu32
+        " needed: %s%s%s",
+        health.tally.reachable, health.voters, health.need, consequence, quorum ? "" : "; ",
+        quorum ? "" : node_quorum_advice(n, "if voters are lost for good: " NODE_RECOVERY_PAGE));
 }
 
 void requests_time_out(struct node *n, uint64_t token, const char *consequence)
