@@ -15,12 +15,14 @@
 #include "base/fd.h"
 #include "base/jw.h"
 #include "base/last_words.h"
+#include "base/log_file.h"
 #include "base/mono.h"
 #include "base/utf8.h"
 
 /* A pipe that is ready for writing takes this many bytes at once (pipe(7)). The reserve is for
  * the parts of a line that are not fields. */
 enum { LINE_MAX_SIZE = PIPE_BUF, LINE_RESERVE = 64 };
+enum { FLUSH_MS = 2000 };
 
 static struct {
     enum log_level level;
@@ -80,6 +82,24 @@ void log_init(enum log_level level, enum log_format format)
     log_state.journal = log_stderr_is_journal();
     find_way_out();
     last_words_init(log_state.journal, format == LOG_FORMAT_JSON, log_state.put);
+}
+
+void log_use_thread(uint32_t wait_ms)
+{
+    if (log_file_start(wait_ms)) {
+        log_state.put = log_file_put;
+    }
+}
+
+void log_flush(void)
+{
+    log_file_flush(FLUSH_MS);
+}
+
+_Noreturn void log_exit(int status)
+{
+    log_flush();
+    _exit(status);
 }
 
 void log_set_level(enum log_level level)

@@ -9,7 +9,7 @@
  * and is full, the line is dropped. A later line says how many were dropped. Libraries write to
  * stderr, too. A full pipe or terminal does not block them either, if log_init() could open it
  * again with O_NONBLOCK. Before log_init(), and in raftctl, which does not call it, a line waits
- * while stderr is full.
+ * while stderr is full. A file needs log_use_thread().
  *
  * A line has at most PIPE_BUF bytes. Fields that do not fit are left out, and `left_out` is
  * their number.
@@ -44,6 +44,12 @@ struct log_field {
 bool log_stderr_is_journal(void);
 /* Finds out whether stderr is the journal, a pipe, a socket or a terminal. */
 void log_init(enum log_level level, enum log_format format);
+/* After log_init(), and before there is a second thread. If stderr is a file, a thread writes it
+ * from now on, and a line waits at most `wait_ms` (log_file.h). A forked child must not log. */
+void log_use_thread(uint32_t wait_ms);
+/* Before the process ends: waits up to 2 s for lines that this thread has not written yet. */
+void log_flush(void);
+_Noreturn void log_exit(int status); /* log_flush(), then _exit() */
 void log_set_level(enum log_level level);
 bool log_level_by_name(const char *name, enum log_level *out); /* "info", "WARN" */
 const char *log_level_name(enum log_level level);

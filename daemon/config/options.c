@@ -110,7 +110,8 @@ const struct option option_table[OPTIONS] = {
      "leader. Keys, values and changes need root, the user of the daemon, or the group below.",
      0, 0, FIELD(admin_mode), OPTION_MODE, 0},
     {"admin", "group", "raftd",
-     "Members of this group, a name or a number, may see data and make changes. Empty: no group.",
+     "Members of this group, a name or a number, may see data and make changes. Empty: no group. "
+     "If the group is missing, raftd looks for it again every 3 s.",
      0, 0, FIELD(admin_group), OPTION_TEXT, OPTION_EMPTY_OK},
     {"admin", "max_sidecars", "4096",
      "Number of clients that may stay on the socket, such as raftctl lock, exec, once, follow and "

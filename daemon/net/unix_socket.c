@@ -81,10 +81,6 @@ static int clear_path(const struct unix_socket_config *config, const struct sock
 /* No client can connect before this: the kernel refuses until listen(). */
 static int set_access(const struct unix_socket_config *config)
 {
-    if (config->group_set && chown(config->path, (uid_t)-1, config->group)) {
-        log_warning("net", "cannot give a socket to its group", LOG_STR("socket", config->path),
-                    LOG_STR("why", err_text(-errno)));
-    }
     if (chmod(config->path, (mode_t)config->mode)) {
         return refuse(config, "cannot set its mode: %s", err_text(-errno));
     }

@@ -15,8 +15,6 @@ struct unix_socket_config {
     const char *option; /* in the configuration: "[admin] socket" */
     const char *path;
     uint32_t mode;
-    bool group_set;
-    gid_t group; /* the group of the file */
 };
 
 struct unix_socket_file {

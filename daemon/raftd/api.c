@@ -89,7 +89,6 @@ static int find_sockets(const struct server *s, struct http_listen *out, struct 
     const struct config_list *listen = &s->config->api_listen;
 
     *out = (struct http_listen){.file = {.option = "[api] listen", .mode = SOCKET_MODE}};
-    out->file.group_set = admin_group(s->admin, &out->file.group);
     out->fds_count = systemd_sockets("api", out->fds, HTTP_LISTEN_MAX);
     for (; out->fds_count == 0 && out->count < listen->count; out->count++) {
         out->addresses[out->count] = listen->items[out->count];
@@ -120,6 +119,7 @@ int raftd_api_open(struct server *s)
         buf_done(&errors);
         return -RD_ECONFIG;
     }
+    s->api_is_of_systemd = config.listen.fds_count > 0;
     tell_users(s, access.users);
     config.users = access.users;
     config.tls = access.tls;

@@ -172,24 +172,25 @@ static bool has_to_be_usable(const struct server *s, const struct tls_context *x
            (!tls_context_equals(x, s->certs) && !tls_context_refused_now(s->certs));
 }
 
-int raftd_certs_reload(struct server *s, const struct config *fresh, struct buf *errors,
+int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *errors,
                        struct tls_context **out)
 {
-    const char *path = s->source->path;
+    struct tls_context *x = read->reload.certs;
 
     *out = NULL;
-    if (raftd_certs_need_restart(s, fresh)) {
+    if (raftd_certs_need_restart(s, &read->fresh)) {
         return 0;
     }
-    int code = raftd_certs_load(fresh, s->config, NULL, path, errors, out);
-    if (*out && has_to_be_usable(s, *out)) {
-        code = raftd_certs_check_usable(*out, fresh, path, errors);
+    if (read->reload.certs_errors.size) {
+        return buf_fail(errors, -RD_ECONFIG, "%s", buf_str(&read->reload.certs_errors));
     }
-    if (code) {
-        tls_context_unref(*out);
-        *out = NULL;
+    if (x && has_to_be_usable(s, x) &&
+        raftd_certs_check_usable(x, &read->fresh, s->source->path, errors)) {
+        return -RD_ECONFIG;
     }
-    return code;
+    *out = x;
+    read->reload.certs = NULL;
+    return 0;
 }
 
 bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh)

@@ -3,13 +3,13 @@
 #include <errno.h>
 #include <grp.h>
 #include <limits.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/accounts.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/fd.h"
@@ -19,10 +19,7 @@
 #include "net/listener.h"
 #include "raftd/internal.h"
 
-enum {
-    GROUPS_MAX = 256,
-    TRIAL_KEPT_MS = 1000, /* without a further request */
-};
+enum { TRIAL_KEPT_MS = 1000 }; /* without a further request */
 
 int raftd_files_check(const struct config *config, const char *path, struct buf *errors)
 {
@@ -58,45 +55,58 @@ static int log_access(const struct config *config)
 
 /* ---- The rights of the service, for a check by root ---- */
 
-struct rights {
-    struct ucred of;
-    gid_t groups[GROUPS_MAX];
-    int count;
-};
-
-/* Its unit may add groups. */
-static bool find_running(const struct config *config, struct rights *out)
+/* The raftd that runs. Its unit may add groups. */
+static bool find_running(const struct config *config, struct credentials *out)
 {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
-    socklen_t size = sizeof out->of, groups_size = sizeof out->groups;
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     (void)snprintf(to.sun_path, sizeof to.sun_path, "%s", config->admin_socket);
     const bool is_found = fd >= 0 && connect(fd, (struct sockaddr *)&to, sizeof to) == 0 &&
-                          getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &out->of, &size) == 0 &&
-                          getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, out->groups, &groups_size) == 0;
+                          credentials_get(fd, out) == 0;
     fd_close(fd);
-    out->count = (int)(groups_size / sizeof(gid_t));
+    return is_found;
+}
+
+static bool is_running(const struct config *config)
+{
+    struct credentials of = {0};
+    const bool is_found = find_running(config, &of);
+
+    credentials_done(&of);
     return is_found;
 }
 
 /* The owner of the data directory; before the first start, the user of the package. */
-static bool find_owner(const struct config *config, const char *path, struct rights *out)
+static bool find_owner(const struct config *config, const char *path, struct credentials *out)
 {
-    struct passwd entry, *found = NULL;
-    char space[4096];
+    struct account owner = {0};
     struct stat st;
 
     if (stat(config->data_dir, &st) == 0) {
-        (void)getpwuid_r(st.st_uid, &entry, space, sizeof space, &found);
+        (void)accounts_user(NULL, st.st_uid, &owner);
     } else if (strcmp(path, CONFIG_DEFAULT_PATH) == 0) {
-        (void)getpwnam_r("raftd", &entry, space, sizeof space, &found);
+        (void)accounts_user("raftd", 0, &owner);
     }
-    if (!found || entry.pw_uid == 0) {
+    if (owner.user == 0) {
         return false;
     }
-    *out = (struct rights){.of = {.uid = entry.pw_uid, .gid = entry.pw_gid}, .count = GROUPS_MAX};
-    return getgrouplist(entry.pw_name, entry.pw_gid, out->groups, &out->count) >= 0;
+    credentials_done(out);
+    *out = (struct credentials){.uid = owner.user, .gid = owner.group};
+    out->groups = accounts_groups_of(&owner, &out->groups_count);
+    return true;
+}
+
+/* False: there is no such service, or this process cannot take its rights. */
+static bool become_service(const struct config *config, const char *path)
+{
+    struct credentials of = {0};
+    const bool has_become =
+        ((find_running(config, &of) && of.uid != 0) || find_owner(config, path, &of)) &&
+        !setgroups(of.groups_count, of.groups) && !setegid(of.gid) && !seteuid(of.uid);
+
+    credentials_done(&of);
+    return has_become;
 }
 
 /* Another file than the usual one may be a draft, as a tool checks it before it installs it. */
@@ -119,13 +129,10 @@ static int check_own_files(const struct config *config, const char *path, struct
 
 int raftd_files_check_as_service(const struct config *config, const char *path, struct buf *errors)
 {
-    struct rights r;
-
-    if (geteuid() != 0 ||
-        !((find_running(config, &r) && r.of.uid != 0) || find_owner(config, path, &r)) ||
-        setgroups((size_t)r.count, r.groups) || setegid(r.of.gid) || seteuid(r.of.uid)) {
+    if (geteuid() != 0 || !become_service(config, path)) {
         return 0;
     }
+    const unsigned user = geteuid(), group = getegid();
     const bool may =
         !check_own_files(config, path, errors) && !raftd_files_check(config, path, errors);
     rd_assert(seteuid(0) == 0);
@@ -136,7 +143,7 @@ int raftd_files_check_as_service(const struct config *config, const char *path, 
         errors, -RD_ECONFIG,
         "root may use that file, but raftd runs as the user %u and the group %u. Give them "
         "that right, also for the directories above the file\n",
-        (unsigned)r.of.uid, (unsigned)r.of.gid);
+        user, group);
 }
 
 /* ---- The data directory ---- */
@@ -209,7 +216,7 @@ int raftd_data_check(const struct config *config, const char *path, struct buf *
                    "%s: warning: this user may not read %s, so the id was not compared with the "
                    "data. Repeat the check as root\n",
                    path, config->data_dir);
-    } else if (!stored && find_running(config, &(struct rights){0})) {
+    } else if (!stored && is_running(config)) {
         config_put_place(config, path, "node", "data_dir", errors);
         buf_printf(errors,
                    "warning: a raftd runs at %s, but %s has no data. After a restart, this "
@@ -244,25 +251,32 @@ static int check_cluster_name(const struct server *s, const struct config *fresh
     return 0;
 }
 
-static int check_identity(const struct server *s, const struct config *fresh, struct buf *errors)
+static int check_identity(const struct raftd_read *read, struct buf *errors)
 {
-    const struct config *old = s->config;
+    const struct config *old = &read->old, *fresh = &read->fresh;
 
     if (fresh->node_id != old->node_id) {
-        config_put_place(fresh, s->source->path, "node", "id", errors);
+        config_put_place(fresh, read->source->path, "node", "id", errors);
         return buf_fail(errors, -RD_ECONFIG, "the data is that of node %u", old->node_id);
     }
     if (!is_same_file(fresh->data_dir, old->data_dir) || log_access(fresh)) {
-        config_put_place(fresh, s->source->path, "node", "data_dir", errors);
+        config_put_place(fresh, read->source->path, "node", "data_dir", errors);
         return buf_fail(errors, -RD_ECONFIG, "%s is not the directory with this member's data",
                         fresh->data_dir);
     }
+    return 0;
+}
+
+static int check_port(const struct server *s, const struct config *fresh, struct buf *errors)
+{
+    const struct config *old = s->config;
+
     if (fresh->listen.port != old->listen.port && strcmp(fresh->advertise, old->advertise) == 0) {
         config_put_place(fresh, s->source->path, "node", "listen", errors);
         return buf_fail(errors, -RD_ECONFIG, "the port is new, and the other members dial %s",
                         node_address(s->node));
     }
-    return check_cluster_name(s, fresh, errors);
+    return 0;
 }
 
 static bool has_port(const struct config_list *list, uint16_t port)
@@ -314,20 +328,21 @@ static int try_list(const struct config *old, const struct config_list *list, in
     return code;
 }
 
-static int check_sockets(const struct server *s, const struct config *fresh, struct buf *errors)
+static int check_sockets(const struct raftd_read *read, struct buf *errors)
 {
+    const struct config *old = &read->old, *fresh = &read->fresh;
     const struct {
         const char *section, *key;
         int code;
-    } tried[] = {{"node", "listen", try_address(s->config, &fresh->listen, SOCK_STREAM)},
-                 {"http", "listen", try_list(s->config, &fresh->http_listen, SOCK_STREAM)},
-                 {"api", "listen", try_list(s->config, &fresh->api_listen, SOCK_STREAM)},
-                 {"dns", "listen", try_list(s->config, &fresh->dns_listen, SOCK_DGRAM)},
+    } tried[] = {{"node", "listen", try_address(old, &fresh->listen, SOCK_STREAM)},
+                 {"http", "listen", try_list(old, &fresh->http_listen, SOCK_STREAM)},
+                 {"api", "listen", try_list(old, &fresh->api_listen, SOCK_STREAM)},
+                 {"dns", "listen", try_list(old, &fresh->dns_listen, SOCK_DGRAM)},
                  {"admin", "socket", try_directory_of(fresh->admin_socket)}};
 
     for (size_t i = 0; i < sizeof tried / sizeof tried[0]; i++) {
         if (tried[i].code) {
-            config_put_place(fresh, s->source->path, tried[i].section, tried[i].key, errors);
+            config_put_place(fresh, read->source->path, tried[i].section, tried[i].key, errors);
             return buf_fail(errors, -RD_ECONFIG, "cannot listen there: %s",
                             err_text(tried[i].code));
         }
@@ -385,49 +400,53 @@ static bool awaits_trial(const struct server *s, struct buf *out)
     return is_open;
 }
 
-static void put_refusal(struct server *s, const struct config *fresh, struct jw *json)
+static void put_refusal(struct server *s, struct raftd_read *read, struct jw *json)
 {
-    struct tls_context *certs = NULL;
-    struct buf why = BUF_INIT;
+    struct buf *why = &read->check.refusal;
     bool is_open = false;
 
-    if (raftd_certs_load(fresh, fresh, NULL, s->source->path, &why, &certs) == 0 &&
-        (!certs || raftd_certs_check_usable(certs, fresh, s->source->path, &why) == 0)) {
+    if (why->size == 0) {
         if (s->now >= s->trial_until) {
-            net_try(s->net, certs, fresh->tls_optional);
+            net_try(s->net, read->check.certs, read->fresh.tls_optional);
         }
-        is_open = awaits_trial(s, &why);
+        is_open = awaits_trial(s, why);
     }
     s->trial_until = is_open ? s->now + TRIAL_KEPT_MS : 0;
     jw_flag(json, "pending", is_open);
-    if (why.size) {
-        jw_strn(json, "refusal", buf_str(&why), strcspn(buf_str(&why), "\n"));
+    if (why->size) {
+        jw_strn(json, "refusal", buf_str(why), strcspn(buf_str(why), "\n"));
     }
-    tls_context_unref(certs);
-    buf_done(&why);
 }
 
-void raftd_check_run(void *server, struct admin_call *call, struct admin_request *r)
+void raftd_check_read(struct raftd_read *read)
 {
-    struct server *s = server;
-    struct config *fresh = mem_zalloc(sizeof *fresh);
-    struct buf errors = BUF_INIT, warnings = BUF_INIT, said = BUF_INIT;
-    struct jw json = jw_open(&said);
+    const struct config *fresh = &read->fresh;
+    const char *path = read->source->path;
+    struct buf *mistake = &read->check.mistake, *refusal = &read->check.refusal;
 
-    (void)r;
-    if (config_source_load(s->source, fresh, &errors, &warnings) ||
-        raftd_files_check(fresh, s->source->path, &errors) || check_identity(s, fresh, &errors) ||
-        check_sockets(s, fresh, &errors) || check_reach(s, fresh, &errors)) {
-        const char *first = buf_str(&errors);
+    if (raftd_files_check(fresh, path, mistake) || check_identity(read, mistake) ||
+        check_sockets(read, mistake)) {
+        return;
+    }
+    if (raftd_certs_load(fresh, fresh, NULL, path, refusal, &read->check.certs) == 0 &&
+        read->check.certs) {
+        (void)raftd_certs_check_usable(read->check.certs, fresh, path, refusal);
+    }
+}
+
+void raftd_check(struct server *s, struct raftd_read *read, struct buf *said)
+{
+    const struct config *fresh = &read->fresh;
+    struct buf *mistake = read->code ? &read->errors : &read->check.mistake;
+    struct jw json = jw_open(said);
+
+    if (read->code || mistake->size || check_port(s, fresh, mistake) ||
+        check_cluster_name(s, fresh, mistake) || check_reach(s, fresh, mistake)) {
+        const char *first = buf_str(mistake);
 
         jw_strn(&json, "mistake", first, strcspn(first, "\n"));
     } else {
-        put_refusal(s, fresh, &json);
+        put_refusal(s, read, &json);
     }
     jw_object_end(&json);
-    admin_answer(call, 0, 0, NULL, said.data, said.size);
-    buf_done(&errors);
-    buf_done(&warnings);
-    buf_done(&said);
-    mem_free(fresh);
 }

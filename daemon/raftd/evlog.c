@@ -1,7 +1,6 @@
 #include "raftd/evlog.h"
 
 #include <event2/event.h>
-#include <unistd.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -19,7 +18,7 @@ static void take_message(int severity, const char *message)
 static void take_end(int error)
 {
     (void)error; /* take_message() has logged the reason */
-    _exit(RD_EXIT_BUG);
+    log_exit(RD_EXIT_BUG);
 }
 
 void evlog_init(void)

@@ -1,56 +1,135 @@
-/* Reads the configuration for `status`, which shows the changes that need a restart.
+/* Reads the configuration and the files that it names: for a reload, for `check-config`, and for
+ * `status`, which shows the changes that need a restart.
  *
- * A thread reads it, because its disk may hang. A request waits for a read that begins after it, so
- * a tool sees the file that it has just written. While a read hangs, no request waits. */
-#include <poll.h>
+ * An errand reads them, because their disk may hang. A request waits for a read that begins after
+ * it, so a tool sees the file that it has just written. While a read hangs, `status` does not wait,
+ * and the other requests end at their timeouts. */
 #include <string.h>
 
-#include "base/check.h"
+#include "base/err.h"
 #include "raftd/internal.h"
+#include "raftd/server/errand.h"
 
-enum { READ_MS = 500 };
+enum {
+    STOP_WAIT_MS = 2 * ERRAND_HANGS_MS
+}; /* for a reload: its look for the group, and its read */
 
-struct file_reader {
-    struct store_worker worker;
-    struct event *done;
-    struct config fresh; /* the thread's, during a read */
-    mono_ms until;       /* the read counts as hung from then on; 0: there is none */
-    uint32_t waiting;    /* the first of s->views, which came before it */
+struct waiter { /* a request `reload` or `check-config` */
+    uint64_t token;
+    mono_ms until;
+    bool is_check;
+    bool is_served; /* by the read under way */
 };
 
-static int read_file(void *reader, const void *source)
+struct file_reader {
+    struct errand *errand;
+    struct raftd_read read;
+    mono_ms hangs_at; /* of the read under way; 0: there is none, or it already counts as hung */
+    uint32_t views;   /* the first of s->views, which came before it */
+    bool reload_is_next, check_is_next;
+    mono_ms stop_at;       /* a stop waits for a reload until then; 0: it does not */
+    bool has_delayed_stop; /* further reloads do not */
+    struct waiter *waiters;
+    uint32_t waiters_count, waiters_capacity;
+};
+
+/* ---- The errand ---- */
+
+static void read_files(void *job)
 {
-    struct file_reader *r = reader;
-    struct buf ignored = BUF_INIT;
-    const int code = config_source_load(source, &r->fresh, &ignored, NULL);
+    struct raftd_read *read = job;
 
-    buf_done(&ignored);
-    return code;
-}
-
-/* Each event brings a turn. */
-static void done_cb(evutil_socket_t fd, short what, void *arg)
-{
-    (void)fd;
-    (void)what;
-    (void)arg;
-}
-
-void raftd_file_open(struct server *s)
-{
-    struct file_reader *r = mem_zalloc(sizeof *r);
-
-    if (store_worker_init(&r->worker, "raftd-conf", s->source->path, read_file, NULL, r)) {
-        mem_free(r);
-        return;
+    read->code = config_source_load(read->source, &read->fresh, &read->errors, &read->warnings);
+    if (read->code == 0 && read->reloads) {
+        raftd_reload_read(read);
     }
-    s->file.reader = r;
-    r->done = event_new(s->base, r->worker.event_fd, EV_READ | EV_PERSIST, done_cb, NULL);
-    rd_assert(r->done && event_add(r->done, NULL) == 0);
-    if (store_worker_start(&r->worker)) {
-        raftd_file_close(s);
+    if (read->code == 0 && read->checks) {
+        raftd_check_read(read);
     }
 }
+
+static void read_done(struct raftd_read *read)
+{
+    buf_done(&read->errors);
+    buf_done(&read->warnings);
+    tls_context_unref(read->reload.certs);
+    raftd_access_done(&read->reload.access);
+    buf_done(&read->reload.certs_errors);
+    buf_done(&read->reload.access_errors);
+    tls_context_unref(read->check.certs);
+    buf_done(&read->check.mistake);
+    buf_done(&read->check.refusal);
+    memset(read, 0, sizeof *read);
+}
+
+/* ---- Requests ---- */
+
+static void answer_late(struct server *s, struct slot *slot)
+{
+    struct buf why = BUF_INIT;
+
+    buf_printf(&why,
+               "raftd is still reading %s or a file that it names; check their disk. A reload "
+               "takes effect when the read ends",
+               s->source->path);
+    commands_reply_error(s, slot, -RD_ETIMEOUT, buf_str(&why));
+    buf_done(&why);
+}
+
+void raftd_file_ask(void *server, struct admin_call *call, struct admin_request *request)
+{
+    struct server *s = server;
+    struct file_reader *r = s->file.reader;
+    const bool is_check = strcmp(request->command, "check-config") == 0;
+
+    r->waiters = mem_grow(r->waiters, r->waiters_count, &r->waiters_capacity, sizeof *r->waiters);
+    r->waiters[r->waiters_count++] =
+        (struct waiter){.token = commands_slot_open(s, answer_late, call),
+                        .until = s->now + request->timeout_ms,
+                        .is_check = is_check};
+    r->check_is_next |= is_check;
+    s->reload_wanted |= !is_check;
+}
+
+/* Answers the requests of one kind that the read has served. With a `code`, `said` is an error. */
+static void answer_served(struct server *s, bool is_check, int code, struct buf *said)
+{
+    const struct file_reader *r = s->file.reader;
+
+    for (uint32_t i = 0; i < r->waiters_count; i++) {
+        const struct waiter *w = &r->waiters[i];
+        struct slot *slot = commands_slot_find(s, w->token);
+
+        if (!slot || !w->is_served || w->is_check != is_check) {
+            continue;
+        }
+        if (code) {
+            commands_reply_error(s, slot, -RD_EINVALID, buf_str(said));
+        } else {
+            commands_reply(s, slot, said);
+        }
+    }
+    buf_done(said);
+}
+
+/* Ends the requests that are overdue, and forgets those that have ended. */
+static void sweep_waiters(struct server *s, struct file_reader *r)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < r->waiters_count; i++) {
+        struct slot *slot = commands_slot_find(s, r->waiters[i].token);
+
+        if (slot && s->now >= r->waiters[i].until) {
+            answer_late(s, slot);
+        } else if (slot) {
+            r->waiters[kept++] = r->waiters[i];
+        }
+    }
+    r->waiters_count = kept;
+}
+
+/* ---- A read ---- */
 
 /* A restart would not apply such an id, but end with an error. */
 static bool contradicts_data(const struct server *s, const struct config *fresh)
@@ -60,68 +139,130 @@ static bool contradicts_data(const struct server *s, const struct config *fresh)
            raft_membership(node_raft(s->node))->members_count;
 }
 
-static void take_result(struct server *s, struct file_reader *r)
+static void show_read(struct server *s, struct raftd_read *read)
 {
-    uint64_t took_us;
-    int code;
+    const bool is_valid = read->code == 0 && !contradicts_data(s, &read->fresh);
 
-    if (!r->until || !store_worker_take(&r->worker, &code, &took_us)) {
-        return;
-    }
-    code = code || contradicts_data(s, &r->fresh);
-    s->file.state = code ? SERVER_FILE_INVALID : SERVER_FILE_VALID;
+    s->file.state = is_valid ? SERVER_FILE_VALID : SERVER_FILE_INVALID;
     s->file.needs_restart.size = 0;
-    if (code == 0) {
-        raftd_reload_leaves(s, &r->fresh, &s->file.needs_restart);
+    if (is_valid) {
+        raftd_reload_leaves(s, &read->fresh, &s->file.needs_restart);
     }
-    commands_views_ask(s, r->waiting);
-    r->until = r->waiting = 0;
+}
+
+static void take_read(struct server *s, struct file_reader *r)
+{
+    struct buf said = BUF_INIT;
+
+    if (r->read.checks) {
+        raftd_check(s, &r->read, &said);
+        answer_served(s, true, 0, &said);
+    }
+    if (r->read.reloads) {
+        const int code = raftd_reload(s, &r->read, &said);
+
+        answer_served(s, false, code, &said);
+        r->stop_at = r->reload_is_next ? r->stop_at : 0;
+    }
+    show_read(s, &r->read);
+    commands_views_ask(s, r->views);
+    r->hangs_at = r->views = 0;
+    read_done(&r->read);
+}
+
+static void begin_read(struct server *s, struct file_reader *r)
+{
+    r->read.source = s->source;
+    r->read.old = *s->config;
+    r->read.reloads = r->reload_is_next;
+    r->read.checks = r->check_is_next;
+    r->reload_is_next = r->check_is_next = false;
+    for (uint32_t i = 0; i < r->waiters_count; i++) {
+        r->waiters[i].is_served = true;
+    }
+    r->views = s->views.count;
+    r->hangs_at = s->now + ERRAND_HANGS_MS;
+    errand_begin(r->errand);
+}
+
+/* A reload also looks for the group of [admin]. That comes first, so the answer covers both. */
+static void queue_reload(struct server *s, struct file_reader *r)
+{
+    if (!r->reload_is_next) {
+        raftd_group_refresh(s);
+    }
+    if (!r->stop_at && !r->has_delayed_stop) {
+        r->stop_at = s->now + STOP_WAIT_MS;
+    }
+    r->has_delayed_stop = s->stop_wanted;
+    r->reload_is_next = true;
+    s->reload_wanted = false;
+}
+
+static bool is_read_due(const struct server *s, const struct file_reader *r)
+{
+    return (s->views.count || r->reload_is_next || r->check_is_next) &&
+           !errand_is_busy(r->errand) && !raftd_group_is_awaited(s);
+}
+
+/* ---- Life ---- */
+
+void raftd_file_open(struct server *s)
+{
+    struct file_reader *r = s->file.reader = mem_zalloc(sizeof *r);
+
+    r->errand = errand_open(s->base, "raftd-conf", read_files, &r->read);
 }
 
 void raftd_file_turn(struct server *s)
 {
     struct file_reader *r = s->file.reader;
 
-    if (!r) {
-        commands_views_ask(s, s->views.count);
-        return;
+    if (s->reload_wanted) {
+        queue_reload(s, r);
     }
-    take_result(s, r);
-    if (r->until && s->now >= r->until) {
+    if (errand_take(r->errand, 0)) {
+        take_read(s, r);
+    }
+    sweep_waiters(s, r);
+    r->stop_at = s->now < r->stop_at ? r->stop_at : 0;
+    if (is_read_due(s, r)) {
+        begin_read(s, r);
+    } else if (errand_is_busy(r->errand) && s->now >= r->hangs_at) {
         s->file.state = SERVER_FILE_UNKNOWN;
-        s->file.needs_restart.size = r->waiting = 0;
+        s->file.needs_restart.size = r->hangs_at = r->views = 0;
         commands_views_ask(s, s->views.count);
-    } else if (!r->until && s->views.count) {
-        r->until = s->now + READ_MS;
-        r->waiting = s->views.count;
-        store_worker_submit(&r->worker, s->source);
     }
+}
+
+bool raftd_file_delays_stop(const struct server *s)
+{
+    return s->file.reader->stop_at != 0;
 }
 
 mono_ms raftd_file_due(const struct server *s)
 {
     const struct file_reader *r = s->file.reader;
+    mono_ms due = r->stop_at ? r->stop_at : UINT64_MAX;
 
-    return !s->views.count ? UINT64_MAX : r && r->until ? r->until : s->now;
+    for (uint32_t i = 0; i < r->waiters_count; i++) {
+        due = mono_earlier(due, r->waiters[i].until);
+    }
+    if (s->views.count && errand_is_busy(r->errand)) {
+        due = mono_earlier(due, r->hangs_at);
+    }
+    return is_read_due(s, r) ? s->now : due;
 }
 
-/* A thread that hangs keeps its memory until the process ends. */
 void raftd_file_close(struct server *s)
 {
     struct file_reader *r = s->file.reader;
-    uint64_t took_us;
-    int code;
 
     buf_done(&s->file.needs_restart);
-    if (!r) {
-        return;
-    }
-    s->file.reader = NULL;
-    event_free(r->done);
-    if (!r->until ||
-        (poll(&(struct pollfd){.fd = r->worker.event_fd, .events = POLLIN}, 1, READ_MS) > 0 &&
-         store_worker_take(&r->worker, &code, &took_us))) {
-        store_worker_done(&r->worker);
+    if (r && errand_close(r->errand, ERRAND_HANGS_MS)) {
+        read_done(&r->read);
+        mem_free(r->waiters);
         mem_free(r);
     }
+    s->file.reader = NULL;
 }

@@ -1,5 +1,6 @@
 /* internal.h - the process: it opens the server, repeats the turn (turn.c), and closes the server.
- * For the files of this directory only. Threads: loop thread only. */
+ * For the files of this directory only. Threads: the loop thread. But a function without a server
+ * may run in an errand (server/errand.h), and has to if it touches a file after the start. */
 #ifndef RAFTD_RAFTD_INTERNAL_H
 #define RAFTD_RAFTD_INTERNAL_H
 
@@ -47,11 +48,13 @@ void raftd_memos_turn(struct server *s);
 mono_ms raftd_memos_due(const struct server *s); /* UINT64_MAX: nothing waits */
 void raftd_memos_close(struct server *s);
 
-/* file_reader.c: keeps s->file, and releases s->views */
-void raftd_file_open(struct server *s);
-void raftd_file_turn(struct server *s);
-mono_ms raftd_file_due(const struct server *s); /* UINT64_MAX: no request waits */
-void raftd_file_close(struct server *s);
+/* admin_group.c */
+void raftd_group_open(struct server *s);             /* after the sockets */
+void raftd_group_refresh(struct server *s);          /* looks for it now */
+bool raftd_group_is_awaited(const struct server *s); /* that look has neither ended nor hung */
+void raftd_group_turn(struct server *s);
+mono_ms raftd_group_due(const struct server *s); /* UINT64_MAX: no time is set */
+void raftd_group_close(struct server *s);
 
 /* drain.c */
 extern const struct admin_command raftd_drain_commands[];
@@ -75,10 +78,37 @@ void raftd_users_advise(const struct config *config, struct buf *out);
 /* After the admin socket. 0, -RD_ENO_ADDRESS or -RD_ECONFIG. */
 int raftd_api_open(struct server *s);
 
-/* reload.c: reads the configuration again and applies what can change at run time. 0, with
- * {"changed":["node.uri"],"needs_restart":[]} appended to `said`. Or -RD_ECONFIG, with one line
- * per error; then nothing changed. Both are also logged. */
-int raftd_reload(struct server *s, struct buf *said);
+/* file_reader.c: keeps s->file, releases s->views, and reloads if s->reload_wanted is set */
+struct raftd_read { /* one read of the configuration, and of the files that it names */
+    const struct config_source *source;
+    struct config old; /* a copy of the one in force */
+    bool reloads, checks;
+    int code; /* of config_source_load(). If it has failed, nothing else is read */
+    struct config fresh;
+    struct buf errors, warnings;
+    struct {
+        struct tls_context *certs; /* may be NULL */
+        struct raftd_access access;
+        struct buf certs_errors, access_errors;
+    } reload;
+    struct {
+        struct tls_context *certs; /* may be NULL */
+        struct buf mistake, refusal;
+    } check;
+};
+void raftd_file_open(struct server *s);
+/* Runs `reload` and `check-config`. */
+void raftd_file_ask(void *server, struct admin_call *call, struct admin_request *request);
+void raftd_file_turn(struct server *s);
+bool raftd_file_delays_stop(const struct server *s); /* a reload is under way, and has not hung */
+mono_ms raftd_file_due(const struct server *s);      /* UINT64_MAX: nothing waits */
+void raftd_file_close(struct server *s);
+
+/* reload.c */
+void raftd_reload_read(struct raftd_read *read); /* fills in `reload` */
+/* Applies what can change at run time. 0, with {"changed":["node.uri"],"needs_restart":[]} appended
+ * to `said`. Or -RD_ECONFIG, with one line per error; then nothing changed. Both are also logged. */
+int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said);
 extern const struct admin_command
     raftd_reload_commands[]; /* `reload`, `check-config`, `log-level` */
 /* Appends the changes that a reload would not apply, as SECTION.KEY with commas. No I/O. */
@@ -96,7 +126,9 @@ int raftd_files_check_as_service(const struct config *config, const char *path, 
 int raftd_data_check(const struct config *config, const char *path, struct buf *errors);
 /* Appends a warning if a setting of [api] hides the locks. */
 void raftd_locks_advise(const struct config *config, const char *path, struct buf *out);
-void raftd_check_run(void *server, struct admin_call *call, struct admin_request *r);
+void raftd_check_read(struct raftd_read *read); /* fills in `check` */
+/* Appends the answer to `check-config`. */
+void raftd_check(struct server *s, struct raftd_read *read, struct buf *said);
 
 /* certs.c: the certificates of [tls]. Takes the file names from one configuration, and the names
  * that the certificate must have from another. `out` is NULL without [tls]. 0, or -RD_ECONFIG
@@ -111,8 +143,9 @@ void raftd_certs_advise(const struct config *config, const char *path, struct bu
 int raftd_certs_open(struct server *s); /* 0, or -RD_ECONFIG after one log line */
 /* If [tls] changed in this way while raftd runs, the other members could refuse this node. */
 bool raftd_certs_need_restart(const struct server *s, const struct config *fresh);
-/* Reads them again. 0 (`out` may be NULL), or -RD_ECONFIG with a line in `errors`. */
-int raftd_certs_reload(struct server *s, const struct config *fresh, struct buf *errors,
+/* Takes the certificates of a reload out of `read`. 0 (`out` may be NULL), or -RD_ECONFIG with a
+ * line in `errors`. */
+int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *errors,
                        struct tls_context **out);
 /* Puts new certificates in force. False: they are the same as before. Takes `x`, which may
  * be NULL. */

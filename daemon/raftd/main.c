@@ -220,6 +220,7 @@ static int serve(struct config *config, const struct config_source *source, stru
     struct server *server = NULL;
 
     log_init(config->log_level, config->log_format);
+    log_use_thread(server_patience_ms(config));
     evlog_init();
     raftd_config_warn(warnings);
     raise_descriptor_limit();
@@ -231,6 +232,7 @@ static int serve(struct config *config, const struct config_source *source, stru
     raftd_close(server);
     systemd_done(&systemd);
     log_notice("raftd", "stopped", LOG_I64("exit", err_exit_daemon(code)));
+    log_flush();
     return err_exit_daemon(code);
 }
 

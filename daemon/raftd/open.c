@@ -500,6 +500,7 @@ int raftd_open(struct config *config, const struct config_source *source, struct
     s->ran = true;
     store_remove_history(s->store); /* only now: a start that fails leaves it for the next */
     raftd_file_open(s);
+    raftd_group_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
     server_address_review(s);
@@ -531,6 +532,7 @@ void raftd_close(struct server *s)
     }
     close_events(s);
     raftd_file_close(s);
+    raftd_group_close(s);
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
     shared_read_done(&s->shared_read);
@@ -555,6 +557,7 @@ void raftd_close(struct server *s)
             raftd_key_history_save(s);
         }
         raftd_memos_close(s);
+        server_snapshots_end(s);
         store_close(s->store); /* before the node, because it may be reading the node's batch */
     }
     listener_use_book(NULL);

@@ -1,4 +1,4 @@
-/* Reads the configuration again, and applies the options that can change at run time. */
+/* Applies the options that can change at run time, after file_reader.c has read them again. */
 #include <string.h>
 
 #include "base/err.h"
@@ -154,37 +154,55 @@ void raftd_config_warn(struct buf *warnings)
     buf_done(warnings);
 }
 
-int raftd_reload(struct server *s, struct buf *said)
+void raftd_reload_read(struct raftd_read *read)
 {
-    struct config *fresh = mem_zalloc(sizeof *fresh);
+    const char *path = read->source->path;
+
+    raftd_certs_advise(&read->fresh, path, &read->warnings);
+    raftd_users_advise(&read->fresh, &read->warnings);
+    (void)raftd_certs_load(&read->fresh, &read->old, NULL, path, &read->reload.certs_errors,
+                           &read->reload.certs);
+    (void)raftd_access_load(&read->fresh, &read->old, path, &read->reload.access_errors,
+                            &read->reload.access);
+}
+
+/* 0, with the certificates to take. Or -RD_ECONFIG, with the errors in `said`. */
+static int judge(struct server *s, struct raftd_read *read, struct buf *said,
+                 struct tls_context **certs)
+{
+    const bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
+
+    if (read->code) {
+        return buf_fail(said, -RD_ECONFIG, "%s", buf_str(&read->errors));
+    }
+    if ((is_outside && config_member_differs(&read->fresh, said)) ||
+        raftd_certs_reload(s, read, said, certs)) {
+        return -RD_ECONFIG;
+    }
+    return read->reload.access_errors.size
+               ? buf_fail(said, -RD_ECONFIG, "%s", buf_str(&read->reload.access_errors))
+               : 0;
+}
+
+int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said)
+{
     struct tls_context *certs = NULL;
-    struct raftd_access access;
-    struct buf warnings = BUF_INIT;
-    int code = config_source_load(s->source, fresh, said, &warnings);
 
-    if (code == 0) {
-        raftd_certs_advise(fresh, s->source->path, &warnings);
-        raftd_users_advise(fresh, &warnings);
-    }
-    raftd_config_warn(&warnings);
-
-    bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
-    if (code == 0 && is_outside && config_member_differs(fresh, said)) {
-        code = -RD_ECONFIG;
-    }
-    code = code ? code : raftd_certs_reload(s, fresh, said, &certs);
-    code = code ? code : raftd_access_load(fresh, s->config, s->source->path, said, &access);
+    raftd_config_warn(&read->warnings);
+    const int code = judge(s, read, said, &certs);
     if (code) {
         tls_context_unref(certs);
         said->size -= said->size > 0 && said->data[said->size - 1] == '\n';
         log_error("raftd", "reload refused, the configuration in force stays",
                   LOG_STR("why", buf_str(said)));
-    } else {
-        raftd_own_name_keep(s, fresh);
-        reload(s, fresh, certs, &access, said);
+        return code;
     }
+    struct config *fresh = mem_alloc(sizeof *fresh);
+    *fresh = read->fresh; /* `status` needs the values of the file */
+    raftd_own_name_keep(s, fresh);
+    reload(s, fresh, certs, &read->reload.access, said);
     mem_free(fresh);
-    return code;
+    return 0;
 }
 
 /* ---- Commands ---- */
@@ -199,23 +217,9 @@ static void run_log_level(void *server, struct admin_call *call, struct admin_re
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
-static void run_reload(void *server, struct admin_call *call, struct admin_request *r)
-{
-    struct buf said = BUF_INIT;
-    int code = raftd_reload(server, &said);
-
-    (void)r;
-    if (code) {
-        admin_answer(call, -RD_EINVALID, 0, buf_str(&said), NULL, 0);
-    } else {
-        admin_answer(call, 0, 0, NULL, said.data, said.size);
-    }
-    buf_done(&said);
-}
-
 const struct admin_command raftd_reload_commands[] = {
-    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, raftd_check_run, NULL},
+    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, raftd_file_ask, NULL},
     {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level, NULL},
-    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload, NULL},
+    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, raftd_file_ask, NULL},
     {0},
 };

@@ -11,6 +11,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "raftd/internal.h"
 
 /* ---- The node's links ---- */
@@ -71,14 +72,35 @@ static bool drain_is_due(const struct server *s)
     return s->drain_until && !s->draining && !node_waits_to_hand_over(s->node);
 }
 
+/* A reload may change how long the stop takes. */
+static bool stop_is_due(const struct server *s)
+{
+    return s->stop_wanted && !s->drain_until && !raftd_file_delays_stop(s);
+}
+
+static void remove_file(void *file)
+{
+    unix_socket_remove(file);
+}
+
+/* New clients learn at once that this raftd is gone, unless the socket's file system is frozen. */
+static void remove_socket(const struct server *s)
+{
+    struct unix_socket_file file = *admin_socket_file(s->admin);
+
+    (void)thread_call_within(server_patience_ms(s->config), "raftd-socket", remove_file, &file,
+                             sizeof file);
+}
+
 /* After SIGTERM a leader hands over, the open requests are finished, and the process ends. */
 static void drain_if_wanted(struct server *s)
 {
-    if (s->stop_wanted && !s->drain_until) {
+    if (stop_is_due(s)) {
         s->drain_until = s->now + s->config->shutdown_transfer_timeout_ms;
         node_retire(s->node, s->drain_until);
     } else if (drain_is_due(s)) {
         s->draining = true;
+        remove_socket(s);
         admin_drain(s->admin);
         api_drain(s->api);
         s->socket->resumed_at = s->now;
@@ -101,17 +123,6 @@ static bool may_exit(struct server *s)
            (s->now >= s->drain_until ||
             (node_is_retired(s->node) && admin_is_drained(s->admin) && api_is_drained(s->api) &&
              !calls_have_work(s) && !is_saving_its_removal(s)));
-}
-
-static void reload_if_wanted(struct server *s)
-{
-    struct buf said = BUF_INIT;
-
-    if (s->reload_wanted) {
-        s->reload_wanted = false;
-        (void)raftd_reload(s, &said); /* the result is also logged */
-        buf_done(&said);
-    }
 }
 
 /* ---- Step 4 ---- */
@@ -158,7 +169,8 @@ static int turn(struct server *s)
     if (node_begin(s->node, s->now, mono_wall_ms())) { /* 3 */
         s->batch_since = s->now; /* the process was stopped, so its disk was not slow */
     }
-    reload_if_wanted(s);
+    raftd_group_turn(s);
+    raftd_file_turn(s); /* before a stop, which waits for a reload that came before it */
     drain_if_wanted(s);
     /* before new messages: it releases those that waited for the disk */
     int code = raftd_commit_take(s);
@@ -166,11 +178,12 @@ static int turn(struct server *s)
         return code;
     }
     raftd_checkpoint_take(s);
+    server_snapshots_turn(s);
     raftd_space_turn(s);
     raftd_inbox_feed(s);
     calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
-    raftd_file_turn(s);
+    raftd_file_turn(s);   /* begins the read for them */
     api_take(s->api);
     owners_take(s->owners);
     dns_turn(s->dns);
@@ -243,6 +256,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, lock_history_due(s));
     at = mono_earlier(at, raftd_memos_due(s));
     at = mono_earlier(at, raftd_file_due(s));
+    at = mono_earlier(at, raftd_group_due(s));
     at = mono_earlier(at, raftd_certs_due(s));
     at = mono_earlier(at, commands_backups_due(s));
     if (s->draining) {
@@ -250,8 +264,8 @@ static mono_ms next_turn(struct server *s)
         at = mono_earlier(at, s->drain_until);
         at = mono_earlier(at, slow_watches_end(s) > s->now ? slow_watches_end(s) : UINT64_MAX);
     }
-    bool has_work =
-        net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s) || drain_is_due(s);
+    bool has_work = net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s) ||
+                    stop_is_due(s) || drain_is_due(s);
     return s->inbox_count || s->queries.count || has_work ? s->now : at;
 }
 

@@ -33,7 +33,7 @@ static void env_assert(MDB_env *mdb, const char *message)
     (void)mdb_env_get_path(mdb, &path);
     log_error("store", "the data is damaged: LMDB failed an assertion", LOG_STR("path", path),
               LOG_STR("assertion", message), LOG_STR("do", STORE_FAULT_DAMAGED));
-    _exit(RD_EXIT_DATA); /* the pages are corrupt, so nothing read from them can be trusted */
+    log_exit(RD_EXIT_DATA); /* the pages are corrupt, so nothing read from them can be trusted */
 }
 
 /* LMDB lets child processes inherit its data file. */

@@ -208,7 +208,7 @@ void store_fault_guard(const char *data_dir)
 
 _Noreturn void store_fault_die(const char *what, const char *path, int rc)
 {
-    _exit(err_exit_daemon(store_fault_report_running(what, path, rc)));
+    log_exit(err_exit_daemon(store_fault_report_running(what, path, rc)));
 }
 
 int store_fault_of_commit(const char *what, const char *path, int rc)
@@ -216,7 +216,7 @@ int store_fault_of_commit(const char *what, const char *path, int rc)
     int code = rc ? store_fault_report_running(what, path, rc) : 0;
 
     if (code && code != -RD_EMAP_FULL) {
-        _exit(err_exit_daemon(code));
+        log_exit(err_exit_daemon(code));
     }
     return code;
 }

@@ -1,7 +1,6 @@
 #include "store/rlog.h"
 
 #include <string.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/err.h"
@@ -366,7 +365,7 @@ _Noreturn static void die_of_bad_entry(const struct store_reader *r, raft_index 
               LOG_STR("do",
                       "check the disk, start raftd again: an entry that the state on disk has is "
                       "dropped, and with any other raftd refuses to start"));
-    _exit(RD_EXIT_IO);
+    log_exit(RD_EXIT_IO);
 }
 
 static struct store_entry_view view_or_die(const struct store_reader *r, raft_index index,

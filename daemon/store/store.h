@@ -170,7 +170,7 @@ int store_state_event_fd(const struct store *s);
  * has no space for it. Any other failure has ended the process. */
 bool store_state_completed(struct store *s, int *code);
 
-/* ---- Snapshots of the rows, loop thread ---- */
+/* ---- Snapshots of the rows. Any thread may use one, but only one thread at a time ---- */
 
 struct store_snapshot;
 

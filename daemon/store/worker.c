@@ -179,7 +179,7 @@ static void wait_or_exit(struct store_worker *w, bool of_thread)
         log_error("store", "the disk hangs: a commit is outstanding, raftd ends without it",
                   LOG_STR("path", w->path), LOG_U64("waited_ms", CLOSE_WAIT_MS),
                   LOG_STR("do", "check the disk and the kernel log"));
-        _exit(RD_EXIT_IO);
+        log_exit(RD_EXIT_IO);
     }
 }
 

@@ -52,11 +52,12 @@ class HangingDisk:
         subprocess.run(["umount", "--lazy", "--no-canonicalize", self.at], check=True)
 
 
-def page_out(pid):
+def page_out(pid, named=" /"):
+    """Of the files whose lines in /proc/PID/maps have these words."""
     process = os.pidfd_open(pid)
     for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
         start, end = (int(each, 16) for each in line.split()[0].split("-"))
-        if " /" in line:  # the call fails for a mapping that is locked
+        if named in line:  # the call fails for a mapping that is locked
             _libc.syscall(PROCESS_MADVISE, process, struct.pack("PN", start, end - start), ctypes.c_size_t(1),
                           MADV_PAGEOUT, 0)
     os.close(process)

@@ -1,8 +1,10 @@
 """Small file systems for nodes to fill. The fixture `small_disks` makes them."""
+import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
+from collections.abc import Iterator
 
 import pytest
 
@@ -56,6 +58,16 @@ class SmallDisk:
     def sync(self):
         """XFS and btrfs free some space only then."""
         subprocess.run(["sync", "-f", self.at], check=True)
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Each write waits meanwhile. A process cannot be killed while it waits."""
+        assert os.path.ismount(self.at)  # otherwise the file system of the host would freeze
+        try:
+            subprocess.run(["fsfreeze", "--freeze", self.at], check=True)
+            yield
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", self.at], check=False)
 
     def free(self):
         fs = os.statvfs(self.at)

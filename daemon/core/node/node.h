@@ -189,8 +189,9 @@ struct node_source {
     /* Open a snapshot for node `to`. Later checkpoints do not change it. `mark` gets its point,
      * with a reference. NULL: not possible now. */
     void *(*open)(void *arg, raft_id to, struct node_mark *mark);
-    /* Append the next rows (stream_put_row()), about `bytes_max` and at least one row. 1: there
-     * are more; 0: these were the last; negative: the snapshot was closed, start again. */
+    /* Append the next rows (stream_put_row()), about `bytes_max`. 1: there are more; 0: these were
+     * the last; negative: the snapshot was closed, start again. 1 without a row: the disk has not
+     * answered yet, and its answer brings a turn. */
     int (*read)(void *arg, void *snapshot, size_t bytes_max, struct buf *out);
     void (*close)(void *arg, void *snapshot);
 };

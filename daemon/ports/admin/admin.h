@@ -31,6 +31,7 @@
 #include "base/client_limit.h"
 #include "core/call/call.h"
 #include "core/wire/admin.h"
+#include "net/unix_socket.h"
 #include "ports/admin/credentials.h"
 #include "ports/owners/owners.h"
 
@@ -82,7 +83,6 @@ struct admin_ops {
 struct admin_config {
     const char *socket_path;
     uint32_t mode;
-    const char *group; /* "": none. If it does not exist, a warning is logged */
     uint32_t sidecars_max;
     uint64_t descriptors; /* that the process may have. If they are few, so are the sidecars */
 };
@@ -94,8 +94,10 @@ struct entrance *admin_add_entrance(struct calls *calls, uint32_t watches_max);
  * another raftd answers there. An old socket file is replaced. */
 int admin_open(struct event_base *base, const struct admin_config *config,
                const struct admin_ops *ops, struct admin **out);
-bool admin_group(const struct admin *a, gid_t *out); /* false: there is none */
-void admin_close(struct admin *a);                   /* removes the socket file */
+/* From now on the members of this group may make changes, also on connections that are open. */
+void admin_set_group(struct admin *a, gid_t group);
+const struct unix_socket_file *admin_socket_file(const struct admin *a);
+void admin_close(struct admin *a); /* removes the socket file */
 
 enum admin_limit {
     ADMIN_LIMIT_SIDECARS,
@@ -107,8 +109,8 @@ enum admin_limit {
 const struct client_limit *admin_limits(const struct admin *a); /* by enum admin_limit */
 uint32_t admin_connections(const struct admin *a);
 
-/* The process is about to stop. Removes the socket file. Clients can send nothing more, so they
- * know which requests were taken: those that could be sent. These are answered, then the
+/* The process is about to stop, and has removed the socket file. Clients can send nothing more, so
+ * they know which requests were taken: those that could be sent. These are answered, then the
  * connection is closed. Watches go on until admin_close(). A client with a claim can still send
  * `release`, and nothing else. */
 void admin_drain(struct admin *a);

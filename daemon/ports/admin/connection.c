@@ -1,5 +1,4 @@
 /* The socket, and its connections: accepted, drained and freed. */
-#include <grp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -8,7 +7,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/units.h"
 #include "core/call/calls.h"
 #include "ports/admin/internal.h"
 
@@ -97,7 +95,6 @@ void admin_drain(struct admin *a)
     struct admin_conn *c;
 
     a->draining = true;
-    unix_socket_remove(&a->file); /* clients that are connecting are still accepted */
     LIST_FOREACH (c, &a->conns, link) {
         c->spared = a->ops.holds(a->ops.server, c->number);
         if (!c->spared) {
@@ -200,31 +197,11 @@ void admin_visit_applications(struct admin *a, void (*visit)(void *server, struc
 
 /* ---- The socket ---- */
 
-/* A name goes before a number, as for chgrp. */
-static bool find_group(const char *name, gid_t *out)
-{
-    char space[16384];
-    struct group entry;
-    struct group *found = NULL;
-    uint64_t number = 0;
-
-    if (getgrnam_r(name, &entry, space, sizeof space, &found) == 0 && found) {
-        number = entry.gr_gid;
-    } else if (units_parse_number(name, 0, UINT32_MAX - 1, &number)) {
-        return false;
-    }
-    *out = (gid_t)number;
-    return true;
-}
-
 static int open_listener(struct admin *a, const struct admin_config *config)
 {
     static struct listener_kind kind = {.room = "admin", .backlog = ADMIN_BACKLOG};
-    const struct unix_socket_config local = {.option = "[admin] socket",
-                                             .path = config->socket_path,
-                                             .mode = config->mode,
-                                             .group_set = a->policy.group_set,
-                                             .group = a->policy.group};
+    const struct unix_socket_config local = {
+        .option = "[admin] socket", .path = config->socket_path, .mode = config->mode};
     int fd = -1;
     int code = unix_socket_bind(&local, &a->file, &fd);
 
@@ -242,21 +219,6 @@ static int open_listener(struct admin *a, const struct admin_config *config)
     return 0;
 }
 
-static void set_policy(struct admin *a, const char *group)
-{
-    a->policy.daemon_uid = geteuid();
-    if (!*group) {
-        return;
-    }
-    a->policy.group_set = find_group(group, &a->policy.group);
-    if (!a->policy.group_set) {
-        log_warning("admin",
-                    "the group of [admin] does not exist: only root and raftd's own user may "
-                    "change things",
-                    LOG_STR("group", group));
-    }
-}
-
 int admin_open(struct event_base *base, const struct admin_config *config,
                const struct admin_ops *ops, struct admin **out)
 {
@@ -267,7 +229,7 @@ int admin_open(struct event_base *base, const struct admin_config *config,
     TAILQ_INIT(&a->dirty);
     TAILQ_INIT(&a->queue);
     places_init(a, config);
-    set_policy(a, config->group);
+    a->policy.daemon_uid = geteuid();
     int code = open_listener(a, config);
     if (code) {
         admin_close(a);
@@ -291,8 +253,18 @@ void admin_close(struct admin *a)
     mem_free(a);
 }
 
-bool admin_group(const struct admin *a, gid_t *out)
+void admin_set_group(struct admin *a, gid_t group)
 {
-    *out = a->policy.group;
-    return a->policy.group_set;
+    struct admin_conn *c;
+
+    a->policy.group_set = true;
+    a->policy.group = group;
+    LIST_FOREACH (c, &a->conns, link) {
+        places_set_rights(c, credentials_allow(&c->who, &a->policy, ADMIN_CHANGE));
+    }
+}
+
+const struct unix_socket_file *admin_socket_file(const struct admin *a)
+{
+    return &a->file;
 }

@@ -153,6 +153,7 @@ void replies_flush(struct admin *a);
 
 void places_init(struct admin *a, const struct admin_config *config);
 bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]); /* false: there is none */
+void places_set_rights(struct admin_conn *c, bool may_change);        /* it keeps its place */
 void places_leave(struct admin_conn *c);
 void places_note_request(struct admin_conn *c, bool renews);   /* a guest may become a resident */
 void places_refuse_sidecar(struct admin_conn *c, uint64_t id); /* this request of a guest */

@@ -87,6 +87,13 @@ void places_leave(struct admin_conn *c)
     }
 }
 
+void places_set_rights(struct admin_conn *c, bool may_change)
+{
+    count(c, UINT32_MAX);
+    c->may_change = may_change;
+    count(c, 1);
+}
+
 /* An eighth of each kind of place is kept for users with permission for changes. */
 static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
 {

@@ -2,11 +2,11 @@
 
 #include <errno.h>
 #include <grp.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/accounts.h"
 #include "raftctl/data/place.h"
 
 #define SERVICE_USER "raftd"
@@ -19,9 +19,9 @@ struct owner owner_caller(void)
 struct owner owner_of(const char *data_dir)
 {
     struct owner o = owner_caller();
-    struct passwd entry, *found = NULL;
-    char space[4096];
+    struct account found;
     struct stat st;
+    int code;
 
     if (o.user != 0) {
         return o;
@@ -29,13 +29,13 @@ struct owner owner_of(const char *data_dir)
     if (stat(data_dir, &st) == 0 && st.st_uid != 0) {
         o = (struct owner){.user = st.st_uid, .group = st.st_gid};
         (void)snprintf(o.name, sizeof o.name, "%u", (unsigned)o.user);
-        (void)getpwuid_r(o.user, &entry, space, sizeof space, &found);
+        code = accounts_user(NULL, o.user, &found);
     } else {
-        (void)getpwnam_r(SERVICE_USER, &entry, space, sizeof space, &found);
+        code = accounts_user(SERVICE_USER, 0, &found);
     }
-    if (found) {
-        o = (struct owner){.user = entry.pw_uid, .group = entry.pw_gid};
-        (void)snprintf(o.name, sizeof o.name, "%s", entry.pw_name);
+    if (code == 0) {
+        o = (struct owner){.user = found.user, .group = found.group};
+        (void)snprintf(o.name, sizeof o.name, "%.*s", (int)sizeof o.name - 1, found.name);
     }
     return o;
 }

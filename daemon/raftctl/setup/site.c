@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/accounts.h"
 #include "base/check.h"
 #include "base/fd.h"
 #include "base/mem.h"
@@ -572,11 +572,9 @@ int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e)
 /* Other users may be in a group such as "users", so only a group with the owner's name will do. */
 struct rights site_key_rights(const struct owner *o)
 {
-    struct group entry, *found = NULL;
-    char space[4096];
+    struct account group;
 
-    (void)getgrgid_r(o->group, &entry, space, sizeof space, &found);
-    return found && strcmp(found->gr_name, o->name) == 0
+    return accounts_group(NULL, o->group, &group) == 0 && strcmp(group.name, o->name) == 0
                ? (struct rights){geteuid(), o->group, 0640}
                : (struct rights){o->user, o->group, 0600};
 }

@@ -71,6 +71,14 @@ static bool has_space(const struct slot *slot)
     return admin_call_unsent(slot->call) < UNSENT_BYTES;
 }
 
+/* Both the client and the disk are ready for the next step. */
+static bool can_send(const struct slot *slot)
+{
+    void *snapshot = slot->backup->snapshot;
+
+    return snapshot && has_space(slot) && server_snapshot_is_ready(snapshot);
+}
+
 static mono_ms overdue_at(const struct backup *b)
 {
     if (!b->snapshot) {
@@ -85,7 +93,7 @@ mono_ms commands_backups_due(const struct server *s)
     uint32_t at = 0;
 
     for (const struct slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
-        mono_ms own = slot->backup->snapshot && has_space(slot) ? s->now : overdue_at(slot->backup);
+        mono_ms own = can_send(slot) ? s->now : overdue_at(slot->backup);
         due = mono_earlier(due, own);
     }
     return due;
@@ -98,7 +106,12 @@ static void fail_overdue(struct server *s, struct slot *slot)
     const struct backup *b = slot->backup;
     char why[192];
 
-    if (b->snapshot) {
+    if (b->snapshot ? has_space(slot) : node_checkpointed_to(s->node) >= b->wanted) {
+        (void)snprintf(why, sizeof why,
+                       "the disk of this node is too slow or hangs: %llu bytes were read; back up "
+                       "from another member",
+                       (unsigned long long)b->sent);
+    } else if (b->snapshot) {
         (void)snprintf(why, sizeof why,
                        "the client reads the backup too slowly: %llu bytes in %llu ms; write it to "
                        "a faster disk",
@@ -153,12 +166,12 @@ static void open_rows(struct server *s, struct slot *slot)
     struct backup *b = slot->backup;
 
     b->snapshot = server_snapshot_open(s, &b->mark);
-    if (!b->snapshot) {
+    if (b->snapshot) {
+        b->began = b->moved = s->now;
+        send_beginning(s, slot);
+    } else if (!server_snapshots_wait(s)) { /* otherwise the end of that wait brings a turn */
         commands_reply_error(s, slot, -RD_ENOT_READY, unreadable);
-        return;
     }
-    b->began = b->moved = s->now;
-    send_beginning(s, slot);
 }
 
 static void finish(struct server *s, struct slot *slot)
@@ -197,16 +210,17 @@ static void send_rows(struct server *s, struct slot *slot)
 static void go_on(struct server *s, struct slot *slot)
 {
     const struct backup *b = slot->backup;
+    const bool is_on_disk = node_checkpointed_to(s->node) >= b->wanted;
 
-    if (b->snapshot && has_space(slot)) {
+    if (can_send(slot)) {
         if (b->all_read) {
             finish(s, slot);
         } else {
             send_rows(s, slot);
         }
-    } else if (!b->snapshot && node_checkpointed_to(s->node) >= b->wanted) {
+    } else if (!b->snapshot && is_on_disk && !server_snapshots_wait(s)) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
-    } else if (!b->snapshot && b->checkpoint_failures != s->checkpoint_failures) {
+    } else if (!is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {
         commands_reply_error(
             s, slot, -RD_ENO_SPACE,
             "this node cannot write its state to disk (its log says why): back up from another "

@@ -6,6 +6,11 @@
 
 enum { UNCOUNTED = 256 }; /* the ones that are kept from the port have room for so many */
 
+uint32_t server_patience_ms(const struct config *c)
+{
+    return (uint32_t)c->election_timeout_ms / 10;
+}
+
 uint64_t server_descriptors(void)
 {
     struct rlimit files;
@@ -17,7 +22,6 @@ struct admin_config server_admin_config(const struct config *c)
 {
     return (struct admin_config){.socket_path = c->admin_socket,
                                  .mode = c->admin_mode,
-                                 .group = c->admin_group,
                                  .sidecars_max = (uint32_t)c->admin_max_sidecars,
                                  .descriptors = server_descriptors()};
 }

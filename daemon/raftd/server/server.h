@@ -96,7 +96,7 @@ struct server_silence { /* a member does not answer */
 enum server_file_state { SERVER_FILE_UNKNOWN, SERVER_FILE_VALID, SERVER_FILE_INVALID };
 
 struct server_file {            /* raftd.conf as it was read for `status` */
-    struct file_reader *reader; /* NULL: there is no thread for it */
+    struct file_reader *reader; /* file_reader.c */
     enum server_file_state state;
     struct buf needs_restart; /* SECTION.KEY, separated by commas */
 };
@@ -123,6 +123,7 @@ struct server {
     struct config *config; /* in force; a reload changes it */
     const struct config_source *source;
     struct server_file file;
+    struct admin_group *group; /* NULL: [admin] names none */
     struct systemd *systemd;
     struct event_base *base;
     struct store *store;
@@ -137,6 +138,7 @@ struct server {
     struct dns *dns;
     struct shared_read shared_read;
     struct api *api;
+    bool api_is_of_systemd; /* its sockets */
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
     mono_ms certs_warn_at;     /* when to check next whether they expire */
@@ -191,7 +193,8 @@ struct server {
     bool checkpoint_failed; /* the last checkpoint did not fit */
     uint32_t checkpoint_failures;
     raft_index checkpoint_wanted; /* a client waits until the rows on disk are as of this entry */
-    uint32_t rows_readers;        /* open snapshots and backups */
+    struct snapshot *closed_snapshots; /* a list of those whose last read is still under way */
+    uint32_t rows_readers;             /* open snapshots and backups */
     /* the checkpoint under way installs a snapshot as of this entry; 0: it does not */
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
@@ -242,6 +245,8 @@ void server_health_commit(struct server *s, uint64_t took_ms); /* a log commit i
 enum peer_disk server_disk(const struct server *s);            /* as all members show it */
 
 /* limits.c */
+/* The longest wait of the loop thread for another thread that uses a file. No claim expires by it. */
+uint32_t server_patience_ms(const struct config *c);
 uint64_t server_descriptors(void);                               /* that the process may have */
 struct admin_config server_admin_config(const struct config *c); /* it borrows from `c` */
 void server_share_descriptors(struct server *s); /* the [api] port gets what sidecars leave */
@@ -249,7 +254,11 @@ void server_share_descriptors(struct server *s); /* the [api] port gets what sid
 /* snapshots.c: reads the rows on disk, for members and for backups; see struct node_source. */
 void server_set_source(struct server *s); /* the node gets its snapshots from here */
 void *server_snapshot_open(struct server *s, struct node_mark *mark);
+bool server_snapshots_wait(const struct server *s); /* for the disk: none can be opened now */
+bool server_snapshot_is_ready(void *snapshot);      /* its next piece has been read */
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
 void server_snapshot_close(void *server, void *snapshot);
+void server_snapshots_turn(struct server *s); /* frees closed ones whose last read has ended */
+void server_snapshots_end(struct server *s);  /* waits for these, before the store is closed */
 
 #endif

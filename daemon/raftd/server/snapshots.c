@@ -1,28 +1,81 @@
-/* Reads the rows on disk, as a snapshot for a member or as a backup. */
+/* Reads the rows on disk, as a snapshot for a member or as a backup.
+ *
+ * A page that is not in memory comes from the disk, which may hang. So each snapshot has an errand,
+ * which opens it and stays one piece ahead. */
+#include "base/err.h"
 #include "base/log.h"
 #include "core/state/stream.h"
+#include "raftd/server/errand.h"
 #include "raftd/server/server.h"
 
-struct snapshot { /* reads one row ahead, because it has to know which piece is the last */
-    struct store_snapshot *rows;
+enum { END_WAIT_MS = 5000 }; /* for a disk that may never answer */
+
+struct snapshot {
+    struct errand *errand;
+    struct snapshot *next_closed;
+    /* The errand's job. It reads one row ahead, because it has to know which piece is the last. */
+    struct store *store;
+    struct store_snapshot *rows; /* NULL: not open */
+    struct store_mark mark;
     struct store_row next;
     int more; /* result of store_snapshot_next() for `next` */
+    struct buf piece;
 };
 
+/* ---- The errand ---- */
+
+/* The first run opens the rows, and each later one reads a piece. */
+static void read_rows(void *job)
+{
+    struct snapshot *s = job;
+
+    if (!s->rows) {
+        s->rows = store_snapshot_open(s->store, &s->mark);
+        s->more = s->rows ? store_snapshot_next(s->rows, &s->next) : 0;
+        return;
+    }
+    while (s->more > 0 && s->piece.size < SERVER_PIECE_BYTES) {
+        const struct store_row *row = &s->next;
+        stream_put_row(&s->piece, row->key, row->key_size, row->value, row->value_size);
+        s->more = store_snapshot_next(s->rows, &s->next);
+    }
+}
+
+/* ---- Loop thread ---- */
+
+/* The rows usually open at once. If the disk is slow, the errand goes on and brings their first
+ * pages into memory for the next attempt. */
 void *server_snapshot_open(struct server *s, struct node_mark *mark)
 {
-    struct store_mark found;
-    struct store_snapshot *rows = store_snapshot_open(s->store, &found);
-
-    if (!rows) {
+    if (server_snapshots_wait(s)) {
         return NULL;
     }
-    s->rows_readers++;
     struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
-    snapshot->rows = rows;
-    snapshot->more = store_snapshot_next(rows, &snapshot->next);
-    *mark = (struct node_mark){found.at, found.revision, found.digest, false};
+    s->rows_readers++;
+    snapshot->store = s->store;
+    snapshot->errand = errand_open(s->base, "raftd-rows", read_rows, snapshot);
+    errand_begin(snapshot->errand);
+    if (!errand_take(snapshot->errand, server_patience_ms(s->config)) || !snapshot->rows) {
+        server_snapshot_close(s, snapshot);
+        return NULL;
+    }
+    const struct store_mark *found = &snapshot->mark;
+    *mark = (struct node_mark){found->at, found->revision, found->digest, false};
+    snapshot->mark = (struct store_mark){0}; /* the caller has its reference */
+    errand_begin(snapshot->errand);
     return snapshot;
+}
+
+bool server_snapshots_wait(const struct server *s)
+{
+    return s->closed_snapshots != NULL;
+}
+
+bool server_snapshot_is_ready(void *snapshot)
+{
+    const struct snapshot *s = snapshot;
+
+    return !errand_is_busy(s->errand) || errand_take(s->errand, 0);
 }
 
 static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
@@ -41,15 +94,32 @@ static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
 int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf *out)
 {
     struct snapshot *s = snapshot;
-    size_t until = out->size + bytes_max;
 
     (void)arg;
-    while (s->more > 0 && out->size < until) {
-        const struct store_row *row = &s->next;
-        stream_put_row(out, row->key, row->key_size, row->value, row->value_size);
-        s->more = store_snapshot_next(s->rows, &s->next);
+    (void)bytes_max; /* it is SERVER_PIECE_BYTES */
+    if (!server_snapshot_is_ready(s)) {
+        return 1;
     }
-    return s->more;
+    const int more = s->more;
+    buf_put(out, s->piece.data, s->piece.size);
+    s->piece.size = 0;
+    if (more > 0) {
+        errand_begin(s->errand);
+    }
+    return more;
+}
+
+/* Its errand must have ended. */
+static void snapshot_free(struct server *s, struct snapshot *snapshot)
+{
+    (void)errand_close(snapshot->errand, 0);
+    if (snapshot->rows) {
+        store_snapshot_close(snapshot->rows);
+    }
+    raft_point_done(&snapshot->mark.at);
+    buf_done(&snapshot->piece);
+    mem_free(snapshot);
+    s->rows_readers--;
 }
 
 void server_snapshot_close(void *arg, void *snapshot)
@@ -57,9 +127,44 @@ void server_snapshot_close(void *arg, void *snapshot)
     struct snapshot *closed = snapshot;
     struct server *s = arg;
 
-    s->rows_readers--;
-    store_snapshot_close(closed->rows);
-    mem_free(closed);
+    if (!errand_is_busy(closed->errand)) {
+        snapshot_free(s, closed);
+        return;
+    }
+    closed->next_closed = s->closed_snapshots;
+    s->closed_snapshots = closed;
+}
+
+static void free_closed(struct server *s, uint32_t wait_ms)
+{
+    for (struct snapshot **at = &s->closed_snapshots; *at;) {
+        struct snapshot *closed = *at;
+
+        if (errand_take(closed->errand, wait_ms)) {
+            *at = closed->next_closed;
+            snapshot_free(s, closed);
+        } else {
+            at = &closed->next_closed;
+        }
+    }
+}
+
+void server_snapshots_turn(struct server *s)
+{
+    free_closed(s, 0);
+}
+
+/* The files are valid as they are, so a disk that does not answer must not keep the process from
+ * ending. */
+void server_snapshots_end(struct server *s)
+{
+    free_closed(s, END_WAIT_MS);
+    if (s->closed_snapshots) {
+        log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
+                  LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", END_WAIT_MS),
+                  LOG_STR("do", "check the disk and the kernel log"));
+        log_exit(RD_EXIT_IO);
+    }
 }
 
 void server_set_source(struct server *s)

@@ -14,6 +14,7 @@ static struct {
     struct slot slot;
     raft_index applied, checkpointed;
     bool is_read; /* the rows on disk were opened */
+    bool disk_hangs;
     bool is_answered;
     int code; /* of the answer */
 } fake;
@@ -126,6 +127,18 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     (void)mark;
     fake.is_read = true;
     return &fake;
+}
+
+bool server_snapshots_wait(const struct server *s)
+{
+    (void)s;
+    return fake.disk_hangs;
+}
+
+bool server_snapshot_is_ready(void *snapshot)
+{
+    (void)snapshot;
+    return !fake.disk_hangs;
 }
 
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out)
@@ -248,12 +261,37 @@ static void it_does_not_fail_with_an_earlier_checkpoint(void **state)
     done(&s);
 }
 
+/* The disk hangs before the rows are open, or afterwards. The loop must sleep meanwhile. */
+static void it_waits_for_a_disk_that_hangs_until_its_deadline(void **state)
+{
+    (void)state;
+    for (int is_open = 0; is_open <= 1; is_open++) {
+        struct server s;
+
+        ask(&s);
+        read_ends(&s, 10);
+        fake.checkpointed = 10;
+        fake.disk_hangs = !is_open;
+        commands_backups_turn(&s);
+        fake.disk_hangs = true;
+        commands_backups_turn(&s);
+        assert_int_equal(fake.is_read, is_open);
+        assert_false(fake.is_answered);
+        assert_true(commands_backups_due(&s) > s.now);
+        s.now = commands_backups_due(&s);
+        commands_backups_turn(&s);
+        assert_int_equal(fake.code, -RD_ETIMEOUT);
+        done(&s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_begins_when_the_state_is_checkpointed),
         cmocka_unit_test(it_fails_with_the_checkpoint_that_it_waits_for),
         cmocka_unit_test(it_does_not_fail_with_an_earlier_checkpoint),
+        cmocka_unit_test(it_waits_for_a_disk_that_hangs_until_its_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

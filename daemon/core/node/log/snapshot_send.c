@@ -170,7 +170,7 @@ static void add_head(struct node *n, struct node_outgoing *o)
     o->first_seq = o->seq;
 }
 
-/* False: the rows cannot be read any more. */
+/* False: there is no piece in this turn. The source has none yet, or the transfer has failed. */
 static bool read_piece(struct node *n, struct node_outgoing *o)
 {
     n->scratch.size = 0;
@@ -178,6 +178,10 @@ static bool read_piece(struct node *n, struct node_outgoing *o)
                                        n->config.piece_bytes_max, &n->scratch);
 
     if (more < 0) {
+        fail(n, o, NODE_SNAPSHOT_GIVEN_UP);
+        return false;
+    }
+    if (more > 0 && n->scratch.size == 0) {
         return false;
     }
     if (n->scratch.size > 0) {
@@ -230,7 +234,6 @@ static void fill_window(struct node *n, struct node_outgoing *o)
                 add_tail(n, o);
             }
         } else if (!read_piece(n, o)) {
-            fail(n, o, NODE_SNAPSHOT_GIVEN_UP);
             return;
         }
     }

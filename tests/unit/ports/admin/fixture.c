@@ -88,11 +88,8 @@ int fixture_setup(void **state)
     assert_non_null(mkdtemp(f->directory));
     (void)snprintf(f->path, sizeof f->path, "%s/raftd.sock", f->directory);
     f->ops = (struct admin_ops){.server = f, .tables = tables, .holds = holds, .cancel = cancel};
-    const struct admin_config config = {.socket_path = f->path,
-                                        .mode = 0600,
-                                        .group = "",
-                                        .sidecars_max = SIDECARS_MAX,
-                                        .descriptors = 65536};
+    const struct admin_config config = {
+        .socket_path = f->path, .mode = 0600, .sidecars_max = SIDECARS_MAX, .descriptors = 65536};
     assert_int_equal(admin_open(f->base, &config, &f->ops, &f->admin), 0);
     *state = f;
     return 0;

@@ -1,5 +1,4 @@
 #include <fcntl.h>
-#include <grp.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +19,7 @@
 
 static int try_open(struct fixture *f, const char *path, struct admin **out)
 {
-    const struct admin_config config = {.socket_path = path, .mode = 0640, .group = ""};
+    const struct admin_config config = {.socket_path = path, .mode = 0640};
 
     return admin_open(f->base, &config, &f->ops, out);
 }
@@ -105,42 +104,6 @@ static void test_impossible_paths_are_refused(void **state)
     (void)snprintf(path, sizeof path, "%s/missing/raftd.sock", f->directory);
     assert_int_equal(refused(f, path), -RD_ECONFIG);
     assert_int_equal(refused(f, f->directory), -RD_ECONFIG);
-}
-
-static void test_a_group_that_does_not_exist_has_no_members(void **state)
-{
-    struct fixture *f = *state;
-    struct admin *a = NULL;
-    char path[128];
-
-    (void)snprintf(path, sizeof path, "%s/group.sock", f->directory);
-    const struct admin_config config = {
-        .socket_path = path, .mode = 0666, .group = "no-such-group-here"};
-    assert_int_equal(admin_open(f->base, &config, &f->ops, &a), 0);
-    assert_false(a->policy.group_set);
-    admin_close(a);
-}
-
-static void test_the_group_owns_the_socket(void **state)
-{
-    struct fixture *f = *state;
-    struct group *own = getgrgid(getegid());
-    struct admin *a = NULL;
-    struct stat st;
-    char path[128];
-
-    if (!own) {
-        skip();
-    }
-    (void)snprintf(path, sizeof path, "%s/group.sock", f->directory);
-    const struct admin_config config = {.socket_path = path, .mode = 0660, .group = own->gr_name};
-    assert_int_equal(admin_open(f->base, &config, &f->ops, &a), 0);
-    assert_true(a->policy.group_set);
-    assert_int_equal(a->policy.group, getegid());
-    assert_int_equal(stat(path, &st), 0);
-    assert_int_equal(st.st_gid, getegid());
-    assert_int_equal(st.st_mode & 07777, 0660);
-    admin_close(a);
 }
 
 /* Another raftd took the path over meanwhile: its file is not ours to remove. */
@@ -265,8 +228,6 @@ int main(void)
         SOCKET_TEST(test_a_stale_socket_is_replaced),
         SOCKET_TEST(test_a_file_that_is_no_socket_is_refused),
         SOCKET_TEST(test_impossible_paths_are_refused),
-        SOCKET_TEST(test_a_group_that_does_not_exist_has_no_members),
-        SOCKET_TEST(test_the_group_owns_the_socket),
         SOCKET_TEST(test_close_leaves_a_foreign_file),
         SOCKET_TEST(test_a_turn_accepts_so_many),
         SOCKET_TEST(test_a_rest_is_not_ended_by_a_turn),

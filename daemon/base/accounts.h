@@ -1,0 +1,27 @@
+/* accounts.h - looks up users and groups, whatever the size of their entries.
+ *
+ * Each function may wait for a directory server, so raftd's loop thread calls none of them.
+ *
+ * Threads:   any.
+ * Errors:    0, -ENOENT if there is no such entry, or the -errno of the directory. */
+#ifndef RAFTD_BASE_ACCOUNTS_H
+#define RAFTD_BASE_ACCOUNTS_H
+
+#include <limits.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct account {
+    char name[LOGIN_NAME_MAX];
+    uid_t user;  /* not set for a group */
+    gid_t group; /* of a user: its primary group */
+};
+
+/* These two search by `name`, or by `id` if `name` is NULL. */
+int accounts_user(const char *name, uid_t id, struct account *out);
+int accounts_group(const char *name, gid_t id, struct account *out);
+
+/* All groups of a user. The caller frees them with mem_free(). */
+gid_t *accounts_groups_of(const struct account *user, uint32_t *count);
+
+#endif

@@ -1,0 +1,204 @@
+/* Finds the group of [admin], and gives it its rights and the Unix sockets.
+ *
+ * A directory server may be slow, or come up after raftd. So an errand looks for the group at the
+ * start, at each reload, and again and again. A group that was found stays in force until a look
+ * finds another number, because a directory that is down may say that the group does not exist. */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/accounts.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/units.h"
+#include "raftd/internal.h"
+#include "raftd/server/errand.h"
+
+#define UNIX_PREFIX "unix:"
+
+enum {
+    START_WAIT_MS = 2000, /* the first clients usually need the group */
+    MISSING_AGAIN_MS = 3000,
+    FOUND_AGAIN_MS = 60000,
+};
+
+struct look { /* the errand's job */
+    char name[sizeof((struct config *)0)->admin_group];
+    char *sockets[1 + CONFIG_LIST_MAX]; /* owned */
+    uint32_t sockets_count;
+    int code; /* of accounts_group() */
+    bool is_found, is_new;
+    gid_t id;
+};
+
+struct admin_group {
+    struct errand *errand;
+    struct look look;
+    mono_ms look_at;       /* the next one begins then */
+    mono_ms awaited_until; /* a reload waits for it until then; 0: none does */
+    bool was_reported;     /* that the group is missing */
+};
+
+/* ---- The errand ---- */
+
+static void give_socket(const char *path, gid_t group)
+{
+    struct stat st;
+
+    if (lstat(path, &st) == 0 && S_ISSOCK(st.st_mode) && lchown(path, (uid_t)-1, group)) {
+        log_warning("net", "cannot give a socket to its group", LOG_STR("socket", path),
+                    LOG_STR("why", err_text(-errno)));
+    }
+}
+
+/* A name goes before a number, as for chgrp. */
+static void look_up(void *job)
+{
+    struct look *l = job;
+    struct account group = {0};
+    uint64_t number = 0;
+
+    l->code = accounts_group(l->name, 0, &group);
+    if (l->code && !l->is_found && units_parse_number(l->name, 0, UINT32_MAX - 1, &number) == 0) {
+        group.group = (gid_t)number;
+        l->code = 0;
+    }
+    l->is_new = l->code == 0 && (!l->is_found || l->id != group.group);
+    if (!l->is_new) {
+        return;
+    }
+    l->is_found = true;
+    l->id = group.group;
+    for (uint32_t i = 0; i < l->sockets_count; i++) {
+        give_socket(l->sockets[i], l->id);
+    }
+}
+
+/* ---- Loop thread ---- */
+
+static void report_missing(const struct server *s, const char *what, int code)
+{
+    if (!s->group->was_reported) {
+        log_warning("admin", what, LOG_STR("group", s->config->admin_group),
+                    LOG_STR("error", code == -ENOENT ? "" : err_text(code)),
+                    LOG_STR("do", "create the group, or check the directory; raftd looks again"));
+    }
+    s->group->was_reported = true;
+}
+
+static void take_look(struct server *s)
+{
+    struct admin_group *g = s->group;
+
+    if (g->look.is_new) {
+        admin_set_group(s->admin, g->look.id);
+        log_write(s->ready_at ? LOG_NOTICE : LOG_DEBUG, "admin",
+                  "found the group of [admin]: its members may change things",
+                  LOG_STR("group", g->look.name), LOG_U64("gid", g->look.id), LOG_END);
+    } else if (!g->look.is_found) {
+        report_missing(s,
+                       "the group of [admin] does not exist: only root and raftd's own user may "
+                       "change things",
+                       g->look.code);
+    }
+    if (g->look_at == UINT64_MAX) { /* no reload has asked for a look since this one began */
+        g->look_at = s->now + (g->look.is_found ? FOUND_AGAIN_MS : MISSING_AGAIN_MS);
+        g->awaited_until = 0;
+    }
+}
+
+static void begin_look(struct admin_group *g)
+{
+    g->look_at = UINT64_MAX;
+    errand_begin(g->errand);
+}
+
+/* A socket from systemd has the group that its unit names. */
+static void list_sockets(const struct server *s, struct look *l)
+{
+    const struct config_list *api = &s->config->api_listen;
+
+    l->sockets[l->sockets_count++] = mem_strdup(s->config->admin_socket);
+    for (uint32_t i = 0; !s->api_is_of_systemd && i < api->count; i++) {
+        if (strncmp(api->items[i], UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0) {
+            l->sockets[l->sockets_count++] = mem_strdup(api->items[i] + strlen(UNIX_PREFIX));
+        }
+    }
+}
+
+void raftd_group_open(struct server *s)
+{
+    if (!s->config->admin_group[0]) {
+        return;
+    }
+    struct admin_group *g = s->group = mem_zalloc(sizeof *g);
+    memcpy(g->look.name, s->config->admin_group, sizeof g->look.name);
+    list_sockets(s, &g->look);
+    g->errand = errand_open(s->base, "raftd-group", look_up, &g->look);
+    begin_look(g);
+    if (errand_take(g->errand, START_WAIT_MS)) {
+        take_look(s);
+    } else {
+        report_missing(s,
+                       "the group of [admin] is not known yet: only root and raftd's own user may "
+                       "change things",
+                       -ETIMEDOUT);
+    }
+}
+
+void raftd_group_refresh(struct server *s)
+{
+    if (s->group) {
+        s->group->look_at = s->now;
+        s->group->awaited_until = s->now + ERRAND_HANGS_MS;
+        raftd_group_turn(s);
+    }
+}
+
+bool raftd_group_is_awaited(const struct server *s)
+{
+    return s->group && s->group->awaited_until;
+}
+
+void raftd_group_turn(struct server *s)
+{
+    struct admin_group *g = s->group;
+
+    if (!g) {
+        return;
+    }
+    if (errand_take(g->errand, 0)) {
+        take_look(s);
+    }
+    if (s->now >= g->awaited_until) {
+        g->awaited_until = 0;
+    }
+    if (s->now >= g->look_at && !errand_is_busy(g->errand)) {
+        begin_look(g);
+    }
+}
+
+mono_ms raftd_group_due(const struct server *s)
+{
+    const struct admin_group *g = s->group;
+
+    if (!g) {
+        return UINT64_MAX;
+    }
+    return mono_earlier(g->awaited_until ? g->awaited_until : UINT64_MAX,
+                        errand_is_busy(g->errand) ? UINT64_MAX : g->look_at);
+}
+
+void raftd_group_close(struct server *s)
+{
+    struct admin_group *g = s->group;
+
+    if (g && errand_close(g->errand, ERRAND_HANGS_MS)) {
+        for (uint32_t i = 0; i < g->look.sockets_count; i++) {
+            mem_free(g->look.sockets[i]);
+        }
+        mem_free(g);
+    }
+    s->group = NULL;
+}

@@ -1,0 +1,118 @@
+#include "raftd/server/errand.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "store/worker.h"
+
+struct errand {
+    errand_fn *run;
+    void *job;
+    struct store_worker worker;
+    struct event *ended;
+    bool has_thread, is_busy;
+};
+
+static int run_job(void *errand, const void *unused)
+{
+    const struct errand *e = errand;
+
+    (void)unused;
+    e->run(e->job);
+    return 0;
+}
+
+/* Each event brings a turn. */
+static void ended_cb(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    (void)arg;
+}
+
+static bool start_thread(struct errand *e, const char *name)
+{
+    if (store_worker_init(&e->worker, name, "", run_job, NULL, e)) {
+        return false;
+    }
+    if (store_worker_start(&e->worker)) {
+        store_worker_done(&e->worker);
+        return false;
+    }
+    return true;
+}
+
+struct errand *errand_open(struct event_base *base, const char *thread, errand_fn *run, void *job)
+{
+    struct errand *e = mem_zalloc(sizeof *e);
+
+    e->run = run;
+    e->job = job;
+    e->has_thread = start_thread(e, thread);
+    e->ended = event_new(base, e->has_thread ? e->worker.event_fd : -1, EV_READ, ended_cb, NULL);
+    rd_assert(e->ended);
+    return e;
+}
+
+void errand_begin(struct errand *e)
+{
+    rd_assert(!e->is_busy);
+    e->is_busy = true;
+    if (e->has_thread) {
+        rd_assert(event_add(e->ended, NULL) == 0);
+        store_worker_submit(&e->worker, e);
+    } else {
+        e->run(e->job);
+        event_active(e->ended, EV_READ, 0);
+    }
+}
+
+bool errand_is_busy(const struct errand *e)
+{
+    return e->is_busy;
+}
+
+static bool has_ended(struct errand *e, uint32_t wait_ms)
+{
+    uint64_t took_us;
+    int code;
+
+    if (wait_ms) {
+        (void)poll(&(struct pollfd){.fd = e->worker.event_fd, .events = POLLIN}, 1, (int)wait_ms);
+    }
+    return store_worker_take(&e->worker, &code, &took_us);
+}
+
+bool errand_take(struct errand *e, uint32_t wait_ms)
+{
+    if (!e->is_busy || (e->has_thread && !has_ended(e, wait_ms))) {
+        return false;
+    }
+    e->is_busy = false;
+    return true;
+}
+
+static _Noreturn void exit_at_once(int status, void *unused)
+{
+    (void)unused;
+    _exit(status);
+}
+
+/* A thread that hangs may wake up at any time, so the exit handlers of libraries must not free what
+ * it uses. The handler that is registered last runs first. */
+bool errand_close(struct errand *e, uint32_t wait_ms)
+{
+    event_free(e->ended);
+    if (e->is_busy && !errand_take(e, wait_ms)) {
+        (void)on_exit(exit_at_once, NULL);
+        return false;
+    }
+    if (e->has_thread) {
+        store_worker_done(&e->worker);
+    }
+    mem_free(e);
+    return true;
+}
