@@ -428,8 +428,8 @@ extern const char node_behind_text[];
 /* For as long, this member has heard a leader and had no link to it. It can send no request. */
 bool node_is_cut_off(const struct node *n, mono_ms now);
 extern const char node_cut_off_text[];
-/* A learner asks for no votes, so it cannot tell whether the voters have a quorum. */
-#define NODE_LEARNER_ADVICE "this learner may only be cut off: run raftctl health on a voter"
+/* What to do about a missing quorum: `usual`, unless this node knows of a more likely cause. */
+const char *node_quorum_advice(const struct node *n, const char *usual);
 /* This node's hello as of now. */
 void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */

@@ -141,7 +141,7 @@ static void put_missing(const struct server *s, const struct node_health *now, s
     }
 }
 
-static void log_lost(const struct server *s, const struct node_health *now, enum raft_role role)
+static void log_lost(const struct server *s, const struct node_health *now)
 {
     bool is_silence = now->tally.reachable < now->need;
     struct buf missing = BUF_INIT;
@@ -153,11 +153,13 @@ static void log_lost(const struct server *s, const struct node_health *now, enum
                    : "the quorum is lost: too few voters can store a write",
         LOG_U64("voters_reachable", now->tally.reachable), LOG_U64("voters_needed", now->need),
         LOG_U64("voters", now->voters), LOG_STR("missing", buf_str(&missing)),
-        LOG_STR("do", is_silence && role == RAFT_LEARNER ? NODE_LEARNER_ADVICE
-                      : is_silence
-                          ? "start the missing nodes, or repair the network; if they are lost for "
-                            "good: man raftd-recovery"
-                          : "repair the disks of these nodes, or wait until they have caught up"));
+        LOG_STR("do",
+                is_silence
+                    ? node_quorum_advice(
+                          s->node,
+                          "start the missing nodes, or repair the network; if they are lost for "
+                          "good: man raftd-recovery")
+                    : "repair the disks of these nodes, or wait until they have caught up"));
     buf_done(&missing);
 }
 
@@ -183,7 +185,7 @@ static void note_quorum(struct server *s, const struct node_public *p,
     h->quorum_looks++;
     if (!h->quorum_is_logged && h->quorum_looks > patience) {
         h->quorum_is_logged = true;
-        log_lost(s, now, p->role);
+        log_lost(s, now);
     }
 }
 

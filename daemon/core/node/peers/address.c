@@ -185,6 +185,7 @@ void address_failed(struct node *n, raft_id id, bool is_unresolved)
     }
 }
 
+/* A learner asks for no votes, so it cannot tell whether the voters have a quorum. */
 const char *node_quorum_advice(const struct node *n, const char *usual)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -199,7 +200,8 @@ const char *node_quorum_advice(const struct node *n, const char *usual)
                    "and start the voters that are down";
         }
     }
-    return self_is_learner(n) ? NODE_LEARNER_ADVICE : usual;
+    return self_is_learner(n) ? "this learner may only be cut off: run raftctl health on a voter"
+                              : usual;
 }
 
 void address_met(struct node *n, raft_id id)

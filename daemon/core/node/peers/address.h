@@ -39,8 +39,6 @@ void address_met(struct node *n, raft_id id); /* a new process of this member se
 /* A connection to the dialled address failed. */
 void address_failed(struct node *n, raft_id id, bool is_unresolved);
 void address_lost(struct node *n, raft_id id); /* our link to it went down */
-/* What to do about a missing quorum: `usual`, unless this node knows of a more likely cause. */
-const char *node_quorum_advice(const struct node *n, const char *usual);
 /* Where the sender of this hello reaches the member; "": it does not say. */
 const char *address_found(const struct peer_hello *hello, raft_id id);
 /* Is the member reached at its address in the membership? */
