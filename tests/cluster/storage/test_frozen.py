@@ -11,7 +11,7 @@ import struct
 import time
 
 import pytest
-from admin_socket import AdminSocket
+from admin_socket import AdminSocket, ask_together
 from api_port import capable
 from certs import Certs
 from example_sidecars import Shell
@@ -198,6 +198,24 @@ def test_metrics_and_a_backup_need_no_write(alone, tmp_path):
         assert node.ok("backup", tmp_path / "during")["revision"] == revision
     # A thread that waits in a write to a map may block the allocations of the others.
     assert not re.findall(r".* rw.s .*", pathlib.Path(f"/proc/{node.pid}/maps").read_text())
+
+
+def test_a_frozen_leader_sends_a_snapshot(small_disks, make_cluster):
+    disk, = small_disks(1)
+    cluster = make_cluster(3, options={**CALM, "storage.log_keep_entries": 10, "storage.stall_timeout": "10m"})
+    leader, away = cluster[1], cluster[3]
+    leader.data = disk.at / "data"
+    cluster.formed()
+    leader.ok("transfer", leader.id)
+    away.stop()
+    last = cluster.settled()[0]["last_index"]
+    ask_together(leader.sock, [("put", {"key": f"k{i}", "value": "v" * 1000}) for i in range(600)])
+    wait_until(lambda: leader.status()["first_index"] > last + 1, 30, "the log has lost what the follower needs")
+    digest = cluster.settled()[0]["digest"]
+    with disk.frozen():
+        away.start()
+        wait_until(lambda: away.status()["digest"] == digest, 30, "the follower has the leader's state")
+        assert away.status()["leader"]["id"] == leader.id  # otherwise a successor has sent it
 
 
 def bytes_from_disk(path):
