@@ -1,8 +1,13 @@
 """Stops of the shipped units, and raftd-step-down.service at a shutdown, on a cluster of three hosts."""
 import contextlib
+import os
+import pathlib
+import signal
 import time
 from collections.abc import Iterator
 
+import stories
+import units
 from applications import install_leader_app, install_lock_app
 from hosts import Host, Hosts, expect, wait_until
 from stories import ENABLED
@@ -190,5 +195,42 @@ def examples_stop(hosts: Hosts) -> str:
     return "leader-app, lock-app and sidecar are inactive"
 
 
+# By the signal to the container's systemd. The forced one stops no unit, and only kills all processes. It is what
+# `systemctl soft-reboot --force` stands for, but the systemctl of Debian 13 stops the units even with that option.
+SOFT_REBOOTS = {"forced": signal.SIGRTMIN + 17, "orderly": signal.SIGRTMIN + 7}
+LATE_CLEAN_UP = "[Service]\nExecStopPost=\nExecStopPost=sleep 1\nExecStopPost=raftctl lock %i --clean-up\n"
+
+
+def soft_reboot(host: Host, kind: str) -> None:
+    """Once for each boot. After a forced one, systemd would wait 90 s for the D-Bus daemon that it has killed."""
+    host.run("systemctl", "stop", "dbus.socket", "dbus.service")
+    if kind == "forced":  # raftctl does not run in the few milliseconds from SIGTERM to SIGKILL, as on a busy host
+        host.shell(f"""mkdir -p /sys/fs/cgroup/stalled; cd /sys/fs/cgroup/stalled
+            echo {host.show("MainPID", stories.LOCK)} >cgroup.procs; echo 1 >cgroup.freeze""")
+    os.kill(int(host.init), SOFT_REBOOTS[kind])
+    wait_until(lambda: "--switched-root" in pathlib.Path(f"/proc/{host.init}/cmdline").read_text(), 30, f"{host} boots")
+    wait_until(lambda: host.run("systemctl", "is-system-running", check=False).strip() in ("running", "degraded"),
+               30, f"{host} has booted")
+
+
+def soft_reboots(hosts: Hosts) -> str:
+    """systemd starts the unit again before the next raftctl could close its gate, as on a slow disk."""
+    if not hosts[0].run("systemctl", "show", "--value", "-p", "SoftRebootsCount").strip():
+        return "left out: it needs systemd 256, as in Debian 13"
+    files = {"app.service": stories.service(more="Restart=always") + ENABLED,
+             f"{stories.LOCK}.service.d/late.conf": LATE_CLEAN_UP,
+             "shared.mount.d/stay.conf": "[Unit]\nDefaultDependencies=no\n"}
+    with stories.story(hosts, "unit = app\nttl = 3s\n", files) as (holder, standby):
+        for kind in SOFT_REBOOTS:
+            starts = stories.lines(holder, "starts")
+            soft_reboot(holder, kind)
+            stories.await_run(standby, "app")
+            expect(units.await_holder([holder, standby], stories.NAME) == standby, "the lock has moved")
+            new = stories.lines(holder, "starts")[len(starts):]
+            expect(new == [f"{standby} app"], f"after the {kind} soft reboot of {holder}, these started: {new}")
+            holder, standby = standby, holder
+    return "only the next holder started the unit"
+
+
 TESTS = [leader_shuts_down, follower_shuts_down, exec_shuts_down, upgrade_moves_once, removal_moves_once,
-         nothing_to_hand_over, raftd_stays_stopped, examples_stop]
+         nothing_to_hand_over, raftd_stays_stopped, examples_stop, soft_reboots]

@@ -91,12 +91,28 @@ static void forget_units(const char *dir)
     globfree(&found);
 }
 
+/* Makes `name` a link to `environment` that leads through this process's descriptor of the
+ * directory. A later process with the same id has no such descriptor. */
+static int link_through(int directory, const char *name)
+{
+    char target[64];
+
+    (void)snprintf(target, sizeof target, "/proc/%d/fd/%d/environment", getpid(), directory);
+    (void)unlinkat(directory, name, 0);
+    return symlinkat(target, directory, name) ? -errno : 0;
+}
+
 int gate_prepare(const char *dir, const struct buf *environment)
 {
-    forget_units(dir);
-    const int code = gate_put(dir, "promised", environment);
+    static int directory = -1; /* the links need it */
 
-    return code ? code : gate_put(dir, "granted", environment);
+    forget_units(dir);
+    fd_close(directory);
+    directory = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int code = directory < 0 ? -errno : gate_put(dir, "environment", environment);
+
+    code = code ? code : link_through(directory, "promised");
+    return code ? code : link_through(directory, "granted");
 }
 
 static int move(const char *dir, const char *from, const char *to)
@@ -122,6 +138,7 @@ void gate_seal(const char *dir)
 {
     gate_close(dir);
     gate_remove(dir, "claimed");
+    gate_remove(dir, "environment");
 }
 
 bool gate_is_sealed(const char *dir)

@@ -31,7 +31,8 @@ void gate_remove(const char *dir, const char *name);
 
 /* `held` and `claimed` have the variables of the services. They are prepared before the guardian
  * exists, and gate_close() removes the prepared files, too. So a process that was frozen cannot
- * open a gate after its deadline. */
+ * open a gate after its deadline. Both are links that work only while the caller of gate_prepare()
+ * lives, because /run outlasts a soft reboot that kills all processes. */
 int gate_prepare(const char *dir, const struct buf *environment);
 int gate_open(const char *dir);
 void gate_close(const char *dir); /* but not for handlers */

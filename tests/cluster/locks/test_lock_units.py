@@ -37,6 +37,20 @@ def test_units_start_in_order_stop_in_reverse_and_raftctl_returns_to_the_line(ho
     a.until_it_runs()
 
 
+def test_the_gate_closes_even_if_no_process_is_left_to_close_it(hosts):
+    """As in a forced soft reboot, which keeps /run."""
+    a = hosts[0]
+    a.lock()
+    a.until_it_runs()
+    gates = [a.dir / "run/raftd-lock/m" / name for name in ("held", "claimed")]
+    assert all(gate.exists() for gate in gates)
+    (a.own.directory / "cgroup.freeze").write_text("1")
+    a.own.wait_for("frozen 1")
+    a.own.kill()
+    a.own.wait_for("populated 0")
+    assert not any(gate.exists() for gate in gates)
+
+
 def test_the_views_show_that_a_paused_unit_is_down(hosts):
     a, b = hosts
     node = a.node
