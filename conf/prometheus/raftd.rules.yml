@@ -175,6 +175,16 @@ groups:
           summary: "The service of the paused lock {{ $labels.lock }} has been down for an hour"
           description: "The lock has no holder, or a unit of its holder does not run. No host starts the service during the pause. raftctl locks shows the reason. When the work is done, run raftctl resume NAME."
 
+      # If a check fails on all hosts, one of them keeps the address, so the lock does not flap. It needs [http] show_locks.
+      - alert: RaftdLockNotReady
+        expr: avg by (lock) (raftd_lock_starting{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The holder of the lock {{ $labels.lock }} has not been ready for 10 minutes"
+          description: "Its check fails on all hosts, or its service is still starting. raftctl locks shows the reason."
+
       # A lock that scripts take often on purpose needs an exception, as in raftd_lock_changes_total{lock!="queue"}.
       - alert: RaftdLockFlaps
         expr: quantile by (lock) (0.5, increase(raftd_lock_failures_total{job="raftd"}[10m])) >= 5 or quantile by (lock) (0.5, increase(raftd_lock_changes_total{job="raftd"}[10m])) >= 60 or (quantile(0.5, raftd_locks_flapping{job="raftd"}) > 0 unless on () raftd_lock_held{job="raftd"})

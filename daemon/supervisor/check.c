@@ -156,7 +156,7 @@ static void take_report(struct check *c, const struct resource_context *context)
         c->task.has_passed = true;
         (void)resource_report(r, EVENT_UP);
     } else if (code) {
-        const bool ails = code > 0 && report.news == CHECKER_AILS;
+        const bool ails = code > 0 && (report.news == CHECKER_AILS || c->task.keeps_daemons);
 
         (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s", code > 0 ? report.why : has_died);
         struct trouble *trouble = resource_report_error(r, ails ? EVENT_AILS : EVENT_FAILED);
@@ -164,6 +164,8 @@ static void take_report(struct check *c, const struct resource_context *context)
         trouble->ending = ENDING_CHECK_FAILED;
         if (ails) {
             r->report.began = report.began;
+            r->report.has_failed = report.news == CHECKER_FAILED;
+            c->task.has_passed = false;
         } else {
             end_checks(c);
         }
@@ -289,6 +291,7 @@ static struct fitness judge(struct resource *r, struct resource_context *context
     context->fitness.doubt = is_unknown ? "the check has not ended yet" : result.why;
     /* A check that only a holder can pass may still pass for a moment on the previous one. */
     context->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
+    context->fitness.has_failed = result.verdict == FITNESS_UNFIT && !c->last.is_first;
     return (struct fitness){.verdict = FITNESS_FIT};
 }
 

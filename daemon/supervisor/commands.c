@@ -326,6 +326,7 @@ static void tune(void *holding)
     facts->value = is_same ? old : value;
     blob_unref(is_same ? value : old);
     h->plan.settings.consults = inv->set[OPT_ATTACH] || inv->set[OPT_READY];
+    h->plan.settings.has_ready = inv->set[OPT_READY];
     facts->note_flags =
         NOTE_ABILITIES | (is_service ? NOTE_SERVICE : 0U) |
         (h->plan.settings.consults ? NOTE_CONSULTS : 0U) |

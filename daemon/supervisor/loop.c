@@ -197,6 +197,7 @@ static void apply_reload(struct loop *l)
     const struct new_settings settings = {.grace_ms = next->settings.grace_ms,
                                           .doubt_ms = next->settings.doubt_ms,
                                           .consults = next->settings.consults,
+                                          .has_ready = next->settings.has_ready,
                                           .has_new_value =
                                               next->contestant.value != l->link.lock.value};
 

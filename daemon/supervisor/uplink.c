@@ -191,6 +191,7 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
     a->is_awaited = answer_says(json, "starting");
     a->is_served_elsewhere = member && member != a->node && !a->is_awaited;
     a->is_outdone = answer_says(json, "outdone");
+    a->is_last_resort = answer_says(json, "last_resort");
     a->is_preferred = answer_says(json, "preferred");
     a->failures = answer_number(json, "failures", 0);
     a->attach_timeouts = answer_number(json, "attach_timeouts", 0);
@@ -272,7 +273,8 @@ static void fill_note(struct uplink *l, const struct query *q, struct admin_requ
 
     r->note_flags = l->lock.note_flags | (q->is_doubtful ? NOTE_DOUBTFUL : 0U) |
                     (q->is_proven ? NOTE_PROVEN : 0U) | (q->is_stuck ? NOTE_STUCK : 0U) |
-                    (q->stops ? NOTE_STOPPING : 0U) | (q->has_paused ? NOTE_PAUSED : 0U);
+                    (q->stops ? NOTE_STOPPING : 0U) | (q->has_paused ? NOTE_PAUSED : 0U) |
+                    (q->is_tried ? NOTE_TRIED : 0U);
     r->units = units ? blob_copy(units, strlen(units)) : NULL;
     uplink_fill_setup(&l->lock, r);
     r->confirms = q->confirms;

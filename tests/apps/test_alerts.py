@@ -10,7 +10,7 @@ from exec_jobs import Exec
 from harness import CALM, ROOT, wait_until
 from proxy import behind_proxies
 from small_disk import disk_state, put_data_on
-from viewing import SERVICE, STUCK, noted
+from viewing import SERVICE, STARTS, STUCK, noted
 
 RULES = ROOT / "conf/prometheus/raftd.rules.yml"
 SAMPLE = re.compile(r"^([a-z0-9_]+)(?:\{(.*)\})? (\S+)$", re.M)
@@ -158,12 +158,14 @@ def test_services(make_cluster, tmp_path):
     node = make_cluster(1, options=CALM).formed()[1]
     before = scrape([node])
     noted(node, "alone", SERVICE | STUCK, "db.service does not stop")
+    noted(node, "failing", STARTS, "the check fails")
     noted(node, "never-held", SERVICE, "no carrier", outside=True)
     noted(node, "alone", SERVICE | STUCK, "data.mount is active", outside=True)
     wait_until(lambda: all(node.status()[f"{state}_locks"] for state in ("abandoned", "stuck", "leftover")), 10,
                "all have a note")
     assert firing(tmp_path, before, scrape([node])) == {
-        "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockLeftover", "RaftdLockWithoutHolder"}
+        "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockLeftover", "RaftdLockWithoutHolder",
+        "RaftdLockNotReady"}
 
 
 def test_a_member_that_stays_drained(make_cluster, tmp_path):

@@ -128,12 +128,53 @@ static bool is_outdone(const struct call *call, struct state_kv at)
          i++) {
         const uint32_t flags = notes_find(state, native_lock_name(call), at.lease).flags;
 
-        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL)) == NOTE_PROVEN &&
+        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL | NOTE_TRIED)) == NOTE_PROVEN &&
             !(standby_obstacles(&facts, &at, 0) & STANDBY_KNOWN)) {
             return true;
         }
     }
     return false;
+}
+
+/* Does a contestant wait behind this one that has not had its turn, and could take over? A check
+ * that fails there is no obstacle, because it may pass with the lock. A contestant that differs
+ * counts only for the holder, and only if no other one waits, because skip_differing() would move
+ * it back. */
+static bool precedes_untried(const struct call *call, struct state_kv at, bool holds)
+{
+    const uint32_t obstacles = STANDBY_KNOWN & ~(uint32_t)STANDBY_FAILS_CHECK;
+    const struct state *state = call_state(call);
+    struct standby_facts facts = call_standby_facts(call);
+    bool has_alike = !holds, has_differing = false;
+
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+         i++) {
+        const uint32_t found = standby_obstacles(&facts, &at, 0) & (obstacles | STANDBY_DIFFERS);
+        const bool is_tried =
+            notes_find(state, native_lock_name(call), at.lease).flags & NOTE_TRIED;
+
+        if (!found && !is_tried) {
+            return true;
+        }
+        has_alike |= !found;
+        has_differing |= found == STANDBY_DIFFERS && !is_tried;
+    }
+    return has_differing && !has_alike;
+}
+
+/* Says whether a better contestant waits behind this one, unless its work runs. */
+static void put_rank(const struct call *call, const struct state_kv *own, bool holds, struct jw *j)
+{
+    const struct admin_request *r = native_request(call);
+    const bool is_tried = r->note_flags & NOTE_TRIED;
+
+    if (r->note_flags & NOTE_STARTS && !r->runs) {
+        const bool has_better =
+            is_outdone(call, *own) || (is_tried && precedes_untried(call, *own, holds));
+
+        jw_flag(j, "outdone", has_better);
+        jw_flag(j, "last_resort", holds && is_tried && !has_better);
+    }
 }
 
 /* NULL: the history does not know the lock. */
@@ -233,7 +274,7 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
 
     native_put_drained(call, j);
     native_put_difference(call, holder, j);
-    jw_flag(j, "outdone", r->note_flags & NOTE_STARTS && !r->runs && is_outdone(call, *own));
+    put_rank(call, own, own->lease == holder->lease, j);
     if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {
         jw_u64(j, "choice", standby_choice(call_state(call), own));
     } else if (r->note_flags & NOTE_CONSULTS) {

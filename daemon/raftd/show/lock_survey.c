@@ -180,6 +180,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
                                  .has_leftover = h.has_leftover,
                                  .is_paused = is_paused,
                                  .is_down = m.is_down,
+                                 .is_starting = m.is_starting && !is_paused,
                                  .lacks_standby = h.lacks_standby,
                                  .is_moving = m.is_evicted || m.is_stopping || m.is_starting,
                                  .is_blocked = is_blocked};

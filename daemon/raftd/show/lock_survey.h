@@ -52,6 +52,7 @@ struct lock_facts {
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
     bool has_leftover; /* as in struct lock_hosts */
     bool is_down;      /* as in struct lock_marks */
+    bool is_starting;  /* the same, but not in a pause */
     bool is_moving;    /* its holder is evicted, stops or starts */
     bool is_blocked;   /* it is free, and a host waits outside the line */
 };

@@ -339,6 +339,7 @@ static const struct metric metrics[] = {
     {"raftd_lock_leftover", GAUGE, "1 while a host that does not hold a lock cannot stop one of its units.", LOCKS(has_leftover)},
     {"raftd_lock_paused", GAUGE, "1 from raftctl pause until raftctl resume.", LOCKS(is_paused)},
     {"raftd_lock_down", GAUGE, "1 while a lock is paused without --stop, and it has no holder, or its holder reports that the service does not run.", LOCKS(is_down)},
+    {"raftd_lock_starting", GAUGE, "1 while the holder of a lock starts, restarts, or keeps the lock although its check fails. 0 in a pause.", LOCKS(is_starting)},
     {"raftd_lock_changes_total", COUNTER, "How often a lock got a new holder.", LOCKS(holders)},
     {"raftd_lock_failures_total", COUNTER, "Holders of a lock that died, failed their check, did not get their address, or whose lease expired.", LOCKS(failures)},
     {"raftd_lock_renewal_delay_seconds", "histogram", "Time from when a renewal of raftctl lock was due until this node answered that holder. It outlasts 0.7 of a TTL below 3 s, and 0.4 of a longer one.", BY(put_delays)},

@@ -220,6 +220,14 @@ static void report_result(const struct checker *c, const struct outcome *o, bool
     report(&r);
 }
 
+/* The holder may keep its lock, so the checks go on. They have no new start period. */
+static void go_on_after_failure(struct checker *c)
+{
+    c->plan.has_passed = false;
+    c->plan.rules.start_ms = 0;
+    c->told = true;
+}
+
 /* A restart gets a new start period only if the check has passed since the last one. */
 static void check_holder(struct checker *c)
 {
@@ -233,11 +241,13 @@ static void check_holder(struct checker *c)
         const bool had_passed = c->plan.has_passed;
         const enum check_verdict verdict = check_plan_judge(&c->plan, o.status == 0);
 
-        if (verdict == CHECK_FAILED) {
+        if (verdict == CHECK_FAILED && c->plan.failures == c->plan.rules.failures) {
             fail(c, &o);
-            return;
-        }
-        if (!had_passed) {
+            if (!c->task.keeps_daemons) {
+                return;
+            }
+            go_on_after_failure(c);
+        } else if (!had_passed) {
             report_result(c, &o, false);
         }
         tell(c, verdict, &o);

@@ -14,7 +14,8 @@
 
 enum checker_mode {
     /* The checks begin when a pid_t arrives. Each further one says that the program restarts. After
-     * CHECKER_FAILED, and after a pid of 0, the checks rest until the next pid, and begin anew. */
+     * CHECKER_FAILED, and after a pid of 0, the checks rest until the next pid, and begin anew.
+     * With `keeps_daemons` they go on after CHECKER_FAILED, and report each result up to a success. */
     CHECKER_OF_HOLDER,
     /* These two report the first two results, and each change. A pid_t other than 0 asks for one
      * more check at once, for a planned move. Its result is always reported. */

@@ -45,9 +45,9 @@ struct query {
     bool has_paused;     /* a holder has left its units and its check to the operator */
     bool stops;          /* a holder ends them */
     enum ending ending;
-    uint64_t fence;                        /* of the holder that is to be moved */
-    bool is_doubtful, is_proven, is_stuck; /* for raftd's note of the contestant */
-    uint64_t confirms;                     /* this choice; 0: none */
+    uint64_t fence;                                  /* of the holder that is to be moved */
+    bool is_doubtful, is_proven, is_tried, is_stuck; /* for raftd's note of the contestant */
+    uint64_t confirms;                               /* this choice; 0: none */
     const char *why; /* it is outside, stuck, doubtful or not ready; "": no reason */
 };
 
@@ -66,6 +66,7 @@ struct answer { /* also a message of a stream */
     bool is_awaited;        /* a step-down waits until the resources are ready */
     bool is_evicted;        /* the lease still has the time of its last renewal */
     bool is_drained, is_outdone, is_preferred; /* "Notes" in proto/PROTOCOL.md */
+    bool is_last_resort;                       /* the same */
     uint64_t failures;
     uint64_t attach_timeouts; /* that have ended the holders before this one, in a row */
     uint64_t choice;          /* the last one of this standby by a planned move; 0: none */
@@ -93,7 +94,7 @@ struct fitness {
 
 struct new_settings {
     uint64_t grace_ms, doubt_ms; /* as in struct supervisor_settings */
-    bool consults;               /* the same */
+    bool consults, has_ready;    /* the same */
     bool has_new_value;
 };
 
@@ -117,7 +118,7 @@ enum event_type {
     /* `trouble`. It still has to be stopped. If that may pass, and the program has not started,
      * raftctl then waits outside the line */
     EVENT_FAILED,
-    EVENT_AILS,  /* `trouble`: a check that `began` has failed, and none has passed yet */
+    EVENT_AILS,  /* `trouble`: a check that `began` has failed, and the holder is not ready */
     EVENT_STUCK, /* it was told to stop, and trouble.text says what is left of it */
     EVENT_ENDS,  /* its work is done, or not needed. It still has to be stopped */
     /* its enforcer ends it, because the deadline has passed. May have trouble.text */
@@ -135,8 +136,11 @@ struct supervisor_event {
     struct new_settings reload;
     int signal;
     uint32_t resource;
-    const char *doubt;  /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
-    bool has_passed;    /* EVENT_FITNESS: that check has passed, and not only at its first run */
+    const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
+    bool has_passed;   /* EVENT_FITNESS: that check has passed, and not only at its first run */
+    /* EVENT_FITNESS: it has failed, and not only at its first run. EVENT_AILS: it has failed as
+     * often as a holder's check may. The checks go on */
+    bool has_failed;
     uint64_t consulted; /* EVENT_FITNESS: the number of the last consultation that has ended */
     /* EVENT_FITNESS: what does not stop on this host, which is unfit; NULL: nothing */
     const char *leftover;

@@ -32,6 +32,7 @@ static struct query next_question(const struct step *x)
                       .names_group = !x->t->has_escaped,
                       .is_doubtful = x->s->doubt[0] && !x->t->runs,
                       .is_proven = x->s->is_proven,
+                      .is_tried = x->s->trial != TRIAL_OPEN,
                       .confirms = x->t->confirmed,
                       .is_stuck = x->t->stuck[0] != 0};
 
@@ -74,6 +75,9 @@ static void ask(const struct step *x)
     }
     if (!x->s->has_stream && x->t->value == VALUE_IS_SENT) { /* its answer may be lost */
         x->t->value = VALUE_IS_NEW;
+    }
+    if (x->t->failure == FAILURE_IS_NEW) {
+        x->t->failure = FAILURE_IS_SENT;
     }
     step_send(x, next_question(x));
     if (x->t->entered && !x->s->has_stream) {

@@ -10,7 +10,7 @@ enum {
     PAUSE_MS_MAX =
         60000, /* a holder that has run for this long begins with the first pause again */
     PREFER_DOUBLINGS_MAX = 7,
-    LAST_RESORT_MS = 250, /* between two questions of a holder that would give way */
+    LAST_RESORT_MS = 250, /* between two questions of a host that would give way */
 };
 
 void standing_take_orders(const struct step *x)
@@ -56,6 +56,38 @@ static void take_doubt(const struct step *x)
     }
 }
 
+void standing_end_trial(const struct step *x)
+{
+    const bool is_refuted = x->s->trial == TRIAL_REFUTED || (!x->t->ran_at && !x->s->doubt[0]);
+
+    x->s->trial = is_refuted ? TRIAL_REFUTED : TRIAL_FAILED;
+}
+
+void standing_open_trial(const struct step *x)
+{
+    x->t->failure = FAILURE_NONE;
+    if (x->s->trial) {
+        x->s->trial = TRIAL_OPEN;
+        x->t->outdone_at = 0;
+        deadline_wake(&x->t->deadline);
+    }
+}
+
+/* A host gets another turn when its check recovers. So does one that --ready has kept out, because
+ * it has to leave again if the check fails. */
+static void mind_recovery(const struct step *x)
+{
+    struct supervisor *s = x->s;
+
+    if (s->trial == TRIAL_REFUTED && x->in->has_failed) {
+        s->trial = TRIAL_FAILED;
+    }
+    if ((s->trial == TRIAL_FAILED && x->in->has_passed) ||
+        (s->settings.has_ready && x->in->fitness.verdict == FITNESS_UNFIT)) {
+        standing_open_trial(x);
+    }
+}
+
 /* S6 */
 static void take_leftover(const struct step *x)
 {
@@ -85,6 +117,7 @@ struct fitness standing_take_fitness(const struct step *x)
     struct supervisor *s = x->s;
 
     take_doubt(x);
+    mind_recovery(x);
     take_leftover(x);
     take_consultation(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
@@ -122,7 +155,7 @@ static void mind_preference(const struct step *x)
     const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
     struct tenure *t = x->t;
 
-    if (!a->is_preferred || a->holds || a->is_asked || x->s->doubt[0] ||
+    if (!a->is_preferred || a->holds || a->is_asked || x->s->doubt[0] || x->s->trial ||
         x->s->phase != PHASE_WAITING) {
         t->has_consulted = false;
         return;
@@ -150,7 +183,10 @@ void standing_take_answer(const struct step *x)
     } else if (!t->outdone_at || !t->started) {
         t->outdone_at = x->now;
     }
-    if (a->holds && x->s->doubt[0] && !t->runs) {
+    if (!a->holds && !a->is_awaited) {
+        standing_open_trial(x);
+    }
+    if (x->s->trial || (a->holds && x->s->doubt[0] && !t->runs)) {
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
     /* If the lock was free, even the first result of the check is a proof. */
@@ -164,7 +200,7 @@ void standing_take_answer(const struct step *x)
  * previous holder. */
 bool standing_is_outdone(const struct step *x, mono_ms began)
 {
-    const uint64_t trust_ms = x->s->doubt[0] ? 0 : x->s->settings.doubt_ms;
+    const uint64_t trust_ms = x->s->doubt[0] || x->s->trial ? 0 : x->s->settings.doubt_ms;
 
     return x->s->settings.doubt_ms && x->t->outdone_at && began >= x->t->outdone_at + trust_ms;
 }
@@ -179,7 +215,7 @@ void standing_step_outside(const struct step *x, const char *why)
 
 void standing_fail(const struct step *x, const char *why)
 {
-    if (x->t->runs && x->now >= x->t->ran_at + PAUSE_MS_MAX) {
+    if (x->t->ran_at && x->now >= x->t->ran_at + PAUSE_MS_MAX) {
         x->s->pause.last_ms = 0;
     }
     x->t->has_failed = true;

@@ -18,6 +18,11 @@ void standing_take_answer(const struct step *x);
 /* Has this host to give way to another one, because a check that began at this time has failed? */
 bool standing_is_outdone(const struct step *x, mono_ms began);
 
+/* Notes that this host has had its turn as a holder, and that its check has failed. */
+void standing_end_trial(const struct step *x);
+/* Forgets that turn, because the check passes on a holder. */
+void standing_open_trial(const struct step *x);
+
 /* After the release, it is outside for this reason. */
 void standing_step_outside(const struct step *x, const char *why);
 void standing_fail(const struct step *x, const char *why); /* and it stays there for a pause */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/minmax.h"
 #include "base/ttl.h"
 #include "supervisor/rules/standing.h"
@@ -101,10 +102,28 @@ static void lose(const struct step *x, const char *why)
 static void give_way(const struct step *x, const char *why)
 {
     if (stop(x)) {
-        STEP_NOTE(x, "giving way to a host whose check passes: %s", why);
+        STEP_NOTE(x, "giving way to a host whose check passes%s: %s",
+                  x->s->trial ? ", or that has not had its turn" : "", why);
         x->t->ending = ENDING_CHECK_FAILED;
         x->t->returns = true;
     }
+}
+
+/* A holder that has never been ready returns to the line, even if it is no service. A new raftctl
+ * would not know that this host has had its turn. */
+static void give_up_for_check(const struct step *x)
+{
+    if (!stop(x)) {
+        return;
+    }
+    if (x->s->settings.stays || !x->t->ran_at) {
+        standing_fail(x, x->t->failure_why);
+    } else {
+        words_end_claim(x, FATE_GIVEN_UP, x->t->failure_why);
+        x->s->outcome.code = -RD_ENOT_READY;
+        x->s->outcome.is_routine = true;
+    }
+    x->t->ending = ENDING_CHECK_FAILED;
 }
 
 /* ---- Events of the process ---- */
@@ -174,7 +193,9 @@ static void on_reload(const struct step *x)
     x->s->settings.grace_ms = next->grace_ms;
     x->s->settings.doubt_ms = next->doubt_ms;
     x->s->settings.consults = next->consults;
+    x->s->settings.has_ready = next->has_ready;
     x->s->is_proven &= next->doubt_ms != 0;
+    x->s->trial = next->doubt_ms ? x->s->trial : TRIAL_OPEN;
     x->t->value = enters_again && x->t->lease ? VALUE_IS_NEW : x->t->value;
     deadline_wake(&x->t->deadline);
 }
@@ -264,8 +285,24 @@ static void mind_standing(const struct step *x)
         } else {
             words_end_claim(x, FATE_MOVED, "its member is drained");
         }
-    } else if (s->doubt[0] && !x->t->started && standing_is_outdone(x, x->now)) {
-        give_way(x, s->doubt);
+    } else if ((s->doubt[0] || s->trial) && !x->t->started && standing_is_outdone(x, x->now)) {
+        give_way(x, s->doubt[0] ? s->doubt : "the check has failed while this host held the lock");
+    }
+}
+
+/* Decides on a failed check, when raftd has answered. An earlier raftd names no last resort. */
+static void mind_failure(const struct step *x)
+{
+    if (x->t->failure != FAILURE_IS_SENT || x->in->answer.to != QUERY_HOLD_LOCK ||
+        is_stopped(x->s)) {
+        return;
+    }
+    if (x->in->answer.is_last_resort) {
+        x->t->failure = FAILURE_IS_BORNE;
+        STEP_WARN(x, "%s. No other host would do better, so this one keeps the lock",
+                  x->t->failure_why);
+    } else {
+        give_up_for_check(x);
     }
 }
 
@@ -288,6 +325,7 @@ static void mind_pause(const struct step *x)
         return;
     }
     t->is_paused = s->is_paused_here;
+    t->failure = FAILURE_NONE;
     if (!t->is_paused) {
         start_anew(x);
     }
@@ -320,6 +358,7 @@ static void on_answer(const struct step *x)
     take_verdict(x, verdict, before.fence && x->t->deadline.ends_at < before.ends_at);
     mind_standing(x);
     mind_pause(x);
+    mind_failure(x);
 }
 
 /* ---- Events of resources ---- */
@@ -378,9 +417,34 @@ static void on_failed(const struct step *x)
     x->t->ending = trouble->ending ? trouble->ending : x->t->ending;
 }
 
+/* The holder is no longer ready, and asks raftd for a better host. With --ready it leaves once in
+ * any case, because that script runs only on a standby. */
+static void take_failure(const struct step *x)
+{
+    struct tenure *t = x->t;
+    const bool has_to_leave = x->s->settings.has_ready && !x->s->trial;
+
+    standing_end_trial(x);
+    STEP_PRINT(t->failure_why, "%s", x->in->trouble.text);
+    STEP_PRINT(x->s->doubt, "%s", x->in->trouble.text);
+    t->failure = FAILURE_IS_NEW;
+    t->unready[x->in->resource] = true;
+    t->runs = false;
+    deadline_wake(&t->deadline);
+    if (has_to_leave) {
+        give_up_for_check(x);
+    }
+}
+
+/* A doubtful holder that gives way has not had its whole turn. */
 static void on_ails(const struct step *x)
 {
-    if (!x->t->runs && standing_is_outdone(x, x->in->began)) {
+    if (x->in->has_failed && !is_stopped(x->s)) {
+        take_failure(x);
+    } else if (!x->t->runs && standing_is_outdone(x, x->in->began)) {
+        if (!x->s->doubt[0]) {
+            standing_end_trial(x);
+        }
         give_way(x, x->in->trouble.text);
     }
 }
@@ -509,6 +573,7 @@ static void notice_readiness(const struct step *x)
     if (!x->t->runs && step_is_all_ready(x->t)) {
         x->t->runs = true;
         x->t->ran_at = x->now;
+        standing_open_trial(x);
         deadline_ask_by(&x->t->deadline, x->t->is_awaited ? 0 : UINT64_MAX);
     }
 }

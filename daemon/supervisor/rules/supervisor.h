@@ -57,6 +57,7 @@ struct supervisor_settings {
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
     uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
     uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
+    bool has_ready;     /* --ready may keep all hosts out of the line */
     bool has_cpu_quota; /* raftctl's control group has, so the program can use up its time */
     bool has_priority;  /* raftctl has the nice value of the shipped units, or a better one */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
@@ -81,6 +82,10 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool is_replaced;   /* the lock is lost, and the next holder may be starting */
     mono_ms fit_since;  /* in the line, and with the present result of the check */
     mono_ms outdone_at; /* since then, and since its start, a better one waits; 0: none does */
+
+    /* The check of a holder without a program has failed. raftd is asked for a better host */
+    enum { FAILURE_NONE, FAILURE_IS_NEW, FAILURE_IS_SENT, FAILURE_IS_BORNE } failure;
+    char failure_why[512];
 
     uint64_t choice, confirmed; /* as in struct answer; the last one that it has confirmed */
     bool has_consulted;         /* or does so now, because it is about to ask for the lock */
@@ -117,6 +122,12 @@ struct outcome {
     char message[SUPERVISOR_TEXT_SIZE];
 };
 
+enum trial {             /* of this host as a holder, since a check has last passed on any holder */
+             TRIAL_OPEN, /* it has not had its turn, or its check has recovered since then */
+             TRIAL_FAILED,  /* its check has failed */
+             TRIAL_REFUTED, /* its check has passed only while it waited, so that proves nothing */
+};
+
 struct supervisor { /* read only, outside this directory */
     struct supervisor_settings settings;
     enum phase phase;
@@ -143,6 +154,7 @@ struct supervisor { /* read only, outside this directory */
     char doubt[256];    /* as in the last EVENT_FITNESS; "": none */
     char leftover[256]; /* the same */
     bool is_proven;     /* its check has passed while it waited */
+    enum trial trial;
     bool is_drained;
     char paused[640]; /* as `pause` of the last answer; "": none */
     bool is_paused_here;

@@ -103,6 +103,9 @@ void supervisor_describe(const struct supervisor *s, char *text, size_t size)
                    : is_doubtful             ? " as the last resort"
                                              : "",
                    is_doubtful ? s->doubt : why_waiting(s));
+    } else if (s->phase <= PHASE_ACTIVE && t->failure == FAILURE_IS_BORNE) {
+        step_print(text, size, "holding %s with fence %" PRIu64 " as the last resort: %s",
+                   s->settings.kind->what, t->deadline.fence, t->failure_why);
     } else if (s->phase <= PHASE_ACTIVE) {
         const char *more = t->ailment[0] ? ", but " : t->runs ? "" : ", and still starting";
 

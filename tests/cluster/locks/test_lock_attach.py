@@ -394,6 +394,15 @@ def test_standbys_still_run_the_check(cloud):
     cloud.serve(2, f"check = {cloud.script(2)}").said("this host is only the last resort", 30)
 
 
+def test_a_check_that_fails_on_all_hosts_moves_the_route_once(cloud):
+    for number in (1, 2):
+        job = cloud.serve(number, "check = false", "check-interval = 50ms", "check-start = 0")
+        job.said("so this one keeps the lock", 30)
+        wait_until(lambda: cloud.write() == number, 30, f"host {number} gets the writes")
+    cloud.until_line(2, 1)
+    stays_true(lambda: cloud.owners() == ([1, 2], 2), 0.6, "the address stays")
+
+
 # ---- Without an address ----
 
 @pytest.mark.parametrize(("script", "why"), [

@@ -122,6 +122,89 @@ def test_a_check_that_needs_a_holder(site, check):
     stays_true(lambda: site.owners() == (holders, holders[-1]), 0.2, "the address stays")
 
 
+# ---- A check that fails on all hosts ----
+
+KEEPS = "No other host would do better, so this one keeps the lock"
+
+
+def failing(site, number, *lines, check=None):
+    """A service whose check fails soon. It is in the queue at the return."""
+    site.set_broken(number)
+    job = site.start(number, *site.file(number, f"address = {V4}/24", f"check = {check or site.script(number)}",
+                                        "check-interval = 50ms", "check-start = 0", *lines))
+    wait_until(lambda: "the lock is acquired" in job.err or number in site.line(), 30, f"host {number} has entered")
+    return job
+
+
+def until_it_rests(site, jobs, stays):
+    """The address has made these stays, and makes no more."""
+    def is_at_rest():
+        assert len(site.owners()[0]) <= len(stays), "the address moves on"
+        return site.owners() == (stays, stays[-1]) and KEEPS in jobs[stays[-1]].err and len(site.line()) == len(jobs)
+
+    wait_until(is_at_rest, 30, f"host {stays[-1]} keeps the address")
+    stays_true(is_at_rest, 0.6, "the address stays")
+
+
+@pytest.mark.parametrize("count", [1, 2, 3])
+def test_each_host_is_tried_once(site, count):
+    """All hosts have worked before, and then fail together."""
+    check = f"test ! -e {site.cluster.dir}/down || ! echo no database"
+    jobs = {number: failing(site, number, check=check) for number in range(1, count + 1)}
+    wait_until(lambda: site.node.ctl("is-leader", "--lock", "m").obj["state"] == "held", 30, "the check has passed")
+    (site.cluster.dir / "down").touch()
+    wait_until(lambda: len(site.owners()[0]) >= count, 30, "each host has had its turn")
+    stays = site.owners()[0][:count]
+    until_it_rests(site, jobs, stays)
+    assert sorted(stays) == list(jobs)
+    lock = site.node.ok("locks")["locks"][0]
+    assert lock["starting"] and "no database" in lock["why"]
+    (site.cluster.dir / "down").unlink()
+    wait_until(lambda: site.node.ctl("is-leader", "--lock", "m").obj["state"] == "held", 30, "a holder is ready")
+
+
+def test_a_later_host_is_tried_and_one_that_recovers_gets_the_address(site):
+    jobs = {}
+    for number in (1, 2, 3):
+        jobs[number] = failing(site, number)
+        until_it_rests(site, jobs, list(jobs))
+    jobs[1].signal(signal.SIGTERM)
+    jobs[1].wait()
+    jobs[1] = failing(site, 1)
+    until_it_rests(site, jobs, [1, 2, 3, 1])
+    last = site.line()[-1]
+    site.set_broken(last, False)
+    site.until_on(last)
+    assert site.stays() == [1, 2, 3, 1, last]
+
+
+def test_a_check_that_fails_only_on_a_holder(site):
+    jobs = {}
+    for number in (1, 2):
+        jobs[number] = failing(site, number, check='test -z "$RAFTD_FENCE"')
+        until_it_rests(site, jobs, list(jobs))
+
+
+def test_a_lock_with_only_notify_keeps_its_master(site):
+    log = site.cluster.dir / "roles"
+    for number in (1, 2):
+        site.start(number, *site.file(number, "check = false", "check-interval = 50ms", "check-start = 0",
+                                      f"notify = test $3 != MASTER || echo {number} >>{log}")).said(KEEPS, 30)
+    wait_until(lambda: log.read_text().split() == ["1", "2"] and site.line() == [2, 1], 30, "host 2 is the master")
+    stays_true(lambda: log.read_text().split() == ["1", "2"], 0.6, "it stays the master")
+
+
+def test_the_same_script_as_ready_leaves_no_holder(site):
+    job = site.enter(1, *site.file(1, f"address = {V4}/24", f"check = {site.script(1)}", f"ready = {site.script(1)}",
+                                   "check-interval = 50ms", "check-start = 0"))
+    for turn in (1, 2):
+        site.until_on(1)
+        site.set_broken(1)
+        wait_until(lambda: job.err.count("outside the queue: --ready fails") == turn, 30, "the host is out")
+        assert site.owners() == ([1] * turn, None)
+        site.set_broken(1, False)
+
+
 # ---- --ready ----
 
 def test_ready_has_no_last_resort_and_spares_the_holder(site):
@@ -193,7 +276,8 @@ def test_a_service_returns_to_the_line_and_pauses_after_failures(site):
         return site.enter(number, *site.file(number, f"address = {V4}/24", *lines))
 
     log = site.cluster.dir / "starts"
-    first = service(1, f'check = test -z "$RAFTD_FENCE" || {site.script(1)} || ! cut -d" " -f1 /proc/uptime >> {log}',
+    fails = f'! {{ cut -d" " -f1 /proc/uptime >> {log}; kill -KILL $PPID; }}'  # a check alone would keep the address
+    first = service(1, f'check = test -z "$RAFTD_FENCE" || {site.script(1)} || {fails}',
                     "check-interval = 50ms", "check-start = 0", "check-failures = 1")
     second = service(2)
     for line in ((2, 1), (1, 2)):
@@ -203,7 +287,7 @@ def test_a_service_returns_to_the_line_and_pauses_after_failures(site):
     second.signal(signal.SIGTERM)
     second.wait()
     site.set_broken(1)
-    wait_until(lambda: first.err.count("waiting outside the queue: the check failed") >= 3, 30, "the third pause")
+    wait_until(lambda: first.err.count("waiting outside the queue: the process exec-check") >= 3, 30, "the third pause")
     site.until_line()
     first.signal(signal.SIGTERM)
     assert first.wait() == -signal.SIGTERM and site.owners() == ([1, 2, 1, 1, 1], None)

@@ -601,6 +601,42 @@ static const char *line_after_renewals(void)
     return line_text();
 }
 
+/* What raftd tells a holder whose check has failed, if these two wait. */
+static void expect_rank(void **state, uint32_t flags, uint64_t setup, uint32_t flags_of_last,
+                        const char *rank)
+{
+    struct admin_request failed = with_setup(1, USUAL);
+
+    desk_open(state, 3, 2);
+    enter_noted(1, USUAL, NOTE_PROVEN);
+    enter_noted(2, setup, flags);
+    enter_noted(3, TYPO, flags_of_last);
+    failed.note_flags |= NOTE_STARTS | NOTE_TRIED;
+    const char *answer = desk_answer(ask(NATIVE_HOLD, failed));
+    assert_non_null(strstr(answer, rank));
+    assert_true(!strstr(answer, "outdone") != !strstr(answer, "last_resort"));
+}
+
+static void a_failed_holder_is_outdone_by_an_untried_contestant(void **state)
+{
+    expect_rank(state, NOTE_DOUBTFUL, USUAL, NOTE_TRIED, "outdone");
+}
+
+static void a_tried_contestant_outdoes_no_holder(void **state)
+{
+    expect_rank(state, NOTE_PROVEN | NOTE_TRIED, USUAL, NOTE_TRIED, "last_resort");
+}
+
+static void a_contestant_that_differs_is_not_tried_beside_others(void **state)
+{
+    expect_rank(state, NOTE_TRIED, USUAL, NOTE_DOUBTFUL, "last_resort");
+}
+
+static void a_contestant_that_differs_is_tried_if_all_differ(void **state)
+{
+    expect_rank(state, NOTE_TRIED, TYPO, NOTE_DOUBTFUL, "outdone");
+}
+
 static void a_renewal_skips_a_contestant_that_differs(void **state)
 {
     line_up_with_a_typo(state, 0);
@@ -732,6 +768,10 @@ int main(void)
         desk_test(a_removal_passes_no_contestant_that_has_to_keep_its_place),
         desk_test(a_renewal_gives_a_contestant_its_missing_member),
         desk_test(a_revocation_carries_its_reason),
+        desk_test(a_failed_holder_is_outdone_by_an_untried_contestant),
+        desk_test(a_tried_contestant_outdoes_no_holder),
+        desk_test(a_contestant_that_differs_is_not_tried_beside_others),
+        desk_test(a_contestant_that_differs_is_tried_if_all_differ),
         desk_test(a_renewal_skips_a_contestant_that_differs),
         desk_test(only_a_better_contestant_passes_one_that_differs),
         desk_test(an_evicted_contestant_that_differs_keeps_its_place),

@@ -63,6 +63,7 @@ static void begin(const char *line)
                                            .stays = has(line, "stays"),
                                            .follows_start = has(line, "follows"),
                                            .consults = has(line, "consults"),
+                                           .has_ready = has(line, "ready"),
                                            .doubt_ms = number(line, "doubt=", 0),
                                            .has_cpu_quota = has(line, "quota"),
                                            .has_priority = has(line, "priority"),
@@ -104,10 +105,11 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .signal = 15,
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "consults"),
-                   has(line, "value")},
+                   has(line, "ready"), has(line, "value")},
         .doubt = has(line, "doubtful") ? "the check fails" : NULL,
         .leftover = has(line, "leftover") ? text : NULL,
         .has_passed = has(line, "passed"),
+        .has_failed = has(line, "for-good"),
         .consulted = number(line, "consulted=", 0),
         .began = EPOCH + number(line, "began=", 0),
         .is_starting = has(line, "starting"),
@@ -138,6 +140,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
                                                      : NULL,
                    .is_paused_here = has(line, "paused-here"),
                    .is_outdone = has(line, "outdone"),
+                   .is_last_resort = has(line, "last-resort"),
                    .is_preferred = has(line, "preferred"),
                    .failures = number(line, "failures=", 0),
                    .choice = number(line, "choice=", 0),
@@ -152,7 +155,7 @@ static void put_query(const struct query *q, struct buf *out)
                q->runs ? " runs" : "");
     buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_doubtful ? " doubtful" : "",
                q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
-    buf_put_str(out, q->has_paused ? " paused" : "");
+    buf_printf(out, "%s%s", q->is_tried ? " tried" : "", q->has_paused ? " paused" : "");
     if (q->why && q->why[0]) {
         buf_printf(out, " '%s'", q->why);
     }
