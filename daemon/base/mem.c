@@ -1,6 +1,7 @@
 #include "base/mem.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,40 @@
 #define MEM_CACHE_BLOCKS 1024
 #endif
 
+/* A change by one thread may overwrite that of another. An exact count would cost a locked
+ * instruction for each block. */
+static _Atomic size_t unused;
+
+size_t mem_unused(void)
+{
+    return atomic_load_explicit(&unused, memory_order_relaxed);
+}
+
+static void set_unused(size_t bytes)
+{
+    atomic_store_explicit(&unused, bytes, memory_order_relaxed);
+}
+
+void mem_note_freed(size_t bytes)
+{
+    set_unused(mem_unused() + bytes);
+}
+
+static void note_taken(size_t bytes)
+{
+    const size_t before = mem_unused();
+
+    set_unused(before > bytes ? before - bytes : 0);
+}
+
+void mem_give_back(void)
+{
+    set_unused(0);
+#ifdef __GLIBC__
+    (void)malloc_trim(0);
+#endif
+}
+
 static void *mem_checked(void *p, size_t size)
 {
     if (!p) {
@@ -22,6 +57,7 @@ static void *mem_checked(void *p, size_t size)
         last_words_say(words);
         _exit(RD_EXIT_BUG);
     }
+    note_taken(mem_capacity(p));
     return p;
 }
 
@@ -37,6 +73,7 @@ void *mem_zalloc(size_t size)
 
 void *mem_realloc(void *p, size_t size)
 {
+    mem_note_freed(mem_capacity(p));
     return mem_checked(realloc(p, size ? size : 1), size);
 }
 
@@ -66,12 +103,13 @@ void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size
 
 void mem_free(void *p)
 {
+    mem_note_freed(mem_capacity(p));
     free(p);
 }
 
 size_t mem_capacity(void *p)
 {
-    return malloc_usable_size(p);
+    return p ? malloc_usable_size(p) : 0;
 }
 
 /* A kept block begins with the address of the next one. */

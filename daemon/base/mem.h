@@ -19,7 +19,14 @@ char *mem_strdup(const char *s);
 /* The array of `count` items, with space for one more. It may have moved. */
 void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size);
 void mem_free(void *p);       /* NULL is allowed */
-size_t mem_capacity(void *p); /* at least the size that was asked for */
+size_t mem_capacity(void *p); /* at least the size that was asked for; 0 for NULL */
+
+/* About how many bytes were freed since mem_give_back(), and not allocated again. */
+size_t mem_unused(void);
+void mem_note_freed(size_t bytes); /* counts what a library has freed */
+/* Gives the free pages within glibc's heaps to the system. Meanwhile, other threads may have to wait
+ * in an allocation. With another libc, it only resets the count. */
+void mem_give_back(void);
 
 /* Keeps up to 1,024 freed blocks of one size, for code that needs one for each request. One thread. */
 struct mem_cache { /* all zeros: empty */

@@ -125,6 +125,9 @@ void raftd_checkpoint_take(struct server *s)
     if (!store_state_completed(s->store, &code)) {
         return;
     }
+    mem_free(s->checkpoint_rows); /* it may have a place for each key */
+    s->checkpoint_rows = NULL;
+    s->checkpoint_capacity = 0;
     s->checkpoint_failed = code != 0;
     if (code) {
         node_checkpoint_failed(s->node); /* store/ has logged the reason */

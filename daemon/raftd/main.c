@@ -1,7 +1,6 @@
 /* The command line, the configuration, and the exit status. */
 #include <errno.h>
 #include <getopt.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -15,6 +14,7 @@
 #include "net/modules.h"
 #include "raftd/evlog.h"
 #include "raftd/internal.h"
+#include "raftd/server/memory.h"
 #include "raftd/stop.h"
 
 static const char help[] =
@@ -200,18 +200,13 @@ static void raise_descriptor_limit(void)
     }
 }
 
-/* Once glibc has freed a large block, it takes blocks of that size from its heap, and keeps them.
- * Two snapshots then cost 27 MiB for good. Fixed limits end that. */
-static void return_large_blocks(void)
+static int run_server(struct server *server)
 {
-#ifdef M_MMAP_THRESHOLD
-    enum { LARGE_BYTES = 4 << 20 }; /* above the buffers for the largest value */
+    struct memory *memory = memory_open();
+    const int code = raftd_run(server);
 
-    /* NOLINTBEGIN(concurrency-mt-unsafe): before there is a second thread */
-    (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
-    /* NOLINTEND(concurrency-mt-unsafe) */
-#endif
+    memory_close(memory);
+    return code;
 }
 
 static int serve(struct config *config, const struct config_source *source, struct buf *warnings)
@@ -224,10 +219,10 @@ static int serve(struct config *config, const struct config_source *source, stru
     evlog_init();
     raftd_config_warn(warnings);
     raise_descriptor_limit();
-    return_large_blocks();
+    memory_tune();
     systemd_init(&systemd);
     int code = raftd_open(config, source, &systemd, &server);
-    code = code ? code : raftd_run(server);
+    code = code ? code : run_server(server);
     code = code == -ECANCELED ? 0 : code;
     raftd_close(server);
     systemd_done(&systemd);

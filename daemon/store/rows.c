@@ -4,6 +4,7 @@
 #include "base/latest.h"
 #include "base/log.h"
 #include "base/minmax.h"
+#include "store/dirty_pages.h"
 #include "store/fault.h"
 #include "store/long_work.h"
 #include "store/record.h"
@@ -94,7 +95,7 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
 }
 
 /* The space for the rows, and for copies of the pages that they change: at worst one page per
- * row, or all pages. */
+ * row, or all pages. A snapshot copies none, because it drops them. */
 static struct store_need need_of_checkpoint(const struct store_rows *r,
                                             const struct store_checkpoint *checkpoint)
 {
@@ -105,7 +106,7 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
     /* The list of free pages has eight bytes for each page. */
     struct store_need need = {.bytes =
                                   (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + copied / page * 8,
-                              .pages_bytes = copied};
+                              .pages_bytes = checkpoint->anew ? 0 : copied};
 
     store_reserve_record(checkpoint->summary.left, page, &need);
     for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
@@ -133,7 +134,10 @@ static int run(void *arg, const void *job)
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
                            : "the state cannot be written, raftd ends";
-    return store_fault_of_commit(what, r->env->path, rc);
+    const int code = store_fault_of_commit(what, r->env->path, rc);
+
+    store_dirty_pages_free(r->env, need.bytes + need.pages_bytes);
+    return code;
 }
 
 /* When this reserve stops being low, the loop thread must not see the free space from before. */

@@ -1,6 +1,7 @@
 #include "store/writer.h"
 
 #include "base/err.h"
+#include "store/dirty_pages.h"
 #include "store/fault.h"
 #include "store/rlog.h"
 #include "store/shape.h"
@@ -54,18 +55,26 @@ void store_writer_need(const struct store_writer *w, const struct store_batch *b
     }
 }
 
-/* Entries wait until there is space for them, however long it takes. For the loop thread the
- * commit is in flight meanwhile, as with a disk that hangs. A term and a vote need no new space,
- * because they replace earlier ones. false: the thread was told to stop. */
-static bool wait_for_space(struct store_writer *w, const struct store_commit *commit)
+static struct store_need need_of_commit(const struct store_writer *w,
+                                        const struct store_commit *commit)
 {
     struct store_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * w->env->page};
-    bool news = false;
 
     store_writer_need(w, &commit->tail, &need);
     store_writer_need(w, &commit->batch, &need);
+    return need;
+}
+
+/* Entries wait until there is space for them, however long it takes. For the loop thread the
+ * commit is in flight meanwhile, as with a disk that hangs. A term and a vote need no new space,
+ * because they replace earlier ones. false: the thread was told to stop. */
+static bool wait_for_space(struct store_writer *w, const struct store_commit *commit,
+                           const struct store_need *need)
+{
+    bool news = false;
+
     while ((commit->tail.entries_count || commit->batch.entries_count) &&
-           !store_reserve_covers(&w->reserve, &need, &news)) {
+           !store_reserve_covers(&w->reserve, need, &news)) {
         if (!store_worker_pause(&w->worker, STORE_RESERVE_AGAIN_MS, news)) {
             return false;
         }
@@ -77,15 +86,17 @@ static bool wait_for_space(struct store_writer *w, const struct store_commit *co
 static int run(void *arg, const void *job)
 {
     struct store_writer *w = arg;
+    const struct store_need need = need_of_commit(w, job);
 
     w->needs_reserve = true;
-    if (!wait_for_space(w, job)) {
+    if (!wait_for_space(w, job, &need)) {
         return -RD_EDISK_FULL;
     }
     int code = store_fault_of_commit("the log cannot be written, raftd ends", w->env->path,
                                      write_commit(w->env, w->dbi, job));
     atomic_store(&w->room, store_reserve_room(&w->reserve));
     atomic_store(&w->bytes, store_env_used(w->env, w->dbi));
+    store_dirty_pages_free(w->env, need.bytes + need.pages_bytes);
     return code;
 }
 

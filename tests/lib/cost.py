@@ -3,6 +3,7 @@ them."""
 import os
 import pathlib
 import time
+from typing import Any
 
 from harness import RAFTD, SLOWDOWN, wait_until
 
@@ -12,13 +13,21 @@ MEMORY_FACTOR = SLOWDOWN if HAS_SANITIZER else 1
 KEPT_BY_SANITIZER = 384 * MIB if HAS_SANITIZER else 0  # of what was freed
 
 
-def _status_bytes(node, name):
+def _status_bytes(node: Any, name: str) -> int:
     status = pathlib.Path(f"/proc/{node.pid}/status").read_text()
     return int(status.partition(f"{name}:")[2].split()[0]) * 1024
 
 
 def anonymous_bytes(node):
     return _status_bytes(node, "RssAnon")
+
+
+def resident_bytes(node: Any) -> int:
+    return _status_bytes(node, "VmRSS")
+
+
+def peak_bytes(node: Any) -> int:
+    return _status_bytes(node, "VmHWM")
 
 
 def cpu_seconds(node):

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from grpc_client import END_STREAM, Connection, field
 
-TXN_BYTES, TXN_OPS = 200_000, 100
+TXN_BYTES, TXN_OPS = 60_000, 100  # a request has to fit into the window of a stream of etcd
 OPEN_CALLS = 4  # together, they fit into the window of a connection to raftd
 DELETED_AT_ONCE = 5000
 
@@ -36,7 +36,7 @@ def _transactions(operations: Iterable[bytes]) -> Iterable[bytes]:
     parts: list[bytes] = []
     for operation in operations:
         parts.append(field(2, operation))
-        if len(parts) == TXN_OPS or len(parts) * len(operation) >= TXN_BYTES:
+        if len(parts) == TXN_OPS or (len(parts) + 1) * len(operation) > TXN_BYTES:
             yield b"".join(parts)
             parts = []
     if parts:

@@ -240,6 +240,7 @@ struct calls {
     uint32_t first_free;     /* slots_count: none */
     struct heap heap;        /* of calls, and of call_own() */
     struct mem_cache chunks; /* of pools. A transport frees its own ones before calls_done() */
+    mono_ms tidied_at; /* in that turn, the engine and its transports free their kept blocks */
     struct call *running;
     struct call_queue asking, blocked;
     struct call_queue deferred; /* writes for which the node has no room yet */

@@ -264,6 +264,19 @@ void refusal_explain(const struct node_answer *answer, char *text, size_t text_s
 
 /* ---- The node's turn ---- */
 
+/* Frees the kept blocks from time to time. After a crowd has left they lie all over the heap, and each
+ * one keeps a page from going back to the system. */
+static void tidy(struct calls *calls)
+{
+    enum { TIDY_MS = 2000 };
+
+    if (calls->now >= calls->tidied_at + TIDY_MS) {
+        calls->tidied_at = calls->now;
+        heap_done(&calls->heap);
+        mem_cache_done(&calls->chunks);
+    }
+}
+
 /* Any leader counts that may answer. On a slow link it may never have a valid lease, and a new one
  * answers before this node has learnt of its first commit. A node that is behind has no use of its
  * leader: its clients would wait for changes that it does not see. */
@@ -272,6 +285,7 @@ void calls_begin(struct calls *calls, mono_ms now)
     struct raft_view view;
 
     calls->now = now;
+    tidy(calls);
     raft_view_get(node_raft(calls->config.node), &view);
     bool hears_one = view.leader && now < view.leader_contact + calls->config.election_timeout_ms;
     bool is_behind = node_is_behind(calls->config.node, now);

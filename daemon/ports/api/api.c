@@ -344,6 +344,9 @@ void api_turn(struct api *a)
 {
     mono_ms now = a->shared.calls->now;
 
+    if (a->shared.calls->tidied_at == now) {
+        mem_cache_done(&a->shared.blocks);
+    }
     note_limits(a);
     etcd_health_turn(a->shared.entrance);
     grpc_turn(a->grpc);

@@ -185,6 +185,9 @@ void grpc_turn(struct grpc *g)
 {
     struct share ends = share_of_ends;
 
+    if (g->calls->tidied_at == g->calls->now) {
+        heap_done(&g->heap);
+    }
     if (g->is_removed != node_is_removed(g->calls->config.node)) {
         g->is_removed = !g->is_removed;
         grpc_review(g);

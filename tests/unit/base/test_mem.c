@@ -24,6 +24,24 @@ static void allocates(void **state)
     mem_free(NULL);
 }
 
+static void freed_bytes_are_unused_until_they_are_taken_or_given_back(void **state)
+{
+    enum { SIZE = 100000, ROUNDING = 5000 };
+    void *p = mem_alloc(SIZE);
+
+    (void)state;
+    mem_give_back();
+    mem_free(p);
+    assert_in_range(mem_unused(), SIZE, SIZE + ROUNDING);
+    p = mem_realloc(mem_alloc(SIZE / 4), SIZE / 2);
+    assert_in_range(mem_unused(), SIZE / 2 - ROUNDING, SIZE / 2 + ROUNDING);
+    p = mem_realloc(p, (size_t)2 * SIZE);
+    assert_int_equal(mem_unused(), 0);
+    mem_free(p);
+    mem_give_back();
+    assert_int_equal(mem_unused(), 0);
+}
+
 static void size_zero_is_allowed(void **state)
 {
     void *p[4] = {mem_alloc(0), mem_zalloc(0), mem_realloc(NULL, 0), mem_dup(NULL, 0)};
@@ -157,6 +175,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(allocates),
+        cmocka_unit_test(freed_bytes_are_unused_until_they_are_taken_or_given_back),
         cmocka_unit_test(size_zero_is_allowed),
         cmocka_unit_test(copies),
         cmocka_unit_test(no_memory_ends_the_process),

@@ -130,10 +130,11 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
     return &n->checkpoint.hand;
 }
 
+/* The buffer of the rows is not kept, because it may be as large as the whole state. */
 static void checkpoint_done(struct node *n)
 {
     raft_point_done(&n->checkpoint.hand.mark.at);
-    state_rows_clear(&n->checkpoint.hand.rows);
+    state_rows_done(&n->checkpoint.hand.rows);
 }
 
 void node_checkpointed(struct node *n)
@@ -142,7 +143,7 @@ void node_checkpointed(struct node *n)
     n->checkpoint.under_way = false;
     n->checkpoint.index = n->checkpoint.hand.mark.at.index;
     if (snapshot_receive_is_written(n)) {
-        state_rows_clear(&n->checkpoint.rows); /* of the state before the snapshot */
+        state_rows_done(&n->checkpoint.rows); /* of the state before the snapshot */
         snapshot_receive_written(n);
     }
     checkpoint_done(n);

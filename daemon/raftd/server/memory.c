@@ -1,0 +1,195 @@
+#include "raftd/server/memory.h"
+
+#include <event2/event.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "store/worker.h"
+
+enum {
+    LOOK_MS = 1000,
+    UNUSED_MIN = 1 << 20, /* fewer bytes stay in the heaps */
+    TRIM_US_MAX = 200000, /* a longer trim means that the process was paused */
+    WASTE_PER_US = 1024,  /* see is_worth_a_trim() */
+    MAPS_MAX = 2,         /* of the log and of the state */
+};
+
+struct memory {
+    struct store_worker worker;
+    struct map {
+        void *start, *end;
+    } maps[MAPS_MAX];
+    uint32_t maps_count;
+    uint64_t waste;   /* the unused bytes, added up over the looks since the last trim */
+    uint64_t trim_us; /* the duration of the last trim */
+};
+
+/* ---- libevent's small blocks. It has one for each descriptor that was ever used. In the heap, each
+ * would lie among the blocks of a connection, and keep a page after that connection has ended ---- */
+
+static union cell {
+    union cell *next; /* while it is free */
+    max_align_t aligned;
+    uint8_t bytes[32];
+} cells[1 << 16], *free_cells;
+static size_t cells_begun; /* the later ones take no memory yet */
+
+static bool is_cell(const void *block)
+{
+    return (uintptr_t)block - (uintptr_t)cells < sizeof cells;
+}
+
+static void *event_alloc(size_t size)
+{
+    union cell *cell = free_cells;
+
+    if (size > sizeof *cell || (!cell && cells_begun == sizeof cells / sizeof *cells)) {
+        return mem_alloc(size);
+    }
+    free_cells = cell ? cell->next : NULL;
+    return cell ? cell : &cells[cells_begun++];
+}
+
+static void event_release(void *block)
+{
+    if (is_cell(block)) {
+        ((union cell *)block)->next = free_cells;
+        free_cells = block;
+    } else {
+        mem_free(block);
+    }
+}
+
+static void *event_resize(void *block, size_t size)
+{
+    if (!is_cell(block)) {
+        return mem_realloc(block, size);
+    }
+    void *moved = memcpy(mem_alloc(size), block, min_u64(size, sizeof *cells));
+
+    event_release(block);
+    return moved;
+}
+
+/* Once glibc has freed a large block, it takes blocks of that size from its heap, and keeps them.
+ * Fixed limits end that. */
+void memory_tune(void)
+{
+    event_set_mem_functions(event_alloc, event_resize, event_release);
+#ifdef M_MMAP_THRESHOLD
+    enum { LARGE_BYTES = 4 << 20 }; /* above the buffers for the largest value */
+
+    /* NOLINTBEGIN(concurrency-mt-unsafe): before there is a second thread */
+    (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
+    /* NOLINTEND(concurrency-mt-unsafe) */
+#endif
+}
+
+/* ---- The heaps ---- */
+
+/* Whether enough memory has been unused for long enough. The loop thread may have to wait during a
+ * trim, and a heap with many holes makes each trim slow. So after a trim of 10 ms, the next one needs
+ * 10 MiB at one look, or 1 MiB at ten looks. */
+static bool is_worth_a_trim(struct memory *m)
+{
+    const size_t unused = mem_unused();
+
+    m->waste = unused < UNUSED_MIN ? 0 : m->waste + unused;
+    return m->waste > m->trim_us * WASTE_PER_US;
+}
+
+static void trim(struct memory *m)
+{
+    const uint64_t before = mono_now_us();
+
+    mem_give_back();
+    m->waste = 0;
+    m->trim_us = min_u64(mono_now_us() - before, TRIM_US_MAX);
+    log_debug("raftd", "gave free memory back", LOG_U64("took_us", m->trim_us));
+}
+
+/* ---- LMDB's files ---- */
+
+/* LMDB does not tell where it has mapped a file. Without /proc, none is found. */
+static void find_maps(struct memory *m)
+{
+    FILE *maps = fopen("/proc/self/maps", "re");
+    char *line = NULL;
+    size_t capacity = 0;
+
+    if (!maps) {
+        return;
+    }
+    while (m->maps_count < MAPS_MAX && getline(&line, &capacity, maps) >= 0) {
+        struct map *map = &m->maps[m->maps_count];
+        char rights[5];
+
+        m->maps_count += sscanf(line, "%p-%p %4s", &map->start, &map->end, rights) == 3 &&
+                         strcmp(rights, "r--s") == 0 && strstr(line, "/data.mdb\n");
+    }
+    mem_free(line);
+    (void)fclose(maps);
+}
+
+/* The pages stay in the kernel's cache, so a reader that needs one again does not wait for the
+ * disk. A start, a backup or a snapshot reads all of them, and would double the resident memory. */
+static void unmap_pages(const struct map *map)
+{
+    (void)madvise(map->start, (size_t)((char *)map->end - (char *)map->start), MADV_DONTNEED);
+}
+
+/* ---- The thread ---- */
+
+static uint32_t look(void *memory, bool *news)
+{
+    struct memory *m = memory;
+
+    *news = false;
+    for (uint32_t i = 0; i < m->maps_count; i++) {
+        unmap_pages(&m->maps[i]);
+    }
+    if (is_worth_a_trim(m)) {
+        trim(m);
+    }
+    return LOOK_MS;
+}
+
+static int start(struct memory *m)
+{
+    int code = store_worker_init(&m->worker, "raftd-memory", "memory", NULL, look, m);
+
+    if (code == 0 && (code = store_worker_start(&m->worker)) != 0) {
+        store_worker_done(&m->worker);
+    }
+    return code;
+}
+
+struct memory *memory_open(void)
+{
+    struct memory *m = mem_zalloc(sizeof *m);
+
+    find_maps(m);
+    const int code = start(m);
+    if (code) {
+        log_warning("raftd", "the memory thread cannot be started: free memory stays with raftd",
+                    LOG_ERR(code), LOG_STR("do", "raise the limits for threads and open files"));
+        mem_free(m);
+        return NULL;
+    }
+    return m;
+}
+
+void memory_close(struct memory *m)
+{
+    if (m) {
+        store_worker_done(&m->worker);
+        mem_free(m);
+    }
+}

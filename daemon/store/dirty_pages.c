@@ -1,0 +1,50 @@
+#include "store/dirty_pages.h"
+
+#include "base/mem.h"
+#include "base/minmax.h"
+
+enum {
+    KEPT_BYTES = 2 << 20,
+    POOL_PAGES_MAX = 1 << 17, /* LMDB writes further pages to the file before the commit */
+    STEP_PAGES = 128,
+};
+
+/* rc. Changes STEP_PAGES pages, and the same ones at each call. A value of three quarters of a page
+ * has a page of its own. */
+static int change_pages(const struct store_env *env, MDB_txn *txn)
+{
+    int rc = 0;
+
+    for (unsigned i = 0; rc == 0 && i < STEP_PAGES; i++) {
+        uint8_t name[] = {0, (uint8_t)i}; /* no named record begins with a zero */
+        MDB_val key = {sizeof name, name};
+        MDB_val value = {(size_t)env->page / 4 * 3, NULL};
+
+        rc = mdb_put(txn, env->named, &key, &value, MDB_RESERVE);
+    }
+    return rc;
+}
+
+static int free_some(const struct store_env *env, MDB_txn *parent)
+{
+    MDB_txn *nested;
+    const int rc = mdb_txn_begin(env->mdb, parent, 0, &nested);
+
+    return rc ? rc : store_env_end(&nested, change_pages(env, nested));
+}
+
+void store_dirty_pages_free(const struct store_env *env, uint64_t bytes)
+{
+    const uint64_t pages = min_u64(bytes / env->page, POOL_PAGES_MAX);
+    MDB_txn *parent;
+
+    if (bytes <= KEPT_BYTES || mdb_txn_begin(env->mdb, NULL, 0, &parent) != 0) {
+        return;
+    }
+    int rc = change_pages(env, parent);
+    for (uint64_t done = 0; rc == 0 && done < pages; done += STEP_PAGES) {
+        rc = free_some(env, parent);
+    }
+    mdb_txn_abort(parent);
+    mem_note_freed(pages * env->page);
+}

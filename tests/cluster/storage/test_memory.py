@@ -1,0 +1,82 @@
+"""Memory that a node no longer needs goes back to the system."""
+import contextlib
+
+import large_state
+import pytest
+from cost import MIB, resident_bytes
+from grpc_client import Connection, field
+from harness import CALM, wait_until
+from views import SHORT, installed
+
+pytestmark = pytest.mark.no_sanitizer("a sanitizer has its own allocator")
+
+KEYS, VALUE_BYTES = 60_000, 1000
+DATA = KEYS * VALUE_BYTES
+ENTRIES = 16 * MIB  # the latest entries of the log, which stay in memory
+SLACK = 10 * MIB
+OPTIONS = {**CALM, **SHORT, "storage.history_bytes": "1M"}
+
+
+def comes_down_to(node, most):
+    with contextlib.suppress(AssertionError):
+        wait_until(lambda: resident_bytes(node) <= most, 40, "the memory goes back")
+    assert resident_bytes(node) // MIB <= most // MIB
+
+
+@pytest.fixture(name="node")
+def single_node(make_cluster):
+    return make_cluster(1, api=True, options=OPTIONS).formed()[1]
+
+
+@pytest.mark.parametrize("value_bytes", [VALUE_BYTES, 100 * VALUE_BYTES])
+def test_a_snapshot_leaves_nothing_behind(make_cluster, value_bytes):
+    cluster = make_cluster(3, api=True, options=OPTIONS).formed()
+    leader = cluster.leader()
+    late, other = cluster.others(leader)
+    empty = resident_bytes(other)
+    large_state.put(leader.api, range(DATA // value_bytes), value_bytes)
+    cluster.settled(seconds=60)
+    late.kill()
+    had = leader.status()["last_index"]
+    large_state.put_often(leader.api, 1500)
+    wait_until(lambda: leader.status()["first_index"] > had + 1, 30, "the log is trimmed")
+    late.start(wait=False)
+    wait_until(lambda: installed(late), 60, "the snapshot is installed")
+    comes_down_to(other, empty + DATA * 6 // 5 + ENTRIES + SLACK)
+    for node in (late, leader):
+        comes_down_to(node, resident_bytes(other) * 6 // 5)
+
+
+@pytest.mark.smoke
+def test_a_deletion(node):
+    empty = resident_bytes(node)
+    large_state.put(node.api, range(KEYS), VALUE_BYTES)
+    large_state.delete_all(node.api, KEYS)
+    comes_down_to(node, empty + ENTRIES + 2 * SLACK)
+
+
+def test_a_start_and_a_backup(node, tmp_path):
+    most = resident_bytes(node) + DATA * 6 // 5 + ENTRIES + SLACK
+    large_state.put(node.api, range(KEYS), VALUE_BYTES)
+    node.restart()
+    comes_down_to(node, most)
+    node.ok("backup", tmp_path / "backup", timeout="60s")
+    comes_down_to(node, most)
+
+
+def test_a_burst_of_large_writes_and_reads(node):
+    empty = resident_bytes(node)
+    large_state.put(node.api, [0, 1, 2, 3] * 100, 200_000)
+    large_state.read_all(node.api, 4, 100)
+    comes_down_to(node, empty + ENTRIES + SLACK)
+
+
+@pytest.mark.usefixtures("many_descriptors")
+def test_a_crowd_that_has_left(node):
+    empty = resident_bytes(node)
+    with contextlib.ExitStack() as stack:
+        for _ in range(2000):
+            client = stack.enter_context(Connection(node.api))
+            client.next(client.open("Watch/Watch", field(1, field(1, b"k"))))
+        assert resident_bytes(node) > empty + 2 * SLACK
+    comes_down_to(node, empty + SLACK)
