@@ -145,8 +145,16 @@ def admin_connect(node):
     return s
 
 
+class PacedLoad(Load):
+    """Each write stays in memory. Without a pause, those of a fast machine would exceed the bound of Cost."""
+
+    def acknowledged(self, now):
+        super().acknowledged(now)
+        time.sleep(0.005)
+
+
 def writers(nodes):
-    return Load(lambda: nodes, len(nodes), name=f"w{time.monotonic_ns()}-")
+    return PacedLoad(lambda: nodes, len(nodes), name=f"w{time.monotonic_ns()}-")
 
 
 # ---- Lengths of frames ----
