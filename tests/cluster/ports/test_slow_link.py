@@ -29,8 +29,8 @@ def connect(node, certs):
     return Connection(certs.client(alpn="h2").wrap_socket(s) if certs else s)
 
 
-@pytest.mark.parametrize("kind, tls", [pytest.param("range", False, marks=pytest.mark.smoke), ("range", True),
-                                       ("watch", False)])
+@pytest.mark.smoke
+@pytest.mark.parametrize("kind, tls", [("range", False), ("range", True), ("watch", False)])
 def test_small_calls_overtake_a_large_answer(make_cluster, tmp_path, kind, tls):
     certs = Certs(tmp_path / "certs", ids="1") if tls else None
     with slow_loopback() as slow_down:
@@ -52,5 +52,4 @@ def test_small_calls_overtake_a_large_answer(make_cluster, tmp_path, kind, tls):
                     c.ok(method, request)
                     ahead.append(len(large) - before)
                     assert len(large) < KEYS * VALUE_BYTES, f"{method} has waited for the large answer"
-                print(method, ahead)
                 assert min(ahead) < 400_000
