@@ -10,9 +10,8 @@
 #include "raftd/internal.h"
 #include "raftd/server/errand.h"
 
-enum {
-    STOP_WAIT_MS = 2 * ERRAND_HANGS_MS
-}; /* for a reload: its look for the group, and its read */
+/* For a reload: its look for the group, and its read. */
+enum { STOP_WAIT_MS = 2 * ERRAND_HANGS_MS };
 
 struct waiter { /* a request `reload` or `check-config` */
     uint64_t token;
@@ -76,7 +75,7 @@ static void answer_late(struct server *s, struct slot *slot)
     buf_done(&why);
 }
 
-void raftd_file_ask(void *server, struct admin_call *call, struct admin_request *request)
+static void run_request(void *server, struct admin_call *call, struct admin_request *request)
 {
     struct server *s = server;
     struct file_reader *r = s->file.reader;
@@ -90,6 +89,12 @@ void raftd_file_ask(void *server, struct admin_call *call, struct admin_request 
     r->check_is_next |= is_check;
     s->reload_wanted |= !is_check;
 }
+
+const struct admin_command raftd_file_commands[] = {
+    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_request, NULL},
+    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_request, NULL},
+    {0},
+};
 
 /* Answers the requests of one kind that the read has served. With a `code`, `said` is an error. */
 static void answer_served(struct server *s, bool is_check, int code, struct buf *said)

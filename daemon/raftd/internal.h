@@ -97,8 +97,7 @@ struct raftd_read { /* one read of the configuration, and of the files that it n
     } check;
 };
 void raftd_file_open(struct server *s);
-/* Runs `reload` and `check-config`. */
-void raftd_file_ask(void *server, struct admin_call *call, struct admin_request *request);
+extern const struct admin_command raftd_file_commands[]; /* `reload` and `check-config` */
 void raftd_file_turn(struct server *s);
 bool raftd_file_delays_stop(const struct server *s); /* a reload is under way, and has not hung */
 mono_ms raftd_file_due(const struct server *s);      /* UINT64_MAX: nothing waits */
@@ -109,8 +108,7 @@ void raftd_reload_read(struct raftd_read *read); /* fills in `reload` */
 /* Applies what can change at run time. 0, with {"changed":["node.uri"],"needs_restart":[]} appended
  * to `said`. Or -RD_ECONFIG, with one line per error; then nothing changed. Both are also logged. */
 int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said);
-extern const struct admin_command
-    raftd_reload_commands[]; /* `reload`, `check-config`, `log-level` */
+extern const struct admin_command raftd_reload_commands[]; /* `log-level` */
 /* Appends the changes that a reload would not apply, as SECTION.KEY with commas. No I/O. */
 void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out);
 /* Logs the warnings of config_load() and frees them. */

@@ -358,6 +358,7 @@ static int open_admin(struct server *s)
         commands_membership_table,
         admin_native_commands,
         commands_backup_table,
+        raftd_file_commands,
         raftd_reload_commands,
         commands_overview_table,
         raftd_drain_commands,

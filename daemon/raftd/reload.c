@@ -218,8 +218,6 @@ static void run_log_level(void *server, struct admin_call *call, struct admin_re
 }
 
 const struct admin_command raftd_reload_commands[] = {
-    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, raftd_file_ask, NULL},
     {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level, NULL},
-    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, raftd_file_ask, NULL},
     {0},
 };

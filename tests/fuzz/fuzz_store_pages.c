@@ -52,6 +52,11 @@ void log_write(enum log_level level, const char *room, const char *message, ...)
     lines++;
 }
 
+void log_exit(int status)
+{
+    _exit(status);
+}
+
 void last_words_say(const char *words)
 {
     (void)fprintf(stderr, "%s\n", words);
