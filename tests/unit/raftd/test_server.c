@@ -240,7 +240,7 @@ static void test_each_command_checks_its_request(void **state)
          "begin-run, "
          "end-run, "
          "forget-run, forget-lock, watch-key, watch-holder, backup, "
-         "check-config, log-level, reload, overview, locks, history, lock-history, drain, undrain"},
+         "check-config, reload, log-level, overview, locks, history, lock-history, drain, undrain"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
