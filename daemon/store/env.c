@@ -87,15 +87,18 @@ static int rewrite_lock_file(const struct store_env *env)
     return rc;
 }
 
-/* Without /proc, raftd works all the same, but a frozen file system stops it. */
-static void detach_lock_table(const struct store_env *env)
+/* If the table stays in the file, raftd works all the same, but a frozen file system stops it. */
+static void detach_lock_table(const struct store_env *env, bool is_shared)
 {
-    const int code = store_lock_table_detach(env->path, LOCK_FILE_USED);
+    const int code = is_shared ? -EBUSY : store_lock_table_detach(env->path, LOCK_FILE_USED);
 
     if (code) {
         log_warning("store",
                     "lock.mdb stays mapped: raftd will wait while its file system is frozen",
-                    LOG_STR("path", env->path), LOG_ERR(code), LOG_STR("do", "mount /proc"));
+                    LOG_STR("path", env->path), LOG_ERR(code),
+                    LOG_STR("do", is_shared ? "end the other program that has this directory open, "
+                                              "and restart raftd"
+                                            : "mount /proc"));
     }
 }
 
@@ -103,6 +106,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
 {
     MDB_env *mdb = env->mdb;
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
+    const bool is_shared = !(flags & MDB_NOLOCK) && store_lock_table_is_shared(env->path);
     MDB_stat stat = {0};
     int rc = mdb_env_set_assert(mdb, env_assert);
 
@@ -130,7 +134,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
         rc = mdb_reader_check(mdb, &dead);
     }
     if (rc == 0 && !(flags & MDB_NOLOCK)) {
-        detach_lock_table(env);
+        detach_lock_table(env, is_shared);
     }
     if (rc == 0) {
         rc = store_env_open_database(mdb, NULL, 0, &env->named);

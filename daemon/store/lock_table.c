@@ -1,6 +1,7 @@
 #include "store/lock_table.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/fd.h"
 #include "base/mem.h"
 
 struct map {
@@ -57,6 +59,20 @@ static void replace(const struct map *table, size_t used)
                    MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) == table->start);
     memcpy(table->start, content.data, used);
     buf_done(&content);
+}
+
+/* Each process that has the environment open has a lock on the first byte of the file. */
+bool store_lock_table_is_shared(const char *path)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1};
+    struct buf name = BUF_INIT;
+
+    buf_printf(&name, "%s/lock.mdb", path);
+    const int fd = open(buf_str(&name), O_RDONLY | O_CLOEXEC);
+    const bool is_shared = fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    fd_close(fd);
+    buf_done(&name);
+    return is_shared;
 }
 
 int store_lock_table_detach(const char *path, size_t used)

@@ -11,7 +11,12 @@
 #ifndef RAFTD_STORE_LOCK_TABLE_H
 #define RAFTD_STORE_LOCK_TABLE_H
 
+#include <stdbool.h>
 #include <stddef.h>
+
+/* Does another process, such as mdb_copy, have the environment in `path` open? The table then has
+ * to stay in the file. Call this before mdb_env_open(), because it would release LMDB's locks. */
+bool store_lock_table_is_shared(const char *path);
 
 /* Call this right after mdb_env_open() of the directory `path`, before another thread uses the
  * environment. LMDB has written only to the first `used` bytes then. 0, or -errno: the map was not

@@ -12,7 +12,9 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/err.h"
@@ -215,10 +217,52 @@ static void another_process_is_refused_until_the_close(void **state)
     assert_int_equal(fixture_child(open_as_a_tool, *state), 0);
 }
 
+/* Reads until the other end of the socket is closed. */
+static _Noreturn void read_as_a_tool(const char *dir, int socket)
+{
+    char path[PATH_MAX], byte = 0;
+    MDB_env *mdb;
+    MDB_txn *txn;
+
+    fixture_path(path, sizeof path, dir, "log");
+    _exit(mdb_env_create(&mdb) || mdb_env_open(mdb, path, MDB_RDONLY, 0600) ||
+          mdb_txn_begin(mdb, NULL, MDB_RDONLY, &txn) || write(socket, &byte, 1) != 1 ||
+          read(socket, &byte, 1) != 0);
+}
+
+/* A copy of the table would keep that reader for ever, and the next start would find zeros. */
+static void the_table_stays_shared_with_an_earlier_tool(void **state)
+{
+    int ends[2], status, dead;
+    char byte;
+
+    make(*state, "log");
+    struct store_env env = open_in(*state);
+    store_env_close(&env);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    const pid_t tool = fork();
+    assert_true(tool >= 0);
+    (void)close(ends[tool != 0]);
+    if (tool == 0) {
+        read_as_a_tool(*state, ends[1]);
+    }
+    assert_int_equal(read(ends[0], &byte, 1), 1);
+    env = open_in(*state);
+    store_env_close(&env);
+    env = open_in(*state);
+    (void)close(ends[0]);
+    assert_int_equal(waitpid(tool, &status, 0), tool);
+    assert_int_equal(status, 0);
+    assert_int_equal(mdb_reader_check(env.mdb, &dead), 0);
+    assert_int_equal(dead, 1);
+    store_env_close(&env);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_DIR(another_process_is_refused_until_the_close),
+        WITH_DIR(the_table_stays_shared_with_an_earlier_tool),
         cmocka_unit_test_setup_teardown(no_space_for_the_lock_file_is_no_signal, fixture_setup,
                                         fixture_teardown),
         WITH_DIR(named_records_survive),
