@@ -1,11 +1,13 @@
 #include "raftd/server/errand.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/mono.h"
 #include "store/worker.h"
 
 struct errand {
@@ -75,13 +77,22 @@ bool errand_is_busy(const struct errand *e)
     return e->is_busy;
 }
 
+/* A signal ends poll(), but not the wait. */
+static void await_end(const struct errand *e, uint32_t wait_ms)
+{
+    const mono_ms until = mono_now_ms() + wait_ms;
+    struct pollfd end = {.fd = e->worker.event_fd, .events = POLLIN};
+
+    (void)TEMP_FAILURE_RETRY(poll(&end, 1, (int)mono_left(mono_now_ms(), until)));
+}
+
 static bool has_ended(struct errand *e, uint32_t wait_ms)
 {
     uint64_t took_us;
     int code;
 
     if (wait_ms) {
-        (void)poll(&(struct pollfd){.fd = e->worker.event_fd, .events = POLLIN}, 1, (int)wait_ms);
+        await_end(e, wait_ms);
     }
     return store_worker_take(&e->worker, &code, &took_us);
 }
