@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/releases.h"
 #include "client/answer.h"
 
 static uint32_t id_in(const json_t *status, const char *object, const char *field)
@@ -12,8 +13,25 @@ static uint32_t id_in(const json_t *status, const char *object, const char *fiel
     return (uint32_t)answer_number(json_object_get(status, object), field, 0);
 }
 
+/* Does this verdict keep the leadership from its member, also if an application fails? */
+static bool is_barred(const json_t *verdict)
+{
+    static const char *const names[] = {"lacks", "suspect", "no_rights", "removal", "low_space"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (answer_is(verdict, "name", names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct member_view member_of(const json_t *row)
 {
+    const json_t *verdict = json_object_get(row, "verdict");
+    const bool lacks_rights = answer_is(verdict, "name", "no_rights");
+    const bool is_lacking = answer_is(verdict, "name", "lacks") ||
+                            answer_is(verdict, "name", "suspect") || lacks_rights;
     const bool is_low = answer_is(row, "ability", "low");
 
     return (struct member_view){
@@ -31,8 +49,11 @@ static struct member_view member_of(const json_t *row)
         .has_exec = answer_says(row, "exec"),
         .has_application = answer_says(row, "exec") || answer_number(row, "applications", 0),
         .reports_exec = json_is_boolean(json_object_get(row, "exec")),
-        .tells_only_counts =
-            answer_text(row, "version") && strverscmp(answer_text(row, "version"), "0.8.0") < 0,
+        .tells_only_counts = release_lacks(answer_text(row, "version"), RELEASE_TELLS_NAMES),
+        .tells_no_verdicts = release_lacks(answer_text(row, "version"), RELEASE_TELLS_VERDICTS),
+        .is_barred = is_barred(verdict),
+        .lacks_rights = lacks_rights,
+        .lacked = is_lacking ? answer_text(verdict, "application") : NULL,
         .failed_ms = answer_number(row, "application_failed_ms", UINT64_MAX),
         .added_at = answer_number(row, "added_index", 0),
         .match = answer_number(row, "match_index", 0)};
@@ -68,8 +89,9 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         .has_expired = json_integer_value(json_object_get(json_object_get(status, "tls"),
                                                           "cert_expires_in_s")) < 0,
         .can_drain = json_object_get(node, "drained"),
-        .can_drain_others = strverscmp(answer_or_dash(status, "version"), "0.5.0") >= 0,
-        .compares_hosts = strverscmp(answer_or_dash(status, "version"), "0.6.0") >= 0,
+        .can_drain_others =
+            !release_lacks(answer_or_dash(status, "version"), RELEASE_DRAINS_OTHERS),
+        .compares_hosts = !release_lacks(answer_or_dash(status, "version"), RELEASE_COMPARES_HOSTS),
         .is_settled = answer_number(health, "told_by", 0) && !answer_says(health, "unsettled"),
         .term = answer_number(status, "term", 0),
         .count = (uint32_t)min_u64(json_array_size(rows), CLUSTER_VIEW_MEMBERS_MAX)};
@@ -115,6 +137,7 @@ static struct application_view application_of(const struct cluster_view *v, cons
                                  .keeps_failing = answer_is(row, "state", "failing"),
                                  .is_starting = answer_says(row, "starting"),
                                  .age_ms = answer_number(row, "age_ms", UINT64_MAX),
+                                 .start_limit_ms = answer_number(row, "start_limit_ms", 0),
                                  .copies = cluster_view_bit(v, answer_number(row, "runs_on", 0)) |
                                            set_of(v, row, "waits_on")};
 
@@ -138,7 +161,9 @@ struct applications_view applications_view_of(const struct cluster_view *v)
                              *self = cluster_view_find(v, v->self);
     struct applications_view view = {.is_sum = !rows || (leader && leader->tells_only_counts),
                                      .sum = application_of(v, sum)};
+    uint32_t counted = 0; /* these members may have any application */
 
+    view.has_verdicts = !view.is_sum && leader && !leader->tells_no_verdicts;
     view.moves_by_itself = !view.is_sum || answer_text(sum, "state");
     view.is_known =
         view.moves_by_itself || (leader && leader->reports_exec && self && self->has_exec);
@@ -147,6 +172,7 @@ struct applications_view applications_view_of(const struct cluster_view *v)
         const uint32_t bit = cluster_view_bit(v, m->id);
 
         view.untold |= view.is_sum && !m->reports_exec ? bit : 0;
+        counted |= view.has_verdicts && m->tells_only_counts && m->has_application ? bit : 0;
         view.sum.copies |= m->has_application ? bit : 0;
         view.sum.failed |= m->failed_ms != UINT64_MAX ? bit : 0;
         view.sum.failed_ms[i] = m->failed_ms;
@@ -154,6 +180,7 @@ struct applications_view applications_view_of(const struct cluster_view *v)
     view.count = view.is_sum ? 1 : (uint32_t)min_u64(json_array_size(rows), APPLICATIONS_VIEW_MAX);
     for (uint32_t i = 0; i < view.count; i++) {
         view.all[i] = view.is_sum ? view.sum : application_of(v, json_array_get(rows, i));
+        view.all[i].copies |= counted;
     }
     return view;
 }

@@ -26,7 +26,12 @@ struct member_view {
     bool has_application;   /* an exec, or a sidecar that has announced itself */
     bool reports_exec;      /* false before 0.6.0 */
     bool tells_only_counts; /* of its applications, as before 0.8.0 */
-    uint64_t failed_ms;     /* since an application has failed there; UINT64_MAX: none has */
+    bool tells_no_verdicts; /* as a leader, as before 0.9.0 */
+    /* By the leader's verdict: */
+    bool is_barred;     /* raftd would not move the leadership there by itself */
+    const char *lacked; /* the label of an application that a move there would stop; NULL: none */
+    bool lacks_rights;  /* it has a copy of that one, but from a user without rights */
+    uint64_t failed_ms; /* since an application has failed there; UINT64_MAX: none has */
     uint64_t match;
     uint64_t added_at; /* the index of that entry; 0 before 0.7.0 */
     uint32_t lacks;    /* a bit for the row of each member that it cannot reach */
@@ -85,8 +90,9 @@ struct application_name {
 struct application_view {
     struct application_name name;
     bool has_finished, keeps_failing;
-    bool is_starting; /* the leader's copy has not passed its check yet */
-    uint64_t age_ms;  /* of the leader's copy */
+    bool is_starting;        /* the leader's copy has not passed its check yet */
+    uint64_t age_ms;         /* of the leader's copy */
+    uint64_t start_limit_ms; /* for that check; 0: not known */
     uint32_t copies, failed;
     uint64_t failed_ms[CLUSTER_VIEW_MEMBERS_MAX];
 };
@@ -94,6 +100,7 @@ struct application_view {
 struct applications_view {
     bool is_known;        /* the leader tells whether they run */
     bool moves_by_itself; /* since 0.7.0 */
+    bool has_verdicts;    /* since 0.9.0 */
     bool is_sum;          /* before 0.8.0, only the sum is listed */
     uint32_t untold;      /* these members tell nothing of theirs */
     uint32_t count;

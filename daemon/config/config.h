@@ -39,6 +39,7 @@ struct config {
     /* the address that others dial; "" only if listen is a wildcard and there are no members */
     char advertise[UNITS_ADDRESS_SIZE];
     char uri[513];
+    uint64_t priority;
     /* [cluster] */
     char cluster_name[65]; /* "": none */
     /* the same with its quotes and comment, as earlier versions read it: their members compare

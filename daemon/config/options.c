@@ -41,6 +41,11 @@ const struct option option_table[OPTIONS] = {
      "While this node leads, local applications get this text as the address of the leader, for "
      "example amqp://10.0.0.1:5672. raftd does not interpret it.",
      0, 0, FIELD(uri), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_SECRET},
+    {"node", "priority", "100",
+     "Among voters that suit the applications equally, the one with the highest number leads. The "
+     "leadership returns to that voter when it has been steady for 30s. A voter with 0 leads only "
+     "while no other one can.",
+     0, 1000000, FIELD(priority), OPTION_COUNT, OPTION_RELOADABLE},
 
     {"cluster", "name", "",
      "Protects against mixing up clusters: if it is set, raftd refuses nodes whose cluster has "

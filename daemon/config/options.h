@@ -50,7 +50,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 41 };
+enum { OPTIONS = 42 };
 extern const struct option option_table[OPTIONS];
 _Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 

@@ -319,6 +319,7 @@ static int open_calls(struct server *s)
     s->owners = owners_open(s->socket);
     owners_make_room(s->owners, admin.sidecars_max, admin.descriptors);
     node_set_applications(s->node, &s->config->applications);
+    node_set_priority(s->node, (uint32_t)s->config->priority);
     server_groups_take(s);
     return 0;
 }
@@ -352,18 +353,10 @@ static int open_net(struct server *s)
 static int open_admin(struct server *s)
 {
     static const struct admin_command *const tables[] = {
-        commands_status_table,
-        commands_claim_table,
-        commands_lock_state_table,
-        commands_membership_table,
-        admin_native_commands,
-        commands_backup_table,
-        raftd_file_commands,
-        raftd_reload_commands,
-        commands_overview_table,
-        raftd_drain_commands,
-        commands_identify_table,
-        NULL,
+        commands_status_table,     commands_claim_table,    commands_lock_state_table,
+        commands_membership_table, admin_native_commands,   commands_backup_table,
+        raftd_file_commands,       raftd_reload_commands,   commands_overview_table,
+        raftd_drain_commands,      commands_identify_table, NULL,
     };
     const struct admin_config config = server_admin_config(s->config);
     const struct admin_ops ops = {.server = s,

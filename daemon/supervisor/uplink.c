@@ -16,6 +16,7 @@
 #include "client/state_text.h"
 #include "core/node/locks/lock_end.h"
 #include "core/state/notes.h"
+#include "supervisor/rules/check_plan.h"
 
 /* raftd may also have too many clients, or not be in a cluster yet. */
 bool uplink_may_pass(int code)
@@ -326,6 +327,9 @@ static void fill_hold(struct uplink *l, const struct query *q, struct admin_requ
                       : (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX);
     r->timed = settings->wait_ms != UINT64_MAX;
     r->starting = l->context->inv->text[OPT_CHECK] && !l->context->supervisor->tenure.runs;
+    r->start_ms = r->starting ? (uint32_t)options_number(l->context->inv, OPT_CHECK_START,
+                                                         check_rules_default.start_ms)
+                              : 0;
     r->key = l->exec.name;
     r->setup = l->exec.command;
 }

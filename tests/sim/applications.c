@@ -4,7 +4,7 @@
 
 #include "sim.h"
 
-enum { RESTART_MS = 1000, STANDBY_MS = 3000, SUSPECT_MS = 600000 };
+enum { RESTART_MS = 1000, STANDBY_MS = 3000, SUSPECT_MS = 600000, CHECK_MS_MAX = 8000 };
 
 const char *const applications_names[SIM_GROUPS] = {[KIND_NAMED] = "billing", "mail", "web"};
 
@@ -67,6 +67,9 @@ static struct sim_application any_application(struct sim *s, bool has_name)
     a.app.rank =
         a.app.is_exec ? sim_dice(s, has_name ? 2 : 5) % APPLICATION_RANKS : APPLICATION_OTHER;
     a.app.grace_ms = a.app.is_exec ? (uint32_t)sim_dice(s, 3) * s->knobs.timeout_ms : 0;
+    if (s->applications.has_checks && a.app.is_exec && sim_dice(s, 2)) {
+        a.check_ms = 1 + (uint32_t)sim_dice(s, CHECK_MS_MAX);
+    }
     return a;
 }
 
@@ -109,6 +112,9 @@ void applications_setup(struct sim *s)
         if (sim_dice(s, 6) == 0) {
             install(s, h, SIM_STRAY, any_application(s, false));
         }
+        h->programs.priority = s->applications.has_priorities
+                                   ? PRIORITY_USUAL * (uint32_t)sim_dice(s, 3)
+                                   : PRIORITY_USUAL;
         if (host_is_up(h)) {
             applications_host_up(s, h);
         }
@@ -207,11 +213,26 @@ static sim_us waits(struct copy_of c)
     return within(c.s, 0.5);
 }
 
+/* Returns true until the check has had its time. A broken program never passes it. */
+static bool awaits_check(struct copy_of c)
+{
+    const mono_ms now = host_clock(c.s, c.h);
+
+    c.a->works_since = c.a->works_since ? c.a->works_since : now;
+    if (now < c.a->works_since + c.a->check_ms) {
+        return true;
+    }
+    node_application_set_starting(c.h->node, &c.a->app,
+                                  c.a->app.is_starting && c.a->condition == SIM_BROKEN);
+    return false;
+}
+
 static sim_us runs(struct copy_of c)
 {
     struct sim *s = c.s;
+    const bool hangs = awaits_check(c) && c.a->condition == SIM_BROKEN;
 
-    if (fails(c, true) || c.x->until <= s->now) {
+    if ((!hangs && fails(c, true)) || c.x->until <= s->now) {
         return end(c, APPLICATION_FAILED);
     }
     if (c.a->stops_at && s->now >= c.a->stops_at) {
@@ -237,13 +258,14 @@ static sim_us connect(struct copy_of c)
     }
     sim_trace(c.s, c.h, "gets an application of group %u", c.group);
     c.x->client = ++c.h->clients;
-    c.a->stops_at = c.a->fails_at = c.a->stopped_at = 0;
+    c.a->stops_at = c.a->fails_at = c.a->stopped_at = c.a->works_since = 0;
     c.a->restarts = false;
     c.a->app.name = applications_names[c.group];
     host_begin(c.s, c.h);
     if (node_application_begin(c.h->node, &c.a->app)) {
         sim_violation(c.s, c.h, "refuses an application");
     }
+    node_application_set_starting(c.h->node, &c.a->app, c.a->check_ms > 0);
     host_end(c.s, c.h);
     return within(c.s, 0.2);
 }
@@ -268,6 +290,10 @@ void application_act(struct sim *s, struct sim_host *h, uint64_t number)
 void applications_host_up(struct sim *s, struct sim_host *h)
 {
     h->programs.is_earlier = s->applications.is_mixed && (h->process >> 24) % 2;
+    if (s->applications.has_priorities && !h->programs.is_earlier) {
+        sim_trace(s, h, "has the priority %u for applications", h->programs.priority);
+        node_set_priority(h->node, h->programs.priority);
+    }
     if (h->programs.is_earlier) {
         sim_trace(s, h, "only counts its applications");
     } else if (s->applications.has_list) {
@@ -294,7 +320,7 @@ static void end_leadership(struct sim_programs *p)
 void applications_host_down(struct sim_host *h)
 {
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
-        h->programs.copies[i].app.is_present = false;
+        h->programs.copies[i].app.is_present = h->programs.copies[i].app.is_starting = false;
     }
     memset(h->programs.doubted_until, 0, sizeof h->programs.doubted_until);
     h->programs.led_at = 0;
@@ -305,6 +331,7 @@ void applications_translate(const struct sim_host *h, struct peer_msg *m)
 {
     if (h->programs.is_earlier && m->type == PEER_PROGRESS_ASK) {
         blob_unref(blob_take(&m->progress_ask.row));
+        m->progress_ask.host.priority = 0;
     } else if (h->programs.is_earlier && m->type == PEER_PROGRESS) {
         for (uint32_t i = 0; i < m->progress->members_count; i++) {
             blob_unref(blob_take(&m->progress->members[i].row));

@@ -30,6 +30,9 @@ struct sim_application { /* a copy. An exec also uses the sim_exec with its numb
     bool is_installed, has_name;
     enum sim_condition condition;
     bool restarts; /* an operator has asked for that */
+    uint32_t
+        check_ms; /* an exec passes its check after so much work, or fails then; 0: it has none */
+    mono_ms works_since; /* 0: it does not work */
     struct application app;
     uint64_t stops_at;   /* its program; 0: that was not told to stop */
     mono_ms fails_at;    /* if it is frail; 0: it does not work */
@@ -42,13 +45,15 @@ struct sim_programs { /* of a host */
     uint32_t finished; /* a bit for each group with a job that has finished in this leadership */
     uint64_t doubted_until[SIM_GROUPS]; /* so long at most, the host may be suspect */
     mono_ms turn_at, led_at;
+    uint32_t priority;
 };
 
 struct sim_applications {
     bool is_mixed;     /* some processes are earlier ones */
     bool has_list;     /* [cluster] applications, */
     uint32_t expected; /* with a bit for each group */
-    bool is_scripted;  /* no copy changes its condition by itself */
+    bool has_priorities, has_checks;
+    bool is_scripted; /* no copy changes its condition by itself */
     uint64_t crashed_at[SIM_GROUPS];
     uint64_t still_since;
     raft_term term; /* the last one with a leader */

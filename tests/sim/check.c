@@ -254,7 +254,12 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
 
     node_public_get(h->node, host_clock(s, h), &p);
     uint32_t claim = raft_claim_to_tell(node_raft(h->node), host_clock(s, h));
-    if (p.is_leader != (claim > 1) || p.lease_remaining_ms + (claim > 0) > claim) {
+    const bool may_pass_on = /* a leader with the priority 0 first looks for a successor */
+        s->applications.has_priorities && !h->programs.priority &&
+        (v->transfer || s->now < s->applications.led_since + sim_timeouts(s, 3) ||
+         v->term > s->applications.term);
+    if ((p.is_leader != (claim > 1) && (p.is_leader || !may_pass_on)) ||
+        p.lease_remaining_ms + (claim > 0) > claim) {
         sim_violation(s, h, "says is_leader %d with %u ms left, the claim is %u ms", p.is_leader,
                       p.lease_remaining_ms, claim);
     }

@@ -180,20 +180,34 @@ static bool offers_more(const struct scene *c, const struct sim_host *h)
            (has_to_leave(c->leader) && !(c->own.started & (~offered | GROUP(KIND_TIMED))));
 }
 
-/* Does nothing work on the leader, and something would on that host? It may take many tries. */
+/* Does nothing work on the leader, and something would on that host? It may take many tries. A stray does
+ * not run while a service keeps failing on the leader. */
 static bool would_help(const struct scene *c, const struct sim_host *h)
 {
     const struct sim_applications *all = &c->s->applications;
     const bool counts_none = all->has_list && !all->expected && !c->leader->programs.is_earlier;
+    const set wanted = c->own.started & ~c->strays ? c->services : ~GROUP(KIND_TIMED);
 
-    return !held(c) && !c->own.jobs && !counts_none && c->of[h->id - 1].sound & ~GROUP(KIND_TIMED);
+    return !held(c) && !c->own.jobs && !counts_none && c->of[h->id - 1].sound & wanted;
+}
+
+/* Has that host a higher priority, and all that the leader has? Nothing may ever have ended there. */
+static bool is_preferred(const struct scene *c, const struct sim_host *h)
+{
+    bool is_clean = !c->s->applications.is_mixed && !c->own.jobs;
+
+    for (uint32_t group = 0; group < SIM_GROUPS; group++) {
+        is_clean &= !h->programs.doubted_until[group];
+    }
+    return is_clean && h->programs.priority > c->leader->programs.priority &&
+           !(c->own.started & (~c->of[h->id - 1].sound | GROUP(KIND_TIMED)));
 }
 
 /* 0: there is none. */
 static raft_id better_voter(const struct scene *c, bool counts_tries)
 {
     for (const struct sim_host *h = c->s->hosts; h < c->s->hosts + c->s->knobs.hosts; h++) {
-        if ((offers_more(c, h) || (counts_tries && would_help(c, h))) &&
+        if ((offers_more(c, h) || (counts_tries && (would_help(c, h) || is_preferred(c, h)))) &&
             could_lead(c->s, c->leader, h)) {
             return may_stay(c->s, c->leader) ? 0 : h->id;
         }

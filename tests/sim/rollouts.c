@@ -15,6 +15,8 @@ void rollouts_setup(struct sim *s)
     s->knobs.delay_max = s->knobs.disk_max = 100 + sim_dice(s, 10000);
     s->knobs.wire = sim_dice(s, 8) == 0;
     s->applications.is_scripted = true;
+    s->applications.has_priorities = sim_dice(s, 3) == 0;
+    s->applications.has_checks = sim_dice(s, 2);
     s->recovering = false;
 }
 

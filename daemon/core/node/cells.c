@@ -1,5 +1,9 @@
 #include "core/node/cells.h"
 
+#include <stdio.h>
+
+#include "base/crc.h"
+
 struct peer_host peer_host_aged(struct peer_host host, mono_ms ms)
 {
     const bool is_remembered = host.failures && host.failed_ms_ago + ms < APPLICATION_MEMORY_MS;
@@ -53,6 +57,28 @@ uint32_t application_numbers(enum application_rank rank)
 bool application_key_equal(const struct application_key *a, const struct application_key *b)
 {
     return a->kind == b->kind && a->number == b->number && strcmp(a->name, b->name) == 0;
+}
+
+uint32_t application_key_hash(const struct application_key *key)
+{
+    return crc32c(1 + key->kind * APPLICATION_NUMBERS_MAX + key->number, key->name,
+                  strlen(key->name));
+}
+
+struct application_label application_label(const struct application_key *key)
+{
+    static const char *const kinds[] = {[KIND_TRUSTED_EXEC] = "exec",
+                                        [KIND_EXEC] = "user exec",
+                                        [KIND_TIMED] = "timed exec",
+                                        [KIND_STREAM] = "sidecar"};
+    struct application_label label;
+
+    if (key->kind == KIND_NAMED) {
+        memcpy(label.text, key->name, sizeof label.text);
+    } else {
+        (void)snprintf(label.text, sizeof label.text, "(%s %u)", kinds[key->kind], key->number + 1);
+    }
+    return label;
 }
 
 bool application_list_counts(const struct application_list *list, const struct application_key *key)

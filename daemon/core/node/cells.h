@@ -21,12 +21,13 @@ enum application_rank {
 enum {
     APPLICATION_LASTS_MS = 10000,   /* a shorter run is part of a crash loop */
     APPLICATION_MEMORY_MS = 600000, /* then a loss is forgotten, and so is a first failure */
+    PRIORITY_USUAL = 100,
     APPLICATION_NAMES_OF_ANY_USER = 12,
     APPLICATION_NUMBERS_MAX = 8,
     APPLICATION_ROW_MAX = APPLICATION_NAMES_MAX + 3 * APPLICATION_NUMBERS_MAX + 1,
 };
 
-/* The sums of a row, which are all that a release before 0.8.0 tells or reads. It has no padding. */
+/* What a member tells of itself beside its row. A release before 0.8.0 has no row. No padding. */
 struct peer_host {
     bool is_told; /* false: nothing is known, as of a release before 0.6.0 */
     bool is_drained;
@@ -35,7 +36,13 @@ struct peer_host {
     uint32_t applications[APPLICATION_RANKS];
     uint32_t failures;      /* the number of terms in which one has failed there lately */
     uint32_t failed_ms_ago; /* the last time; 0 without failures */
+    uint32_t priority;      /* 1 + [node] priority; 0: not told, as before 0.9.0 */
 };
+
+static inline uint32_t peer_host_priority(struct peer_host host)
+{
+    return host.priority ? host.priority - 1 : PRIORITY_USUAL;
+}
 
 struct peer_host peer_host_aged(struct peer_host host, mono_ms ms); /* so much later */
 /* The number of its applications whose ranks come before `end`. */
@@ -52,7 +59,8 @@ struct application { /* a copy on this host */
     uint32_t record;
     uint64_t serial; /* grows with each copy of this process */
     mono_ms since;
-    /* The caller sets these two at each `hold`: */
+    /* The caller sets these at each `hold`: */
+    uint32_t start_ms; /* it has so long to pass its check; 0: not told */
     mono_ms asked_at;
     bool has_claim;
 };
@@ -87,6 +95,8 @@ enum handover_motive {
     MOTIVE_FAILED,
     MOTIVE_MAJORITY, /* its program has ended, because the claim was not renewed in time */
     MOTIVE_DRAINED,
+    MOTIVE_PRIORITY,
+    MOTIVE_MAINTAIN, /* a request for the member that is in maintenance */
     MOTIVES,
 };
 
@@ -94,6 +104,54 @@ static inline bool motive_is_application(uint32_t motive)
 {
     return motive >= MOTIVE_ABSENT && motive <= MOTIVE_MAJORITY;
 }
+
+/* Why the leadership goes to a member, or does not. The numbers are in the peer protocol. */
+enum voter_verdict {
+    VOTER_NONE, /* it leads, or the leader runs an earlier release */
+    /* A move would stop an application: */
+    VOTER_LACKS,
+    VOTER_SUSPECT,
+    VOTER_NO_RIGHTS, /* its copy has none, and the leader's has */
+    /* The vetoes. These four rule out the member, */
+    VOTER_LEARNER,
+    VOTER_SILENT,
+    VOTER_UNABLE, /* to write */
+    VOTER_DRAINED,
+    /* these each move, */
+    VOTER_TRANSFER, /* has named the leader */
+    VOTER_REMOVAL,  /* of a voter is under way */
+    VOTER_LOW_SPACE,
+    VOTER_STEPPED_DOWN,
+    VOTER_UNHEARD, /* it has not told its row in this term */
+    /* this one a move for a drain or a priority, */
+    VOTER_MAINTAINED, /* `maintain` has drained the leader, and hands over itself */
+    /* and these a move for a priority. */
+    VOTER_MAINTENANCE,
+    VOTER_EARLIER, /* a voter runs an earlier release */
+    VOTER_FEWER_LINKS,
+    /* Its priority does not help: */
+    VOTER_HAS_FAILED,
+    VOTER_RELAPSED,
+    VOTER_REPEATS_JOB,
+    /* There is no reason to move: */
+    VOTER_UNKNOWN, /* it tells no names */
+    VOTER_NO_BETTER,
+    /* The move comes later: */
+    VOTER_PACED,
+    VOTER_PAUSES,
+    VOTER_WAITS,
+    /* The move is due. The best comes last: */
+    VOTER_PREFERRED,
+    VOTER_TRY,
+    VOTER_BETTER,
+    VOTER_VERDICTS,
+};
+
+struct peer_verdict { /* as the leader reports it */
+    enum voter_verdict verdict;
+    uint32_t subject; /* application_key_hash() of the application that it is about; 0: none */
+    uint32_t wait_ms; /* until it ends by itself; 0: not known */
+};
 
 /* Copies without a name are counted, each kind apart. The numbers are in the peer protocol. */
 enum application_kind { KIND_TRUSTED_EXEC, KIND_EXEC, KIND_TIMED, KIND_STREAM, KIND_NAMED };
@@ -108,6 +166,12 @@ struct application_key {
     char name[APPLICATION_NAME_SIZE];
 };
 bool application_key_equal(const struct application_key *a, const struct application_key *b);
+uint32_t application_key_hash(const struct application_key *key);
+
+struct application_label { /* the name, or else the kind and number: "(exec 2)" */
+    char text[APPLICATION_NAME_SIZE];
+};
+struct application_label application_label(const struct application_key *key);
 
 bool application_list_counts(const struct application_list *list,
                              const struct application_key *key);
@@ -127,9 +191,11 @@ struct application_cell {
     uint32_t crashes;  /* copies that have ended by themselves since one has lasted on the leader */
     uint32_t finishes; /* of a job, in this leadership. On a follower: 1 if its last copy has */
     enum handover_motive cause; /* of its last end in this leadership */
-    bool is_trusted;            /* a user with rights has a copy */
+    bool is_trusted;            /* its last copy is that of a user with rights */
     bool is_starting;           /* a copy has not passed its check yet */
     bool has_crashed;           /* the last program has ended by itself */
+    bool has_relapsed; /* it has failed after a move for a priority, and was not repaired */
+    uint32_t start_ms; /* a copy that is starting has so long for that; 0: not told */
 };
 extern const struct application_cell application_cell_empty;
 void application_cell_age(struct application_cell *c, mono_ms ms);
@@ -144,6 +210,13 @@ static inline bool cell_works(const struct application_cell *c)
 {
     return cell_is_connected(c) &&
            !(c->cause && c->suspect_ms && c->since_ms < APPLICATION_LASTS_MS);
+}
+
+/* Can one copy replace the other? Any user can give any name, so rights need rights. */
+static inline bool cell_replaces(const struct application_cell *copy,
+                                 const struct application_cell *other)
+{
+    return cell_is_connected(copy) && (copy->is_trusted || !other->is_trusted);
 }
 
 static inline uint32_t cell_ended_ms(const struct application_cell *c)

@@ -41,6 +41,7 @@ static void add_motive(const struct node *n, struct raft_msg *m)
     if (m->type == RAFT_MSG_TIMEOUT_NOW) {
         m->motive = n->handover.current.phase ? n->handover.current.motive : MOTIVE_NONE;
         m->subject = m->motive ? n->handover.current.subject : 0;
+        m->moves = m->motive ? n->handover.current.moves : 0;
     } else if (m->term == n->offer.term + 1 && n->offer.motive && follows_offer(n, m)) {
         m->motive = n->offer.motive;
         m->subject = n->offer.subject;

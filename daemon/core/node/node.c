@@ -142,7 +142,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
         writes_on_reply(n, from, &msg->forward_reply);
         break;
     case PEER_PROGRESS_ASK:
-        report_on_ask(n, from, &msg->progress_ask);
+        motives_add_verdicts(n, report_on_ask(n, from, &msg->progress_ask));
         break;
     case PEER_PROGRESS:
         report_on_answer(n, from, msg->progress);

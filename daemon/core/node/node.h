@@ -367,6 +367,9 @@ struct node_settings { /* have to be the same on all members. 0: not told */
 struct node_settings node_member_settings(const struct node *n, raft_id id);
 void node_set_tls(struct node *n, const struct peer_tls *tls);
 void node_set_drained(struct node *n, bool is_drained);
+void node_set_priority(struct node *n, uint32_t priority); /* [node] priority */
+/* The leader's verdict on that member. It is VOTER_NONE if no leader has reported one. */
+struct peer_verdict node_member_verdict(const struct node *n, raft_id id);
 /* The longest time that a holder with a claim needs to stop its program; 0: no holder does so when
  * it is asked. */
 void node_set_grace(struct node *n, uint32_t grace_ms);

@@ -301,6 +301,7 @@ struct peer_progress {
         struct peer_links links;
         struct peer_host host;
         struct blob *row; /* as in struct peer_progress_ask */
+        struct peer_verdict verdict;
     } members[RAFT_MEMBERS_MAX];
 };
 

@@ -152,6 +152,8 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
             "leader, not yet entitled to act: the previous leader's claim expires in %" PRIu64
             " ms",
             view->claims_after - now);
+    } else if (applications_withhold_claims(n)) {
+        (void)snprintf(text, size, "leader with the priority 0: it looks for a successor first");
     }
 }
 
@@ -231,6 +233,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
                       : led_last(n, &view)      ? now - led_last(n, &view)
                                                 : UINT64_MAX,
     };
+    out->lease_remaining_ms *= !applications_withhold_claims(n);
     out->is_leader = out->lease_remaining_ms > 0;
     out->fence = out->leader ? view.term : 0;
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
@@ -244,6 +247,7 @@ void node_public_for_holder(const struct node *n, mono_ms now, struct node_publi
 {
     node_public_get(n, now, out);
     out->lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now));
+    out->lease_remaining_ms *= !applications_withhold_claims(n);
     out->is_leader = out->lease_remaining_ms > 0;
 }
 

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-enum { SCORES = 14 };
+enum { SCORES = 16 };
 
 struct scores { /* the first one that differs decides, and the higher one is better */
     uint64_t of[SCORES];
@@ -20,11 +20,13 @@ static struct scores scores_of(const struct successor *v, bool had_application)
         !v->host.is_drained,
         /* Otherwise two broken hosts would pass the leadership between them. */
         UINT32_MAX - v->host.suspicions,
+        v->host.priority > 0,
         v->host.has_lost ? v->host.lost_ms_ago : UINT64_MAX,
         v->host.strays,
         v->reach,
         !v->has_declined,
         UINT32_MAX - v->strands,
+        v->host.priority,
         !v->has_asked,
         UINT64_MAX - v->slowness,
         v->match,

@@ -14,6 +14,7 @@ struct successor_host {    /* what a voter offers to the applications of the lea
     bool has_lost;       /* one has ended there lately while it led, */
     uint32_t lost_ms_ago;
     uint64_t strays; /* the weight of those that no other voter has */
+    uint32_t priority;
 };
 
 struct successor { /* a voter that answers, and can write */

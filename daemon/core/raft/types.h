@@ -239,6 +239,7 @@ struct raft_msg {
     bool early;       /* the sender follows the rules of early elections (loyalty.c) */
     uint32_t motive;  /* of the hand-over behind a TIMEOUT_NOW or VOTE. The core ignores it */
     uint32_t subject; /* of that motive: a hash of the name of an application, or 0 */
+    uint32_t moves;   /* TIMEOUT_NOW: the count of the brake. The core ignores it, too */
     uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */
     struct raft_entry *entries; /* owned, with one reference per payload; NULL when none */
     uint32_t entries_count;

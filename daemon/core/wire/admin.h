@@ -85,6 +85,7 @@ struct admin_request {
     uint32_t grace_ms;  /* hold: it stops within this time. A change: it allows for such a stop */
     bool timed;         /* hold: its wait has a limit */
     bool starting;      /* hold: its program has not passed its check yet */
+    uint32_t start_ms;  /* hold: the program has so long for that */
     uint64_t after;     /* watch-key: a revision. leases: an id */
     struct admin_run run;
 };

@@ -205,6 +205,7 @@ static Raftd__Peer__Applications *applications_encode(struct peer_host host,
     m->other = host.applications[APPLICATION_OTHER];
     m->timed = host.applications[APPLICATION_TIMED];
     m->failures = host.failures;
+    m->priority = host.priority;
     m->failed_ms_ago = host.failed_ms_ago;
     return host.is_counted ? m : NULL;
 }
@@ -221,6 +222,7 @@ static struct peer_host host_decode(uint32_t bits, const Raftd__Peer__Applicatio
         host.applications[APPLICATION_TRUSTED] = m->trusted;
         host.applications[APPLICATION_TIMED] = m->timed;
         host.failures = m->failures;
+        host.priority = m->priority;
         host.failed_ms_ago = m->failed_ms_ago;
     }
     return host;
@@ -310,6 +312,9 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].host = host_encode(p->members[i].host);
         members[i].applications = applications_encode(p->members[i].host, &applications[i]);
         members[i].row = peer_row_encode(p->members[i].row, &room);
+        members[i].verdict = p->members[i].verdict.verdict;
+        members[i].subject = p->members[i].verdict.subject;
+        members[i].wait_ms = p->members[i].verdict.wait_ms;
         pointers[i] = &members[i];
     }
     m.seq = p->seq;
@@ -346,6 +351,9 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
         p->members[i].links = links_decode(m->members[i]->links);
         p->members[i].host = host_decode(m->members[i]->host, m->members[i]->applications);
         p->members[i].row = peer_row_decode(m->members[i]->row);
+        p->members[i].verdict = (struct peer_verdict){
+            m->members[i]->verdict < VOTER_VERDICTS ? m->members[i]->verdict : VOTER_UNKNOWN,
+            m->members[i]->subject, m->members[i]->wait_ms};
         uint32_t ability = (uint32_t)m->members[i]->ability;
         p->members[i].ability = ability < RAFT_SILENT ? (enum raft_ability)ability : RAFT_BEHIND;
     }

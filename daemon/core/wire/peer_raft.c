@@ -35,7 +35,7 @@ SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
 #define RAFT_FIELDS(X) \
     X(from) X(to) X(term) X(seq) X(stamp) X(session) X(index) X(log_term) X(chain) \
     X(commit) X(hint) X(reject) X(transfer) X(early) X(hold_ms) X(offset) X(done) \
-    X(motive) X(subject)
+    X(motive) X(subject) X(moves)
 /* clang-format on */
 
 static bool head_is_valid(const Raftd__Peer__Raft *m)

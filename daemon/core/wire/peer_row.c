@@ -26,6 +26,8 @@ static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
     m->trusted = e->cell.is_trusted;
     m->starting = e->cell.is_starting;
     m->crashed = e->cell.has_crashed;
+    m->relapsed = e->cell.has_relapsed;
+    m->start_ms = e->cell.start_ms;
 }
 
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
@@ -75,7 +77,9 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .cause = m->cause < MOTIVES ? m->cause : MOTIVE_STOPPED,
                                             .is_trusted = m->trusted,
                                             .is_starting = m->starting,
-                                            .has_crashed = m->crashed}};
+                                            .has_crashed = m->crashed,
+                                            .has_relapsed = m->relapsed,
+                                            .start_ms = m->start_ms}};
     field_copy_text(&m->name, e->key.name);
 }
 

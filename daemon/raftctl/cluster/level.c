@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/human.h"
+#include "base/releases.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
@@ -16,7 +17,7 @@
 #define NO_KEY_HAS_IT ((uint64_t)INT64_MAX) /* a revision */
 
 static const struct level {
-    const char *release; /* the first one that reads the level */
+    enum release_ability release;
     const char *brings;
     struct { /* a write that needs this level, and no higher one */
         const char *command;
@@ -24,8 +25,8 @@ static const struct level {
         uint64_t ttl_ms;
     } write;
 } levels[] = {
-    [2] = {"0.2.0", "leases, locks and watches", {"put-leased", 1, 60000}},
-    [3] = {"0.4.0", "keys above 480 bytes", {"del", STATE_SHORT_KEY_MAX + 1, 0}},
+    [2] = {RELEASE_READS_LEVEL_2, "leases, locks and watches", {"put-leased", 1, 60000}},
+    [3] = {RELEASE_READS_LEVEL_3, "keys above 480 bytes", {"del", STATE_SHORT_KEY_MAX + 1, 0}},
 };
 _Static_assert(sizeof levels / sizeof *levels == STATE_LEVEL_MAX + 1, "each level needs a row");
 
@@ -134,7 +135,7 @@ static void put_obstacle(const struct raising *r, const json_t *member, const ui
     buf_put_str(out, out->size ? ", and " : "");
     human_node(out, id, name);
     if (is_old) {
-        buf_printf(out, " runs a raftd before %s", levels[r->wanted].release);
+        buf_printf(out, " runs a raftd before %s", release_with(levels[r->wanted].release));
     } else {
         buf_put_str(out, " does not answer");
     }
@@ -162,7 +163,7 @@ static int explain_refusal(struct raising *r, struct ctl_error *e)
     }
     (void)ctl_fail(e, -RD_ENOT_READY,
                    "level %u needs all members to be up and to run %s or later, but %s", r->wanted,
-                   levels[r->wanted].release, buf_str(&obstacles));
+                   release_with(levels[r->wanted].release), buf_str(&obstacles));
     buf_done(&obstacles);
     return e->code;
 }
@@ -183,7 +184,7 @@ static int change(struct raising *r, uint64_t level, struct ctl_error *e)
         return ctl_fail(e, -RD_ENOT_READY,
                         "level %u needs all members to run %s or later, but the raftd on this "
                         "host is older. Upgrade and restart it",
-                        r->wanted, levels[r->wanted].release);
+                        r->wanted, release_with(levels[r->wanted].release));
     }
     const int code = write_nothing(r, e);
     return code == -RD_ENOT_READY || code == -RD_ETOO_LARGE ? explain_refusal(r, e) : code;
@@ -226,5 +227,5 @@ void render_level(const struct result *r, struct buf *out)
         buf_printf(out, "level %" PRIu64 " allows %s\n", i, levels[i].brings);
     }
     buf_printf(out, "this is permanent: a raftd before %s can no longer join the cluster\n",
-               levels[level].release);
+               release_with(levels[level].release));
 }

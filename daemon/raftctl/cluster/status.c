@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/human.h"
+#include "base/releases.h"
 #include "client/answer.h"
 #include "client/output.h"
 #include "client/terminal.h"
@@ -463,9 +464,8 @@ static void put_unreported_links(const json_t *members, struct buf *out)
     const size_t begin = out->size;
 
     ANSWER_FOREACH (m, members) {
-        const char *version = answer_text(m, "version");
-
-        if (json_array_size(members) > 2 && version && strverscmp(version, "0.5.0") < 0) {
+        if (json_array_size(members) > 2 &&
+            release_lacks(answer_text(m, "version"), RELEASE_REPORTS_LINKS)) {
             terminal_printf(out, "%s%s", out->size > begin ? ", " : "links     not reported by ",
                             answer_node(m).text);
         }
@@ -507,6 +507,35 @@ static void put_config(const json_t *config, struct buf *out)
     buf_put_str(out, out->size > begin ? "\n" : "");
 }
 
+/* Lists the members' priorities if one is set, and says why no voter with a higher one leads. */
+static void put_priorities(const json_t *status, const json_t *members, struct buf *out)
+{
+    enum { USUAL = 100 };
+    const uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
+    const size_t begin = out->size;
+    uint64_t of_leader = UINT64_MAX;
+    bool is_set = false;
+
+    ANSWER_FOREACH (m, members) {
+        const uint64_t priority = answer_number(m, "priority", USUAL);
+
+        terminal_printf(out, "%s%s %" PRIu64, out->size > begin ? ", " : "priority  ",
+                        answer_text(m, "name") ? answer_text(m, "name") : answer_node(m).text,
+                        priority);
+        is_set |= priority != USUAL;
+        of_leader = answer_number(m, "id", 0) == leader ? priority : of_leader;
+    }
+    ANSWER_FOREACH (m, members) {
+        const char *reason = answer_text(json_object_get(m, "verdict"), "reason");
+
+        if (reason && answer_number(m, "priority", USUAL) > of_leader) {
+            terminal_printf(out, ". %s is preferred, but %s", answer_node(m).text, reason);
+        }
+    }
+    buf_put_u8(out, '\n');
+    out->size = is_set ? out->size : begin;
+}
+
 void render_status(const struct result *r, struct buf *out)
 {
     bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
@@ -521,6 +550,7 @@ void render_status(const struct result *r, struct buf *out)
     put_config(json_object_get(r->answer, "config"), out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);
+    put_priorities(r->answer, members, out);
     status_put_applications(r->answer, SIZE_MAX, out);
     put_log(r->answer, out);
     put_tls(r->answer, out);

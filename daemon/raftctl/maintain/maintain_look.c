@@ -476,26 +476,43 @@ static void put_application(const struct application_name *name, struct buf *out
 
 static void put_outage(const struct look *l, struct buf *out)
 {
-    terminal_printf(out, "%s%s would run nowhere without ",
-                    l->outlook.application.is_given ? l->outlook.application.label
-                                                    : "an application",
-                    l->outlook.application.is_given ? "" : " that has no name");
+    const struct applications_view view = applications_view_of(&l->view.cluster);
+    const size_t begin = out->size;
+
+    APPLICATION_VIEW_EACH (a, &view) {
+        if (l->outlook.applications >> (a - view.all) & 1) {
+            buf_put_str(out, out->size == begin ? "" : l->outlook.is_split ? " or " : " and ");
+            terminal_safe(out,
+                          a->name.is_given ? a->name.label : "an application that has no name");
+        }
+    }
+    buf_put_str(out, " would run nowhere without ");
     cluster_view_put_member(&l->view.cluster, l->outlook.member, out);
 }
 
 static void put_failed(const struct look *l, struct buf *out)
 {
     put_outage(l, out);
-    buf_put_str(out, ", because it has failed on each voter that could take over. Repair one of "
-                     "those with raftctl maintain. If the cause is gone, start it there again");
+    buf_put_str(
+        out, ", because it has failed on each voter that could take over. Repair such a voter with "
+             "raftctl maintain. If the cause is gone, start or restart the copy on that voter");
 }
 
 static void put_no_heir(const struct look *l, struct buf *out)
 {
     put_outage(l, out);
-    buf_put_str(out, l->outlook.is_split
-                         ? ", because no other voter has all of its applications. Start them on one"
-                         : ". Start it on another voter that is not drained");
+    buf_put_str(
+        out, l->outlook.is_split
+                 ? ", because no other voter has all applications. Start all of them on one voter"
+                 : ". Start a copy on another voter that is not drained");
+}
+
+static void put_no_rights(const struct look *l, struct buf *out)
+{
+    put_outage(l, out);
+    buf_put_str(out,
+                ", unless the waiting copy of a user without rights is the same program. If it is "
+                "not, start a copy with rights on another voter");
 }
 
 static void put_turn(const struct look *l, struct buf *out)
@@ -531,6 +548,7 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
                                                        [OBSTACLE_FAILED] = put_failed,
                                                        [OBSTACLE_APPLICATION] = put_no_heir,
                                                        [OBSTACLE_UNNAMED] = put_no_heir,
+                                                       [OBSTACLE_NO_RIGHTS] = put_no_rights,
                                                        [OBSTACLE_LAST_COPY] = put_no_heir,
                                                        [OBSTACLE_TURN] = put_turn,
                                                        [OBSTACLE_BUSY] = put_busy,
@@ -625,6 +643,20 @@ void look_put_lost(const struct look *l, struct buf *out)
     buf_done(&missed);
 }
 
+static void put_start_limit(const struct look *l, struct buf *out)
+{
+    const struct applications_view view = applications_view_of(&l->view.cluster);
+    const uint64_t limit_ms =
+        applications_view_find(&view, l->duties.all[l->duties.worst].name.label)->start_limit_ms;
+
+    if (limit_ms && l->view.cluster.leader != l->view.cluster.self) {
+        buf_printf(
+            out,
+            ". First it has about %s to pass its check. If it does not, this member takes over",
+            human_duration_text(limit_ms).text);
+    }
+}
+
 void look_put_exec(const struct look *l, struct buf *out)
 {
     put_application(&l->duties.all[l->duties.worst].name, out);
@@ -635,6 +667,7 @@ void look_put_exec(const struct look *l, struct buf *out)
     } else {
         buf_put_str(out, "the next leader");
     }
+    put_start_limit(l, out);
 }
 
 void look_put_lost_exec(const struct look *l, struct buf *out)

@@ -145,6 +145,7 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
     }
     app->asked_at = s->now;
     app->grace_ms = r->grace_ms;
+    app->start_ms = r->start_ms;
     node_application_set_starting(s->node, app, r->starting);
     commands_query(server, call, r);
 }

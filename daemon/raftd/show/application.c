@@ -1,5 +1,6 @@
 /* The applications of the leader: the facts for their rows, and warnings of a hand-over. */
 #include "base/human.h"
+#include "base/releases.h"
 #include "core/raft/membership.h"
 #include "raftd/show/application_list.h"
 #include "raftd/show/show.h"
@@ -8,7 +9,7 @@ static bool tells_only_counts(const struct server *s, raft_id id)
 {
     const struct peer_hello *hello = node_peer_hello(s->node, id);
 
-    return hello && strverscmp(hello->version, "0.8.0") < 0;
+    return hello && release_lacks(hello->version, RELEASE_TELLS_NAMES);
 }
 
 /* A member that is cut off cannot tell that in its row, but its hand-over may have told it. */
@@ -36,7 +37,7 @@ void show_applications(const struct server *s, struct report_status *out)
     a->is_down = a->state ? application_is_down(a->state) : REPORT_UNKNOWN;
     a->count = peer_host_count(node_member_host(s->node, out->id), APPLICATION_RANKS);
     find_starved(&s->leaders, a);
-    application_list_fill(out, tells_only_counts(s, out->public.leader));
+    application_list_fill(out, !tells_only_counts(s, out->public.leader));
 }
 
 struct peer_host show_application_host(const struct server *s)
@@ -59,15 +60,16 @@ static uint32_t put_lacking(const struct server *s, raft_id id, bool only_named,
     uint32_t count = 0;
 
     TABLE_EACH (a, t) {
+        const struct application_cell *c = table_cell_on(t, a, id);
         bool is_wanted = a->is_expected;
 
         for (uint32_t i = 0; i < t->members_count; i++) {
             is_wanted |= cell_is_recent(&a->on[i]);
         }
         if (is_wanted && !a->is_stray && (a->key.kind == KIND_NAMED || !only_named) &&
-            !cell_is_connected(table_cell_on(t, a, id))) {
-            buf_printf(out, "%s%s", count++ ? " or " : "no copy of ",
-                       application_label(&a->key).text);
+            (!cell_is_connected(c) || (a->rank == APPLICATION_TRUSTED && !c->is_trusted))) {
+            buf_printf(out, "%s%s%s", count++ ? " or " : "no copy of ",
+                       application_label(&a->key).text, cell_is_connected(c) ? " with rights" : "");
         }
     }
     return count;
@@ -85,7 +87,7 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
     }
     const uint64_t had = peer_host_count(before, APPLICATION_RANKS),
                    has = peer_host_count(host, APPLICATION_RANKS);
-    const bool may_lack = is_known && (has < had || !tells_only_counts(s, id));
+    const bool may_lack = is_known && (!has || !tells_only_counts(s, id));
     const uint32_t lacking = may_lack ? put_lacking(s, id, !has, out) : 0;
 
     if (lacking) {
@@ -110,31 +112,82 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
     }
 }
 
-/* A member of 0.6.0 or earlier does not tell of all its applications, so it may have each one. */
-static bool has_standby(const struct application_table *t, const struct table_column *a)
+/* Returns a bit for each application of the leader that the member in this place lacks. A member that
+ * tells no names may have each one. */
+static uint64_t lacked_by(const struct application_table *t, uint32_t member)
 {
-    for (uint32_t i = 0; i < t->members_count; i++) {
-        if (i != t->leader && t->members[i].is_voter &&
-            (cell_is_connected(&a->on[i]) || !t->members[i].host.is_counted)) {
-            return true;
+    uint64_t set = 0;
+
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader];
+
+        if (cell_is_connected(own) && t->members[member].tells_names &&
+            !cell_replaces(&a->on[member], own)) {
+            set |= UINT64_C(1) << (a - t->columns);
         }
     }
-    return false;
+    return set;
+}
+
+/* Returns the applications that the possible successors lack; 0: one of them has all. */
+static uint64_t lacked_by_successors(const struct server *s, const struct application_table *t)
+{
+    uint64_t set = 0;
+
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        const enum voter_verdict verdict = node_member_verdict(s->node, t->members[i].id).verdict;
+
+        if (i != t->leader && t->members[i].is_voter && verdict != VOTER_SILENT &&
+            verdict != VOTER_UNABLE) {
+            if (!lacked_by(t, i)) {
+                return 0;
+            }
+            set |= lacked_by(t, i);
+        }
+    }
+    return set;
+}
+
+/* Has the leader a higher priority than each other voter, which would hand back to it? */
+static bool is_preferred(const struct application_table *t)
+{
+    if (t->leader == t->members_count || t->members[t->leader].host.is_drained) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        const uint32_t priority = t->members[i].host.priority;
+
+        if (i != t->leader && t->members[i].is_voter &&
+            (!priority || priority >= t->members[t->leader].host.priority)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void show_warn_of_step_down(const struct server *s, struct buf *out)
 {
     const struct application_table *t = node_applications(s->node);
     const bool has_successor = membership_voters(raft_membership(node_raft(s->node))) > 1;
-    uint32_t count = 0;
+    const uint64_t lacked = lacked_by_successors(s, t);
+    const size_t begin = out->size;
 
     TABLE_EACH (a, t) {
-        if (has_successor && cell_is_connected(&a->on[t->leader]) && !has_standby(t, a)) {
-            buf_printf(out, "%s%s", count++ ? " or " : "no other voter has ",
+        if (lacked >> (a - t->columns) & 1) {
+            buf_printf(out, "%s%s",
+                       out->size > begin ? ", "
+                                         : "the step-down stops an application, because no other "
+                                           "voter has all of them. Missing there: ",
                        application_label(&a->key).text);
         }
     }
-    if (count) {
-        buf_printf(out, ", so the step-down stops the only %s", count > 1 ? "copies" : "copy");
+    if (lacked) {
+        buf_put_str(out, ". Start each one on another voter");
+    } else if (has_successor && is_preferred(t)) {
+        buf_printf(
+            out,
+            "%s has the highest priority, so the leadership will return to it after 30s. To keep "
+            "it away, use raftctl transfer, or drain that member",
+            node_label(s->node, t->members[t->leader].id).text);
     }
 }

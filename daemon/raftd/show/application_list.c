@@ -4,27 +4,11 @@
 #include <stdlib.h>
 
 #include "base/human.h"
-#include "core/node/leadership/placement.h"
+#include "raftd/show/verdicts.h"
 
 #define MEMBER_EACH(m, s)                                                                          \
     for (const struct report_member *(m) = (s)->members.rows;                                      \
          (m) < (s)->members.rows + (s)->members.count; (m)++)
-
-struct application_label application_label(const struct application_key *key)
-{
-    static const char *const kinds[] = {[KIND_TRUSTED_EXEC] = "exec",
-                                        [KIND_EXEC] = "user exec",
-                                        [KIND_TIMED] = "timed exec",
-                                        [KIND_STREAM] = "sidecar"};
-    struct application_label label;
-
-    if (key->kind == KIND_NAMED) {
-        memcpy(label.text, key->name, sizeof label.text);
-    } else {
-        (void)snprintf(label.text, sizeof label.text, "(%s %u)", kinds[key->kind], key->number + 1);
-    }
-    return label;
-}
 
 static const struct application_cell *cell_of(const struct report_status *s,
                                               const struct application_row *r, raft_id member)
@@ -76,7 +60,7 @@ static const char *verb_of(const struct application_row *r)
     return shows_start(r) ? "is starting" : verbs[r->state];
 }
 
-/* Why the leadership does not move to this member; NULL: no reason is known. */
+/* What keeps this member from leading; NULL: nothing does. */
 static const char *obstacle_of(const struct report_member *m)
 {
     return m->answers == REPORT_NO       ? "does not answer"
@@ -162,17 +146,6 @@ static void put_other_losses(const struct report_status *s, const struct applica
     }
 }
 
-static bool has_all_that_run(const struct report_status *s, raft_id member)
-{
-    APPLICATION_ROW_EACH (r, s) {
-        if (r->state == APPLICATION_RUNS && !r->column->is_stray &&
-            !cell_is_connected(cell_of(s, r, member))) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool waits_on_voter(const struct report_status *s, const struct application_row *r,
                            const struct report_member *m)
 {
@@ -199,43 +172,32 @@ static bool may_run_as_another(const struct report_status *s, const struct appli
     return false;
 }
 
-/* If each voter that could take over is suspect, names one of them and returns true. */
-static bool put_suspicion(const struct report_status *s, const struct application_row *r,
-                          struct buf *out)
+/* Returns the voter with a waiting copy that is closest to getting the leadership; NULL: none waits. */
+static const struct report_member *best_standby(const struct report_status *s,
+                                                const struct application_row *r)
 {
-    const struct table_column *suspect = NULL;
-    const struct report_member *voter = NULL;
+    const struct report_member *best = NULL;
 
     MEMBER_EACH (m, s) {
-        if (waits_on_voter(s, r, m) && !obstacle_of(m) && has_all_that_run(s, m->id)) {
-            voter = m;
-            suspect = placement_obstacle(s->application.table, r->column, m->id);
-            if (!suspect || !table_cell_on(s->application.table, suspect, m->id)->suspect_ms) {
-                return false;
-            }
+        if (waits_on_voter(s, r, m) && (!best || m->verdict.verdict > best->verdict.verdict)) {
+            best = m;
         }
     }
-    if (suspect) {
-        buf_put_str(out, ". The leadership stays, because ");
-        human_node(out, voter->id, voter->name);
-        buf_printf(out, " is suspect after a loss of %s. To end that, restart that waiting copy",
-                   application_label(&suspect->key).text);
-    }
-    return suspect != NULL;
+    return best;
 }
 
-/* If a drained voter could take over, names it and returns true. */
-static bool put_drain(const struct report_status *s, const struct application_row *r,
-                      struct buf *out)
+/* Appends why the leadership does not move to a waiting copy. False: the leader gives no reason. */
+static bool put_verdict(const struct report_status *s, const struct application_row *r,
+                        struct buf *out)
 {
-    MEMBER_EACH (m, s) {
-        if (waits_on_voter(s, r, m) && m->host.is_drained && has_all_that_run(s, m->id)) {
-            buf_put_str(out, ". To let it move, run raftctl undrain on ");
-            human_node(out, m->id, m->name);
-            return true;
-        }
+    const struct report_member *best = best_standby(s, r);
+    const size_t begin = out->size;
+
+    buf_put_str(out, ". The leadership stays, because ");
+    if (!best || !verdict_put_reason(&s->members, best, out)) {
+        out->size = begin;
     }
-    return false;
+    return out->size > begin;
 }
 
 static bool is_known(const struct report_status *s, const struct application_row *r)
@@ -266,7 +228,7 @@ static void put_remedy(const struct report_status *s, const struct application_r
     } else if (r->column->is_expected && !is_known(s, r)) {
         buf_put_str(out, ". No member reports that name. Start it on the leader, or correct "
                          "[cluster] applications in raftd.conf");
-    } else if (!put_suspicion(s, r, out)) {
+    } else if (!put_verdict(s, r, out)) {
         buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
                                     : ". Start it on the leader");
     }
@@ -278,11 +240,10 @@ static void put_summary(const struct report_status *s, const struct application_
     put_state(s, r, out);
     const bool could_move = put_standbys(s, r, out);
     put_other_losses(s, r, out);
-    if (r->is_down && put_drain(s, r, out)) {
-        return;
-    }
     if (r->state == APPLICATION_NOWHERE && r->is_down) {
         put_remedy(s, r, could_move, out);
+    } else if (r->is_down) {
+        (void)put_verdict(s, r, out);
     } else if (r->finishes > 1 && r->column->rank != APPLICATION_TIMED) {
         buf_put_str(out, ". If that is no job, use raftctl exec --name");
     } else if (r->state == APPLICATION_DONE && could_move) {
@@ -349,15 +310,10 @@ void application_list_remark(const struct report_status *s, struct buf *line)
 /* Does it wait only on voters that lack another application? */
 static bool needs_lock(const struct report_status *s, const struct application_row *r)
 {
-    bool waits = false, could_join = false;
+    const struct report_member *best = best_standby(s, r);
 
-    MEMBER_EACH (m, s) {
-        if (waits_on_voter(s, r, m)) {
-            waits = true;
-            could_join |= has_all_that_run(s, m->id);
-        }
-    }
-    return r->is_down && r->state == APPLICATION_NOWHERE && waits && !could_join;
+    return r->is_down && r->state == APPLICATION_NOWHERE && best &&
+           best->verdict.verdict == VOTER_LACKS;
 }
 
 /* While it moves after a crash, the next copy has all of its time ahead. */
@@ -369,35 +325,19 @@ static uint32_t proving_ms(const struct report_status *s, const struct applicati
                                                           : r->column->proving_ms;
 }
 
-/* A leader of 0.7.0 has one verdict. That is about the applications that it lacks, or else about
- * all. */
-static enum application_state guess_state(const struct report_application *all,
-                                          const struct table_column *a)
-{
-    bool lacks_one = false;
-
-    TABLE_EACH (other, all->table) {
-        lacks_one |= other->state == APPLICATION_NOWHERE;
-    }
-    const bool is_meant = a->state == (lacks_one ? APPLICATION_NOWHERE : APPLICATION_RUNS);
-    return is_meant && all->state > APPLICATION_RUNS ? all->state : a->state;
-}
-
 /* The leader's verdict counts, so that all members have the same one. */
-static struct application_row row_of(const struct report_status *s, const struct table_column *a,
-                                     bool is_guessed)
+static struct application_row row_of(const struct report_status *s, const struct table_column *a)
 {
     const struct report_application *all = &s->application;
     struct application_row r = {.column = a, .state = APPLICATION_NONE};
 
     if (all->state) {
-        r.state = is_guessed ? guess_state(all, a) : a->state;
-        r.is_down = application_is_down(all->state) &&
-                    (is_guessed ? application_is_down(r.state) : a->is_down);
+        r.state = a->state;
+        r.is_down = application_is_down(all->state) && a->is_down;
         r.finishes = cell_of(s, &r, s->public.leader)->finishes;
         r.is_starting = cell_of(s, &r, s->public.leader)->is_starting;
         r.proving_ms = proving_ms(s, &r);
-    } else if (!is_guessed) {
+    } else {
         MEMBER_EACH (m, s) {
             if (a->key.kind == KIND_NAMED || cell_is_recent(cell_of(s, &r, m->id))) {
                 r.state = APPLICATION_UNKNOWN;
@@ -416,15 +356,15 @@ static int compare_rows(const void *first, const void *second)
     return order ? order : strverscmp(application_label(a).text, application_label(b).text);
 }
 
-void application_list_fill(struct report_status *s, bool is_guessed)
+void application_list_fill(struct report_status *s, bool has_names)
 {
     struct report_application *all = &s->application;
     struct buf line = BUF_INIT;
     bool stays_down = false;
 
     TABLE_EACH (a, all->table) {
-        all->rows[all->rows_count] = row_of(s, a, is_guessed);
-        all->rows_count += all->rows[all->rows_count].state != APPLICATION_NONE;
+        all->rows[all->rows_count] = row_of(s, a);
+        all->rows_count += has_names && all->rows[all->rows_count].state != APPLICATION_NONE;
     }
     qsort(all->rows, all->rows_count, sizeof *all->rows, compare_rows);
     for (struct application_row *r = all->rows; r < all->rows + all->rows_count; r++) {
@@ -448,6 +388,7 @@ static void put_copies(struct jw *j, const struct report_status *s, const struct
 
     jw_u64_or_null(j, "runs_on", cell_is_connected(own), s->public.leader);
     jw_u64_or_null(j, "age_ms", r->state && own->since_ms < APPLICATION_LONG_AGO, own->since_ms);
+    jw_u64_or_null(j, "start_limit_ms", r->is_starting && own->start_ms, own->start_ms);
     jw_array(j, "waits_on");
     MEMBER_EACH (m, s) {
         if (application_copy(s, r, m->id).waits) {

@@ -9,11 +9,6 @@
     for (const struct application_row *(r) = (s)->application.rows;                                \
          (r) < (s)->application.rows + (s)->application.rows_count; (r)++)
 
-struct application_label { /* the name, or else the kind and number: "(exec 2)" */
-    char text[APPLICATION_NAME_SIZE];
-};
-struct application_label application_label(const struct application_key *key);
-
 enum application_loss { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
 
 struct application_copy { /* an application on one member */
@@ -24,8 +19,8 @@ struct application_copy { /* an application on one member */
 struct application_copy application_copy(const struct report_status *s,
                                          const struct application_row *r, raft_id member);
 
-/* Completes s->application. Needs the members. `is_guessed`: the leader tells only counts. */
-void application_list_fill(struct report_status *s, bool is_guessed);
+/* Completes s->application. Needs the members. Without `has_names`, the leader tells only counts, and there are no rows. */
+void application_list_fill(struct report_status *s, bool has_names);
 /* For the verdict: names each application that runs, but may not after a fail-over. */
 void application_list_remark(const struct report_status *s, struct buf *line);
 void application_list_put(struct jw *j, const struct report_status *s);

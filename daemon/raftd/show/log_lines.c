@@ -120,7 +120,8 @@ static void log_motive(const struct server *s, const struct node_out *out)
         [MOTIVE_FAILED] = "the application has failed here: handing over to a voter that has it",
         [MOTIVE_MAJORITY] =
             "this leader lost the majority, so its program was stopped: handing over",
-        [MOTIVE_DRAINED] = "this leader is drained: handing over to a voter that is not"};
+        [MOTIVE_DRAINED] = "this leader is drained: handing over to a voter that is not",
+        [MOTIVE_PRIORITY] = "a voter has a higher priority: handing over to it"};
 
     if (out->began.motive == MOTIVE_LINKS) {
         log_warning("raft", "no link to a member: handing over to a voter that reaches it",

@@ -6,6 +6,7 @@
 #include "base/jw.h"
 #include "raftd/show/application_list.h"
 #include "raftd/show/lock_changes.h"
+#include "raftd/show/verdicts.h"
 
 static void put_known(struct jw *j, const char *key, uint64_t v)
 {
@@ -78,6 +79,7 @@ static void put_host(struct jw *j, struct peer_host host)
     }
     jw_u64_or_null(j, "applications", host.is_told, peer_host_count(host, APPLICATION_RANKS));
     jw_u64_or_null(j, "application_failed_ms", host.failures > 0, host.failed_ms_ago);
+    jw_u64_or_null(j, "priority", host.priority > 0, peer_host_priority(host));
 }
 
 static void put_authority(struct jw *j, const char *key, uint64_t id)
@@ -108,7 +110,8 @@ static void put_member_tls(struct jw *j, const struct peer_tls *tls)
     jw_array_end(j);
 }
 
-static void put_member(struct jw *j, const struct report_member *m)
+static void put_member(struct jw *j, const struct report_members *all,
+                       const struct report_member *m)
 {
     jw_object(j, NULL);
     jw_u64(j, "id", m->id);
@@ -129,6 +132,7 @@ static void put_member(struct jw *j, const struct report_member *m)
     put_nonzero(j, "protocol", m->protocol);
     put_answers(j, m);
     put_host(j, m->host);
+    verdict_put(j, all, m);
     put_member_tls(j, &m->tls);
     jw_object_end(j);
 }
@@ -137,7 +141,7 @@ static void put_member_list(struct jw *j, const struct report_members *m)
 {
     jw_array(j, "members");
     for (uint32_t i = 0; i < m->count; i++) {
-        put_member(j, &m->rows[i]);
+        put_member(j, m, &m->rows[i]);
     }
     jw_array_end(j);
 }

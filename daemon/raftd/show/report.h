@@ -41,6 +41,7 @@ struct report_member {
     const char *disk;                       /* as it reports; NULL: not known */
     raft_id cannot_reach[RAFT_MEMBERS_MAX]; /* members that are known to run; 0 ends the list */
     struct peer_host host;
+    struct peer_verdict verdict;
     struct peer_tls tls;
     bool connected;
     char trouble[REPORT_TROUBLE_SIZE]; /* why there is no link; "": there is one */
@@ -52,6 +53,7 @@ struct report_members {
     uint32_t count;
     struct report_member rows[RAFT_MEMBERS_MAX];
     struct node_formers former;
+    const struct application_table *applications; /* that the verdicts are about */
 };
 
 struct report_leader {

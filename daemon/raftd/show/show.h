@@ -13,7 +13,8 @@ struct peer_host show_application_host(const struct server *s);
 /* Appends a sentence if the application of `before` cannot or should not run on this next leader. */
 void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host before,
                             struct buf *out);
-/* Appends a sentence if an application of the leader could run on no other voter. */
+/* Appends a sentence if an application of the leader could run on no other voter, or if the
+ * leadership would return for a priority. */
 void show_warn_of_step_down(const struct server *s, struct buf *out);
 
 /* view.c: plain data for report.h. Strings are borrowed until the node's next turn. */

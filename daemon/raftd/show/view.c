@@ -106,6 +106,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .protocol = words.protocol,
                                   .invited = invited,
                                   .host = node_member_host(s->node, member->id),
+                                  .verdict = node_member_verdict(s->node, member->id),
                                   .tls = node_member_tls(s->node, member->id),
                                   .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
@@ -138,6 +139,7 @@ void show_members(const struct server *s, struct report_members *out)
     out->index = m->index;
     out->pending = raft_membership(node_raft(s->node))->index > m->index;
     out->count = m->members_count;
+    out->applications = node_applications(s->node);
     node_former_members(s->node, &out->former);
     for (uint32_t i = 0; i < m->members_count; i++) {
         view_member(s, &m->members[i], &health, &out->rows[i]);

@@ -11,7 +11,8 @@ import sys
 import pytest
 from admin_socket import ERRORS, AdminSocket
 from exec_jobs import Exec
-from harness import RAFTD, wait_until
+from harness import CALM, RAFTD, wait_until
+from maintenance import Command
 from releases import VERSIONS, with_each
 from views import leader_of
 
@@ -122,6 +123,24 @@ def test_a_named_exec_runs_beside_an_earlier_raftd(make_cluster, stack, old):
     cluster[2].ctl("transfer", 1)
     job.running(seconds=20)
     assert not cluster[2].status()["health"]["differences"]
+
+
+@WITHOUT_NAMES
+def test_a_service_moves_to_and_from_an_earlier_raftd(make_cluster, stack, old):
+    cluster = make_cluster(3, options=CALM)
+    cluster[2].build = cluster[3].build = old
+    cluster.formed()[1].ok("transfer", 1)
+    first, second = named(stack, cluster[1], "billing"), named(stack, cluster[3], "billing")
+    first.running(seconds=20)
+    counts(cluster[3], 1)
+    assert Command(cluster[1], "maintain", "--dry-run").ends().text.startswith("the member can")
+    first.signal(signal.SIGTERM)
+    second.running(seconds=20)
+    third = named(stack, cluster[1], "billing")
+    counts(cluster[1], 1)
+    assert cluster[1].status()["application"]["state"] == "runs"
+    second.signal(signal.SIGTERM)
+    third.running(seconds=20)
 
 
 @WITHOUT_NAMES

@@ -109,11 +109,25 @@ def test_a_suspicion_that_keeps_the_leadership_has_its_remedy(trio, start, suspe
     former, leader, _ = trio
     crash(former, suspect)
     start(leader, "billing").running(seconds=20)
+    if suspect == "mail":  # otherwise a suspect copy would be better than none
+        crash(leader, "mail")
     jobs = {name: start(former, name) for name in ("billing", "mail")}
     assert f"suspect after a loss of {suspect}" in application(leader, "mail", down=True)["summary"]
     jobs[suspect].signal(signal.SIGTERM)
     wait_until(lambda: copies(former) == 1, 20, "the leader knows of its end")
     start(former, suspect).running(seconds=30)
+
+
+def test_health_names_the_transfer_that_keeps_an_application_down(trio, start):
+    old, named, _ = trio
+    job = start(old, "web")
+    job.running(seconds=20)
+    old.ok("transfer", named.id)
+    job.wait()
+    start(old, "web")
+    for node in trio:
+        wait_until(lambda: f"raftctl transfer holds the leadership on n{named.id}" in verdict(node)[1], 20, "why")
+        assert "raftctl step-down ends that" in verdict(node)[1]
 
 
 def test_an_expected_name_that_no_member_knows_may_be_wrong(make_cluster):
@@ -301,7 +315,7 @@ def test_health_does_not_pass_a_copy_that_is_only_starting_after_failures(trio, 
 
 
 @pytest.mark.upgrade
-def test_the_previous_release_takes_a_copy_that_is_starting_for_one_that_runs(trio, tmp_path):
+def test_the_previous_release_tells_that_a_copy_is_starting(trio, tmp_path):
     leader, other, _ = trio
     other.stop()
     other.build = build_of(VERSIONS[-1])
@@ -312,4 +326,4 @@ def test_the_previous_release_takes_a_copy_that_is_starting_for_one_that_runs(tr
         with checked(other, None, tmp_path / "never") as job:
             wait_until(lambda: other.ctl("transfer", other.id).code == 0, 30, "the previous release leads")
             job.running(seconds=20)
-            application(leader, None, state="runs", runs_on=other.id, starting=False)
+            application(leader, None, state="starting", runs_on=other.id, starting=True)

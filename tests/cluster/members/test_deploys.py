@@ -144,6 +144,19 @@ def test_a_bad_version_on_all_hosts_at_once(nodes, service, kind, is_named, vers
 
 
 @pytest.mark.slow
+def test_the_sound_host_takes_over_after_the_first_start_that_fails_its_check(nodes, service):
+    sound = nodes[0]
+    service(nodes, "mail")
+    web = service(nodes, kind="checked")
+    for node in nodes[1:]:
+        web.deploy(node, "bad").ends()
+    web.deploy(sound, "bad").ends(125, "to pass its check. If it does not, this member takes over")
+    wait_until(lambda: web.starts()[-1] == (sound.id, "good"), 30, "the sound copy runs")
+    assert len({node for node, version in web.starts() if version == "bad"}) == 1
+    assert [change["motive"] for change in nodes[1].ok("history")["changes"]][-2:] == ["maintain"] * 2
+
+
+@pytest.mark.slow
 def test_a_version_that_is_bad_on_all_hosts_is_rolled_back(nodes, service):
     web = service(nodes, version="bad")
     wait_until(lambda: len(set(web.starts())) == 3, 60, "it has failed on each host")
@@ -238,16 +251,42 @@ def test_a_removal_says_that_a_sidecar_stops_whose_standbys_have_just_gone(nodes
         Command(nodes[0], "remove-server", nodes[0].id, "--dry-run").ends(0, "would warn: web would run nowhere")
 
 
-@pytest.mark.parametrize("has_standby", [False, True])
-def test_a_step_down_warns_before_it_stops_the_only_copy(nodes, has_standby):
+def test_a_removal_names_each_application_that_may_stop(nodes, service):
+    def warning():
+        return Command(nodes[0], "remove-server", nodes[0].id, "--dry-run").ends().text
+
+    first, second = service(nodes[:1], "first"), service(nodes[:1], "second")
+    assert "first and second would run nowhere" in warning()
+    first.start(nodes[1])
+    second.start(nodes[2])
+    assert "first or second would run nowhere" in warning()
+
+
+def test_a_copy_without_rights_is_no_standby_for_root(nodes, service):
+    service(nodes[:1])
+    with contextlib.ExitStack() as stack:
+        announce(stack, nodes[1], "web")
+        for words in ["maintain"], ["drain"], ["demote", nodes[0].id], ["remove-server", nodes[0].id]:
+            assert dry_run(nodes[0], *words) == {"no_rights": "warn"}
+        Command(nodes[0], "transfer", nodes[1].id).ends(0, "no copy of web with rights")
+
+
+@pytest.mark.parametrize("standby", ["none", "sound", "dead", "without rights"])
+def test_a_step_down_warns_before_it_stops_the_only_copy(nodes, standby):
     with contextlib.ExitStack() as stack:
         job = stack.enter_context(Exec(nodes[0], "sh", "-c", "trap '' TERM; echo deaf >&2; sleep 1d",
                                        options=["--name", "web", "--grace", "1h"]))
         job.said("deaf")
-        if has_standby:
+        if standby == "without rights":
             announce(stack, nodes[1], "web")
+        elif standby != "none":
+            stack.enter_context(Exec(nodes[1], "sleep", "1d", options=["--name", "web"]))
+            wait_until(lambda: told_of(nodes[1])["exec"], 30, "the standby waits")
+        if standby == "dead":
+            nodes[1].kill()
+            wait_until(lambda: not told_of(nodes[1])["connected"], 30, "the leader has lost it")
         command = Command(nodes[0], "step-down").says("waiting until the program")
-        assert job.commands() and ("no other voter has web" in command.text) != has_standby
+        assert job.commands() and ("Missing there: web." in command.text) == (standby != "sound")
         command.kill()
 
 

@@ -5,49 +5,13 @@ import contextlib
 import os
 import signal
 import subprocess
-import threading
 
 import pytest
 from exec_jobs import Exec, announce, claims_expire, told_of
 from harness import CALM, as_nobody, wait_until
 from maintenance import Command
+from restarted import BROKEN, SOUND, Unit
 from views import leader_of
-
-SOUND, BROKEN = "exec sleep 1d", "exit 1"
-
-
-class Unit:
-    """Runs `raftctl exec`, and restarts it as systemd would. Each start of the program adds its node to a file."""
-
-    def __init__(self, node, name, script, is_named):
-        self.node, self.log, self.job = node, node.cluster.dir / f"{name}.starts", None
-        self.command = ("sh", "-c", f"echo $RAFTD_NODE_ID >>{self.log}; {script}")
-        self.options = ["--name", name] * is_named
-        self.log.touch()
-        self.is_stopped = threading.Event()
-        self.thread = threading.Thread(target=self.supervise)
-        self.thread.start()
-
-    def supervise(self):
-        while not self.is_stopped.is_set():
-            with Exec(self.node, *self.command, options=self.options) as self.job:
-                while self.job.process.poll() is None and not self.is_stopped.wait(0.05):
-                    pass
-                self.job.process.terminate()
-                self.job.process.wait()
-            self.is_stopped.wait(1)
-
-    def stop(self):
-        self.is_stopped.set()
-        self.thread.join()
-
-    def starts(self):
-        return [int(word) for word in self.log.read_text().split()]
-
-    def runs(self, seconds=30):
-        wait_until(lambda: self.job and self.job.commands() and self.starts()[-1:] == [self.node.id], seconds,
-                   f"{self.log.stem} runs on n{self.node.id}")
-        return self
 
 
 @pytest.fixture(name="stack")
@@ -58,9 +22,9 @@ def _stack(make_cluster):
 
 @pytest.fixture(name="unit")
 def _unit(stack):
-    def start(node, name, script=SOUND, is_named=True):
+    def start(node, name, script=SOUND, is_named=True, options=()):
         before = told_of(node)["applications"]
-        made = Unit(node, name, script, is_named)
+        made = Unit(node, name, script, is_named, options)
         stack.callback(made.stop)
         wait_until(lambda: node.id in made.starts() or told_of(node)["applications"] > before, 30, f"{name} is there")
         return made
@@ -206,6 +170,20 @@ def test_a_copy_that_restarts_during_the_slow_stop_of_another_one_stays_a_standb
     heir.runs().stop()
     quick.runs()
     assert not any(loss["cause"] == "failed" for row in leader.status()["applications"] for loss in row["losses"])
+
+
+@pytest.mark.slow
+def test_the_first_stop_by_a_check_moves_a_service_beside_another_one(trio, unit, tmp_path):
+    leader, other, _ = leader_first(trio)
+    check = ["--check", f"test ! -e {tmp_path}/broken-$RAFTD_NODE_ID", "--check-interval", "200ms",
+             "--check-start", "1h"]
+    unit(leader, "mail").runs()
+    unit(leader, "billing", options=check).runs()
+    wait_until(lambda: leader.status()["applications"][0]["state"] == "runs", 30, "its check has passed")
+    unit(other, "mail")
+    standby = unit(other, "billing", options=check)
+    (tmp_path / f"broken-{leader.id}").touch()
+    standby.runs(60)
 
 
 def test_a_drained_voter_that_wins_an_election_hands_over(trio, unit):

@@ -36,6 +36,7 @@ static void table_has_the_released_keys(void **state)
                                 "node.listen=0.0.0.0:7400\n"
                                 "node.advertise=\n"
                                 "node.uri= reloadable\n"
+                                "node.priority=100 reloadable\n"
                                 "cluster.name=\n"
                                 "cluster.member= repeatable\n"
                                 "cluster.applications= reloadable\n"
@@ -120,7 +121,7 @@ static void keys_are_suggested(void **state)
     assert_key_hint("log", "lvl", "; did you mean \"level\"?");
     assert_key_hint("node", "stall_timeout", "; it belongs in [storage]");
     assert_key_hint("node", "zzz",
-                    "; the keys of [node] are id name data_dir listen advertise uri");
+                    "; the keys of [node] are id name data_dir listen advertise uri priority");
     assert_key_hint("log", "", "; the keys of [log] are level format");
 }
 

@@ -16,7 +16,8 @@ enum {
     for (__typeof__ (&*(jobs).missed)(m) = (jobs).missed;                                          \
          (m) < (jobs).missed + APPLICATION_NUMBERS_MAX; (m)++)
 
-/* The end of a drain is that of work on this host, which may have repaired its applications. */
+/* Notes whether this member is drained. The end of a drain ends work on this host, so a follower's
+ * copies count as repaired. */
 void node_set_drained(struct node *n, bool is_drained)
 {
     struct applications *a = &n->applications;
@@ -39,6 +40,17 @@ void node_set_applications(struct node *n, const struct application_list *expect
     n->applications.changes++;
 }
 
+void node_set_priority(struct node *n, uint32_t priority)
+{
+    n->applications.priority = 1 + priority;
+    n->applications.changes++;
+}
+
+bool applications_withhold_claims(const struct node *n)
+{
+    return n->applications.priority == 1 && n->applications.stays_in != view_of(n).term;
+}
+
 void node_set_grace(struct node *n, uint32_t grace_ms)
 {
     n->applications.grace_ms = grace_ms;
@@ -46,13 +58,18 @@ void node_set_grace(struct node *n, uint32_t grace_ms)
 
 void applications_note_named(struct node *n, raft_term term)
 {
-    n->applications.named_in = max_u64(n->applications.named_in, term);
+    struct applications *a = &n->applications;
+
+    a->named_in = max_u64(a->named_in, term);
+    RECORD_EACH (r, a) {
+        r->told.cell.has_relapsed = false;
+    }
 }
 
 /* ---- The row ---- */
 
-/* A leader that reads only counts slows down only for failures. So repeated ends that no operator
- * has caused are told as those. */
+/* Returns the age of the last failure, for a leader that reads only counts. Such a leader slows
+ * down only for failures, so repeated losses count as failures, too. */
 static uint32_t counted_failure_ms(const struct application_record *r)
 {
     const struct application_cell *c = &r->told.cell;
@@ -67,7 +84,8 @@ struct peer_host applications_of_host(const struct node *n)
     struct peer_host host = {.is_told = true,
                              .is_counted = true,
                              .is_drained = a->is_drained,
-                             .failed_ms_ago = APPLICATION_NEVER};
+                             .failed_ms_ago = APPLICATION_NEVER,
+                             .priority = a->priority ? a->priority : 1 + PRIORITY_USUAL};
 
     RECORD_EACH (r, a) {
         if (application_list_counts(&a->expected, &r->told.key)) {
@@ -82,7 +100,7 @@ struct peer_host applications_of_host(const struct node *n)
     return a->is_told ? peer_host_aged(host, 0) : (struct peer_host){0};
 }
 
-/* The number of applications of this kind that have a copy. */
+/* Returns the number of applications of this kind that have a copy. */
 static uint32_t connected(const struct applications *a, enum application_kind kind)
 {
     uint32_t count = 0;
@@ -93,6 +111,7 @@ static uint32_t connected(const struct applications *a, enum application_kind ki
     return count;
 }
 
+/* Has this leader lately lost a program of this kind that is not back? */
 static bool misses_a_command(const struct node *n, enum application_kind kind)
 {
     bool misses = false;
@@ -103,8 +122,9 @@ static bool misses_a_command(const struct node *n, enum application_kind kind)
     return misses;
 }
 
-/* Finished jobs have the number after those that run. One that finishes again and again also counts
- * as finished in its first seconds. No job hides the loss of another command. */
+/* Returns how often this entry has finished as a job. A finished job has the number after the
+ * copies that run. A job that repeats also counts as finished in its first seconds. No job hides
+ * the loss of another command. */
 static uint32_t finishes_of(const struct node *n, const struct application_entry *e)
 {
     const struct applications *a = &n->applications;
@@ -119,7 +139,7 @@ static uint32_t finishes_of(const struct node *n, const struct application_entry
     return e->key.number + repeats == connected(a, kind) ? a->jobs[kind].finishes : 0;
 }
 
-/* On a leader, a copy is as old as its work. */
+/* Returns the age of a copy. On the leader, only the time since its election counts. */
 static uint32_t since_ms(const struct node *n, const struct application_cell *c)
 {
     const bool works = cell_is_connected(c) && view_of(n).state == RAFT_LEADER;
@@ -127,7 +147,8 @@ static uint32_t since_ms(const struct node *n, const struct application_cell *c)
     return works ? (uint32_t)min_u64(c->since_ms, n->now - n->led_since) : c->since_ms;
 }
 
-/* Copies without a name are only counted, so those with the highest numbers are starting. */
+/* Has a copy of this application yet to pass its check? Copies without a name are only counted, so
+ * those with the highest numbers count as starting. */
 static bool has_starting_copy(const struct applications *a, const struct application_record *r)
 {
     const struct application_key *key = &r->told.key;
@@ -149,7 +170,6 @@ struct blob *applications_row(const struct node *n)
         if (r->has_starved && view_of(n).state != RAFT_LEADER) {
             e->cell.cause = MOTIVE_MAJORITY;
         }
-        e->cell.is_trusted = r->copies[APPLICATION_TRUSTED] > 0;
         e->cell.is_starting = has_starting_copy(a, r);
         e->cell.finishes = view_of(n).state == RAFT_LEADER
                                ? finishes_of(n, e)
@@ -207,12 +227,14 @@ static struct application_record *numbered(struct applications *a, enum applicat
     return record_of(a, &(struct application_key){.kind = kind, .number = min_u32(number, last)});
 }
 
+/* Does [cluster] applications list this application? */
 static bool is_expected(const struct applications *a, const struct application_key *key)
 {
     return a->expected.is_set && application_list_counts(&a->expected, key);
 }
 
-/* A place is kept for each expected name, and the last ones for users with rights. */
+/* Can this member keep one more name? A place is kept for each expected name, and the last places
+ * for users with rights. */
 static bool has_room(const struct applications *a, const struct application_key *key,
                      bool is_trusted)
 {
@@ -233,6 +255,7 @@ static bool has_room(const struct applications *a, const struct application_key 
            (is_trusted || connected(a, KIND_NAMED) < APPLICATION_NAMES_OF_ANY_USER);
 }
 
+/* Returns the record for a new copy without a name. Its command is no longer missed. */
 static struct application_record *come_without_name(struct applications *a,
                                                     const struct application *app)
 {
@@ -249,6 +272,8 @@ static struct application_record *come_without_name(struct applications *a,
     return numbered(a, kind, connected(a, kind));
 }
 
+/* Ends the suspicion of this member for an application, if its repaired copy has lasted long
+ * enough. */
 static void repair_if_due(struct applications *a, struct application_record *r)
 {
     struct application_cell *c = &r->told.cell;
@@ -256,6 +281,7 @@ static void repair_if_due(struct applications *a, struct application_record *r)
     if (cell_is_connected(c) && c->since_ms >= r->repair_ms) {
         c->lost_ms = c->failed_ms = r->repair_ms = APPLICATION_NEVER;
         c->suspect_ms = c->failures = c->crashes = 0;
+        c->has_relapsed = false;
         r->doubles_until = 0;
         a->changes++;
     }
@@ -278,8 +304,10 @@ static void count_copy(struct application_record *r, struct application *app)
     r->execs += app->is_exec;
     r->told.cell.since_ms = cell_is_connected(&r->told.cell) ? r->told.cell.since_ms : 0;
     r->told.cell.has_crashed = false;
+    r->told.cell.is_trusted = app->rank == APPLICATION_TRUSTED;
 }
 
+/* Is this copy still a part of its record? See count_copy(). */
 static bool is_counted(const struct applications *a, const struct application *app)
 {
     return app->is_present && app->serial >= a->records[app->record].first_serial;
@@ -327,6 +355,7 @@ void node_application_set_starting(struct node *n, struct application *app, bool
     rd_assert(app->is_present);
     if (app->is_starting != is_starting && is_counted(a, app)) {
         app->is_starting = is_starting;
+        r->told.cell.start_ms = is_starting ? app->start_ms : r->told.cell.start_ms;
         *count = is_starting ? *count + 1 : *count - 1;
         a->changes++;
     }
@@ -334,7 +363,8 @@ void node_application_set_starting(struct node *n, struct application *app, bool
 
 /* ---- Going ---- */
 
-/* Counts one failure in each term, so that the count grows with the moves that did not help. */
+/* Makes this member suspect for an application. Each term counts as one failure, so that the count
+ * grows with the moves that did not help. */
 static void suspect(struct node *n, struct application_record *r, bool has_failed)
 {
     struct application_cell *c = &r->told.cell;
@@ -358,8 +388,8 @@ struct ending {
     uint32_t worked_ms;
 };
 
-/* A failure counts only once here. Else this host would always have the latest one, and never get
- * its turn. */
+/* Notes the end of the last copy on a follower. A stop there prepares a repair. A failure counts
+ * only once, or this host would always have the latest one, and never get its turn. */
 static void end_on_standby(struct node *n, struct application_record *r, struct ending e)
 {
     const bool was_waiting =
@@ -373,6 +403,7 @@ static void end_on_standby(struct node *n, struct application_record *r, struct 
     }
 }
 
+/* Remembers the command of a lost program without a name, so that no job can hide that loss. */
 static void miss(struct node *n, enum application_kind kind, uint32_t command)
 {
     struct applications *a = &n->applications;
@@ -387,6 +418,7 @@ static void miss(struct node *n, enum application_kind kind, uint32_t command)
     }
 }
 
+/* Notes a loss. A failure or a second loss makes this member suspect. */
 static void lose(struct node *n, struct application_record *r, struct ending e)
 {
     struct application_cell *c = &r->told.cell;
@@ -394,6 +426,7 @@ static void lose(struct node *n, struct application_record *r, struct ending e)
 
     if (has_failed || c->lost_ms < APPLICATION_MEMORY_MS) {
         suspect(n, r, has_failed);
+        c->has_relapsed |= n->motives.preferred_in == view_of(n).term;
     }
     c->has_crashed = e.how != APPLICATION_STOPPED;
     c->crashes += c->has_crashed || (!e.app->is_exec && e.worked_ms < APPLICATION_LASTS_MS);
@@ -402,8 +435,8 @@ static void lose(struct node *n, struct application_record *r, struct ending e)
     r->repair_ms = APPLICATION_NEVER;
 }
 
-/* A lost majority is no fault of the program. But on slow links each leader loses it again and
- * again, and those moves have to slow down, too. */
+/* Notes that a program has ended, because the leader lost its majority. That is no loss. But on
+ * slow links each leader loses the majority again and again, so a repeat is one. */
 static void starve(struct node *n, struct application_record *r, struct ending e)
 {
     if (n->now < r->starved_until || r->told.cell.suspect_ms) {
@@ -414,6 +447,8 @@ static void starve(struct node *n, struct application_record *r, struct ending e
     r->told.cell.cause = MOTIVE_MAJORITY;
 }
 
+/* Notes the end of the last copy on the leader: a stop for a hand-over, a finished job, or a loss.
+ * */
 static void end_on_leader(struct node *n, struct application_record *r, struct ending e)
 {
     struct applications *a = &n->applications;
@@ -440,7 +475,8 @@ static void end_on_leader(struct node *n, struct application_record *r, struct e
     }
 }
 
-/* Copies without a name are only counted, so the one with the highest number ends. */
+/* Takes a copy out of its record. Copies without a name are only counted, so the one with the
+ * highest number ends. */
 void node_application_end(struct node *n, struct application *app, enum application_end how)
 {
     struct applications *a = &n->applications;
@@ -495,7 +531,8 @@ void node_application_check(struct node *n, struct application *app)
 
 /* ---- The turn ---- */
 
-/* A claim runs out if the majority does not answer, or if this process stands still. */
+/* Ages the row by the time since the last turn. It also notes if claims may have run out, because
+ * the majority was silent or this process stood still. */
 void applications_begin(struct node *n, mono_ms gap)
 {
     struct applications *a = &n->applications;
@@ -521,8 +558,9 @@ void applications_begin(struct node *n, mono_ms gap)
     }
 }
 
-/* What has happened in this leadership outlasts an election that this node wins again, so that a
- * finished job stays finished. */
+/* Notes since when this node has claims to give. When another node leads, it forgets the jobs and
+ * losses of its own leadership. An election that it wins again keeps them, so that a finished job
+ * stays finished. */
 void applications_turn(struct node *n)
 {
     struct applications *a = &n->applications;
@@ -531,7 +569,8 @@ void applications_turn(struct node *n)
         return;
     }
     const struct raft_view view = view_of(n);
-    const bool has_claim = raft_claim_remaining(n->raft, n->now) > 0;
+    const bool has_claim =
+        raft_claim_remaining(n->raft, n->now) > 0 && !applications_withhold_claims(n);
     const bool offers = has_claim && !view.transfer && !n->handover.retiring;
     a->claims_since = !has_claim ? 0 : a->claims_since ? a->claims_since : n->now;
     a->offers_since = !offers ? 0 : a->offers_since ? a->offers_since : n->now;

@@ -39,6 +39,7 @@ struct applications {
     } jobs[KIND_NAMED];
     uint32_t starting[KIND_NAMED]; /* copies without a name */
     struct application_list expected;
+    uint32_t priority; /* as in struct peer_host */
     bool is_drained;
     bool is_told;      /* node_set_drained() was called */
     uint64_t changes;  /* of the row, other than by time */
@@ -49,6 +50,7 @@ struct applications {
     mono_ms offers_since;  /* the same, for a copy that has no claim yet */
     mono_ms starves_until; /* a program that ends until then has lacked its claim */
     bool had_timed;        /* since another node last led */
+    raft_term stays_in;    /* this node has led this term, and was sure not to hand over at once */
     raft_term named_in;    /* a request has named this node as the leader of this term; 0: none */
 };
 
@@ -56,9 +58,11 @@ struct peer_host applications_of_host(const struct node *n); /* the counts, for 
 struct blob *applications_row(const struct node *n);  /* one reference; NULL: nothing is told */
 bool applications_take_news(struct node *n);          /* have those changed since the last call? */
 void applications_begin(struct node *n, mono_ms gap); /* of a turn */
+/* Does this leader make no claim yet, because it has the priority 0 and may hand over at once? */
+bool applications_withhold_claims(const struct node *n);
 void applications_turn(struct node *n);
 /* A request has named this node as the leader of that term. */
 void applications_note_named(struct node *n, raft_term term);
-mono_ms applications_deadline(const struct node *n);
+mono_ms applications_deadline(const struct node *n); /* now, if the row has news */
 
 #endif

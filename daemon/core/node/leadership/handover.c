@@ -6,7 +6,8 @@
 #include "base/minmax.h"
 #include "core/node/internal.h"
 
-/* One election for the successor, and another one if it does not win. */
+/* Returns how long a hand-over may take after the offer: one election for the successor, and
+ * another one if it does not win. */
 static mono_ms patience(const struct node *n)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
@@ -15,6 +16,7 @@ static mono_ms patience(const struct node *n)
     return timeout + max_u64(view.takeover_ms, timeout);
 }
 
+/* Notes that a hand-over to this target is under way. A hand-over may change its target. */
 static void follow(struct node *n, raft_term term, raft_id target)
 {
     rd_assert(target != 0 && target != n->config.raft.id);
@@ -25,6 +27,7 @@ static void follow(struct node *n, raft_term term, raft_id target)
     n->handover.current.target = target;
 }
 
+/* Asks the core for a hand-over. Returns 0, or the code of its refusal. */
 static int begin(struct node *n, const struct raft_transfer *request)
 {
     const struct raft_view view = view_of(n);
@@ -43,10 +46,14 @@ uint32_t handover_time_until(const struct node *n, mono_ms deadline)
 
 int handover_begin(struct node *n, const struct raft_transfer *request, char why[PEER_WHY_SIZE])
 {
+    const raft_id absent = node_in_maintenance(n, &(struct permit){0});
+    const bool joins = n->handover.current.phase == NODE_HANDOVER_UNDER_WAY;
     const int code = begin(n, request);
 
     if (code) {
         core_reason_text(n, &n->fx.refusal, why, PEER_WHY_SIZE);
+    } else if (!joins && absent && (absent == n->config.raft.id || absent == request->target)) {
+        n->handover.current.motive = MOTIVE_MAINTAIN;
     }
     return code;
 }
@@ -79,6 +86,7 @@ void handover_notice(struct node *n)
     }
 }
 
+/* Reports the end of a hand-over to the daemon, which logs it. */
 static void tell(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     n->out.handover.over = true;
@@ -89,6 +97,7 @@ static void tell(struct node *n, int code, raft_id to, raft_term term, const cha
     (void)snprintf(n->out.handover.why, sizeof n->out.handover.why, "%s", code ? why : "");
 }
 
+/* Ends the hand-over, and keeps its result for the requests that wait for it. */
 static void end(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     struct handover *h = &n->handover;
@@ -122,6 +131,7 @@ bool handover_take_end(struct node *n, struct handover_end *out)
     return ended;
 }
 
+/* Ends the hand-over, with the same result for the log and for the requests. */
 static void over(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     tell(n, code, to, term, why);
@@ -144,7 +154,7 @@ void handover_ended(struct node *n, int code, const struct raft_reason *why)
     over(n, code, 0, 0, text);
 }
 
-/* The leader of a later term that has committed an entry in it; 0: not known. */
+/* Returns the leader of a later term that has committed an entry in it; 0: not known. */
 static raft_id successor(const struct node *n, const struct raft_view *view)
 {
     if (view->term <= n->handover.current.term) {
@@ -153,8 +163,8 @@ static raft_id successor(const struct node *n, const struct raft_view *view)
     return node_is_removed(n) ? view->leader : self_known_leader(n, n->now);
 }
 
-/* A leader takes a request for a hand-over only after its first commit. So this one has worked, even
- * if the leadership comes back before this node has seen that commit. */
+/* Ends a hand-over as a success, because its successor hands over already. A leader does that only
+ * after its first commit, which this node may never see. */
 void handover_note_next(struct node *n, raft_id leader, raft_term term)
 {
     if (n->handover.current.phase == NODE_HANDOVER_GIVEN && leader && leader != n->config.raft.id &&
@@ -163,8 +173,8 @@ void handover_note_next(struct node *n, raft_id leader, raft_term term)
     }
 }
 
-/* Only a successor can have removed this node. It is not known which one if another member
- * reported the removal. */
+/* Ends a hand-over whose former leader was removed. Only a successor can have removed it, but which
+ * one is not known. */
 static void removed_meanwhile(struct node *n, raft_term term)
 {
     static const char why[] = "this node was removed before it learned which node leads";
@@ -173,6 +183,8 @@ static void removed_meanwhile(struct node *n, raft_term term)
     end(n, -RD_EUNKNOWN_OUTCOME, 0, term, why);
 }
 
+/* Waits for the successor after the offer, and ends the hand-over when the result is known or
+ * overdue. */
 static void turn_given(struct node *n)
 {
     char why[PEER_WHY_SIZE];
@@ -196,7 +208,8 @@ static void turn_given(struct node *n)
 
 /* ---- About to stop ---- */
 
-/* If no voter takes over, the programs get all the time but what their claims need to expire. */
+/* Prepares the stop of this process. If no voter takes over, the programs get all the time but what
+ * their claims need to expire. */
 void node_retire(struct node *n, mono_ms deadline)
 {
     const uint32_t time_ms = handover_time_until(n, deadline);
@@ -222,6 +235,7 @@ bool node_waits_to_hand_over(const struct node *n)
             n->now < n->handover.stop_by);
 }
 
+/* Says whether the programs of `exec` have to stop now, and how much time they have. */
 struct node_stop node_stop_of_holders(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -233,7 +247,8 @@ struct node_stop node_stop_of_holders(const struct node *n)
         .time_ms = view.phase == TRANSFER_STOP ? view.transfer_stop_ms : n->handover.stop_ms};
 }
 
-/* A forgotten terminal of root must not cost a service its grace. */
+/* Is there a service of a higher rank? Strays do not count, because a forgotten terminal of root
+ * must not cost a service its grace. */
 static bool has_service_above(const struct application_table *t, enum application_rank rank)
 {
     TABLE_EACH (a, t) {
@@ -244,8 +259,8 @@ static bool has_service_above(const struct application_table *t, enum applicatio
     return false;
 }
 
-/* An application pauses until the hand-over ends if it was here at the start, or waits on the target.
- * The counts of a host have only the applications that count. A timed job outranks none. */
+/* Does this hand-over keep an application of a higher rank waiting, so that it cannot wait for this
+ * program? That is so if the other one was here at the start, or waits on the target. */
 bool node_is_outranked(const struct node *n, const struct application *app, bool has_rights)
 {
     const struct raft_view view = view_of(n);
@@ -275,8 +290,8 @@ bool handover_is_idle(const struct node *n)
     return !leads_voters(n) && n->handover.current.phase == NODE_HANDOVER_NONE;
 }
 
-/* The process stops without a hand-over. Earlier refusals were not reported, because the next
- * attempt could succeed. */
+/* Reports why the process stops without a hand-over. Earlier refusals were not reported, because
+ * the next attempt could succeed. */
 static void refusal_explain(struct node *n)
 {
     const struct raft_view view = view_of(n);

@@ -20,6 +20,7 @@ struct node_handover {
     raft_id target;
     enum handover_motive motive;
     uint32_t subject;      /* as in struct raft_msg */
+    uint32_t moves;        /* the same */
     struct peer_host host; /* of this node, when the hand-over began */
     mono_ms held_since;    /* writes have waited since then; 0: they do not wait yet */
     mono_ms given_until;
@@ -68,8 +69,8 @@ void handover_ended(struct node *n, int code, const struct raft_reason *why);
 bool handover_take_end(struct node *n, struct handover_end *out);
 /* Is there nothing left to hand over? */
 bool handover_is_idle(const struct node *n);
-void handover_retire_turn(struct node *n); /* hands over before the process stops */
-void handover_turn(struct node *n);        /* looks for the successor's first commit */
-mono_ms handover_deadline(const struct node *n);
+void handover_retire_turn(struct node *n);       /* hands over before the process stops */
+void handover_turn(struct node *n);              /* looks for the successor's first commit */
+mono_ms handover_deadline(const struct node *n); /* of the next attempt, or of the successor */
 
 #endif

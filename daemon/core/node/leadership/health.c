@@ -5,7 +5,8 @@
 
 /* ---- By the leader's report ---- */
 
-/* The leader's value, so that all members show the same. This node may have started later. */
+/* Returns for how long a member has not answered. It prefers the leader's value, so that all
+ * members show the same one. */
 static uint64_t told_silent_ms(const struct node *n, uint64_t silent_ms, raft_id id, mono_ms now)
 {
     if (silent_ms || id == n->config.raft.id) { /* a node has no record of its own answers */
@@ -14,6 +15,7 @@ static uint64_t told_silent_ms(const struct node *n, uint64_t silent_ms, raft_id
     return contact_since_answer(n, id, now);
 }
 
+/* Fills in the health of one member from the leader's report. */
 static void view_told(const struct node *n, const struct peer_progress *told, mono_ms now,
                       struct node_member_health *out)
 {
@@ -38,8 +40,8 @@ static void view_told(const struct node *n, const struct peer_progress *told, mo
 
 /* ---- Without a leader ---- */
 
-/* Silence means something only if there has been no leader for so long that this node has asked
- * for votes. A learner never asks. */
+/* May this node take a silent member for one that is down? Only if it has lacked a leader for so
+ * long that it has asked for votes. A learner never asks. */
 static bool silence_counts(const struct node *n, const struct raft_view *view, mono_ms now)
 {
     mono_ms patience = 3 * (mono_ms)n->config.raft.election_timeout_ms;
@@ -48,6 +50,7 @@ static bool silence_counts(const struct node *n, const struct raft_view *view, m
            (view->leader_contact == 0 || now >= view->leader_contact + patience);
 }
 
+/* Returns for how long a member has not answered this node, which has no leader; 0: it answers. */
 static uint64_t own_silent_ms(const struct node *n, const struct raft_view *view, raft_id id,
                               mono_ms now)
 {
@@ -65,11 +68,13 @@ static uint64_t own_silent_ms(const struct node *n, const struct raft_view *view
 
 /* ---- The view that counts ---- */
 
+/* Returns the lower of two abilities to write. */
 static enum raft_ability worse(enum raft_ability a, enum raft_ability b)
 {
     return a > b ? a : b;
 }
 
+/* Collects which members answer and can write, and counts the voters among them. */
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -109,6 +114,7 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
 
 /* ---- Missing links ---- */
 
+/* Does the leader report that this member answers? */
 static bool answers_leader(const struct node_health *health, raft_id id)
 {
     for (uint32_t i = 0; i < health->count; i++) {
@@ -119,6 +125,8 @@ static bool answers_leader(const struct node_health *health, raft_id id)
     return false;
 }
 
+/* Has the member `from` reported that its link to `to` is up, or with a false `is_up` that it is
+ * down? */
 static bool has_told_link(const struct node *n, raft_id from, raft_id to, bool is_up)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -133,7 +141,8 @@ static bool has_told_link(const struct node *n, raft_id from, raft_id to, bool i
            (member->role == RAFT_VOTER || membership_is_voter(m, from));
 }
 
-/* A member that is down has no link from any member, and one that hangs keeps the leader's. */
+/* Does this silent member run, and only the leader cannot reach it? A member that is down has no
+ * link from any member, and one that hangs keeps the leader's. */
 static bool is_hidden_from_leader(const struct node *n, const struct node_health *health,
                                   const struct node_member_health *row)
 {
@@ -150,6 +159,7 @@ static bool is_hidden_from_leader(const struct node *n, const struct node_health
     return is_reached;
 }
 
+/* Marks the link from one member to another as missing for long. */
 static void add_missing(struct mesh *mesh, raft_id from, raft_id to)
 {
     for (uint32_t i = 0; i < mesh->count * mesh->count; i++) {
@@ -162,6 +172,7 @@ static void add_missing(struct mesh *mesh, raft_id from, raft_id to)
     }
 }
 
+/* Adds the missing links to and from the leader, which no report can carry. */
 static void add_links_of_leader(const struct node *n, const struct node_health *health,
                                 struct mesh *mesh)
 {
@@ -175,6 +186,8 @@ static void add_links_of_leader(const struct node *n, const struct node_health *
     }
 }
 
+/* Collects the missing links between members that run, and how many failures the voters tolerate
+ * with them. */
 void node_links_get(const struct node *n, const struct node_health *health, struct node_links *out)
 {
     struct mesh_voters sound = {.need = health->need};
@@ -201,7 +214,8 @@ void node_links_get(const struct node *n, const struct node_health *health, stru
 
 /* ---- Other questions ---- */
 
-/* A follower asks for the report once in each election timeout. */
+/* Has this node lost its link to that member so lately that the leader's report may not show it
+ * yet? */
 bool node_has_just_lost(const struct node *n, raft_id id, mono_ms now)
 {
     const struct node_peer *peer = known_find(n, id);

@@ -2,7 +2,9 @@
 
 #include "core/node/internal.h"
 
-/* RAFT_MEMBERS_MAX: it has none. */
+enum { STEADY_TIMEOUTS = 3 }; /* a follower tells its row once in each election timeout */
+
+/* Returns where the row of that member is kept; RAFT_MEMBERS_MAX: nowhere. */
 static uint32_t place_of(const struct node *n, raft_id id)
 {
     uint32_t at = 0;
@@ -13,8 +15,7 @@ static uint32_t place_of(const struct node *n, raft_id id)
     return at;
 }
 
-/* It is empty if nothing was told. */
-static struct told_host told_of(const struct node *n, raft_id id)
+struct told_host hosts_told(const struct node *n, raft_id id)
 {
     const uint32_t at = place_of(n, id);
 
@@ -23,15 +24,10 @@ static struct told_host told_of(const struct node *n, raft_id id)
 
 struct peer_host node_member_host(const struct node *n, raft_id id)
 {
-    const struct told_host told = told_of(n, id);
+    const struct told_host told = hosts_told(n, id);
 
     return id == n->config.raft.id ? applications_of_host(n)
                                    : peer_host_aged(told.host, n->now - told.at);
-}
-
-raft_term hosts_told_in(const struct node *n, raft_id id)
-{
-    return told_of(n, id).term;
 }
 
 void hosts_forget(struct node *n, raft_id id)
@@ -57,6 +53,11 @@ void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_view view = view_of(n);
+    const struct told_host last = hosts_told(n, id);
+    const bool is_steady =
+        last.term == view.term &&
+        n->now <= last.at + STEADY_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms &&
+        view.state == RAFT_LEADER && raft_can_write(raft_ability_to_store(n->raft, id, n->now));
     struct told_host *told = n->hosts.told;
 
     if (!host.is_told || !membership_find(m, id)) {
@@ -67,14 +68,18 @@ void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *
         told++;
     }
     blob_unref(told->row);
-    *told = (struct told_host){id, host, blob_ref(row), n->now,
-                               view.state == RAFT_LEADER ? view.term : 0};
+    *told = (struct told_host){id,
+                               host,
+                               blob_ref(row),
+                               n->now,
+                               view.state == RAFT_LEADER ? view.term : 0,
+                               is_steady ? last.steady_since : n->now};
     n->hosts.taken++;
 }
 
 struct blob *hosts_row(const struct node *n, raft_id id)
 {
-    const struct told_host told = told_of(n, id);
+    const struct told_host told = hosts_told(n, id);
 
     if (id == n->config.raft.id) {
         return applications_row(n);
@@ -95,10 +100,11 @@ const struct application_table *node_applications(const struct node *n)
     return &n->hosts.table;
 }
 
-/* A member of 0.6.0 does not say whether its exec is timed. */
+/* Gathers the facts of one member for the table. A member of 0.6.0 does not say whether its exec is
+ * timed, so it counts as timed if the leader has had such an exec. */
 static struct table_member member_of(const struct node *n, const struct raft_member *member)
 {
-    const struct told_host told = told_of(n, member->id);
+    const struct told_host told = hosts_told(n, member->id);
     struct table_member m = {.id = member->id,
                              .is_voter = member->role == RAFT_VOTER,
                              .host = node_member_host(n, member->id),
@@ -112,7 +118,7 @@ static struct table_member member_of(const struct node *n, const struct raft_mem
     return m;
 }
 
-/* A follower knows only that a hand-over is under way, and not its target. */
+/* Makes the table anew. A follower knows only that a hand-over is under way, and not its target. */
 static void fill(struct node *n, const struct raft_view *view)
 {
     const struct raft_membership *m = raft_membership(n->raft);

@@ -14,9 +14,10 @@ enum { HOSTS_SOURCES = 7 };
 struct told_host {
     raft_id id; /* 0: this place is free */
     struct peer_host host;
-    struct blob *row; /* of its applications; one reference owned. NULL: not told */
-    mono_ms at;       /* when those were told */
-    raft_term term;   /* in which this node led then; 0: it did not lead */
+    struct blob *row;     /* of its applications; one reference owned. NULL: not told */
+    mono_ms at;           /* when those were told */
+    raft_term term;       /* in which this node led then; 0: it did not lead */
+    mono_ms steady_since; /* in that term, it has asked in time and could write since then */
 };
 
 struct hosts {
@@ -26,11 +27,15 @@ struct hosts {
     uint64_t sources[HOSTS_SOURCES]; /* of the table */
 };
 
-void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row); /* borrowed */
-void hosts_forget(struct node *n, raft_id id);
-void hosts_free(struct node *n);
-raft_term hosts_told_in(const struct node *n, raft_id id); /* see told_host.term */
-struct blob *hosts_row(const struct node *n, raft_id id);  /* one reference; NULL: it tells none */
-void hosts_turn(struct node *n); /* before the table is read, and before a hand-over begins */
+/* Keeps what a member has told. The row is borrowed. */
+void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row);
+void hosts_forget(struct node *n, raft_id id); /* drops what that member has told */
+void hosts_free(struct node *n);               /* frees all rows */
+/* Returns what that member has told last. It is empty if the member has told nothing. */
+struct told_host hosts_told(const struct node *n, raft_id id);
+/* Returns one reference to the row of that member, with its ages of now; NULL: it tells none. */
+struct blob *hosts_row(const struct node *n, raft_id id);
+/* Brings the table up to date. Call it before the table is read, and before a hand-over begins. */
+void hosts_turn(struct node *n);
 
 #endif

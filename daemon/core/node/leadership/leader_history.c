@@ -57,6 +57,8 @@ static const struct {
     [MOTIVE_FAILED] = {"failed", "its application", " failed"},
     [MOTIVE_MAJORITY] = {"lost_majority", "it lost the majority", NULL},
     [MOTIVE_DRAINED] = {"drained", "it was drained", NULL},
+    [MOTIVE_PRIORITY] = {"priority", "its successor has a higher priority", NULL},
+    [MOTIVE_MAINTAIN] = {"maintain", "raftctl maintain asked for that", NULL},
 };
 
 const char *leader_history_motive(const struct leader_history_change *change)
@@ -85,6 +87,7 @@ void leader_history_put_reason(const struct leader_history_change *change, const
 
 /* ---- The ring ---- */
 
+/* Returns the index in the ring of the change with this number. */
 static uint32_t place(const struct leader_history *c, uint32_t number)
 {
     return (c->first + number) % LEADER_HISTORY_MAX;
@@ -96,11 +99,13 @@ const struct leader_history_change *leader_history_get(const struct leader_histo
     return &c->ring[place(c, number)];
 }
 
+/* Returns the last change. The history must not be empty. */
 static const struct leader_history_change *newest(const struct leader_history *c)
 {
     return leader_history_get(c, c->count - 1);
 }
 
+/* Appends a change. If the ring is full, the oldest one goes. */
 static void push(struct leader_history *c, struct leader_history_change change)
 {
     c->ring[place(c, c->count)] = change;
@@ -116,6 +121,7 @@ static void push(struct leader_history *c, struct leader_history_change change)
     c->edits++;
 }
 
+/* Makes a change after which no leader is known. */
 static struct leader_history_change vacancy(const struct leader_history *c,
                                             enum leader_history_cause cause, raft_term term,
                                             uint64_t at_ms)
@@ -129,8 +135,8 @@ static struct leader_history_change vacancy(const struct leader_history *c,
 
 /* ---- No leader ---- */
 
-/* A loss or a pause is noticed later than it began. The two clocks do not tick together, so the
- * result could lie just before the newest change. */
+/* Appends a time without a leader that began at `since`, and was noticed only now. The two clocks
+ * do not tick together, so its time is kept after that of the last change. */
 static void push_since(struct leader_history *c, const struct leader_history_facts *f,
                        enum leader_history_cause cause, mono_ms since)
 {
@@ -143,6 +149,7 @@ static void push_since(struct leader_history *c, const struct leader_history_fac
     c->changed_at = f->now;
 }
 
+/* Appends a time without a leader, unless the last change has this cause already. */
 static void push_once(struct leader_history *c, const struct leader_history_facts *f,
                       enum leader_history_cause cause)
 {
@@ -151,11 +158,13 @@ static void push_once(struct leader_history *c, const struct leader_history_fact
     }
 }
 
+/* Has the last known leader offered its leadership to a successor? */
 static bool was_offered(const struct leader_history *c, const struct leader_history_facts *f)
 {
     return f->offer.to && f->offer.term == c->term;
 }
 
+/* Returns the cause for which this node no longer has its last leader. */
 static enum leader_history_cause why_lost(const struct leader_history *c,
                                           const struct leader_history_facts *f)
 {
@@ -177,7 +186,8 @@ static enum leader_history_cause why_lost(const struct leader_history *c,
     return f->is_linked ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST;
 }
 
-/* A leader that follows the previous one within T is one change, not two. */
+/* Records that the leader is gone. A successor within an election timeout makes one change, not
+ * two. */
 static void note_loss(struct leader_history *c, const struct leader_history_facts *f)
 {
     enum leader_history_cause cause = why_lost(c, f);
@@ -190,6 +200,7 @@ static void note_loss(struct leader_history *c, const struct leader_history_fact
     }
 }
 
+/* Records that this node reaches no majority, after it has had the time to connect. */
 static void note_quorum(struct leader_history *c, const struct leader_history_facts *f)
 {
     bool had_time = c->led_at || f->now >= c->changed_at + LINK_TIMEOUTS * (mono_ms)f->timeout_ms;
@@ -199,12 +210,13 @@ static void note_quorum(struct leader_history *c, const struct leader_history_fa
     }
 }
 
-/* A short pause counts only if the node finds no leader after it. */
+/* Has this process stood still? A short pause counts only if the node finds no leader after it. */
 static bool was_paused(const struct leader_history *c, const struct leader_history_facts *f)
 {
     return f->late_ms > (newest(c)->leader && !f->leader ? f->timeout_ms / 2 : f->timeout_ms);
 }
 
+/* Records the start of this process, or a pause of it. */
 static void note_absence(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (c->seen_at == 0) {
@@ -228,6 +240,7 @@ void leader_history_stop(struct leader_history *c, uint64_t wall_ms)
 
 /* ---- A leader ---- */
 
+/* Returns the cause of a hand-over, as far as this node can see it. */
 static enum leader_history_cause why_handed(const struct leader_history *c,
                                             const struct leader_history_facts *f)
 {
@@ -240,6 +253,7 @@ static enum leader_history_cause why_handed(const struct leader_history *c,
     return f->disk == PEER_DISK_LOW ? LEADER_HISTORY_HANDED_LOW : LEADER_HISTORY_HANDED;
 }
 
+/* Returns the cause for which the present leader leads. */
 static enum leader_history_cause why_leads(const struct leader_history *c,
                                            const struct leader_history_facts *f)
 {
@@ -264,6 +278,8 @@ static enum leader_history_cause why_leads(const struct leader_history *c,
     return was_there || f->has_voted ? LEADER_HISTORY_ELECTED : LEADER_HISTORY_FOUND;
 }
 
+/* Was the last change a recent hand-over without a motive? Its former leader may then be stopping.
+ * */
 static bool may_leave(const struct leader_history *c, mono_ms now)
 {
     return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->motive &&
@@ -275,6 +291,7 @@ raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft
     return leader == c->leader && may_leave(c, now) ? newest(c)->previous : c->leader;
 }
 
+/* Records a new leader, or that its predecessor has disconnected after the hand-over. */
 static void note_leader(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (f->leader != newest(c)->leader || f->term != c->term) {
@@ -300,6 +317,7 @@ static void note_leader(struct leader_history *c, const struct leader_history_fa
 
 /* ---- The turn ---- */
 
+/* Records what has changed about the leader in this turn. */
 static void note_leadership(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (newest(c)->leader && f->leader != c->leader) {
@@ -351,13 +369,15 @@ void leader_history_find_names(struct leader_history *c, const struct applicatio
  * The motives and then the names follow with sums of their own, where earlier releases ignore
  * them ---- */
 
+/* Returns the checksum of the changes. It also covers the format and the cluster. */
 static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
 {
     return crc32c(crc32c(FORMAT, cluster, sizeof *cluster), data, size);
 }
 
-/* Each has the number of its change, its size, its bytes and a sum that continues the previous one.
- * The newest come first, as far as they fit into the size that earlier releases read. */
+/* Appends the names of the applications. Each has the number of its change, its size, its bytes and
+ * a sum that continues the previous one. The newest come first, as far as they fit into the size
+ * that earlier releases read. */
 static void encode_names(const struct leader_history *c, size_t start, struct buf *out)
 {
     _Static_assert(LEADER_HISTORY_MAX <= 256 && APPLICATION_NAME_SIZE <= 256, "a byte for each");
@@ -398,6 +418,7 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
     encode_names(c, start, out);
 }
 
+/* Takes the names at `rest`, up to the first one with a wrong sum. */
 static void decode_names(struct leader_history *c, struct cursor rest)
 {
     for (;;) {

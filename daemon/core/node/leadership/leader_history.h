@@ -105,7 +105,8 @@ void leader_history_note(struct leader_history *c,
                          const struct leader_history_facts *f);       /* after each turn */
 void leader_history_stop(struct leader_history *c, uint64_t wall_ms); /* after the last turn */
 
-uint32_t leader_history_hash(const char *name); /* 0 for "" */
+/* Returns the hash by which an offer names an application; 0 for "". */
+uint32_t leader_history_hash(const char *name);
 /* After each turn, because a member may learn a name only from the report of the new leader. */
 void leader_history_find_names(struct leader_history *c, const struct application_table *t);
 
@@ -118,6 +119,7 @@ const char *leader_history_motive(const struct leader_history_change *change); /
 void leader_history_put_reason(const struct leader_history_change *change, const char *name,
                                struct buf *out);
 
+/* Appends the history as the bytes of its memo. */
 void leader_history_encode(const struct leader_history *c, const struct uuid *cluster,
                            struct buf *out);
 /* Into an empty history. Bytes after the encoding are ignored. False: the bytes are damaged, or

@@ -45,6 +45,7 @@ void report_free(struct node *n)
 
 /* ---- The leader's side ---- */
 
+/* Appends what the leader knows of one member to its report. */
 static void fill_row(const struct node *n, const struct raft_view *view, raft_id id,
                      struct peer_progress *out)
 {
@@ -71,12 +72,13 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     out->members_count++;
 }
 
-void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask *ask)
+struct peer_progress *report_on_ask(struct node *n, raft_id from,
+                                    const struct peer_progress_ask *ask)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
     if (!membership_find(m, from)) {
-        return;
+        return NULL;
     }
     link_reports_take(n, from, &ask->links);
     hosts_take(n, from, ask->host, ask->row);
@@ -94,10 +96,12 @@ void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask 
         fill_row(n, &view, m->members[i].id, p);
     }
     *output_send(n, from) = (struct peer_msg){.type = PEER_PROGRESS, .progress = p};
+    return p;
 }
 
 /* ---- The asker's side ---- */
 
+/* Answers a client that has waited for a fresh report. */
 static void answer(struct node *n, uint64_t token, int code)
 {
     struct node_answer *a = output_answer(n, token, code);
@@ -109,7 +113,7 @@ static void answer(struct node *n, uint64_t token, int code)
     }
 }
 
-/* The leader to ask; 0: none is known. */
+/* Returns the leader to ask; 0: none is known. */
 static raft_id leader_now(const struct node *n, const struct raft_view *view)
 {
     return view->state == RAFT_LEADER ? n->config.raft.id : self_known_leader(n, n->now);
@@ -152,6 +156,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     n->report.count = kept;
 }
 
+/* Answers each client that waits, with the same code. */
 static void answer_all(struct node *n, int code)
 {
     for (uint32_t i = 0; i < n->report.count; i++) {
@@ -160,6 +165,7 @@ static void answer_all(struct node *n, int code)
     n->report.count = 0;
 }
 
+/* Fails the clients whose deadlines have passed, and drops the report, which is then outdated. */
 static void expire(struct node *n)
 {
     uint32_t kept = 0;
@@ -175,6 +181,7 @@ static void expire(struct node *n)
     n->report.count = kept;
 }
 
+/* Should this follower ask for the report although no client waits? */
 static bool refresh_is_due(const struct node *n, raft_id leader, raft_term term)
 {
     return n->report.refreshed_by != leader || n->report.refreshed_term != term ||
@@ -182,7 +189,8 @@ static bool refresh_is_due(const struct node *n, raft_id leader, raft_term term)
            n->now >= n->report.refresh_at;
 }
 
-/* One question for all clients that have not asked this leader, or whose question is old. */
+/* Sends this member's row, and asks for the report if that is due. One question serves all clients.
+ * */
 static void ask(struct node *n, raft_id leader, raft_term term)
 {
     bool wanted = refresh_is_due(n, leader, term);
@@ -249,6 +257,7 @@ void report_lost(struct node *n, raft_id peer)
     }
 }
 
+/* Returns when this follower asks for the report next; UINT64_MAX: it has no link to a leader. */
 static mono_ms refresh_deadline(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -287,6 +296,8 @@ const struct peer_progress *report_told(const struct node *n, mono_ms now)
     return good ? &n->report.told : NULL;
 }
 
+/* Gives the progress of a member, as the leader knows it. False: there is no recent report on it.
+ * */
 bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_view *out)
 {
     const struct raft_view view = view_of(n);

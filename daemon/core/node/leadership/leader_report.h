@@ -31,15 +31,20 @@ struct leader_report {
     mono_ms refresh_at; /* when to ask it again */
 };
 
-void report_init(struct node *n);
-void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask *ask);
+void report_init(struct node *n); /* chooses where the numbers of this process's questions begin */
+/* Takes what a follower tells with its question, and queues the report for it. Returns that report, which the caller may
+ * complete; NULL: the sender is no member. */
+struct peer_progress *report_on_ask(struct node *n, raft_id from,
+                                    const struct peer_progress_ask *ask);
+/* Keeps the leader's report, and answers the clients for which it is fresh. */
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p);
-void report_turn(struct node *n);
+void report_turn(struct node *n); /* asks the leader if that is due, and ends overdue requests */
 void report_has_news(struct node *n); /* the leader is told at once */
-void report_lost(struct node *n, raft_id peer);
-bool report_cancel(struct node *n, uint64_t token);
-void report_free(struct node *n);
-mono_ms report_deadline(const struct node *n);
+void report_lost(struct node *n,
+                 raft_id peer); /* a link has ended, so questions on it are repeated */
+bool report_cancel(struct node *n, uint64_t token); /* false: that client does not wait */
+void report_free(struct node *n);                   /* frees the list of waiting clients */
+mono_ms report_deadline(const struct node *n);      /* of the next question or timeout */
 /* The last report, if it is from the current leader and recent; else NULL. */
 const struct peer_progress *report_told(const struct node *n, mono_ms now);
 

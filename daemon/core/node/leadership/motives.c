@@ -1,4 +1,4 @@
-/* The three motives cannot undo each other. A move for the application needs as much disk space,
+/* The three motives cannot undo each other. A move by the order needs as much disk space,
  * and a move for links needs space and as many applications, unless it is the way to more. So the
  * leadership comes to rest. */
 #include "base/minmax.h"
@@ -15,26 +15,44 @@ enum {
      * gets another one in this time. */
     MOVE_MS = 10000,
     MOVES_AHEAD = 3,
+    REST_MS = 3600 * 1000, /* without a move, after which the brake begins anew */
     DOUBLINGS_MAX = 8,
     CALM_LIMITS = 30, /* a pause is short again after so many times raft_lag_limit() */
 };
+
+#define VETO(name, is_true) ((is_true) ? 1U << VOTER_##name : 0)
 
 /* ---- The voters ---- */
 
 typedef bool voter_test(const struct node *n, raft_id id);
 
+/* Has this node a link to that member? */
+static bool is_up(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return peer && peer->up;
+}
+
+/* Has that member, which has a link, more disk space than its reserve? */
 static bool has_space(const struct node *n, raft_id id)
 {
     return !known_find(n, id)->hello.disk_low;
 }
 
-static bool can_write(const struct node *n, raft_id id)
+/* Has that member answered this leader within an election timeout? */
+static bool answers(const struct node *n, raft_id id)
 {
     struct raft_peer_view view;
 
     return raft_peer_view(n->raft, id, &view) && view.contact &&
-           n->now < view.contact + n->config.raft.election_timeout_ms &&
-           raft_can_write(raft_ability_to_store(n->raft, id, n->now));
+           n->now < view.contact + n->config.raft.election_timeout_ms;
+}
+
+/* Could that member acknowledge a write now? */
+static bool can_write(const struct node *n, raft_id id)
+{
+    return answers(n, id) && raft_can_write(raft_ability_to_store(n->raft, id, n->now));
 }
 
 /* Lists the other voters that have a link and pass the test. Returns their number. */
@@ -44,9 +62,7 @@ static uint32_t list_voters(const struct node *n, voter_test *test, raft_id *out
     uint32_t count = 0;
 
     for (const struct raft_member *v = m->members; v < m->members + m->members_count; v++) {
-        const struct node_peer *peer = known_find(n, v->id);
-
-        if (v->role == RAFT_VOTER && v->id != n->config.raft.id && peer && peer->up &&
+        if (v->role == RAFT_VOTER && v->id != n->config.raft.id && is_up(n, v->id) &&
             test(n, v->id)) {
             out[count++] = v->id;
         }
@@ -54,6 +70,7 @@ static uint32_t list_voters(const struct node *n, voter_test *test, raft_id *out
     return count;
 }
 
+/* Begins a pause. It is twice as long as the last one, unless that has long been over. */
 static void pause_longer(const struct node *n, struct motive_pause *p, mono_ms at_most)
 {
     const mono_ms limit = raft_lag_limit(n->config.raft.election_timeout_ms);
@@ -63,14 +80,37 @@ static void pause_longer(const struct node *n, struct motive_pause *p, mono_ms a
     p->until = n->now + min_u64(limit << p->doublings, max_u64(at_most, limit));
 }
 
+/* Returns the count of the brake for this leadership. An election or an hour of rest ends the row. */
+static uint32_t moves_in_a_row(const struct node *n)
+{
+    const bool goes_on =
+        n->motives.brake.term == view_of(n).term && n->now < n->led_since + REST_MS;
+
+    return goes_on ? n->motives.brake.moves : 0;
+}
+
+/* Begins a hand-over for a motive, and passes on the count of the brake. A request passes on none. */
+static int hand_over(struct node *n, enum handover_motive motive,
+                     const struct raft_transfer *request)
+{
+    const int code = handover_try(n, motive, request);
+
+    if (code == 0 && n->handover.current.motive == motive) {
+        n->handover.current.moves =
+            moves_in_a_row(n) + (motive == MOTIVE_ABSENT || motive == MOTIVE_PRIORITY);
+    }
+    return code;
+}
+
 /* ---- Low on space ---- */
 
+/* Could that voter lead, and store what this leader cannot? */
 static bool offers_space(const struct node *n, raft_id id)
 {
     return has_space(n, id) && can_write(n, id);
 }
 
-/* A voter that has not answered a young leader yet is likely to. */
+/* The same, but a voter also counts if it has not answered a new leader yet. */
 static bool may_offer_space(const struct node *n, raft_id id)
 {
     struct raft_peer_view view = {0};
@@ -92,7 +132,7 @@ bool motives_find_space(const struct node *n)
            !node_is_unwritable(n, n->now);
 }
 
-/* True: a voter has the space that this leader lacks, so no other motive counts. */
+/* Hands over if this leader is low on disk space. True: a voter has the space that this leader lacks, so no other motive counts. */
 static bool mind_space(struct node *n)
 {
     const mono_ms timeout = n->config.raft.election_timeout_ms;
@@ -102,7 +142,7 @@ static bool mind_space(struct node *n)
         return false;
     }
     if (n->now >= n->motives.space_retry_at) {
-        const int code = handover_try(n, MOTIVE_SPACE, &request);
+        const int code = hand_over(n, MOTIVE_SPACE, &request);
         const bool soon = code == -RD_ENOT_READY || code == -RD_ECHANGE_PENDING;
 
         n->motives.space_retry_at = n->now + (soon   ? n->config.raft.heartbeat_ms
@@ -112,10 +152,10 @@ static bool mind_space(struct node *n)
     return true;
 }
 
-/* ---- The application ---- */
+/* ---- The order ---- */
 
-/* The former leader of a removal would have to hand over again, and on slow disks or links the
- * removal outlasts SPARED_MS. */
+/* Is a removal or demotion under way? Its former leader must not get the leadership back, and on slow
+ * disks or links such a change outlasts SPARED_MS. */
 static bool takes_a_voter_out(const struct node *n)
 {
     for (uint32_t i = 0; i < n->tasks.count; i++) {
@@ -129,119 +169,227 @@ static bool takes_a_voter_out(const struct node *n)
     return false;
 }
 
-/* What a voter has told an earlier leader may be outdated, so it does not count. */
-static bool could_take_over(const struct node *n, raft_id id, raft_term term)
+/* Does a voter run a release that knows no priorities? */
+static bool has_earlier_voter(const struct node *n)
 {
-    const struct node_peer *peer = known_find(n, id);
-    const bool is_spared = id == n->motives.predecessor.id && term == n->motives.predecessor.term &&
-                           n->now < n->motives.predecessor.spared_until;
+    const struct application_table *t = &n->hosts.table;
 
-    return peer && peer->up && hosts_told_in(n, id) == term && !is_spared &&
-           (has_space(n, id) || n->disk.space.low) && can_write(n, id);
+    for (const struct table_member *m = t->members; m < t->members + t->members_count; m++) {
+        if (m->is_voter && !m->host.priority && (m->host.is_told || answers(n, m->id))) {
+            return true;
+        }
+    }
+    return false;
 }
 
-/* `raftctl maintain` has drained this leader. That command hands over itself when the locks have
- * moved, and then watches the next copy. */
-static bool is_being_maintained(const struct node *n, raft_term term)
-{
-    return n->motives.undrained_in == term &&
-           node_in_maintenance(n, &(struct permit){0}) == n->config.raft.id;
-}
-
-/* Returns the better ones of these members of the table, unless the leadership has to stay. */
-static struct placement place(const struct node *n, uint32_t voters)
+/* Gathers what the order needs to know of this leader. Those vetoes apply to each voter. */
+static struct placement_facts own_facts(const struct node *n)
 {
     const struct motives *m = &n->motives;
     const raft_term term = view_of(n).term;
-    const struct placement p = placement_decide(
-        &n->hosts.table, (struct placement_facts){.voters = voters,
-                                                  .led_ms = n->now - n->led_since,
-                                                  .was_drawn = m->drawn_in == term});
-    const bool is_too_often = p.application && p.application->rank != APPLICATION_TRUSTED &&
-                              m->moves_until > n->now + (mono_ms)MOVES_AHEAD * MOVE_MS;
-    const bool stays = n->applications.named_in == term || n->now < m->application.until ||
-                       is_too_often || takes_a_voter_out(n) ||
-                       (p.motive == MOTIVE_DRAINED && is_being_maintained(n, term));
+    const raft_id absent = node_in_maintenance(n, &(struct permit){0});
+    const bool is_maintained = absent == n->config.raft.id && m->undrained_in == term;
+    const bool is_passing = applications_withhold_claims(n);
 
-    if (stays) {
-        return (struct placement){0};
+    return (struct placement_facts){
+        .led_ms = n->now - n->led_since,
+        .moves = moves_in_a_row(n),
+        .was_drawn = m->drawn_in == term,
+        .is_passing = is_passing,
+        .retry_ms = mono_left(n->now, m->application.until),
+        .pace_ms = mono_left(n->now + (mono_ms)MOVES_AHEAD * MOVE_MS, m->moves_until),
+        .vetoes = VETO(TRANSFER, n->applications.named_in == term) |
+                  VETO(REMOVAL, takes_a_voter_out(n)) | VETO(MAINTAINED, is_maintained) |
+                  VETO(MAINTENANCE, absent && !is_passing) | VETO(EARLIER, has_earlier_voter(n))};
+}
+
+/* Judges that member of the table. What it has told an earlier leader may be outdated, because that
+ * leader may just have lost its application. */
+static struct placement judge(const struct node *n, uint32_t member, struct placement_facts f)
+{
+    const struct table_member *m = &n->hosts.table.members[member];
+    const struct told_host told = hosts_told(n, m->id);
+    const raft_term term = view_of(n).term;
+    const bool is_linked = is_up(n, m->id);
+    const bool is_spared = m->id == n->motives.predecessor.id &&
+                           term == n->motives.predecessor.term &&
+                           n->now < n->motives.committed_at + SPARED_MS;
+
+    f.steady_ms = told.term == term ? n->now - told.steady_since : 0;
+    f.vetoes |= VETO(LEARNER, !m->is_voter) | VETO(SILENT, !is_linked || !answers(n, m->id)) |
+                VETO(UNABLE, !can_write(n, m->id)) | VETO(DRAINED, m->host.is_drained) |
+                VETO(LOW_SPACE, is_linked && !has_space(n, m->id) && !n->disk.space.low) |
+                VETO(STEPPED_DOWN, is_spared) | VETO(UNHEARD, told.term != term);
+    struct placement p = placement_judge(&n->hosts.table, member, &f);
+
+    if (p.motive == MOTIVE_PRIORITY && is_linked && link_reports_gain(n, m->id).loses_one) {
+        f.vetoes |= VETO(FEWER_LINKS, true); /* this fact is costly, so it is only asked for here */
+        p = placement_judge(&n->hosts.table, member, &f);
     }
     return p;
 }
 
-static int move(struct node *n, const struct placement *p)
+/* Returns this node's verdict on another member. It has none unless it leads. */
+static struct peer_verdict own_verdict(const struct node *n, raft_id id)
 {
     const struct application_table *t = &n->hosts.table;
-    struct raft_transfer request = {.patience_ms = NODE_GRACE_MS_MAX};
-    uint32_t count = 0;
+    const uint32_t member = table_place_of(t, id);
 
-    for (uint32_t i = 0; i < t->members_count; i++) {
-        if (p->voters >> i & 1) {
-            request.among[count++] = t->members[i].id;
+    if (member == t->members_count || t->leader != table_place_of(t, n->config.raft.id) ||
+        member == t->leader) {
+        return (struct peer_verdict){0};
+    }
+    const struct placement p = judge(n, member, own_facts(n));
+    return (struct peer_verdict){p.verdict,
+                                 p.application ? application_key_hash(&p.application->key) : 0,
+                                 (uint32_t)p.wait_ms};
+}
+
+void motives_add_verdicts(const struct node *n, struct peer_progress *report)
+{
+    for (uint32_t i = 0; report && i < report->members_count; i++) {
+        report->members[i].verdict = own_verdict(n, report->members[i].id);
+    }
+}
+
+struct peer_verdict node_member_verdict(const struct node *n, raft_id id)
+{
+    const struct peer_progress *told = report_told(n, n->now);
+
+    for (uint32_t i = 0; told && i < told->members_count; i++) {
+        if (told->members[i].id == id) {
+            return told->members[i].verdict;
         }
     }
-    const int code = handover_try(n, p->motive, &request);
+    return own_verdict(n, id);
+}
+
+/* Begins a hand-over for this verdict, to one of the voters of the request. */
+static int move(struct node *n, const struct placement *p, const struct raft_transfer *request)
+{
+    const int code = hand_over(n, p->motive, request);
+
     if (code == 0 && p->application) {
         memcpy(n->out.began.application, p->application->key.name, APPLICATION_NAME_SIZE);
         n->handover.current.subject = leader_history_hash(p->application->key.name);
+    }
+    if (code == 0 && motive_is_application(p->motive)) {
         n->motives.moves_until = min_u64(mono_later(n->motives.moves_until, n->now) + MOVE_MS,
                                          n->now + (mono_ms)(MOVES_AHEAD + 1) * MOVE_MS);
     }
     return code;
 }
 
-/* True: a hand-over has begun. If the best voters cannot be elected, the next ones are tried. */
-static bool mind_application(struct node *n, raft_term term)
+/* Hands over to one of the voters with the best verdict and worth, and takes those out of `all`.
+ * Returns -RD_ENOT_READY if no move is due. */
+static int move_to_best(struct node *n, struct placement *all)
 {
     const struct application_table *t = &n->hosts.table;
-    uint32_t voters = 0;
+    struct raft_transfer request = {.patience_ms = NODE_GRACE_MS_MAX};
+    struct placement best = {0};
+    uint32_t count = 0;
+
+    for (const struct placement *p = all; p < all + t->members_count; p++) {
+        if (p->verdict > best.verdict || (p->verdict == best.verdict && p->worth > best.worth)) {
+            best = *p;
+        }
+    }
+    if (best.verdict < VOTER_PREFERRED) {
+        return -RD_ENOT_READY;
+    }
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        if (all[i].verdict == best.verdict && all[i].worth == best.worth) {
+            request.among[count++] = t->members[i].id;
+            all[i].verdict = VOTER_NONE;
+        }
+    }
+    return move(n, &best, &request);
+}
+
+/* Could the order find a better voter at all? Most clusters have no application and no priority. */
+static bool has_choice(const struct application_table *t)
+{
+    const struct peer_host own = t->members[t->leader].host;
+    bool has_one = t->count || own.is_drained;
+
+    for (const struct table_member *m = t->members; m < t->members + t->members_count; m++) {
+        has_one |=
+            peer_host_priority(m->host) > peer_host_priority(own) || table_has_only_counts(m);
+    }
+    return has_one;
+}
+
+/* Hands over if the order has a better voter, and returns true then. If the best voters cannot be
+ * elected, it tries the next ones. */
+static bool mind_order(struct node *n)
+{
+    const struct application_table *t = &n->hosts.table;
+    struct placement all[RAFT_MEMBERS_MAX];
     int code = -RD_ENO_TARGET;
 
-    for (uint32_t i = 0; i < t->members_count && (t->count || n->applications.is_drained); i++) {
-        voters |= (uint32_t)(i != t->leader && could_take_over(n, t->members[i].id, term)) << i;
+    if (!has_choice(t)) {
+        return false;
     }
-    while (voters && code && code != -RD_ENOT_READY) {
-        const struct placement p = place(n, voters);
-
-        code = p.voters ? move(n, &p) : -RD_ENOT_READY;
-        voters &= ~p.voters;
+    const struct placement_facts facts = own_facts(n);
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        all[i] = i == t->leader ? (struct placement){0} : judge(n, i, facts);
+    }
+    while (code && code != -RD_ENOT_READY) {
+        code = move_to_best(n, all);
     }
     return code == 0;
 }
 
+/* Lets a leader with the priority 0 make claims when it is sure to stay: each voter with a link has
+ * told its row, or an election timeout has passed. */
+static void end_passing(struct node *n, const struct raft_view *view)
+{
+    const struct application_table *t = &n->hosts.table;
+    bool awaits_one = !view->leader_committed;
+
+    for (const struct table_member *m = t->members; m < t->members + t->members_count; m++) {
+        awaits_one |= m->is_voter && is_up(n, m->id) && hosts_told(n, m->id).term != view->term &&
+                      n->now < n->motives.committed_at + n->config.raft.election_timeout_ms;
+    }
+    if (!awaits_one && n->handover.current.phase == NODE_HANDOVER_NONE) {
+        n->applications.stays_in = view->term;
+    }
+}
+
 void motives_note_offer(struct node *n, const struct raft_msg *m)
 {
+    struct motives *own = &n->motives;
+    const raft_term term = m->term + 1;
+
     if (!m->transfer) {
-        applications_note_named(n, m->term + 1);
+        applications_note_named(n, term);
     }
-    if (!motive_is_application(m->motive)) {
-        n->motives.predecessor.id = m->from;
-        n->motives.predecessor.term = m->term + 1;
+    if (motive_is_application(m->motive) || m->motive == MOTIVE_PRIORITY) {
+        own->drawn_in = term;
     } else {
-        n->motives.drawn_in = m->term + 1;
+        own->predecessor.id = m->from;
+        own->predecessor.term = term;
     }
+    own->preferred_in = m->motive == MOTIVE_PRIORITY ? term : 0;
+    own->brake.moves = m->moves;
+    own->brake.term = term;
 }
 
 void motives_handed_over(struct node *n, const struct handover_end *end)
 {
-    if (end->code && (motive_is_application(end->motive) || end->motive == MOTIVE_DRAINED)) {
+    if (end->code && end->motive >= MOTIVE_ABSENT && end->motive <= MOTIVE_PRIORITY) {
         pause_longer(n, &n->motives.application, PLACEMENT_STAY_MS_MAX);
     }
 }
 
 /* ---- A member without a link to this leader ---- */
 
-static uint32_t place_in_table(const struct node *n, raft_id id)
-{
-    const struct raft_membership *m = raft_membership(n->raft);
-
-    return (uint32_t)(membership_find(m, id) - m->members);
-}
-
 /* Would the applications of this leader run as well on that voter? A drained one would hand back. */
-static bool keeps_application(const struct node *n, raft_id id)
+static bool keeps_applications(const struct node *n, raft_id id)
 {
-    return placement_keeps_all(&n->hosts.table, place_in_table(n, id)) &&
+    const struct application_table *t = &n->hosts.table;
+
+    return !placement_lacking(t, table_place_of(t, id)) &&
            (!node_member_host(n, id).is_drained || n->applications.is_drained);
 }
 
@@ -249,9 +397,12 @@ static bool keeps_application(const struct node *n, raft_id id)
  * way to it leads through a voter that reaches it. */
 static bool is_worth_a_detour(const struct node *n, raft_id id)
 {
-    const struct placement p = place(n, id ? 1U << place_in_table(n, id) : 0);
+    const struct application_table *t = &n->hosts.table;
+    const struct table_member *m = &t->members[table_place_of(t, id)];
+    const struct placement_facts facts = own_facts(n);
 
-    return p.application && !p.is_a_try;
+    return id && m->is_voter && !m->host.is_drained &&
+           placement_judge(t, table_place_of(t, id), &facts).verdict == VOTER_BETTER;
 }
 
 /* Lists the voters that would give the most members a leader. Returns one of those members; 0:
@@ -266,7 +417,7 @@ static raft_id list_better_linked(const struct node *n, raft_id *out)
     for (uint32_t i = 0; i < count; i++) {
         const struct link_gain gain = link_reports_gain(n, voters[i]);
 
-        if (!keeps_application(n, voters[i]) && !is_worth_a_detour(n, gain.member)) {
+        if (!keeps_applications(n, voters[i]) && !is_worth_a_detour(n, gain.member)) {
             continue;
         }
         if (gain.count > best.count) {
@@ -281,7 +432,7 @@ static raft_id list_better_linked(const struct node *n, raft_id *out)
     return best.member;
 }
 
-/* The pause after each such hand-over doubles, because it may fail, or a request may bring the
+/* Hands over to a voter that reaches more members. The pause after each such hand-over doubles, because it may fail, or a request may bring the
  * leadership back. */
 static void mind_links(struct node *n)
 {
@@ -297,7 +448,7 @@ static void mind_links(struct node *n)
     m->links.since = member == m->links.member ? m->links.since : n->now;
     m->links.member = member;
     if (member && n->now >= m->links.since + limit && n->now >= m->links.pause.until &&
-        handover_try(n, MOTIVE_LINKS, &request) == 0) {
+        hand_over(n, MOTIVE_LINKS, &request) == 0) {
         pause_longer(n, &m->links.pause, UINT64_MAX);
         n->out.began.member = member;
     }
@@ -310,7 +461,7 @@ void motives_turn(struct node *n)
     const struct raft_view view = view_of(n);
 
     if (view.state != RAFT_LEADER || !view.leader_committed) {
-        n->motives.predecessor.spared_until = n->now + SPARED_MS;
+        n->motives.committed_at = n->now;
     }
     if (view.state == RAFT_LEADER && !n->applications.is_drained) {
         n->motives.undrained_in = view.term;
@@ -320,15 +471,19 @@ void motives_turn(struct node *n)
     }
     if (!handover_may_begin(n) || n->handover.retiring) {
         n->motives.links.member = 0;
-        return;
+    } else {
+        hosts_turn(n); /* this turn may have changed the members */
+        if (!mind_space(n) && !mind_order(n)) {
+            mind_links(n);
+        }
     }
-    hosts_turn(n); /* this turn may have changed the members */
-    if (!mind_space(n) && !mind_application(n, view.term)) {
-        mind_links(n);
+    if (view.state == RAFT_LEADER && n->applications.stays_in != view.term) {
+        end_passing(n, &view);
     }
 }
 
-/* The other times need no deadline, because each heartbeat brings a turn. */
+/* Returns when the next hand-over for disk space may begin. The other times need no deadline,
+ * because each heartbeat brings a turn. */
 mono_ms motives_deadline(const struct node *n)
 {
     const bool waits = n->disk.space.low && n->now < n->motives.space_retry_at;

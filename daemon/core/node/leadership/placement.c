@@ -4,162 +4,201 @@
 #include "base/minmax.h"
 
 enum {
-    /* For an application to come back, if a move would stop others. A unit restarts it after 1 s. */
-    RETURN_MS = 2000,
-    STAY_MS_MIN = 500, /* of a leader whose application fails, as it has on all other voters */
+    RETURN_MS = 2000,   /* for a unit to restart its application, if a move would stop others */
+    RESTART_MS = 60000, /* an application that has ended may be back within this time */
+    STAY_MS_MIN = 500,  /* the first pause between two tries */
+    STEADY_MS = 30000,  /* before a move for a priority */
+    FREE_MOVES = 2,     /* in a row, after which the brake begins */
     DOUBLINGS_MAX = 8,
 };
 
-static bool is_offered(const struct application_cell *c)
+/* ---- One copy ---- */
+
+/* Is a copy there, on a member that is not suspect for its application? */
+static bool is_sound(const struct application_cell *c)
 {
     return cell_is_connected(c) && !c->suspect_ms;
 }
 
-/* Any user can give any name. So a copy without rights does not replace one with rights. */
-static bool replaces(const struct application_cell *copy, const struct application_cell *other)
-{
-    return cell_is_connected(copy) && (copy->is_trusted || !other->is_trusted);
-}
-
-/* It is suspect, but a copy has lasted there since the last failure. */
+/* Is the member suspect, although a copy has lasted there since the last failure? */
 static bool has_recovered(const struct application_cell *c)
 {
     return c->suspect_ms && !c->crashes && c->failed_ms == c->lost_ms;
 }
 
-/* Any user can start a program with a name. That alone must keep no service with rights down. */
-static bool yields_to(const struct table_column *a, const struct table_column *gain)
+/* Does the leader's copy count? A new copy gets its chance. But after a failure, a copy with a check
+ * has to pass that check first. */
+static bool is_there(const struct application_cell *own)
 {
-    return a->is_stray ||
-           (a->is_alone && !a->is_expected && gain->rank < a->rank && !gain->is_alone);
+    return cell_is_connected(own) && !(own->cause == MOTIVE_FAILED && own->is_starting);
 }
 
-/* ---- The leader ---- */
-
-/* Is this a job of a user with rights that may be starting again and again? */
-static bool repeats(const struct table_column *a, const struct application_cell *own)
+/* Does the leader's copy work, so that no move may give it up? */
+static bool runs(const struct application_cell *own)
 {
-    return own->finishes && a->rank == APPLICATION_TRUSTED &&
-           (cell_is_connected(own) || own->gone_ms < RETURN_MS);
+    return cell_works(own) && is_there(own);
 }
 
-struct standing {
-    bool runs_one;
-    bool has_trusted_stray;
-    bool has_copy;                  /* also one that has not lasted yet */
-    enum application_rank finished; /* the best rank of a finished job */
-    bool repeats;                   /* one of its jobs does */
-    mono_ms led_ms;
+/* ---- The worth ---- */
+
+struct standing { /* of the leader */
+    bool has_copy, runs_one, has_finished;
 };
 
-static struct standing standing_of(const struct application_table *t, mono_ms led_ms)
+/* Sums up what the leader has. */
+static struct standing standing_of(const struct application_table *t)
 {
-    struct standing s = {.finished = APPLICATION_RANKS, .led_ms = led_ms};
+    struct standing s = {0};
 
     TABLE_EACH (a, t) {
         const struct application_cell *own = &a->on[t->leader];
 
-        s.runs_one |= cell_works(own);
-        s.has_trusted_stray |= cell_is_recent(own) && a->is_stray && a->rank == APPLICATION_TRUSTED;
-        s.has_copy |= cell_is_connected(own);
-        s.repeats |= repeats(a, own);
-        s.finished = own->finishes && a->rank < s.finished ? a->rank : s.finished;
+        s.has_copy |= is_there(own);
+        s.runs_one |= runs(own);
+        s.has_finished |= own->finishes && a->rank != APPLICATION_TIMED;
     }
     return s;
 }
 
-/* Would that member give the application up again, for a job that repeats here? */
-static bool would_yield(const struct application_table *t, const struct table_column *a,
-                        uint32_t member)
+/* The places of the order, from the last to the first. Each has a second one for users with rights. */
+enum place { SUSPECT_STRAY, STRAY, SUSPECT_SERVICE = STRAY + 2, SERVICE = SUSPECT_SERVICE + 2 };
+
+/* Returns what one application adds to the worth of a member. It outweighs all of later places.
+ * A finished job counts half, and so does a suspect copy that has not recovered. */
+static uint64_t weight_of(const struct application_table *t, const struct table_column *a,
+                          uint32_t member)
 {
-    TABLE_EACH (job, t) {
-        if (repeats(job, &job->on[t->leader]) && !cell_is_connected(&job->on[member]) &&
-            yields_to(a, job)) {
-            return true;
+    const struct application_cell *own = &a->on[t->leader], *c = &a->on[member];
+    const bool may_return = c == own && cell_ended_ms(own) < RESTART_MS;
+    const bool has_rights = c->is_trusted || a->key.kind == KIND_TRUSTED_EXEC;
+    const bool is_done =
+        own->finishes && !cell_is_connected(own) && cell_ended_ms(own) >= RESTART_MS;
+
+    if (a->rank == APPLICATION_TIMED || is_done) {
+        return 0; /* the waiting copies of such a job should not run */
+    }
+    if (c == own ? is_there(own) || own->finishes : is_sound(c)) {
+        return (own->finishes ? UINT64_C(1) : 2)
+               << 8 * ((a->is_stray ? STRAY : SERVICE) + has_rights);
+    }
+    if (cell_is_connected(c) || (may_return && own->suspect_ms)) {
+        return (UINT64_C(1) + has_recovered(c))
+               << 8 * (a->is_stray ? SUSPECT_STRAY : SUSPECT_SERVICE + has_rights);
+    }
+    return 0;
+}
+
+/* Returns the worth of a member. Strays count only if the leader has nothing, because a forgotten
+ * terminal must not restart a service. */
+static uint64_t worth_of(const struct application_table *t, struct standing s, uint32_t member)
+{
+    uint64_t sum = 0;
+
+    TABLE_EACH (a, t) {
+        if (!(a->is_stray && (s.has_copy || s.has_finished))) {
+            sum += weight_of(t, a, member);
         }
     }
-    return false;
+    return sum;
 }
 
-/* Is this application a reason to move to that member? A new copy on the leader gets its chance. A
- * stray must not start the waiting copies of a finished job, unless its user has more rights. */
-static bool is_gain(const struct application_table *t, const struct standing *s,
-                    const struct table_column *a, uint32_t member)
+/* ---- What a move would gain, and what it would give up ---- */
+
+/* Returns the application that a move to that member would add most to; NULL: there is none. */
+static const struct table_column *gain_on(const struct application_table *t, uint32_t member)
 {
-    const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
-    const bool has_it = is_offered(other) ? replaces(own, other) : cell_is_connected(own);
+    const struct table_column *best = NULL;
+    uint64_t most = 0;
 
-    if (has_it || own->finishes || a->rank == APPLICATION_TIMED || !cell_is_connected(other) ||
-        would_yield(t, a, member)) {
-        return false;
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader];
+        const bool is_missing =
+            !own->finishes && !(is_there(own) && cell_replaces(own, &a->on[member]));
+
+        if (is_missing && weight_of(t, a, member) > most) {
+            best = a;
+            most = weight_of(t, a, member);
+        }
     }
-    const bool would_return = s->repeats || (s->has_trusted_stray && other->finishes);
-    if (would_return && a->key.kind == KIND_EXEC && !own->cause) {
-        return false; /* if that is a job, the two would pass the leadership back and forth */
-    }
-    if (!s->runs_one) {
-        return !a->is_stray || (!s->has_copy && a->rank < s->finished);
-    }
-    return !a->is_stray && min_u64(own->gone_ms, s->led_ms) >= RETURN_MS &&
-           other->since_ms >= APPLICATION_LASTS_MS;
+    return best;
 }
 
-/* Will an application that works on the leader go on there? If the leader has recovered from a later
- * failure, the cause was probably a common one, such as a database. */
+/* Will an application that works on the leader go on with the other copy? A suspicion is excused
+ * if it comes from stops in one term. It is also excused if the leader has recovered from a later
+ * failure, because the cause was then probably a common database. */
 static bool goes_on(const struct application_cell *own, const struct application_cell *other)
 {
-    const bool is_excused =
-        !other->crashes || (has_recovered(own) && own->lost_ms < other->lost_ms);
+    const bool is_excused = (!other->crashes && other->failures < 2) ||
+                            (has_recovered(own) && own->lost_ms < other->lost_ms);
 
-    return replaces(other, own) &&
+    return cell_replaces(other, own) &&
            (!other->suspect_ms || (other->since_ms >= APPLICATION_LASTS_MS && is_excused));
 }
 
-/* An application that works, and that a move for `gain` would give up; NULL: there is none.
- * An earlier release hands back after a job, and cannot tell that it was one. So a leader that was
- * drawn here lets nothing yield to such a member, other than for a loss of its own. */
-static const struct table_column *given_up(const struct application_table *t,
-                                           const struct table_column *gain, uint32_t member,
-                                           bool was_drawn)
+/* May a move for `gain` stop this application? Any user can start a program with a name, so on one
+ * voter alone such a program must not keep down a service with rights. */
+static bool yields_to(const struct table_column *a, const struct table_column *gain)
 {
-    const bool may_yield =
-        !was_drawn || !t->members[member].is_guessed || gain->on[t->leader].cause;
+    return a->is_stray ||
+           (gain && a->is_alone && !a->is_expected && gain->rank < a->rank && !gain->is_alone);
+}
+
+/* Returns a service that works on the leader, and would not on that member; NULL: there is none.
+ * One with a name comes first. */
+static const struct table_column *given_up(const struct application_table *t, uint32_t member,
+                                           const struct table_column *gain)
+{
+    const struct table_column *found = NULL;
 
     TABLE_EACH (a, t) {
         const struct application_cell *own = &a->on[t->leader];
 
-        if (cell_works(own) && !(may_yield && yields_to(a, gain)) &&
-            !goes_on(own, &a->on[member])) {
+        if (runs(own) && !yields_to(a, gain) && !goes_on(own, &a->on[member]) &&
+            (!found || a->key.kind > found->key.kind)) {
+            found = a;
+        }
+    }
+    return found;
+}
+
+/* Finds an application that the member would not keep. One that has just ended may be restarting.
+ * One that keeps failing is no worse off on a suspect member. A timed job has to run to its end. */
+const struct table_column *placement_lacking(const struct application_table *t, uint32_t member)
+{
+    TABLE_EACH (a, t) {
+        const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
+        const bool keeps_failing = !cell_works(own) && own->gone_ms >= APPLICATION_LASTS_MS;
+        const bool is_kept = cell_replaces(other, own) && (keeps_failing || !other->suspect_ms);
+
+        if (a->rank == APPLICATION_TIMED ? cell_is_connected(own)
+                                         : cell_is_recent(own) && !is_kept) {
             return a;
         }
     }
     return NULL;
 }
 
-/* An application that has just ended may be restarting. One that keeps failing is no worse off on a
- * suspect member. A timed job has to run to its end. */
-bool placement_keeps_all(const struct application_table *t, uint32_t member)
+/* Returns the verdict on a member on which this application would not go on. */
+static struct placement lacks(const struct table_column *a, uint32_t member)
 {
-    TABLE_EACH (a, t) {
-        const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
-        const bool keeps_failing = !cell_works(own) && own->gone_ms >= APPLICATION_LASTS_MS;
-        const bool is_kept = replaces(other, own) && (keeps_failing || !other->suspect_ms);
+    const struct application_cell *other = &a->on[member];
 
-        if (a->rank == APPLICATION_TIMED ? cell_is_connected(own)
-                                         : cell_is_recent(own) && !is_kept) {
-            return false;
-        }
-    }
-    return true;
+    return (struct placement){.verdict = other->suspect_ms ? VOTER_SUSPECT
+                                         : cell_is_connected(other) && a->rank != APPLICATION_TIMED
+                                             ? VOTER_NO_RIGHTS
+                                             : VOTER_LACKS,
+                              .application = a};
 }
 
-/* How long a leader stays before it tries a suspect voter. That doubles with each move in vain. */
+/* ---- Pauses ---- */
+
+/* Returns how long a leader stays before a try. That time doubles with each failure on any member. */
 static mono_ms stay_ms(const struct application_table *t)
 {
     uint64_t failures = 0;
 
     for (uint32_t i = 0; i < t->members_count; i++) {
-        uint32_t most = 0;
+        uint32_t most = t->members[i].host.failures;
 
         TABLE_EACH (a, t) {
             most = max_u32(most, a->on[i].failures);
@@ -171,80 +210,153 @@ static mono_ms stay_ms(const struct application_table *t)
                                   PLACEMENT_STAY_MS_MAX);
 }
 
-/* ---- The decision ---- */
-
-/* The first two are better than each time since a loss. */
-#define HOPE_SOUND UINT64_MAX
-#define HOPE_FAIR (UINT64_MAX - 1)
-
-/* How likely the application is to work on that member; 0: it is not tried now. */
-static uint64_t hope_of(const struct application_cell *own, const struct application_cell *other,
-                        bool may_try)
+/* Returns how long the brake holds a leader. Facts age, so a worth can change without a failure, and
+ * the order alone cannot rule out each round. */
+static mono_ms brake_ms(uint32_t moves)
 {
-    if (is_offered(other)) {
-        return HOPE_SOUND;
-    }
-    if (own->cause == MOTIVE_STOPPED && !own->suspect_ms) {
-        return HOPE_FAIR;
-    }
-    if (own->crashes > 1 && has_recovered(other)) {
-        return HOPE_FAIR;
-    }
-    return may_try ? 1 + (uint64_t)min_u32(other->lost_ms, other->failed_ms) : 0;
+    return moves <= FREE_MOVES
+               ? 0
+               : (mono_ms)APPLICATION_LASTS_MS << min_u32(moves - FREE_MOVES, DOUBLINGS_MAX);
 }
 
-const struct table_column *placement_obstacle(const struct application_table *t,
-                                              const struct table_column *gain, raft_id id)
+/* Turns a move into that verdict, until `passed_ms` has reached `needed_ms`. */
+static void delay(struct placement *p, enum voter_verdict verdict, mono_ms passed_ms,
+                  mono_ms needed_ms)
 {
-    const struct application_cell *other = table_cell_on(t, gain, id);
-
-    return hope_of(&gain->on[t->leader], other, false)
-               ? given_up(t, gain, (uint32_t)(other - gain->on), false)
-               : gain;
+    if (passed_ms + p->wait_ms < needed_ms) {
+        p->verdict = verdict;
+        p->wait_ms = needed_ms - passed_ms;
+    }
 }
 
-static struct placement follow(const struct application_table *t, struct placement_facts f)
+/* ---- The lines of the order ---- */
+
+/* Judges a member by its worth. The result has no motive if that is no reason to move. */
+static struct placement by_worth(const struct application_table *t, uint32_t member,
+                                 const struct placement_facts *f, const struct table_column *gain)
 {
-    const struct standing s = standing_of(t, f.led_ms);
-    const bool may_try = !s.runs_one && (f.led_ms >= stay_ms(t) || !f.was_drawn);
-    struct placement best = {0};
-    uint64_t most = 0;
+    const struct application_cell *own = &gain->on[t->leader], *other = &gain->on[member];
+    const struct standing s = standing_of(t);
+    const bool is_idle = !s.runs_one && !s.has_finished;
+    const uint64_t here = worth_of(t, s, t->leader), there = worth_of(t, s, member);
+    struct placement p = {VOTER_BETTER, gain, 0, own->cause ? own->cause : MOTIVE_ABSENT, there};
+
+    if (there == here && is_idle && other->suspect_ms && !cell_is_connected(own)) {
+        p.verdict = VOTER_TRY;
+        delay(&p, VOTER_PAUSES, f->led_ms, f->was_drawn ? stay_ms(t) : 0);
+    } else if (there <= here) {
+        return other->suspect_ms ? (struct placement){VOTER_HAS_FAILED, gain, .wait_ms = 0}
+                                 : (struct placement){.verdict = VOTER_NO_BETTER};
+    } else if (s.runs_one) {
+        delay(&p, VOTER_WAITS, min_u64(own->gone_ms, f->led_ms), RETURN_MS);
+        delay(&p, VOTER_WAITS, other->since_ms, APPLICATION_LASTS_MS);
+    }
+    if (!own->cause && (!is_idle || there == here)) {
+        delay(&p, VOTER_PAUSES, f->led_ms, brake_ms(f->moves));
+    }
+    delay(&p, VOTER_PACED, 0, gain->rank == APPLICATION_TRUSTED ? 0 : f->pace_ms);
+    return p;
+}
+
+/* Judges a member of a release that tells only how many applications it has. A leader that has
+ * nothing tries such a member. */
+static struct placement by_counts(const struct application_table *t, uint32_t member,
+                                  const struct placement_facts *f)
+{
+    const struct standing s = standing_of(t);
+    struct placement p = {.verdict = VOTER_TRY, .motive = MOTIVE_ABSENT};
+
+    if (s.has_copy || s.has_finished || !table_has_only_counts(&t->members[member])) {
+        return (struct placement){.verdict = VOTER_UNKNOWN};
+    }
+    TABLE_EACH (a, t) {
+        if (a->on[t->leader].cause) {
+            p = (struct placement){VOTER_TRY, a, .motive = a->on[t->leader].cause};
+        }
+    }
+    delay(&p, VOTER_PAUSES, f->led_ms, t->members[member].host.failures ? stay_ms(t) : 0);
+    delay(&p, VOTER_PACED, 0,
+          t->members[member].host.applications[APPLICATION_TRUSTED] ? 0 : f->pace_ms);
+    return p;
+}
+
+/* Judges a member with a higher priority that keeps all applications. A sound service does not go
+ * back to a broken host, and a job that has run once does not run again. */
+static struct placement by_priority(const struct application_table *t, uint32_t member,
+                                    const struct placement_facts *f)
+{
+    struct placement p = {VOTER_PREFERRED, .motive = MOTIVE_PRIORITY};
 
     TABLE_EACH (a, t) {
-        const struct application_cell *own = &a->on[t->leader];
+        const struct application_cell *other = &a->on[member];
 
-        for (uint32_t i = 0; i < t->members_count; i++) {
-            const bool is_better =
-                f.voters >> i & 1 && is_gain(t, &s, a, i) && !given_up(t, a, i, f.was_drawn);
-            const uint64_t hope = is_better ? hope_of(own, &a->on[i], may_try) : 0;
-
-            if (hope > most ||
-                (best.application && hope == most && a->rank < best.application->rank)) {
-                best = (struct placement){.motive = own->cause ? own->cause : MOTIVE_ABSENT,
-                                          .application = a,
-                                          .is_a_try = hope < HOPE_FAIR};
-                most = hope;
-            }
-            best.voters |= (uint32_t)(hope && hope == most) << i;
+        if (other->has_relapsed && cell_is_connected(other)) {
+            return (struct placement){VOTER_RELAPSED, a, .wait_ms = 0};
+        }
+        if (other->suspect_ms) {
+            return (struct placement){VOTER_HAS_FAILED, a, .wait_ms = other->suspect_ms};
+        }
+        if (a->on[t->leader].finishes == 1 && cell_is_connected(other)) {
+            return (struct placement){VOTER_REPEATS_JOB, a, .wait_ms = 0};
         }
     }
-    return best;
+    if (!f->is_passing) {
+        delay(&p, VOTER_WAITS, f->steady_ms, STEADY_MS);
+        delay(&p, VOTER_PAUSES, f->led_ms, brake_ms(f->moves));
+    }
+    return p;
 }
 
-struct placement placement_decide(const struct application_table *t, struct placement_facts f)
+/* Judges a member that is no better for the applications. The leader may still prefer it. */
+static struct placement by_preference(const struct application_table *t, uint32_t member,
+                                      const struct placement_facts *f, struct placement otherwise)
 {
-    struct placement away = {.motive = MOTIVE_DRAINED};
+    const struct peer_host own = t->members[t->leader].host, other = t->members[member].host;
+    const struct table_column *lacking = placement_lacking(t, member);
 
-    rd_assert(t->leader < t->members_count && !(f.voters >> t->leader & 1));
-    for (uint32_t i = 0; i < t->members_count; i++) {
-        if (!t->members[i].is_voter || t->members[i].host.is_drained) {
-            f.voters &= ~(1U << i);
-        } else if (t->members[t->leader].host.is_drained && placement_keeps_all(t, i)) {
-            away.voters |= f.voters & 1U << i;
-        }
+    if (!own.is_drained && peer_host_priority(other) <= peer_host_priority(own)) {
+        return otherwise;
     }
-    const struct placement better = follow(t, f);
-    return better.voters || !away.voters ? better : away;
+    if (lacking) {
+        return t->members[member].tells_names ? lacks(lacking, member) : otherwise;
+    }
+    return own.is_drained ? (struct placement){VOTER_PREFERRED, .motive = MOTIVE_DRAINED}
+                          : by_priority(t, member, f);
+}
+
+/* Returns the first of these vetoes that applies to a move with this motive; VOTER_NONE: none does.
+ * Without a motive, only the faults of the member itself apply. */
+static enum voter_verdict veto_of(uint32_t vetoes, enum handover_motive motive)
+{
+    const enum voter_verdict last = motive == MOTIVE_PRIORITY  ? VOTER_FEWER_LINKS
+                                    : motive == MOTIVE_DRAINED ? VOTER_MAINTAINED
+                                    : motive                   ? VOTER_UNHEARD
+                                                               : VOTER_DRAINED;
+
+    vetoes &= (2U << last) - 1;
+    return vetoes ? (enum voter_verdict)__builtin_ctz(vetoes) : VOTER_NONE;
+}
+
+struct placement placement_judge(const struct application_table *t, uint32_t member,
+                                 const struct placement_facts *f)
+{
+    rd_assert(t->leader < t->members_count && member < t->members_count && member != t->leader);
+    const bool tells_names = t->members[member].tells_names;
+    const struct table_column *gain = gain_on(t, member),
+                              *lost = tells_names ? given_up(t, member, gain) : NULL;
+
+    if (lost) {
+        return lacks(lost, member);
+    }
+    struct placement p = !tells_names ? by_counts(t, member, f)
+                         : gain       ? by_worth(t, member, f, gain)
+                                      : (struct placement){.verdict = VOTER_NO_BETTER};
+    if (!p.motive) {
+        p = by_preference(t, member, f, p);
+    }
+    delay(&p, VOTER_PAUSES, 0, p.motive ? f->retry_ms : 0);
+    const enum voter_verdict veto = veto_of(f->vetoes, p.motive);
+    return veto ? (struct placement){veto, p.application, .motive = p.motive} : p;
 }
 
 /* ---- The successor ---- */
@@ -261,13 +373,17 @@ bool placement_had_one(const struct application_table *t)
     return false;
 }
 
-/* One application outweighs all of later ranks. Within a rank, one that the leader has outweighs all
- * others. A release before 0.6.0 may have an exec, so it is better than a voter that surely has none. */
+/* Weighs the copies of a member. A hand-over on request has to keep what runs, so within a rank the
+ * leader's applications outweigh all others. A member that may have an application is better than
+ * one that has none. */
 struct successor_host placement_offer(const struct application_table *t, uint32_t member)
 {
-    const struct peer_host *host = &t->members[member].host;
-    struct successor_host offer = {.applications = !host->is_told && placement_had_one(t),
-                                   .is_drained = host->is_drained};
+    const struct table_member *m = &t->members[member];
+    struct successor_host offer = {.applications = table_has_only_counts(m) ||
+                                                   (!m->host.is_told && placement_had_one(t)),
+                                   .is_drained = m->host.is_drained,
+                                   .suspicions = !m->tells_names && m->host.failures,
+                                   .priority = peer_host_priority(m->host)};
     uint32_t lost_ms = APPLICATION_NEVER;
 
     TABLE_EACH (a, t) {

@@ -1,39 +1,46 @@
-/* placement.h - where the leadership should be, for the sake of the applications.
+/* placement.h - one order that decides where the leadership goes.
  *
- * No such move gives up an application that works, other than a stray. Each one gains an application,
- * or leaves a drained member. So the leadership comes to rest, unless nothing works anywhere.
- * docs/design/applications.md has the rules with their reasons.
+ * Each member has a *worth* for the applications, and a move has to raise it. One brake slows down
+ * the rounds that remain. docs/design/applications.md has the reasons.
  *
- * Pure: a table with a leader in, voters out. Threads: any. Ownership: plain data. */
+ * Pure: a table with a leader in, a verdict out. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_PLACEMENT_H
 #define RAFTD_CORE_NODE_LEADERSHIP_PLACEMENT_H
 
 #include "core/node/leadership/table.h"
 #include "core/raft/successor.h"
 
-enum { PLACEMENT_STAY_MS_MAX = 60000 };
+enum { PLACEMENT_STAY_MS_MAX = 60000 }; /* between two tries */
 
 struct placement_facts {
-    uint32_t voters; /* a bit for each member of the table to which the leader could hand over */
+    /* Of the leader: */
     mono_ms led_ms;
-    bool was_drawn; /* it has got the leadership for an application */
+    uint32_t moves;   /* in a row, without a loss on the leader. The brake counts these */
+    bool was_drawn;   /* the order has given it the leadership */
+    bool is_passing;  /* it has the priority 0, and has made no claim yet */
+    mono_ms retry_ms; /* until it may try again after a hand-over that has failed */
+    mono_ms pace_ms;  /* until it may move for an application without rights */
+    /* Of the voter: */
+    uint32_t vetoes;   /* a bit for each such `enum voter_verdict` that is true of it */
+    mono_ms steady_ms; /* for so long, the voter has answered and could write */
 };
 
 struct placement {
-    uint32_t voters; /* each of these is better than the leader; 0: it stays */
-    enum handover_motive motive;
-    const struct table_column *application; /* one that the move is for; may be NULL */
-    bool is_a_try;                          /* that has failed on these voters, too */
+    enum voter_verdict verdict;
+    const struct table_column *application; /* that the verdict is about; may be NULL */
+    mono_ms wait_ms;                        /* until the verdict ends by itself; 0: not known */
+    enum handover_motive motive;            /* of the move that the voter would be worth */
+    uint64_t worth;                         /* of the voter */
 };
 
-struct placement placement_decide(const struct application_table *t, struct placement_facts f);
-/* The application because of which `gain` does not move to that member; NULL: there is none. */
-const struct table_column *placement_obstacle(const struct application_table *t,
-                                              const struct table_column *gain, raft_id id);
-/* Would all that is on the leader run on that member, too? */
-bool placement_keeps_all(const struct application_table *t, uint32_t member);
-/* For the choice of each successor: */
-bool placement_had_one(const struct application_table *t); /* the leader has had an application */
+/* Says why the leadership goes to that member of the table, or does not. */
+struct placement placement_judge(const struct application_table *t, uint32_t member,
+                                 const struct placement_facts *f);
+/* Returns an application of the leader that a needless move to that member would stop; NULL: none. */
+const struct table_column *placement_lacking(const struct application_table *t, uint32_t member);
+/* Has the leader had an application lately? Its successor then needs one, too. */
+bool placement_had_one(const struct application_table *t);
+/* Says what that member would offer as the successor in any hand-over. */
 struct successor_host placement_offer(const struct application_table *t, uint32_t member);
 
 #endif

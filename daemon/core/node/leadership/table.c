@@ -25,11 +25,13 @@ static struct table_column *column_of(struct application_table *t,
     return a;
 }
 
+/* Puts the row of one member into the table, without the applications that do not count. */
 static void add_row(struct application_table *t, uint32_t at,
                     const struct application_list *expected)
 {
-    const struct table_member *m = &t->members[at];
+    struct table_member *m = &t->members[at];
 
+    m->tells_names = m->row || (expected->is_set && !expected->count); /* then none counts */
     for (uint32_t i = 0; i < application_row_count(m->row); i++) {
         const struct application_entry *e = application_row_entry(m->row, i);
         struct table_column *a =
@@ -54,100 +56,40 @@ static uint32_t members_with(const struct application_table *t, const struct tab
     return members;
 }
 
-/* ---- Members that tell only counts ---- */
-
-/* Guesses the next application of such a member: one that runs on the leader, then one that is
- * missed, and then a new one. So equal counts mean equal applications, as they do for that member. */
-static struct table_column *guess(struct application_table *t, uint32_t at,
-                                  enum application_rank rank, bool may_add)
-{
-    const bool is_stream = rank == APPLICATION_OTHER && !t->members[at].host.has_exec;
-    struct application_key next = {.kind = application_kind_of(!is_stream, rank)};
-    struct table_column *missed = NULL;
-
-    TABLE_EACH (a, t) {
-        /* Only a copy shows the rank of a name. If a count without rights stood for the leader's copy
-         * with rights, that member would hand back at once. */
-        const bool has_any_rank = (a->is_expected && !a->on[t->leader].is_trusted) ||
-                                  (a->key.kind == KIND_NAMED && !members_with(t, a));
-
-        if (cell_is_connected(&a->on[at])) {
-            next.number += a->key.kind == next.kind;
-        } else if (a->rank == rank || (has_any_rank && rank != APPLICATION_TIMED)) {
-            if (cell_is_connected(&a->on[t->leader])) {
-                return a;
-            }
-            if (!missed && (a->is_expected || a->on[t->leader].cause || members_with(t, a))) {
-                missed = a;
-            }
-        }
-    }
-    return missed || !may_add ? missed : column_of(t, &next);
-}
-
-/* The counts include workers. Such a member is taken to have as many of those as the leader. */
-static uint32_t without_workers(const struct application_table *t, uint32_t copies,
-                                enum application_rank rank)
-{
-    uint32_t own = 0;
-
-    TABLE_EACH (a, t) {
-        own += a->rank == rank && cell_is_connected(&a->on[t->leader]);
-    }
-    const uint32_t own_copies =
-        own ? max_u32(own, t->members[t->leader].host.applications[rank]) : 0;
-    return copies > own_copies ? copies - own_copies + own : min_u32(copies, own);
-}
-
-static void add_counts(struct application_table *t, uint32_t at,
-                       const struct application_list *expected)
-{
-    const struct peer_host *host = &t->members[at].host;
-    struct application_cell cell = application_cell_empty;
-
-    t->members[at].is_guessed = true;
-    cell.since_ms = APPLICATION_LONG_AGO;
-    if (host->failures) {
-        cell.failures = host->failures;
-        cell.crashes = 1;
-        cell.lost_ms = cell.failed_ms = host->failed_ms_ago;
-        cell.suspect_ms = APPLICATION_MEMORY_MS - host->failed_ms_ago;
-    }
-    for (enum application_rank rank = 0; rank < APPLICATION_RANKS; rank++) {
-        const uint32_t count = without_workers(t, host->applications[rank], rank);
-
-        cell.is_trusted = rank == APPLICATION_TRUSTED;
-        for (uint32_t i = min_u32(count, application_numbers(rank)); i > 0; i--) {
-            struct table_column *a = guess(t, at, rank, !expected->is_set);
-
-            if (a) {
-                a->on[at] = cell;
-                a->rank = cell.is_trusted ? APPLICATION_TRUSTED : a->rank;
-            }
-        }
-    }
-}
-
 /* ---- What the facts mean ---- */
 
-/* An exec is gone for a moment after each hand-over. A timed job never counts for more. */
+/* Has at most one voter this application? An exec is gone for a moment after each hand-over, so a
+ * recent copy counts. A member that tells no names may have any application. */
 static bool is_alone(const struct application_table *t, const struct table_column *a)
 {
     uint32_t voters = 0;
 
     for (uint32_t i = 0; i < t->members_count; i++) {
         voters += t->members[i].is_voter &&
-                  (cell_is_recent(&a->on[i]) || a->on[i].lost_ms < APPLICATION_MEMORY_MS);
+                  (cell_is_recent(&a->on[i]) || a->on[i].lost_ms < APPLICATION_MEMORY_MS ||
+                   table_has_only_counts(&t->members[i]));
     }
     return voters < 2;
 }
 
-/* The copies of a finished job still wait on the other hosts, and a timer may add to them. */
+/* Marks the later copies of a finished job as finished, too. They still wait on the other hosts, and
+ * a timer may add to them. */
 static void spread_finishes(struct application_table *t, const struct table_column *job)
 {
     TABLE_EACH (a, t) {
         if (a->key.kind == job->key.kind && a->key.number > job->key.number) {
             a->on[t->leader].finishes = job->on[t->leader].finishes;
+        }
+    }
+}
+
+/* Makes a member suspect for all copies of a kind if it is suspect for one. Copies without a name are
+ * only counted, so it is not known which of them has failed. */
+static void spread_suspicion(struct application_table *t, const struct table_column *failed)
+{
+    TABLE_EACH (a, t) {
+        for (uint32_t i = 0; a->key.kind == failed->key.kind && i < t->members_count; i++) {
+            a->on[i].suspect_ms = max_u32(a->on[i].suspect_ms, failed->on[i].suspect_ms);
         }
     }
 }
@@ -158,6 +100,7 @@ struct past {         /* of an application, on all members */
     bool has_crashed; /* its last copy has */
 };
 
+/* Sums up how an application has ended on all members within the last 10 minutes. */
 static struct past past_of(const struct application_table *t, const struct table_column *a)
 {
     struct past past = {.failed_ms = APPLICATION_NEVER};
@@ -190,6 +133,7 @@ static void judge_absent(const struct application_table *t, struct table_column 
         a->is_down || waiting || past.members > !is_named ? APPLICATION_NOWHERE : APPLICATION_NONE;
 }
 
+/* Sets the state of one application. `others_run`: the leader has a copy of any application. */
 static void judge(const struct application_table *t, struct table_column *a, bool others_run)
 {
     const struct application_cell *own = &a->on[t->leader];
@@ -216,6 +160,25 @@ static void judge(const struct application_table *t, struct table_column *a, boo
     }
 }
 
+/* Has a member that tells no names more applications than the leader, which has none or has lost one? */
+static bool may_wait_unseen(const struct application_table *t, bool one_runs)
+{
+    const uint64_t own = peer_host_count(t->members[t->leader].host, APPLICATION_TIMED);
+    bool lacks_one = !one_runs, has_more = false;
+
+    TABLE_EACH (a, t) {
+        if (a->on[t->leader].finishes) {
+            return false;
+        }
+        lacks_one |= a->on[t->leader].cause && !cell_is_connected(&a->on[t->leader]);
+    }
+    for (const struct table_member *m = t->members; m < t->members + t->members_count; m++) {
+        has_more |= !m->tells_names && peer_host_count(m->host, APPLICATION_TIMED) > own;
+    }
+    return lacks_one && has_more;
+}
+
+/* Judges each application, and takes the worst state for all together. */
 static void judge_all(struct application_table *t)
 {
     static const uint8_t weights[APPLICATION_STATES] = {
@@ -229,8 +192,11 @@ static void judge_all(struct application_table *t)
         if (a->on[t->leader].finishes) {
             spread_finishes(t, a);
         }
+        if (a->key.kind != KIND_NAMED) {
+            spread_suspicion(t, a);
+        }
     }
-    t->state = APPLICATION_NONE;
+    t->state = may_wait_unseen(t, one_runs) ? APPLICATION_NOWHERE : APPLICATION_NONE;
     TABLE_EACH (a, t) {
         a->is_alone = is_alone(t, a);
         a->is_stray = a->key.kind == KIND_TIMED || (a->key.kind != KIND_NAMED && a->is_alone);
@@ -254,15 +220,8 @@ void table_fill(struct application_table *t, const struct application_list *expe
         rd_assert(a);
         a->is_expected = true;
     }
-    /* The leader comes first, and the guesses come last. */
-    for (uint32_t i = 0; t->members_count && i < 2 * t->members_count; i++) {
-        const uint32_t at = (t->leader + i) % t->members_count;
-
-        if (i < t->members_count) {
-            add_row(t, at, expected);
-        } else if (!t->members[at].row) {
-            add_counts(t, at, expected);
-        }
+    for (uint32_t i = 0; i < t->members_count; i++) { /* the leader comes first */
+        add_row(t, (t->leader + i) % t->members_count, expected);
     }
     if (t->leader < t->members_count) {
         judge_all(t);

@@ -13,9 +13,9 @@ struct table_member {
     raft_id id;
     bool is_voter;
     struct peer_host host;
-    bool is_guessed; /* table_fill() has made its cells from counts */
+    bool tells_names; /* table_fill() sets it. If not, its cells are empty, as before 0.8.0 */
     /* Only during table_fill(): */
-    const struct blob *row; /* NULL: it tells only the counts in `host`, as before 0.8.0 */
+    const struct blob *row; /* NULL: it has told none */
     mono_ms row_age_ms;
 };
 
@@ -47,18 +47,31 @@ struct application_table {
 #define TABLE_EACH(a, t)                                                                           \
     for (__typeof__ (&*(t)->columns)(a) = (t)->columns; (a) < (t)->columns + (t)->count; (a)++)
 
-/* The cell is empty if that is no member. */
-static inline const struct application_cell *table_cell_on(const struct application_table *t,
-                                                           const struct table_column *a, raft_id id)
+/* Returns the place of the member with this id; `members_count`: there is none. */
+static inline uint32_t table_place_of(const struct application_table *t, raft_id id)
 {
     uint32_t at = 0;
 
     while (at < t->members_count && t->members[at].id != id) {
         at++;
     }
-    return &a->on[at];
+    return at;
 }
 
+/* Returns the cell of the member with this id. It is empty if there is no such member. */
+static inline const struct application_cell *table_cell_on(const struct application_table *t,
+                                                           const struct table_column *a, raft_id id)
+{
+    return &a->on[table_place_of(t, id)];
+}
+
+/* Has this member applications, of which it tells only the number? */
+static inline bool table_has_only_counts(const struct table_member *m)
+{
+    return !m->tells_names && peer_host_count(m->host, APPLICATION_TIMED);
+}
+
+/* Makes the columns from the members' rows, and judges each application if there is a leader. */
 void table_fill(struct application_table *t, const struct application_list *expected);
 
 #endif

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/releases.h"
 #include "core/node/internal.h"
 
 struct node_peer *known_find(const struct node *n, raft_id id)
@@ -122,7 +123,6 @@ const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)
     return peer ? &peer->hello : NULL;
 }
 
-/* Both earlier releases report this version. */
 raft_id known_earlier_member(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -130,7 +130,7 @@ raft_id known_earlier_member(const struct node *n)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct node_peer *peer = known_find(n, m->members[i].id);
 
-        if (peer && strcmp(peer->hello.version, "0.1.0") == 0) {
+        if (peer && release_lacks(peer->hello.version, RELEASE_HIDES_OWN_KEYS)) {
             return m->members[i].id;
         }
     }

@@ -213,7 +213,7 @@ struct link_gain link_reports_gain(const struct node *n, raft_id voter)
         const bool is_linked = !tells_nothing(n, id) && !mesh_lacks(&told, MESH_NOW, voter, id) &&
                                !mesh_lacks(&told, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
         if (!is_lost && !is_linked) {
-            return (struct link_gain){0};
+            return (struct link_gain){.loses_one = true};
         }
         if (is_lost && is_linked) {
             gain.count++;

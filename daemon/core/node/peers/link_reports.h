@@ -21,6 +21,7 @@ struct link_gain {
     raft_id voter;
     uint32_t count; /* members that it reaches, and this leader does not */
     raft_id member; /* one of them */
+    bool loses_one; /* it lacks a link that this leader has. The rest is then 0 */
 };
 
 /* Of this node, for a question. `told` is the leader's last report, or NULL. */

@@ -65,33 +65,79 @@ static bool has_last_copy(const struct duty_facts *f, const struct application_v
     return a->copies & own && !((a->copies | f->applications.untold) & others & ~own);
 }
 
-/* The applications with a name come first, so they choose the heirs. */
-struct duty_outlook duties_outlook(const struct duty_facts *f)
+static bool works_here(const struct duty_facts *f, const struct application_view *a)
 {
-    struct duty_outlook out = {0};
-    uint32_t heirs = successors(f), all_failed = 0;
+    return f->member == f->cluster->leader && !a->has_finished && is_sound_on(f, a, f->member);
+}
+
+static uint64_t bit_of(const struct duty_facts *f, const struct application_view *a)
+{
+    return UINT64_C(1) << (a - f->applications.all);
+}
+
+/* Says what would become of the applications if the voter in that row took over. */
+static struct duty_outlook outlook_with(const struct duty_facts *f, uint32_t row)
+{
+    const struct member_view *m = &f->cluster->members[row];
 
     APPLICATION_VIEW_EACH (a, &f->applications) {
-        const uint32_t failed = f->applications.is_sum ? 0 : a->failed;
-        const uint32_t sound = (a->copies | f->applications.untold) & ~failed;
-        const bool works = f->member == f->cluster->leader && is_sound_on(f, a, f->member);
-        const enum obstacle obstacle =
-            works ? obstacle_of(f, a, failed & heirs) : OBSTACLE_LAST_COPY;
+        const uint32_t failed = f->applications.is_sum ? 0 : a->failed & 1U << row;
+        const bool lacks = !f->applications.has_verdicts
+                               ? duties_guess_lacks(&f->applications, a, row)
+                               : m->lacked && strcmp(m->lacked, a->name.label) == 0;
 
-        all_failed |= failed;
-        if (a->has_finished || !(works || has_last_copy(f, a))) {
-            continue;
-        }
-        if (works && sound & heirs) {
-            heirs &= sound;
-        } else if (!out.obstacle || obstacle < out.obstacle) {
-            out = (struct duty_outlook){.obstacle = obstacle,
-                                        .member = f->member,
-                                        .application = a->name,
-                                        .is_split = sound & successors(f)};
+        if (lacks && works_here(f, a)) {
+            return (struct duty_outlook){.obstacle = m->lacks_rights ? OBSTACLE_NO_RIGHTS
+                                                                     : obstacle_of(f, a, failed),
+                                         .applications = bit_of(f, a)};
         }
     }
-    out.others_need_repair = all_failed && !(all_failed & cluster_view_bit(f->cluster, f->member));
+    return (struct duty_outlook){0};
+}
+
+/* The outlook with the best successors. It has no obstacle if there is no successor at all. */
+static struct duty_outlook best_outlook(const struct duty_facts *f)
+{
+    static const uint8_t hopes[OBSTACLES] = {
+        [OBSTACLE_APPLICATION] = 1, [OBSTACLE_BROKEN] = 2,    [OBSTACLE_FAILED] = 3,
+        [OBSTACLE_UNNAMED] = 4,     [OBSTACLE_NO_RIGHTS] = 5, [OBSTACLE_NONE] = 6};
+    struct duty_outlook best = {0};
+    uint32_t most = 0;
+
+    for (uint32_t row = 0; row < f->cluster->count; row++) {
+        const struct duty_outlook next = outlook_with(f, row);
+
+        if (successors(f) >> row & 1 && hopes[next.obstacle] >= most) {
+            best.applications =
+                next.applications | (hopes[next.obstacle] == most ? best.applications : 0);
+            best.obstacle = next.obstacle;
+            most = hopes[next.obstacle];
+        }
+    }
+    return best;
+}
+
+/* A verdict names one application, and no stray or one that does not work now. So the last copy of
+ * each application counts, too. */
+struct duty_outlook duties_outlook(const struct duty_facts *f)
+{
+    struct duty_outlook out = best_outlook(f);
+    uint64_t last_copies = 0;
+    uint32_t failed = 0;
+
+    APPLICATION_VIEW_EACH (a, &f->applications) {
+        const enum obstacle obstacle = works_here(f, a) ? obstacle_of(f, a, 0) : OBSTACLE_LAST_COPY;
+
+        failed |= f->applications.is_sum ? 0 : a->failed;
+        if (!a->has_finished && has_last_copy(f, a)) {
+            out.obstacle = out.obstacle && out.obstacle < obstacle ? out.obstacle : obstacle;
+            last_copies |= bit_of(f, a);
+        }
+    }
+    out.is_split = !last_copies && out.applications & (out.applications - 1);
+    out.applications = last_copies ? last_copies : out.applications;
+    out.member = f->member;
+    out.others_need_repair = failed && !(failed & cluster_view_bit(f->cluster, f->member));
     return out;
 }
 
@@ -149,6 +195,9 @@ static uint32_t standbys_of(struct duties *d, const struct duty_facts *f)
 {
     uint32_t set = successors(f) & ~cluster_view_bit(f->cluster, f->cluster->leader);
 
+    for (uint32_t row = 0; row < f->cluster->count; row++) {
+        set &= ~((uint32_t)f->cluster->members[row].is_barred << row);
+    }
     DUTY_EACH (duty, d) {
         const struct application_view *a =
             applications_view_find(&f->applications, duty->name.label);
@@ -158,6 +207,22 @@ static uint32_t standbys_of(struct duties *d, const struct duty_facts *f)
         }
     }
     return f->applications.moves_by_itself ? set : 0;
+}
+
+/* Has a copy on another leader failed after a long start? Each further voter may take as long, so
+ * none is tried before this member. */
+static bool has_failed_to_start(struct duty *duty, const struct duty_facts *f,
+                                const struct application_view *a)
+{
+    const uint32_t leader = cluster_view_bit(f->cluster, f->cluster->leader);
+    const bool has_failed = duty->slow_start & failed_within(a, f->now - duty->since);
+
+    if (has_failed || (a->copies & leader && !a->is_starting)) {
+        duty->slow_start &= has_failed ? 0 : ~leader;
+    } else if (a->is_starting && a->age_ms >= f->proof_ms && f->member != f->cluster->leader) {
+        duty->slow_start |= leader;
+    }
+    return has_failed;
 }
 
 /* If the program of another leader has only ended, has no name, and has not come from this member,
@@ -172,7 +237,8 @@ static enum exec_verdict judge(struct duty *duty, const struct duty_facts *f, ui
     }
     const bool is_missed = (duty->has_heir || (duty->name.is_given && !(standbys & a->copies))) &&
                            a->copies & cluster_view_bit(f->cluster, f->member);
-    if (verdict == EXEC_RESTARTS || (verdict == EXEC_GONE && is_missed)) {
+    if (has_failed_to_start(duty, f, a) || verdict == EXEC_RESTARTS ||
+        (verdict == EXEC_GONE && is_missed)) {
         return EXEC_RESTARTS;
     }
     return verdict == EXEC_PROVING ? verdict : EXEC_LASTS;

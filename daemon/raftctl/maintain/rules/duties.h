@@ -20,19 +20,24 @@ struct duty_facts {
 struct duty_outlook {
     enum obstacle obstacle;
     uint32_t member;
-    struct application_name application; /* of that obstacle */
-    bool is_split;                       /* it waits only on voters that lack another one */
+    uint64_t applications;   /* a bit for each place in the view: these may stop */
+    bool is_split;           /* each successor lacks another one of them */
     bool others_need_repair; /* one has failed on another member, and none on this one */
 };
 
 /* Could another voter take over all that works on this member, or that only this member has? */
 struct duty_outlook duties_outlook(const struct duty_facts *f);
 
+/* without_verdicts.c: would a move to the member in that row stop this application? */
+bool duties_guess_lacks(const struct applications_view *view, const struct application_view *a,
+                        uint32_t row);
+
 struct duty {
     struct application_name name;
-    bool has_heir;  /* another voter had it while this member led */
-    bool is_waived; /* it has not lasted here either */
-    uint64_t since; /* only later failures count */
+    bool has_heir;       /* another voter had it while this member led */
+    bool is_waived;      /* it has not lasted here either */
+    uint64_t since;      /* only later failures count */
+    uint32_t slow_start; /* a bit for each member on which it has been starting for `proof_ms` */
     struct exec_proof proof;
 };
 

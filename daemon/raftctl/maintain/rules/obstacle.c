@@ -24,6 +24,7 @@ static const struct {
     [OBSTACLE_FAILED]       = {"failed_copy",  {WAIT,    WARN,   WARN,   WARN},   false},
     [OBSTACLE_APPLICATION]  = {"application",  {WAIT,    WARN,   WARN,   WARN},   false},
     [OBSTACLE_UNNAMED]      = {"unnamed",      {WARN,    WARN,   WARN,   WARN},   false},
+    [OBSTACLE_NO_RIGHTS]    = {"no_rights",    {WARN,    WARN,   WARN,   WARN},   false},
     [OBSTACLE_LAST_COPY]    = {"last_copy",    {WARN,    WARN,   WARN,   WARN},   false},
     [OBSTACLE_TURN]         = {"turn",         {WAIT,    NONE,   NONE,   NONE},   false},
     [OBSTACLE_JOB]          = {"job",          {WAIT,    WAIT,   WAIT,   NONE},   true},

@@ -29,6 +29,7 @@ enum obstacle { /* of several, the first one is reported */
                 OBSTACLE_FAILED,      /* an application of this leader has failed on each standby */
                 OBSTACLE_APPLICATION, /* one has no standby */
                 OBSTACLE_UNNAMED,     /* the same, but it may be a job */
+                OBSTACLE_NO_RIGHTS,   /* its standby has none, so that may be another program */
                 OBSTACLE_LAST_COPY,   /* of an application that does not work now */
                 OBSTACLE_TURN,        /* members that need a repair go first */
                 OBSTACLE_JOB,

@@ -316,13 +316,37 @@ static void a_finished_job_does_not_keep_a_failed_application_down(void **state)
     assert_leads(g, 2);
 }
 
-static void the_job_of_another_user_does_not_keep_root_waiting(void **state)
+static void the_job_of_another_user_keeps_only_a_stray_of_root_waiting(void **state)
 {
-    struct rig *g = with(state, "ee-");
+    struct rig *g = with(state, "ee--");
 
     go(g, 1, 0, APPLICATION_FINISHED);
     set_hosts(g, "--r");
-    assert_leads(g, 3);
+    assert_stays(g, 1);
+    set_hosts(g, "---r");
+    assert_true(rig_public(g, 3).is_leader || rig_public(g, 4).is_leader);
+}
+
+static bool drops_rows_of_3(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g;
+    (void)to;
+    return from == 3 && msg->type == PEER_PROGRESS_ASK;
+}
+
+static void the_priority_0_makes_no_claim_until_it_has_heard_each_voter(void **state)
+{
+    struct rig *g = with(state, "--d");
+    struct node_public holder;
+
+    node_set_priority(g->nodes[2], 0);
+    g->drop = drops_rows_of_3;
+    assert_int_equal(transfer(g, 1, 0), 2);
+    rig_run(g, 400);
+    node_public_for_holder(g->nodes[2], g->now, &holder);
+    assert_false(rig_public(g, 2).is_leader || holder.is_leader);
+    rig_run(g, 200);
+    assert_leads(g, 2);
 }
 
 static void a_timed_job_moves_nothing(void **state)
@@ -505,14 +529,16 @@ static void sidecars_that_end_before_the_hand_over_do_the_same(void **state)
 /* Else its failure would always be the latest, and the other two hosts would take turns. */
 static void a_host_gets_its_turn_while_one_of_its_sidecars_crashes(void **state)
 {
-    struct rig *g = with(state, "ees");
+    struct rig *g = with(state, "eess");
     bool has_led = false;
 
-    come_as(g, 3, 1, apps[3][0]);
-    go(g, 3, 0, APPLICATION_STOPPED);
+    for (raft_id id = 3; id <= 4; id++) { /* on one voter alone, it would be a stray */
+        come_as(g, id, 1, apps[id][0]);
+        go(g, id, 0, APPLICATION_STOPPED);
+    }
     for (uint32_t second = 0; second < 30 && !has_led; second++) {
         (void)crash_for(g, 1000, ~0U);
-        has_led = rig_public(g, 3).is_leader;
+        has_led = rig_public(g, 3).is_leader || rig_public(g, 4).is_leader;
     }
     assert_true(has_led);
 }
@@ -587,7 +613,8 @@ int main(void)
         rig_test(nothing_on_a_follower_moves_an_application_that_runs),
         rig_test(a_finished_job_does_not_run_again),
         rig_test(a_finished_job_does_not_keep_a_failed_application_down),
-        rig_test(the_job_of_another_user_does_not_keep_root_waiting),
+        rig_test(the_job_of_another_user_keeps_only_a_stray_of_root_waiting),
+        rig_test(the_priority_0_makes_no_claim_until_it_has_heard_each_voter),
         rig_test(a_timed_job_moves_nothing),
         rig_test(a_timed_job_runs_to_its_end_and_then_keeps_nothing),
         rig_test(the_exec_of_an_earlier_release_may_be_a_timed_job),

@@ -3,11 +3,15 @@
  *   cluster N                    N voters, and node 1 leads
  *   start NODES NAME [OPTION]... a copy on each of these nodes, such as 23. It has no name if NAME begins with
  *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
- *                                or with `exits` it ends with 0, and its unit restarts it after 1 s
+ *                                or with `exits` it ends with 0, and its unit restarts it after 1 s or
+ *                                after restart=MS. check=MS: it passes its check after so much work
  *   stop, fail, finish NODES NAME [root]
  *   drain, undrain, kill, restart, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
  *   expect NODES [NAME,...]      [cluster] applications
  *   step-down NODE, transfer NODE
+ *   priority NODES NUMBER
+ *   verdicts                     those of the leader, as a follower has them
+ *   claims                       the nodes that have had a claim, since the last such line
  *   wait SECONDS
  *
  * The right side has each new leader, with its motive, and then the table of the last one if that has
@@ -24,14 +28,14 @@ struct copy {
     char name[32];
     struct application app;
     enum application_end end;
-    uint64_t lasts_ms, worked_ms;
+    uint64_t lasts_ms, worked_ms, check_ms, restart_ms;
     mono_ms starts_at;
 };
 
 static struct rig g;
 static struct story {
     struct copy copies[COPIES_MAX];
-    uint32_t count, old;
+    uint32_t count, old, claims;
     raft_term term;
     raft_id leader;
     uint32_t motive;
@@ -57,6 +61,7 @@ static bool listen(struct rig *rig, raft_id from, raft_id to, const struct peer_
         return false;
     }
     earlier.progress_ask.row = NULL;
+    earlier.progress_ask.host.priority = 0;
     rig->woken[to] = true;
     return node_message(rig->nodes[to], from, &earlier);
 }
@@ -70,18 +75,25 @@ static void act(struct copy *c)
         if (code) {
             say(err_name(code));
             c->id = 0;
+            return;
         }
-    } else if (c->app.is_present && c->lasts_ms && rig_public(&g, c->id).is_leader &&
-               (c->worked_ms += STEP_MS) >= c->lasts_ms) {
+    } else if (c->app.is_present && rig_public(&g, c->id).is_leader) {
+        c->worked_ms += STEP_MS;
+    }
+    if (c->app.is_present) {
+        node_application_set_starting(g.nodes[c->id], &c->app, c->worked_ms < c->check_ms);
+    }
+    if (c->app.is_present && c->lasts_ms && c->worked_ms >= c->lasts_ms) {
         node_application_end(g.nodes[c->id], &c->app, c->end);
-        c->starts_at = g.now + RESTART_MS;
+        c->starts_at = g.now + c->restart_ms;
     }
 }
 
 static void note_leader(void)
 {
-    static const char *const motives[MOTIVES] = {"",         "/space",  "/links",    "/absent",
-                                                 "/stopped", "/failed", "/majority", "/drained"};
+    static const char *const motives[MOTIVES] = {"",          "/space",   "/links",
+                                                 "/absent",   "/stopped", "/failed",
+                                                 "/majority", "/drained", "/priority"};
 
     for (raft_id id = 1; id <= g.count; id++) {
         if (!g.dead[id] && rig_view(&g, id).state == RAFT_LEADER &&
@@ -105,6 +117,9 @@ static void run(uint64_t ms)
             }
         }
         rig_step(&g);
+        if (s.claims && s.leader && !g.dead[s.leader]) {
+            s.claims |= (uint32_t)rig_public(&g, s.leader).is_leader << s.leader;
+        }
         if (s.has_voted) {
             note_leader();
         }
@@ -134,6 +149,44 @@ static void say_table(void)
     buf_done(&text);
 }
 
+static void say_verdicts(void)
+{
+    static const char *const names[VOTER_VERDICTS] = {
+        "-",        "lacks",       "suspect",     "no-rights", "learner",     "silent",
+        "unable",   "drained",     "transfer",    "removal",   "low-space",   "stepped-down",
+        "unheard",  "maintained",  "maintenance", "earlier",   "fewer-links", "has-failed",
+        "relapsed", "repeats-job", "unknown",     "no-better", "paced",       "pauses",
+        "waits",    "preferred",   "try",         "better"};
+    raft_id via = 1;
+
+    run(600); /* for the next report */
+    while (via == s.leader || g.dead[via]) {
+        via++;
+    }
+    for (raft_id id = 1; id <= g.count; id++) {
+        const struct peer_verdict v = node_member_verdict(g.nodes[via], id);
+
+        say(names[v.verdict]);
+        TABLE_EACH (a, node_applications(g.nodes[via])) {
+            if (application_key_hash(&a->key) == v.subject) {
+                buf_printf(s.out, ":%s", a->key.name[0] ? a->key.name : ".");
+            }
+        }
+    }
+}
+
+/* The lowest bit switches the count on, because it slows down each step. */
+static void say_claims(void)
+{
+    for (raft_id id = 1; id <= g.count; id++) {
+        if (s.claims >> id & 1) {
+            say("");
+            buf_printf(s.out, "n%u", id);
+        }
+    }
+    s.claims = 1;
+}
+
 static void start(raft_id id, const char *name, const char *line)
 {
     assert_true(s.count < COPIES_MAX);
@@ -141,6 +194,8 @@ static void start(raft_id id, const char *name, const char *line)
 
     *c = (struct copy){.id = id,
                        .lasts_ms = number(line, "lasts=", 0),
+                       .check_ms = number(line, "check=", 0),
+                       .restart_ms = number(line, "restart=", RESTART_MS),
                        .end = has(line, "stream")  ? APPLICATION_STOPPED
                               : has(line, "exits") ? APPLICATION_FINISHED
                                                    : APPLICATION_FAILED,
@@ -183,6 +238,8 @@ static void run_on(raft_id id, const char *name, const char *line)
         rig_restart(&g, id);
     } else if (has(line, "freeze") || has(line, "thaw")) {
         g.stopped[id] = has(line, "freeze");
+    } else if (has(line, "priority")) {
+        node_set_priority(g.nodes[id], (uint32_t)strtoul(name, NULL, 10));
     } else if (has(line, "old")) {
         s.old |= 1U << id;
     } else if (has(line, "expect")) {
@@ -227,6 +284,10 @@ static void run_line(const char *line, const char *text, struct buf *right)
     s.out = right;
     if (has(line, "cluster")) {
         begin((uint32_t)(nodes[0] - '0'));
+    } else if (has(line, "verdicts")) {
+        say_verdicts();
+    } else if (has(line, "claims")) {
+        say_claims();
     } else if (has(line, "wait")) {
         run((uint64_t)(1000 * strtod(nodes, NULL)));
     } else {

@@ -191,6 +191,7 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
         out->motive = (uint32_t)sample_number(p);
         out->subject = out->motive / 2;
+        out->moves = out->motive / 3;
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
         out->offset = sample_number(p);
@@ -349,6 +350,9 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         out->members[i].links = sample_links(p);
         out->members[i].host = sample_host(p);
         out->members[i].row = sample_row(p, 2);
+        out->members[i].verdict =
+            (struct peer_verdict){(enum voter_verdict)prng_range(p, 0, VOTER_VERDICTS),
+                                  (uint32_t)sample_number(p), (uint32_t)sample_number(p)};
         out->members[i].disk = (enum peer_disk)prng_range(p, 0, PEER_DISK_COUNT);
     }
 }
@@ -493,6 +497,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->hold_ms, b->hold_ms);
     assert_int_equal(a->motive, b->motive);
     assert_int_equal(a->subject, b->subject);
+    assert_int_equal(a->moves, b->moves);
     assert_int_equal(a->early, b->early);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
@@ -536,6 +541,8 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
         assert_memory_equal(&a->members[i].links, &b->members[i].links, sizeof(struct peer_links));
         assert_memory_equal(&a->members[i].host, &b->members[i].host, sizeof(struct peer_host));
         assert_row_equal(a->members[i].row, b->members[i].row);
+        assert_memory_equal(&a->members[i].verdict, &b->members[i].verdict,
+                            sizeof(struct peer_verdict));
     }
 }
 

@@ -22,6 +22,7 @@ struct peer_host sample_host(struct prng *p)
         }
         host.failures = (uint32_t)sample_number(p);
         host.failed_ms_ago = (uint32_t)sample_number(p);
+        host.priority = (uint32_t)sample_number(p);
     }
     return host;
 }
@@ -54,6 +55,8 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->cell.is_trusted = prng_chance(p, 500000);
     e->cell.is_starting = prng_chance(p, 500000);
     e->cell.has_crashed = prng_chance(p, 500000);
+    e->cell.has_relapsed = prng_chance(p, 500000);
+    e->cell.start_ms = (uint32_t)sample_number(p);
 }
 
 struct blob *sample_row(struct prng *p, uint32_t cells_max)
@@ -69,12 +72,10 @@ struct blob *sample_row(struct prng *p, uint32_t cells_max)
 
 void assert_row_equal(const struct blob *a, const struct blob *b)
 {
-    const size_t without_padding = offsetof(struct application_entry, cell.has_crashed) + 1;
-
     assert_int_equal(a != NULL, b != NULL);
     assert_int_equal(application_row_count(a), application_row_count(b));
     for (uint32_t i = 0; i < application_row_count(a); i++) {
         assert_memory_equal(application_row_entry(a, i), application_row_entry(b, i),
-                            without_padding);
+                            sizeof(struct application_entry));
     }
 }

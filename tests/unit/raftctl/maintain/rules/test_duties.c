@@ -106,6 +106,51 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
     assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
 }
 
+/* The leader may know better than the rules for an earlier one, in both directions. */
+static void m14_reads_the_verdicts_of_the_leader(void **state)
+{
+    (void)state;
+    begin(1, "cff", "ccc");
+    facts.applications.has_verdicts = true;
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+    cluster.members[1].lacked = "a";
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+    cluster.members[2].lacked = "b";
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_FAILED);
+    cluster.members[1].lacked = "b";
+    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_APPLICATION);
+}
+
+static void m12_a_voter_that_raftd_rules_out_is_not_awaited(void **state)
+{
+    (void)state;
+    hand_over("ccc", "---");
+    set(0, "cFc")->keeps_failing = true;
+    JUDGED(1, PROVING);
+    cluster.members[2].is_barred = true;
+    JUDGED(1, RESTARTS);
+}
+
+static void m12_the_first_slow_start_that_fails_ends_the_wait(void **state)
+{
+    (void)state;
+    for (uint64_t age_ms = 4000; age_ms <= 5000; age_ms += 1000) {
+        for (int passes = 0; passes < 2; passes++) {
+            hand_over("ccc", "---");
+            struct application_view *a = set(0, "ccc");
+            a->is_starting = true;
+            a->age_ms = age_ms;
+            JUDGED(1, PROVING);
+            a->is_starting = !passes;
+            JUDGED(1, PROVING);
+            lead(3);
+            set(0, "cFc")->is_starting = true;
+            assert_int_equal(watch(duties_judge, 1),
+                             age_ms < 5000 || passes ? EXEC_PROVING : EXEC_RESTARTS);
+        }
+    }
+}
+
 static void m15_broken_members_go_first(void **state)
 {
     (void)state;
@@ -219,6 +264,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(m14_a_leader_needs_one_voter_with_all_that_works),
+        cmocka_unit_test(m14_reads_the_verdicts_of_the_leader),
+        cmocka_unit_test(m12_a_voter_that_raftd_rules_out_is_not_awaited),
+        cmocka_unit_test(m12_the_first_slow_start_that_fails_ends_the_wait),
         cmocka_unit_test(m15_broken_members_go_first),
         cmocka_unit_test(m12_each_duty_has_to_last_and_no_other_application),
         cmocka_unit_test(m12_a_repaired_copy_gets_its_whole_time),

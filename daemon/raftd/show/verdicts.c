@@ -1,0 +1,104 @@
+#include "raftd/show/verdicts.h"
+
+#include "base/human.h"
+
+#define RESTART_THERE ". To end that, restart that waiting copy"
+
+/* In a reason, @ is the member, $ the leader, # the application, and % the time that is left. */
+static const struct {
+    const char *word, *reason;
+} texts[VOTER_VERDICTS] = {
+    [VOTER_LACKS] = {"lacks", "@ lacks #"},
+    [VOTER_SUSPECT] = {"suspect", "@ is suspect after a loss of #" RESTART_THERE},
+    [VOTER_NO_RIGHTS] = {"no_rights", "the copy of # on @ is that of a user without rights"},
+    [VOTER_LEARNER] = {"learner", "@ is a learner"},
+    [VOTER_SILENT] = {"silent", "@ does not answer"},
+    [VOTER_UNABLE] = {"cannot_write", "@ cannot write"},
+    [VOTER_DRAINED] = {"drained", "@ is drained. To let it move, run raftctl undrain on @"},
+    [VOTER_TRANSFER] = {"transfer",
+                        "raftctl transfer holds the leadership on $. raftctl step-down ends that"},
+    [VOTER_REMOVAL] = {"removal", "a voter is being removed or demoted"},
+    [VOTER_LOW_SPACE] = {"low_space", "@ is low on disk space"},
+    [VOTER_STEPPED_DOWN] = {"stepped_down", "@ has stepped down within the last 5s"},
+    [VOTER_UNHEARD] = {"unheard", "@ has not reported to the new leader yet"},
+    [VOTER_MAINTAINED] = {"maintained", "raftctl maintain on $ hands over itself"},
+    [VOTER_MAINTENANCE] = {"maintenance", "a member is in maintenance"},
+    [VOTER_EARLIER] = {"earlier_release", "a voter runs a release without priorities"},
+    [VOTER_FEWER_LINKS] = {"fewer_links", "@ reaches fewer members than $"},
+    [VOTER_HAS_FAILED] = {"has_failed", "@ is suspect after a loss of #" RESTART_THERE},
+    [VOTER_RELAPSED] = {"relapsed", "# failed on @ after the last return" RESTART_THERE},
+    [VOTER_REPEATS_JOB] = {"repeats_job",
+                           "@ would run the finished job # again. Stop that waiting copy"},
+    [VOTER_UNKNOWN] = {"unknown", NULL},
+    [VOTER_NO_BETTER] = {"no_better", NULL},
+    [VOTER_PACED] = {"paced", "moves for users without rights pause for another %"},
+    [VOTER_PAUSES] = {"pauses", "earlier moves have not helped. The next one comes in %"},
+    [VOTER_WAITS] = {"waits", "a move to @ would stop what runs. The move comes in %"},
+    [VOTER_PREFERRED] = {"preferred", NULL},
+    [VOTER_TRY] = {"try", NULL},
+    [VOTER_BETTER] = {"better", NULL},
+};
+
+/* The label is empty if the verdict has no application, or if this node does not know of it yet. */
+static struct application_label subject_of(const struct report_members *all,
+                                           const struct report_member *m)
+{
+    TABLE_EACH (a, all->applications) {
+        if (application_key_hash(&a->key) == m->verdict.subject) {
+            return application_label(&a->key);
+        }
+    }
+    return (struct application_label){""};
+}
+
+static void put_leader(const struct report_members *all, struct buf *out)
+{
+    const struct application_table *t = all->applications;
+
+    for (const struct report_member *m = all->rows; m < all->rows + all->count; m++) {
+        if (table_place_of(t, m->id) == t->leader) {
+            human_node(out, m->id, m->name);
+        }
+    }
+}
+
+bool verdict_put_reason(const struct report_members *all, const struct report_member *m,
+                        struct buf *out)
+{
+    const char *reason = texts[m->verdict.verdict].reason;
+
+    for (const char *c = reason; c && *c; c++) {
+        if (*c == '@') {
+            human_node(out, m->id, m->name);
+        } else if (*c == '$') {
+            put_leader(all, out);
+        } else if (*c == '#') {
+            const struct application_label label = subject_of(all, m);
+
+            buf_put_str(out, label.text[0] ? label.text : "an application");
+        } else if (*c == '%') {
+            buf_put_str(out, human_duration_text(m->verdict.wait_ms).text);
+        } else {
+            buf_put_u8(out, (uint8_t)*c);
+        }
+    }
+    return reason != NULL;
+}
+
+void verdict_put(struct jw *j, const struct report_members *all, const struct report_member *m)
+{
+    struct buf reason = BUF_INIT;
+
+    if (!m->verdict.verdict) {
+        jw_null(j, "verdict");
+        return;
+    }
+    (void)verdict_put_reason(all, m, &reason);
+    jw_object(j, "verdict");
+    jw_str(j, "name", texts[m->verdict.verdict].word);
+    jw_str_or_null(j, "application", subject_of(all, m).text);
+    jw_u64_or_null(j, "wait_ms", m->verdict.wait_ms > 0, m->verdict.wait_ms);
+    jw_str_or_null(j, "reason", buf_str(&reason));
+    jw_object_end(j);
+    buf_done(&reason);
+}
