@@ -5,7 +5,7 @@ cmocka = dependency('cmocka', required: builds_tests)
 # By name: the `program` of each test in C, and those arguments of test() that it needs.
 tests = {}
 if cmocka.found()
-  foreach dir : ['unit', 'golden', 'sim', 'fuzz'] + (builds_tests ? ['explore', 'mutants', 'perf'] : [])
+  foreach dir : ['unit', 'golden', 'sim', 'fuzz'] + (builds_tests ? ['explore', 'worlds', 'mutants', 'perf'] : [])
     subdir(dir)
   endforeach
 endif
