@@ -168,6 +168,7 @@ static void add_lock(struct locks_view *v, json_t *row)
         .age_ms = age_of(row, answer_number(v->answer, "now_ms", 0)),
         .is_stopping = answer_says(row, "stopping"),
         .is_starting = answer_says(row, "starting"),
+        .is_failing = answer_says(row, "failing"),
         .is_stuck = answer_says(row, "stuck"),
         .paused_on = (uint32_t)answer_number(pause, "member", 0),
         .last_on = (uint32_t)answer_number(json_object_get(pause, "last"), "member", 0)};

@@ -23,6 +23,7 @@ struct listed_lock {
     uint32_t holder; /* 0, here and for each other member: none, or not known */
     const char *why; /* the holder is starting, stopping or stuck */
     bool is_service, has_units, is_paused, is_stopping, is_starting, is_stuck;
+    bool is_failing;     /* the holder's check fails, and it stays as the last resort */
     bool has_differing;  /* a host in the queue has other addresses or units than the holder */
     const json_t *units; /* their names; may be NULL */
     uint64_t age_ms;     /* of the holder. UINT64_MAX: not known */

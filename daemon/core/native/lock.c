@@ -63,6 +63,8 @@ struct lock_marks lock_marks_of(const struct state *state, struct cursor name, u
                                .is_stuck = note.flags & NOTE_STUCK,
                                .is_starting = c.is_starting,
                                .is_asked = c.is_asked,
+                               .is_failing = c.is_starting && note.flags & NOTE_FAILING &&
+                                             !c.is_asked && !c.is_evicted,
                                .is_down = pause.member && (!lease || says_down(&note)),
                                .paused_at = pause.revision,
                                .is_stopping = c.is_asked || note.flags & NOTE_STOPPING};
@@ -107,6 +109,7 @@ void lock_put_marks(struct jw *j, const struct node *node, const struct lock_mar
     jw_flag(j, "evicted", marks->is_evicted);
     jw_flag(j, "stopping", marks->is_stopping);
     jw_flag(j, "starting", marks->is_starting);
+    jw_flag(j, "failing", marks->is_failing);
     jw_flag(j, "stuck", marks->is_stuck);
 }
 

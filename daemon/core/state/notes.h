@@ -24,9 +24,10 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                      2048, /* a holder has paused. Outside, raftd sets it: the pause is why */
                  NOTE_CONSULTS = 4096, /* it confirms a choice only after a new test of its host */
                  NOTE_TRIED = 8192,    /* its check has failed while it held the lock */
+                 NOTE_FAILING = 16384, /* a tried holder keeps the lock as the last resort */
                  NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE, /* these alone make no note */
-                 NOTE_OF_CLIENT =
-                     63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS | NOTE_TRIED,
+                 NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS |
+                                  NOTE_TRIED | NOTE_FAILING,
 };
 
 enum { NOTE_WHY_MAX = 240, NOTE_UNITS_MAX = 1000 }; /* bytes */

@@ -66,6 +66,7 @@ const struct schema data_schemas[] = {
         FLAG("evicted", "if the holder was evicted, and its lease has not ended yet.")
         FLAG("stopping", "if the holder was asked to step down, or stops its work by itself.")
         FLAG("starting", "if the holder's work does not run yet, has not passed its check yet, or is being restarted.")
+        FLAG("failing", "if the holder is `starting` because its check has failed, and it keeps the lock because no other host would do better.")
         FLAG("stuck", "if the holder cannot stop its work, and so keeps the lock.")
         FIELD_OF("paused", F_OBJECT | F_ABSENT, "Pause", "Only while the lock is paused.")
         FLAG("down", "if the lock is paused without `--stop`, and its service is known not to run.")

@@ -12,6 +12,18 @@
 #include "client/resumed.h"
 #include "client/terminal.h"
 
+int holder_fail_as_last_resort(const json_t *holder, struct ctl_error *e)
+{
+    struct buf member = BUF_INIT;
+
+    (void)ctl_fail(e, -RD_ETRANSFER_FAILED,
+                   "the lock is held on %s, but its check fails. It stays there, because no other "
+                   "host would do better. raftctl locks has the reason",
+                   holder_put_member(holder, &member) ? buf_str(&member) : "an unknown member");
+    buf_done(&member);
+    return e->code;
+}
+
 int fill_holder(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     req->force = inv->set[OPT_FORCE];

@@ -9,6 +9,9 @@ fill_fn fill_holder, fill_forget;
 render_fn render_holder, render_forget;
 run_fn holders_watch;
 
+/* The error of a command that has waited for this holder, which is `failing`. Returns its code. */
+int holder_fail_as_last_resort(const json_t *holder, struct ctl_error *e);
+
 /* After a write: says so if it has removed the holder of a lock. */
 void holders_advise(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 

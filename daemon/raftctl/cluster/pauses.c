@@ -8,11 +8,11 @@
 #include "base/minmax.h"
 #include "client/answer.h"
 #include "client/call.h"
-#include "client/holder_text.h"
 #include "client/lock_name.h"
 #include "client/output.h"
 #include "client/terminal.h"
 #include "client/wait.h"
+#include "raftctl/cluster/holders.h"
 
 enum {
     LOOK_MS_MAX = 50,
@@ -61,6 +61,12 @@ static const char *what_is_awaited(const json_t *lock, struct buf *out)
                      : is_paused(lock) ? " has confirmed the pause"
                                        : " runs");
     return buf_str(out);
+}
+
+/* The holder has had its turn, and may never be ready. */
+static bool is_failing(const json_t *lock)
+{
+    return answer_says(lock, "failing") && !is_paused(lock);
 }
 
 /* A standby that has just lost its place has no note yet, so the lock may only seem unwanted. */
@@ -114,6 +120,9 @@ static int await_settled(struct wait *w, struct ctl_error *e)
     bool has_told = false;
 
     while (!is_done(w)) {
+        if (is_failing(w->lock)) {
+            return holder_fail_as_last_resort(w->lock, e);
+        }
         const uint64_t waited = mono_now_ms() - w->began;
         struct buf text = BUF_INIT;
 

@@ -62,9 +62,11 @@ static bool has_left(const struct wait *w)
     return !is_same(w->now, w->previous) || is_same(w->previous, w->chosen);
 }
 
+/* A failing holder has had its turn, and may never be ready. */
 static bool is_starting(const struct wait *w)
 {
-    return is_same(w->now, w->chosen) && json_object_get(w->now, "starting");
+    return is_same(w->now, w->chosen) && json_object_get(w->now, "starting") &&
+           !answer_says(w->now, "failing");
 }
 
 static int look(struct wait *w, struct ctl_error *e)
@@ -233,6 +235,9 @@ static int await_chosen(struct wait *w, const struct invocation *inv, json_t *mo
 
     if (code == 0 && !is_same(w->now, w->chosen)) {
         code = missed_chosen(w, e);
+    }
+    if (code == 0 && answer_says(w->now, "failing")) {
+        code = holder_fail_as_last_resort(w->now, e);
     }
     if (code == 0) {
         (void)json_object_update(json_object_get(move, "to"), w->now);

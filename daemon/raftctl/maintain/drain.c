@@ -28,6 +28,8 @@ const struct drain_meaning drain_meanings[DEPARTURE_STATES] = {
     [DEPARTURE_LOST] = {"lost", "is free, although it had a standby: see raftctl history --lock",
                         LOST},
     [DEPARTURE_FAILS] = {"lost", "has failed on each standby, and starts again on ", LOST},
+    [DEPARTURE_LAST_RESORT] = {"lost", "its check fails, and it stays as the last resort on ",
+                               LOST},
     [DEPARTURE_HELD] = {"held", "cannot move: ", BLOCKED(OBSTACLE_LOCK)},
     [DEPARTURE_ALONE] = {"held", "no contestant on another member could take over",
                          BLOCKED(OBSTACLE_LOCK)},
@@ -266,6 +268,7 @@ static struct departure_facts facts_of(const struct drain *d, const struct liste
                                     .is_paused = lock->is_paused,
                                     .is_stopping = lock->is_stopping,
                                     .is_starting = lock->is_starting,
+                                    .is_failing = lock->is_failing,
                                     .is_stuck = lock->is_stuck};
 }
 

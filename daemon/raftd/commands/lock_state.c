@@ -18,7 +18,7 @@ static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is
     const struct cursor name = cursor_over(slot->lock.name->data, slot->lock.name->size);
     const struct lock_marks m = lock_marks_of(node_state(s->node), name, holder.lease);
     const uint64_t marks[] = {m.member,   m.is_evicted, m.is_stopping, m.is_starting,
-                              m.is_stuck, m.paused_at,  m.is_down};
+                              m.is_stuck, m.paused_at,  m.is_down,     m.is_failing};
 
     return is_certain ? hash64(lock_mark(&holder), marks, sizeof marks) | 2U : 1;
 }

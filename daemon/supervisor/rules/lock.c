@@ -33,6 +33,8 @@ static struct query next_question(const struct step *x)
                       .is_doubtful = x->s->doubt[0] && !x->t->runs,
                       .is_proven = x->s->is_proven,
                       .is_tried = x->s->trial != TRIAL_OPEN,
+                      .is_failing =
+                          x->t->failure == FAILURE_IS_BORNE && x->s->phase <= PHASE_ACTIVE,
                       .confirms = x->t->confirmed,
                       .is_stuck = x->t->stuck[0] != 0};
 

@@ -7,6 +7,7 @@ import pytest
 from exec_jobs import FAILED, LOST, processes
 from harness import CALM, SLOWDOWN, wait_until
 from lock_jobs import until_file
+from maintenance import Command
 from sites import ADDRESS, LAST_RESORT, PORT, QUICK, V4, Site, checked, refusal, stays_true
 
 
@@ -176,6 +177,36 @@ def test_a_later_host_is_tried_and_one_that_recovers_gets_the_address(site):
     site.set_broken(last, False)
     site.until_on(last)
     assert site.stays() == [1, 2, 3, 1, last]
+
+
+def rest_on_the_last_host(site):
+    jobs = {}
+    for number in (1, 2, 3):
+        jobs[number] = failing(site, number)
+        until_it_rests(site, jobs, list(jobs))
+
+
+@pytest.mark.parametrize("words, code", [("step-down --lock m", 1), ("transfer n2 --lock m", 1), ("drain", 1),
+                                         ("maintain", 125), ("remove-server n3", 0), ("resume m", 1)])
+def test_no_command_waits_for_a_last_resort(members, words, code):
+    rest_on_the_last_host(members)
+    if words == "resume m":
+        members.node.ok("pause", "m")
+    done = Command(members.cluster[3], *words.split()).ends(code, "its check fails")
+    assert "waits no longer" not in done.text
+
+
+def test_a_move_waits_for_the_turn_of_a_tried_host(site):
+    """The check of host 1 passes in its second turn, but only at the third run."""
+    runs = site.cluster.dir / "runs"
+    check = f'test -n "$RAFTD_FENCE" && test -e {runs} && echo >>{runs} && test $(wc -l <{runs}) -ge 3'
+    jobs = {1: failing(site, 1, "check-failures = 8", check=check)}
+    until_it_rests(site, jobs, [1])
+    jobs[2] = failing(site, 2)
+    until_it_rests(site, jobs, [1, 2])
+    assert site.node.ok("locks")["locks"][0]["failing"]
+    runs.touch()
+    assert "failing" not in site.node.ok("step-down", "--lock", "m")["to"]
 
 
 def test_a_check_that_fails_only_on_a_holder(site):

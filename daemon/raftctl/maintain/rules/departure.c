@@ -105,6 +105,9 @@ static enum departure_state of_successor(struct departure *d, const struct depar
         d->is_second_try = false;
         return DEPARTURE_MOVED;
     }
+    if (f->is_failing) {
+        return DEPARTURE_LAST_RESORT;
+    }
     if (d->is_second_try || (needs_proof(d, f) && f->is_stuck)) {
         return DEPARTURE_FAILS;
     }
@@ -126,7 +129,8 @@ static enum departure_state of_moved(struct departure *d, const struct departure
     return d->had_standby && !d->is_job && !f->is_paused ? DEPARTURE_LOST : DEPARTURE_LEFT;
 }
 
-/* An earlier attempt may have moved the lock to hosts on which it fails in turns. */
+/* An earlier attempt may have moved the lock to hosts on which it fails in turns. A failing
+ * holder has ended those turns, so a wait would show nothing new. */
 static bool is_in_doubt(const struct departure *d, const struct departure_facts *f)
 {
     const bool stands_by = !d->was_held && !f->holds && !(f->is_drained && f->waits);
@@ -134,7 +138,7 @@ static bool is_in_doubt(const struct departure *d, const struct departure_facts 
         f->ending == DEPARTURE_IS_FIRST || (f->ending == DEPARTURE_AGREED && !f->is_service);
 
     return f->step == PLANNED_MAINTAIN && stands_by && (f->is_young || f->is_starting) &&
-           !f->is_paused && !is_harmless;
+           !f->is_paused && !f->is_failing && !is_harmless;
 }
 
 enum departure_state departure_next(struct departure *d, const struct departure_facts *f)

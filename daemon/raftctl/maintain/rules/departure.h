@@ -17,7 +17,8 @@ enum departure_state {
     DEPARTURE_MOVED,
     DEPARTURE_STAYS, /* its client cannot be asked to move, and the work will end it */
     DEPARTURE_LOST,
-    DEPARTURE_FAILS, /* on each standby */
+    DEPARTURE_FAILS,       /* on each standby */
+    DEPARTURE_LAST_RESORT, /* the check fails on the successor, which keeps the lock */
     DEPARTURE_HELD,
     DEPARTURE_ALONE, /* as STAYS, but no other member has a contestant */
     DEPARTURE_STUCK,
@@ -62,6 +63,7 @@ struct departure_facts {
     bool has_standby;  /* on another member */
     bool is_young;     /* the holder has come within `proof_ms` */
     bool is_service, is_paused, is_stopping, is_starting, is_stuck;
+    bool is_failing; /* the holder has had its turn, and will not stop starting by itself */
 
     enum departure_reply reply, reply_to_force, ending; /* to ASK, INSIST and INQUIRE */
 };

@@ -155,7 +155,8 @@ static void put_query(const struct query *q, struct buf *out)
                q->runs ? " runs" : "");
     buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_doubtful ? " doubtful" : "",
                q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
-    buf_printf(out, "%s%s", q->is_tried ? " tried" : "", q->has_paused ? " paused" : "");
+    buf_printf(out, "%s%s%s", q->is_tried ? " tried" : "", q->is_failing ? " failing" : "",
+               q->has_paused ? " paused" : "");
     if (q->why && q->why[0]) {
         buf_printf(out, " '%s'", q->why);
     }

@@ -71,6 +71,26 @@ static void the_next_copy_has_to_last_before_a_maintenance(void **state)
     NEXT(&w, FAILS);
 }
 
+static void no_step_waits_for_a_last_resort(void **state)
+{
+    static const enum planned_step steps[] = {PLANNED_DRAIN, PLANNED_MAINTAIN, PLANNED_REMOVE};
+    struct world standby = {
+        .f = {.step = PLANNED_MAINTAIN, .now = 1, .fence = 1, .holder = 2, .is_starting = true}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        struct world w = moved(steps[i]);
+
+        w.f.is_service = w.f.is_starting = true;
+        NEXT(&w, STARTING);
+        w.f.is_failing = true;
+        NEXT(&w, LAST_RESORT);
+    }
+    NEXT(&standby, INQUIRE);
+    standby.f.is_failing = true;
+    NEXT(&standby, LEFT);
+}
+
 static void standbys_that_die_in_turns_have_failed(void **state)
 {
     struct world w = moved(PLANNED_MAINTAIN);
@@ -191,6 +211,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_copy_has_to_last_before_a_maintenance),
+        cmocka_unit_test(no_step_waits_for_a_last_resort),
         cmocka_unit_test(standbys_that_die_in_turns_have_failed),
         cmocka_unit_test(a_standby_waits_until_a_new_holder_has_lasted),
         cmocka_unit_test(a_free_lock_is_lost_unless_it_is_paused_or_its_job_is_done),
