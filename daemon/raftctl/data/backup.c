@@ -185,10 +185,15 @@ static int add_to_full_series(struct taking *t, struct series *series, uint64_t 
     if (code != -RD_ENO_SPACE) {
         return code;
     }
+    char gone[64] = "no older backup could be";
+    if (*removed) {
+        (void)snprintf(gone, sizeof gone, "%" PRIu64 " older backup%s", *removed,
+                       *removed == 1 ? " was" : "s were");
+    }
     return ctl_fail(e, code,
-                    "%s has no space for a backup of %" PRIu64 " bytes, and %" PRIu64
-                    " older backup%s removed. There is no new backup. %s",
-                    series->path, bytes, *removed, *removed == 1 ? " was" : "s were",
+                    "%s has no space for a backup of %" PRIu64
+                    " bytes, and %s removed. There is no new backup. %s",
+                    series->path, bytes, gone,
                     keep > 2 ? "Lower --keep, or free space there"
                              : "Free space there: the newest intact backup always stays");
 }

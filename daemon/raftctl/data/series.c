@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "base/mem.h"
 #include "base/mono.h"
 #include "client/output.h"
 #include "raftctl/data/backup_file.h"
@@ -106,37 +107,16 @@ static glob_t find_alike(const struct series *s)
     return all;
 }
 
-/* A backup with a later date may be the last good one, or a remnant of a wrong clock. So it stays,
- * and does not take the place of another. */
-int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
+/* The number of backups that are older than the new one. A backup with a later date may be the last
+ * good one, or a remnant of a wrong clock. So it stays, and does not take the place of another. */
+static size_t count_older(const struct series *s, const glob_t *all)
 {
-    const char *fresh = name_of_new(s);
-    glob_t all = find_alike(s);
-    uint64_t kept = 1;
-    int code = 0;
+    size_t count = all->gl_pathc;
 
-    for (size_t i = all.gl_pathc; code == 0 && i > 0; i--) {
-        const char *path = all.gl_pathv[i - 1];
-        const int order = strcmp(base_of(path), fresh);
-        if (order > 0) {
-            ctl_warn("backup",
-                     "%s is dated later than this backup, so it stays and does not count. If the "
-                     "clock is right now, delete it",
-                     path);
-        }
-        if (order >= 0 || kept++ < keep) {
-            continue;
-        }
-        if (unlink(path) == 0) {
-            ++*removed;
-        } else {
-            code = ctl_fail(e, -RD_EINVALID,
-                            "the backup %s is complete, but the old %s cannot be removed: %s",
-                            fresh, path, err_text(-errno));
-        }
+    while (count && strcmp(base_of(all->gl_pathv[count - 1]), name_of_new(s)) >= 0) {
+        count--;
     }
-    globfree(&all);
-    return code;
+    return count;
 }
 
 static bool is_intact(const char *path)
@@ -151,41 +131,82 @@ static bool is_intact(const char *path)
     return true;
 }
 
-/* The position of the newest intact backup among the first `count`. If none can be verified, the
- * fault may be that of this raftctl, so the newest one counts as intact. */
-static size_t newest_intact(const glob_t *all, size_t count)
+struct quota {
+    uint64_t places; /* for older backups */
+    uint64_t intact; /* so many of these places go to the newest intact ones first */
+};
+
+/* Removes the older backups that get no place. Places that are left go to the newest ones, because
+ * a backup may fail its verification by a fault of this raftctl. Returns NULL, or the path that
+ * cannot be removed, with errno. */
+static const char *remove_older(const struct series *s, const glob_t *all, struct quota quota,
+                                uint64_t *removed)
 {
-    for (size_t i = count; i-- > 0;) {
-        if (is_intact(all->gl_pathv[i])) {
-            return i;
+    const size_t count = count_older(s, all);
+    const char *failed = NULL;
+
+    if (count <= quota.places) {
+        return NULL;
+    }
+    bool *is_spared = mem_zalloc(count * sizeof *is_spared);
+    for (size_t i = count; quota.intact && i-- > 0;) {
+        is_spared[i] = is_intact(all->gl_pathv[i]);
+        quota.intact -= is_spared[i];
+        quota.places -= is_spared[i];
+    }
+    for (size_t i = count; !failed && i-- > 0;) {
+        if (is_spared[i]) {
+            continue;
+        }
+        if (quota.places) {
+            quota.places--;
+        } else if (unlink(all->gl_pathv[i]) == 0) {
+            ++*removed;
+        } else {
+            failed = all->gl_pathv[i];
         }
     }
-    return count - 1;
+    mem_free(is_spared);
+    return failed;
+}
+
+/* A verification reads the whole file, so an ordinary run looks for only one intact backup. */
+int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
+{
+    glob_t all = find_alike(s);
+    int code = 0;
+
+    for (size_t i = count_older(s, &all); i < all.gl_pathc; i++) {
+        if (strcmp(base_of(all.gl_pathv[i]), name_of_new(s)) > 0) {
+            ctl_warn("backup",
+                     "%s is dated later than this backup, so it stays and does not count. If the "
+                     "clock is right now, delete it",
+                     all.gl_pathv[i]);
+        }
+    }
+    const char *failed = remove_older(s, &all, (struct quota){keep - 1, keep > 1}, removed);
+    if (failed) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "the backup %s is complete, but the old %s cannot be removed: %s",
+                        name_of_new(s), failed, err_text(-errno));
+    }
+    globfree(&all);
+    return code;
 }
 
 /* Some file systems free the space of a file only at a sync. */
 int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
+    const uint64_t places = keep > 1 ? keep - 1 : 1;
     glob_t all = find_alike(s);
-    size_t count = all.gl_pathc;
+    const char *failed = remove_older(s, &all, (struct quota){places, places}, removed);
     int code = 0;
 
-    while (count && strcmp(base_of(all.gl_pathv[count - 1]), name_of_new(s)) > 0) {
-        count--;
-    }
-    const size_t spared = count < keep ? 0 : newest_intact(&all, count);
-    for (size_t i = 0; code == 0 && i + keep <= count; i++) {
-        if (i == spared) {
-            continue;
-        }
-        if (unlink(all.gl_pathv[i]) == 0) {
-            ++*removed;
-        } else {
-            code = ctl_fail(e, -RD_ENO_SPACE,
-                            "the disk is full, and the old %s cannot be removed: %s. There is no "
-                            "new backup",
-                            all.gl_pathv[i], err_text(-errno));
-        }
+    if (failed) {
+        code = ctl_fail(e, -RD_ENO_SPACE,
+                        "the disk is full, and the old %s cannot be removed: %s. There is no new "
+                        "backup",
+                        failed, err_text(-errno));
     }
     globfree(&all);
     (void)syncfs(s->fd);

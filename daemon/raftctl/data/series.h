@@ -22,10 +22,11 @@ struct series {
 int series_open(struct series *s, const char *path, struct ctl_error *e);
 /* The path for a backup of this cluster that is made now. The series owns it. */
 const char *series_name(struct series *s, const struct uuid *cluster);
-/* Removes all backups of that cluster but the new one and the `keep` - 1 newest others. */
+/* Removes all backups of that cluster but the new one and the `keep` - 1 newest others. The
+ * newest intact one among the others gets the first of these places. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
-/* Makes room for that backup before it is written. It removes the same ones, but spares the newest
- * one that is intact. */
+/* Makes room for that backup before it is written. It leaves `keep` - 1 backups, but at least one.
+ * Corrupt ones are removed first. */
 int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
 void series_close(struct series *s);
 

@@ -297,8 +297,9 @@ def test_a_full_disk_gets_room_by_keep(single, small_disks, newest):
     made = fill_and_back_up(4)
     assert made.code == 0 and made.obj["removed"] == 2, made
     new = pathlib.Path(made.obj["file"])
-    assert {*where.iterdir()} == {foreign, *ours[2:], new} and node.ok("check", new)["ok"]
-    assert "Lower --keep" in refused.message
+    assert {*where.iterdir()} == {foreign, *(ours[2:] if newest == "good" else ours[1:4]), new}
+    assert node.ok("check", new)["ok"]
+    assert "Lower --keep" in refused.message and "no older backup could be removed" in refused.message
 
     new.unlink()
     for key in range(8):  # the next backup is larger than all old ones together
@@ -306,6 +307,22 @@ def test_a_full_disk_gets_room_by_keep(single, small_disks, newest):
     refused = fill_and_back_up(1)
     assert refused.error == "no_space" and "2 older backups were removed" in refused.message
     assert {*where.iterdir()} == {foreign, good}
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+def test_corrupt_backups_go_before_an_intact_one(single, small_disks, is_full):
+    node, disk = single[1], small_disks(1)[0]
+    where = disk.at / "backups"
+    node.ok("put", "large", "x" * 50000)
+    first = pathlib.Path(node.ok("backup", where, "--keep", 2)["file"])
+    intact, *corrupt = (where / f"raftd-{year}0101T000000Z-{first.name[-15:]}" for year in range(2001, 2005))
+    first.rename(intact)
+    for file in corrupt:
+        file.write_bytes(intact.read_bytes()[:-1])
+    if is_full:
+        disk.fill()
+    made = node.ok("backup", where, "--keep", 2)
+    assert {*where.iterdir()} == {intact, pathlib.Path(made["file"])} and made["removed"] == 3
 
 
 def test_the_commands_of_the_timer(single):
