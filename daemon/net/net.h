@@ -133,6 +133,7 @@ enum net_trial {
     NET_TRIAL_PASSED, /* or none is possible: there is no link, or the peer is older than 0.6.0 */
     NET_TRIAL_OPEN,
     NET_TRIAL_UNREACHED,  /* our dial has failed, and `why` is a borrowed sentence */
+    NET_TRIAL_UNRESOLVED, /* the same, because the peer's name has no address */
     NET_TRIAL_UNANSWERED, /* the peer has not dialled back */
 };
 enum net_trial net_tried(const struct net *n, raft_id id, const char **why);

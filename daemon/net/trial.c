@@ -29,7 +29,7 @@ enum net_trial net_tried(const struct net *n, raft_id id, const char **why)
     }
     if (trial->refused || trial->unreachable) {
         *why = trial->failed;
-        return NET_TRIAL_UNREACHED;
+        return trial->dial.signs.is_unresolved ? NET_TRIAL_UNRESOLVED : NET_TRIAL_UNREACHED;
     }
     return mono_now_ms() < trial->opened + NET_TRIAL_MS ? NET_TRIAL_OPEN : NET_TRIAL_UNANSWERED;
 }

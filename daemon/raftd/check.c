@@ -365,17 +365,21 @@ static int check_reach(const struct server *s, const struct config *fresh, struc
     return 0;
 }
 
-static void put_failed_trial(const struct server *s, raft_id id, const char *why, struct buf *out)
+static void put_failed_trial(const struct server *s, raft_id id, enum net_trial result,
+                             const char *why, struct buf *out)
 {
-    buf_put_str(out, why ? "this node cannot connect again to " : "");
-    buf_put_str(out, node_label(s->node, id).text);
-    if (why) {
-        buf_printf(out, ": %s", why);
+    if (result == NET_TRIAL_UNRESOLVED) {
+        buf_printf(out, "this node knows only the last address of %s, which may change: %s",
+                   node_label(s->node, id).text, why);
+    } else if (why) {
+        buf_printf(out, "this node cannot connect again to %s: %s", node_label(s->node, id).text,
+                   why);
     } else {
-        buf_printf(out,
-                   " cannot connect again to this node at %s. Check the firewall here, and the log "
-                   "there",
-                   node_address(s->node));
+        buf_printf(
+            out,
+            "%s cannot connect again to this node at %s. Check the firewall here, and the log "
+            "there",
+            node_label(s->node, id).text, node_address(s->node));
     }
 }
 
@@ -392,7 +396,7 @@ static bool awaits_trial(const struct server *s, struct buf *out)
             m->answers && m->role == RAFT_VOTER ? net_tried(s->net, m->id, &why) : NET_TRIAL_PASSED;
 
         if (result > NET_TRIAL_OPEN) {
-            put_failed_trial(s, m->id, why, out);
+            put_failed_trial(s, m->id, result, why, out);
             return false;
         }
         is_open |= result == NET_TRIAL_OPEN;

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from harness import new_network, wait_until
+from maintenance import maintain
 from needs import needs_program
 from releases import VERSIONS, change_to, with_each
 
@@ -243,6 +244,14 @@ def test_a_member_moves_and_keeps_its_name(make_cluster, delay_s):
             works(cluster)
         cluster[1].restart()
         works(cluster)
+
+
+@needs_program("ip")
+def test_maintain_does_not_rely_on_the_last_address(make_cluster):
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        with outage("SERVFAIL"):
+            maintain(cluster[1], "--dry-run").ends(1, "knows only the last address of n")
 
 
 @needs_program("ip")
