@@ -186,10 +186,12 @@ static int find_addresses(const struct host_port *address, const char *option,
         *out = found.list;
         return found.code;
     }
-    log_warning("net", "the host to listen on does not lead here, so its last addresses are used",
-                LOG_STR("option", option), LOG_STR("host", address->host),
-                LOG_STR("why", found.code ? gai_strerror(found.code) : "it has other addresses"),
-                LOG_STR("do", "repair the name server, or /etc/hosts"));
+    log_warning(
+        "net",
+        "the host to listen on does not resolve to this host, so its last addresses are used",
+        LOG_STR("option", option), LOG_STR("host", address->host),
+        LOG_STR("why", found.code ? gai_strerror(found.code) : "it has other addresses"),
+        LOG_STR("do", "repair the name server, or /etc/hosts"));
     *out = last;
     return 0;
 }

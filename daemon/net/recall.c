@@ -1,5 +1,5 @@
 /* The address at which a link has last reached its peer. The link dials it if the peer's name does
- * not lead there, so a cluster outlasts its name servers. */
+ * not resolve to it, so a cluster outlasts its name servers. */
 #include "base/err.h"
 #include "base/log.h"
 #include "net/internal.h"
@@ -12,7 +12,7 @@ bool recall_is_possible(const struct link *l)
 const char *recall_name_trouble(const struct link *l)
 {
     if (l->answer.list.count) {
-        return "the name leads to other addresses";
+        return "the name resolves to other addresses";
     }
     return l->answer.why ? l->answer.why : "no name server answers";
 }
@@ -36,10 +36,12 @@ static void log_use(struct link *l)
     if (l->dial.given->is_recalled &&
         log_limit_allows(&l->net->log_limit, log_limit_key(0, l->address, -RD_ENOT_FOUND),
                          mono_now_ms(), &suppressed)) {
-        log_warning("net", "the name of a member does not lead to it, so its last address is used",
-                    LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
-                    LOG_STR("why", recall_name_trouble(l)), LOG_STR("used", l->conn->peer),
-                    LOG_STR("do", "repair the name server, or /etc/hosts"));
+        log_warning(
+            "net",
+            "the name of a member does not resolve to that member, so its last address is used",
+            LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
+            LOG_STR("why", recall_name_trouble(l)), LOG_STR("used", l->conn->peer),
+            LOG_STR("do", "repair the name server, or /etc/hosts"));
     }
 }
 
