@@ -15,7 +15,7 @@ from maintenance import KEY
 from openapi import Mismatch, Port
 from proxy import behind_proxies
 from shaped import can_make_namespaces
-from viewing import DOUBTFUL, PAUSABLE, PAUSED, PROVEN, SERVICE, STUCK, noted
+from viewing import DOUBTFUL, FAILING, PAUSABLE, PAUSED, PROVEN, SERVICE, STARTS, STUCK, TRIED, noted
 
 SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -194,6 +194,8 @@ def a_service(api, http, node):
     noted(node, "out", SERVICE, outside=True, units="a.service")
     wait_until(lambda: any(lock.get("all_out") for lock in http.ask("getOverview")["free_locks"]), 30, "it is out")
     assert api.ask("getLock", name="service")["stuck"]
+    noted(node, "failing", STARTS | TRIED | FAILING, "its check fails")
+    wait_until(lambda: api.ask("getLock", name="failing").get("failing"), 30, "it is the last resort")
     runs, may_end = node.dir / "runs", node.dir / "may-end"
     script = f"trap '' TERM; touch {runs}; until test -e {may_end}; do sleep 0.02; done"
     with contestant(node, "--grace", "30s", "--", "sh", "-c", script):

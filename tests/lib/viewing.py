@@ -10,6 +10,7 @@ from admin_socket import AdminSocket
 from harness import Node
 
 SERVICE, STARTS, DOUBTFUL, PROVEN, STUCK, STOPPING = 2, 4, 8, 16, 32, 512  # the flags of a note
+TRIED, FAILING = 8192, 16384
 PAUSABLE, PAUSED = 1 | 1024, 2048
 
 
