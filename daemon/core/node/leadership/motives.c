@@ -235,8 +235,8 @@ static struct peer_verdict own_verdict(const struct node *n, raft_id id)
     const struct application_table *t = &n->hosts.table;
     const uint32_t member = table_place_of(t, id);
 
-    if (member == t->members_count || t->leader != table_place_of(t, n->config.raft.id) ||
-        member == t->leader) {
+    if (t->leader == t->members_count || t->members[t->leader].id != n->config.raft.id ||
+        member == t->members_count || member == t->leader) {
         return (struct peer_verdict){0};
     }
     const struct placement p = judge(n, member, own_facts(n));

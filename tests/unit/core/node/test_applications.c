@@ -327,6 +327,20 @@ static void the_job_of_another_user_keeps_only_a_stray_of_root_waiting(void **st
     assert_true(rig_public(g, 3).is_leader || rig_public(g, 4).is_leader);
 }
 
+static void a_removed_node_without_a_leader_has_no_verdicts(void **state)
+{
+    struct rig *g = with(state, "eee");
+    const struct peer_change c = change_of(PEER_CHANGE_REMOVE, 3);
+
+    assert_code(rig_do(g, 1, &c), 0);
+    rig_run(g, 100);
+    rig_kill(g, 1);
+    rig_kill(g, 2);
+    rig_restart(g, 3);
+    rig_run(g, 2000);
+    assert_int_equal(node_member_verdict(g->nodes[3], 2).verdict, VOTER_NONE);
+}
+
 static bool drops_rows_of_3(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
     (void)g;
@@ -614,6 +628,7 @@ int main(void)
         rig_test(a_finished_job_does_not_run_again),
         rig_test(a_finished_job_does_not_keep_a_failed_application_down),
         rig_test(the_job_of_another_user_keeps_only_a_stray_of_root_waiting),
+        rig_test(a_removed_node_without_a_leader_has_no_verdicts),
         rig_test(the_priority_0_makes_no_claim_until_it_has_heard_each_voter),
         rig_test(a_timed_job_moves_nothing),
         rig_test(a_timed_job_runs_to_its_end_and_then_keeps_nothing),
