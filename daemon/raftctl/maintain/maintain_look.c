@@ -371,7 +371,7 @@ static bool finds_no_return(struct look *l, bool reboots)
     if (mistake) {
         terminal_printf(&l->no_return, "raftd would not start again: %s", mistake);
     } else if (refusal) {
-        terminal_printf(&l->no_return, "this member could not return after a restart: %s", refusal);
+        terminal_printf(&l->no_return, "this member might not return after a restart: %s", refusal);
     } else if (!answer && e.code != -RD_EINVALID) {
         terminal_printf(&l->no_return, "raftd has not said whether it would start again: %s",
                         e.message);
