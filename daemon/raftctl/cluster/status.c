@@ -517,8 +517,11 @@ static void put_priorities(const json_t *status, const json_t *members, struct b
     bool is_set = false;
 
     ANSWER_FOREACH (m, members) {
-        const uint64_t priority = answer_number(m, "priority", USUAL);
+        const uint64_t priority = answer_number(m, "priority", UINT64_MAX);
 
+        if (priority == UINT64_MAX) { /* it has not reported one */
+            continue;
+        }
         terminal_printf(out, "%s%s %" PRIu64, out->size > begin ? ", " : "priority  ",
                         answer_text(m, "name") ? answer_text(m, "name") : answer_node(m).text,
                         priority);

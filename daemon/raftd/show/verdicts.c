@@ -2,7 +2,7 @@
 
 #include "base/human.h"
 
-#define RESTART_THERE ". To end that, restart that waiting copy"
+#define RESTART_THERE ". If the cause is gone, restart that waiting copy"
 
 /* In a reason, @ is the member, $ the leader, # the application, and % the time that is left. */
 static const struct {
@@ -14,7 +14,8 @@ static const struct {
     [VOTER_LEARNER] = {"learner", "@ is a learner"},
     [VOTER_SILENT] = {"silent", "@ does not answer"},
     [VOTER_UNABLE] = {"cannot_write", "@ cannot write"},
-    [VOTER_DRAINED] = {"drained", "@ is drained. To let it move, run raftctl undrain on @"},
+    [VOTER_DRAINED] = {"drained",
+                       "@ is drained. To let the leadership move, run raftctl undrain on @"},
     [VOTER_TRANSFER] = {"transfer",
                         "raftctl transfer holds the leadership on $. raftctl step-down ends that"},
     [VOTER_REMOVAL] = {"removal", "a voter is being removed or demoted"},
@@ -32,8 +33,8 @@ static const struct {
     [VOTER_UNKNOWN] = {"unknown", NULL},
     [VOTER_NO_BETTER] = {"no_better", NULL},
     [VOTER_PACED] = {"paced", "moves for users without rights pause for another %"},
-    [VOTER_PAUSES] = {"pauses", "earlier moves have not helped. The next one comes in %"},
-    [VOTER_WAITS] = {"waits", "a move to @ would stop what runs. The move comes in %"},
+    [VOTER_PAUSES] = {"pauses", "the leadership has moved often, so the next move comes in %"},
+    [VOTER_WAITS] = {"waits", "the move to @ waits for another %"},
     [VOTER_PREFERRED] = {"preferred", NULL},
     [VOTER_TRY] = {"try", NULL},
     [VOTER_BETTER] = {"better", NULL},

@@ -426,11 +426,13 @@ static void lose(struct node *n, struct application_record *r, struct ending e)
 
     if (has_failed || c->lost_ms < APPLICATION_MEMORY_MS) {
         suspect(n, r, has_failed);
-        c->has_relapsed |= n->motives.preferred_in == view_of(n).term;
+        c->has_relapsed |= n->motives.preferred_in == view_of(n).term &&
+                           (e.how != APPLICATION_STOPPED || !e.app->is_exec);
     }
     c->has_crashed = e.how != APPLICATION_STOPPED;
     c->crashes += c->has_crashed || (!e.app->is_exec && e.worked_ms < APPLICATION_LASTS_MS);
     c->lost_ms = 0;
+    r->lost_command = e.app->command;
     c->cause = e.how == APPLICATION_FAILED ? MOTIVE_FAILED : MOTIVE_STOPPED;
     r->repair_ms = APPLICATION_NEVER;
 }
@@ -463,7 +465,7 @@ static void end_on_leader(struct node *n, struct application_record *r, struct e
             a->jobs[kind].command == e.app->command ? a->jobs[kind].finishes + 1 : 1;
         a->jobs[kind].command = e.app->command;
         a->jobs[kind].runs_again = false;
-        r->told.cell.crashes = 0;
+        r->told.cell.crashes = r->lost_command == e.app->command ? 0 : r->told.cell.crashes;
     } else if (kind != KIND_TIMED) {
         (r->has_starved ? starve : lose)(n, r, e);
         if (kind != KIND_NAMED) {

@@ -18,6 +18,7 @@ struct application_record {
     uint32_t penalty_ms;   /* how long the last failure has made it suspect */
     mono_ms doubles_until; /* a further failure doubles that time */
     raft_term failed_in;
+    uint32_t lost_command; /* of the last loss. Only a success of that command ends its crashes */
     uint32_t repair_ms; /* the next copy counts as repaired when it has lasted so long, or NEVER */
     mono_ms starved_until; /* until then, a further end for lack of a claim is a loss */
 };

@@ -389,7 +389,7 @@ static bool keeps_applications(const struct node *n, raft_id id)
 {
     const struct application_table *t = &n->hosts.table;
 
-    return !placement_lacking(t, table_place_of(t, id)) &&
+    return !placement_lacking(t, table_place_of(t, id), true) &&
            (!node_member_host(n, id).is_drained || n->applications.is_drained);
 }
 

@@ -163,15 +163,17 @@ static const struct table_column *given_up(const struct application_table *t, ui
 
 /* Finds an application that the member would not keep. One that has just ended may be restarting.
  * One that keeps failing is no worse off on a suspect member. A timed job has to run to its end. */
-const struct table_column *placement_lacking(const struct application_table *t, uint32_t member)
+const struct table_column *placement_lacking(const struct application_table *t, uint32_t member,
+                                             bool with_strays)
 {
     TABLE_EACH (a, t) {
         const struct application_cell *own = &a->on[t->leader], *other = &a->on[member];
         const bool keeps_failing = !cell_works(own) && own->gone_ms >= APPLICATION_LASTS_MS;
         const bool is_kept = cell_replaces(other, own) && (keeps_failing || !other->suspect_ms);
+        const bool would_stop =
+            a->rank == APPLICATION_TIMED ? cell_is_connected(own) : cell_is_recent(own) && !is_kept;
 
-        if (a->rank == APPLICATION_TIMED ? cell_is_connected(own)
-                                         : cell_is_recent(own) && !is_kept) {
+        if (would_stop && (with_strays || !a->is_stray)) {
             return a;
         }
     }
@@ -251,6 +253,9 @@ static struct placement by_worth(const struct application_table *t, uint32_t mem
         delay(&p, VOTER_WAITS, min_u64(own->gone_ms, f->led_ms), RETURN_MS);
         delay(&p, VOTER_WAITS, other->since_ms, APPLICATION_LASTS_MS);
     }
+    if (f->was_drawn && !peer_host_priority(t->members[member].host)) {
+        delay(&p, VOTER_WAITS, f->led_ms, RETURN_MS); /* for the copy on the former leader */
+    }
     if (!own->cause && (!is_idle || there == here)) {
         delay(&p, VOTER_PAUSES, f->led_ms, brake_ms(f->moves));
     }
@@ -299,6 +304,9 @@ static struct placement by_priority(const struct application_table *t, uint32_t 
         if (a->on[t->leader].finishes == 1 && cell_is_connected(other)) {
             return (struct placement){VOTER_REPEATS_JOB, a, .wait_ms = 0};
         }
+        if (cell_is_connected(&a->on[t->leader]) && !f->is_passing) {
+            delay(&p, VOTER_WAITS, other->since_ms, APPLICATION_LASTS_MS);
+        }
     }
     if (!f->is_passing) {
         delay(&p, VOTER_WAITS, f->steady_ms, STEADY_MS);
@@ -307,12 +315,14 @@ static struct placement by_priority(const struct application_table *t, uint32_t 
     return p;
 }
 
-/* Judges a member that is no better for the applications. The leader may still prefer it. */
+/* Judges a member that is no better for the applications. The leader may still prefer it. A stray
+ * that has not started keeps no leader with the priority 0, unless it has drawn the leadership. */
 static struct placement by_preference(const struct application_table *t, uint32_t member,
                                       const struct placement_facts *f, struct placement otherwise)
 {
     const struct peer_host own = t->members[t->leader].host, other = t->members[member].host;
-    const struct table_column *lacking = placement_lacking(t, member);
+    const struct table_column *lacking =
+        placement_lacking(t, member, !f->is_passing || f->was_drawn);
 
     if (!own.is_drained && peer_host_priority(other) <= peer_host_priority(own)) {
         return otherwise;

@@ -37,7 +37,8 @@ struct placement {
 struct placement placement_judge(const struct application_table *t, uint32_t member,
                                  const struct placement_facts *f);
 /* Returns an application of the leader that a needless move to that member would stop; NULL: none. */
-const struct table_column *placement_lacking(const struct application_table *t, uint32_t member);
+const struct table_column *placement_lacking(const struct application_table *t, uint32_t member,
+                                             bool with_strays);
 /* Has the leader had an application lately? Its successor then needs one, too. */
 bool placement_had_one(const struct application_table *t);
 /* Says what that member would offer as the successor in any hand-over. */
