@@ -42,7 +42,7 @@ static bool runs(const struct application_cell *own)
 /* ---- The worth ---- */
 
 struct standing { /* of the leader */
-    bool has_copy, runs_one, has_finished;
+    bool has_copy, runs_one, runs_service, has_finished;
 };
 
 /* Sums up what the leader has. */
@@ -55,6 +55,7 @@ static struct standing standing_of(const struct application_table *t)
 
         s.has_copy |= is_there(own);
         s.runs_one |= runs(own);
+        s.runs_service |= runs(own) && !a->is_stray;
         s.has_finished |= own->finishes && a->rank != APPLICATION_TIMED;
     }
     return s;
@@ -256,7 +257,7 @@ static struct placement by_worth(const struct application_table *t, uint32_t mem
     if (f->was_drawn && !peer_host_priority(t->members[member].host)) {
         delay(&p, VOTER_WAITS, f->led_ms, RETURN_MS); /* for the copy on the former leader */
     }
-    if (!own->cause && (!is_idle || there == here)) {
+    if (!own->cause && (s.runs_service || s.has_finished || there == here)) {
         delay(&p, VOTER_PAUSES, f->led_ms, brake_ms(f->moves));
     }
     delay(&p, VOTER_PACED, 0, gain->rank == APPLICATION_TRUSTED ? 0 : f->pace_ms);
