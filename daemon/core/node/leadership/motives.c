@@ -324,6 +324,7 @@ static bool has_choice(const struct application_table *t)
 static bool mind_order(struct node *n)
 {
     const struct application_table *t = &n->hosts.table;
+    const struct placement none = {0};
     struct placement all[RAFT_MEMBERS_MAX];
     int code = -RD_ENO_TARGET;
 
@@ -332,7 +333,7 @@ static bool mind_order(struct node *n)
     }
     const struct placement_facts facts = own_facts(n);
     for (uint32_t i = 0; i < t->members_count; i++) {
-        all[i] = i == t->leader ? (struct placement){0} : judge(n, i, facts);
+        all[i] = i == t->leader ? none : judge(n, i, facts);
     }
     while (code && code != -RD_ENOT_READY) {
         code = move_to_best(n, all);
