@@ -144,8 +144,9 @@ def watched(node, disks, calls):
 
 
 def files_in(calls):
-    """Without those that the kernel has in memory."""
-    paths = set(re.findall(r'[<"](/[^>"]*)[>"]', re.sub(r"AT_FDCWD<.*?>", "", calls.read_text())))
+    """Without those that the kernel has in memory. The data of a call is left out, because it may look like a path."""
+    text = re.sub(r"(?:write|writev|pread64)\((\d+<[^>]*>).*", r"\1", calls.read_text())
+    paths = set(re.findall(r'[<"](/[^>"]*)[>"]', re.sub(r"AT_FDCWD<.*?>", "", text)))
     assert "/proc/self/statm" in paths
     return {path for path in paths if not path.startswith(("/proc/", "/sys/fs/cgroup"))}
 
