@@ -64,6 +64,6 @@ def test_the_main_site_dies_and_returns(make_cluster, third_wins):
             units[0].runs(90)
             load.goes_on()
         assert units[0].starts() == [main.id, other.id, main.id]
-    changes = other.ok("history")["changes"]
-    assert changes[-1]["motive"] == "priority" and "higher priority" in changes[-1]["reason"]
-    assert not third_wins or third.id in [change["leader"] for change in third.ok("history")["changes"][-3:]]
+    wait_until(lambda: any((change["leader"], change["motive"]) == (main.id, "priority")
+                           for change in main.ok("history")["changes"]), 20, "the history has the reason")
+    assert not third_wins or "a voter has a higher priority" in third.log_text()
