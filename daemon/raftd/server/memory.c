@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <time.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -15,7 +16,6 @@
 enum {
     LOOK_MS = 1000,
     UNUSED_MIN = 1 << 20, /* fewer bytes stay in the heaps */
-    TRIM_US_MAX = 200000, /* a longer trim means that the process was paused */
     WASTE_PER_US = 1024,  /* see is_worth_a_trim() */
     MAPS_MAX = 2,         /* of the log and of the state */
 };
@@ -27,7 +27,7 @@ struct memory {
     } maps[MAPS_MAX];
     uint32_t maps_count;
     uint64_t waste;   /* the unused bytes, added up over the looks since the last trim */
-    uint64_t trim_us; /* the duration of the last trim */
+    uint64_t trim_us; /* the processor time of the last trim */
 };
 
 /* ---- libevent's small blocks. It has one for each descriptor that was ever used. In the heap, each
@@ -84,10 +84,11 @@ void memory_tune(void)
     event_set_mem_functions(event_alloc, event_resize, event_release);
 #ifdef M_MMAP_THRESHOLD
     enum { LARGE_BYTES = 4 << 20 }; /* above the buffers for the largest value */
+    enum { TOP_BYTES = 2 << 20 };   /* no trim reaches the free top of another thread's heap */
 
     /* NOLINTBEGIN(concurrency-mt-unsafe): before there is a second thread */
     (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, TOP_BYTES);
     /* NOLINTEND(concurrency-mt-unsafe) */
 #endif
 }
@@ -105,14 +106,23 @@ static bool is_worth_a_trim(struct memory *m)
     return m->waste > m->trim_us * WASTE_PER_US;
 }
 
+static uint64_t thread_time_us(void)
+{
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+/* Only processor time counts as its cost, or a busy machine would delay the next trim for minutes. */
 static void trim(struct memory *m)
 {
-    const uint64_t before = mono_now_us();
+    const uint64_t before = mono_now_us(), used_before = thread_time_us();
 
     mem_give_back();
     m->waste = 0;
-    m->trim_us = min_u64(mono_now_us() - before, TRIM_US_MAX);
-    log_debug("raftd", "gave free memory back", LOG_U64("took_us", m->trim_us));
+    m->trim_us = thread_time_us() - used_before;
+    log_debug("raftd", "gave free memory back", LOG_U64("took_us", mono_now_us() - before));
 }
 
 /* ---- LMDB's files ---- */
