@@ -35,3 +35,8 @@ struct timespec mono_wait_until(uint32_t ms)
     t.tv_nsec = (long)(ns % 1000000000);
     return t;
 }
+
+uint64_t mono_thread_us(void)
+{
+    return clock_us(CLOCK_THREAD_CPUTIME_ID);
+}

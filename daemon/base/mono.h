@@ -31,8 +31,9 @@ static inline mono_ms mono_left(mono_ms now, mono_ms until)
 {
     return until > now ? until - now - 1 : 0;
 }
-uint64_t mono_now_us(void);  /* microseconds since boot */
-uint64_t mono_wall_ms(void); /* milliseconds since 1970; for information, never for Raft */
+uint64_t mono_thread_us(void); /* the processor time that this thread has used */
+uint64_t mono_now_us(void);    /* microseconds since boot */
+uint64_t mono_wall_ms(void);   /* milliseconds since 1970; for information, never for Raft */
 /* The time in `ms` milliseconds by CLOCK_MONOTONIC, for waits of pthreads, which do not support
  * the clock above. It is never set back either, but stops while the machine is suspended. */
 struct timespec mono_wait_until(uint32_t ms);

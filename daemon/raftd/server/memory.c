@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <time.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -106,22 +105,14 @@ static bool is_worth_a_trim(struct memory *m)
     return m->waste > m->trim_us * WASTE_PER_US;
 }
 
-static uint64_t thread_time_us(void)
-{
-    struct timespec t = {0};
-
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
-
 /* Only processor time counts as its cost, or a busy machine would delay the next trim for minutes. */
 static void trim(struct memory *m)
 {
-    const uint64_t before = mono_now_us(), used_before = thread_time_us();
+    const uint64_t before = mono_now_us(), used_before = mono_thread_us();
 
     mem_give_back();
     m->waste = 0;
-    m->trim_us = thread_time_us() - used_before;
+    m->trim_us = mono_thread_us() - used_before;
     log_debug("raftd", "gave free memory back", LOG_U64("took_us", mono_now_us() - before));
 }
 
