@@ -257,7 +257,8 @@ static struct placement by_worth(const struct application_table *t, uint32_t mem
     if (f->was_drawn && !peer_host_priority(t->members[member].host)) {
         delay(&p, VOTER_WAITS, f->led_ms, RETURN_MS); /* for the copy on the former leader */
     }
-    if (!own->cause && (s.runs_service || s.has_finished || there == here)) {
+    if (!own->cause &&
+        (s.runs_service || s.has_finished || there == here || (s.runs_one && other->suspect_ms))) {
         delay(&p, VOTER_PAUSES, f->led_ms, brake_ms(f->moves));
     }
     delay(&p, VOTER_PACED, 0, gain->rank == APPLICATION_TRUSTED ? 0 : f->pace_ms);
