@@ -194,7 +194,7 @@ struct application_cell {
     bool is_trusted;            /* its last copy is that of a user with rights */
     bool is_starting;           /* a copy has not passed its check yet */
     bool has_crashed;           /* the last program has ended by itself */
-    bool has_relapsed; /* it has failed after a move for a priority, and was not repaired */
+    bool failed_again; /* it has failed after a move for a priority, and was not repaired */
     uint32_t start_ms; /* a copy that is starting has so long for that; 0: not told */
 };
 extern const struct application_cell application_cell_empty;

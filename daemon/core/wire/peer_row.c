@@ -26,7 +26,7 @@ static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
     m->trusted = e->cell.is_trusted;
     m->starting = e->cell.is_starting;
     m->crashed = e->cell.has_crashed;
-    m->relapsed = e->cell.has_relapsed;
+    m->failed_again = e->cell.failed_again;
     m->start_ms = e->cell.start_ms;
 }
 
@@ -78,7 +78,7 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .is_trusted = m->trusted,
                                             .is_starting = m->starting,
                                             .has_crashed = m->crashed,
-                                            .has_relapsed = m->relapsed,
+                                            .failed_again = m->failed_again,
                                             .start_ms = m->start_ms}};
     field_copy_text(&m->name, e->key.name);
 }

@@ -62,7 +62,7 @@ void applications_note_named(struct node *n, raft_term term)
 
     a->named_in = max_u64(a->named_in, term);
     RECORD_EACH (r, a) {
-        r->told.cell.has_relapsed = false;
+        r->told.cell.failed_again = false;
     }
 }
 
@@ -281,7 +281,7 @@ static void repair_if_due(struct applications *a, struct application_record *r)
     if (cell_is_connected(c) && c->since_ms >= r->repair_ms) {
         c->lost_ms = c->failed_ms = r->repair_ms = APPLICATION_NEVER;
         c->suspect_ms = c->failures = c->crashes = 0;
-        c->has_relapsed = false;
+        c->failed_again = false;
         r->doubles_until = 0;
         a->changes++;
     }
@@ -426,7 +426,7 @@ static void lose(struct node *n, struct application_record *r, struct ending e)
 
     if (has_failed || c->lost_ms < APPLICATION_MEMORY_MS) {
         suspect(n, r, has_failed);
-        c->has_relapsed |= n->motives.preferred_in == view_of(n).term &&
+        c->failed_again |= n->motives.preferred_in == view_of(n).term &&
                            (e.how != APPLICATION_STOPPED || !e.app->is_exec);
     }
     c->has_crashed = e.how != APPLICATION_STOPPED;
@@ -506,8 +506,8 @@ void node_application_end(struct node *n, struct application *app, enum applicat
                              since_ms(n, c)};
 
     /* After a second failure, the leader does not wait for a restart in place. */
-    const bool relapses = c->cause && c->suspect_ms && (how == APPLICATION_FAILED || !app->is_exec);
-    c->gone_ms = cell_works(c) && !relapses ? 0 : c->gone_ms;
+    const bool repeats = c->cause && c->suspect_ms && (how == APPLICATION_FAILED || !app->is_exec);
+    c->gone_ms = cell_works(c) && !repeats ? 0 : c->gone_ms;
     c->since_ms = APPLICATION_NEVER;
     r->was_job = how == APPLICATION_FINISHED && kind == KIND_EXEC;
     r->has_starved = app->is_exec && how != APPLICATION_FINISHED && n->now < a->starves_until;

@@ -297,7 +297,7 @@ static struct placement by_priority(const struct application_table *t, uint32_t 
     TABLE_EACH (a, t) {
         const struct application_cell *other = &a->on[member];
 
-        if (other->has_relapsed && cell_is_connected(other)) {
+        if (other->failed_again && cell_is_connected(other)) {
             return (struct placement){VOTER_RELAPSED, a, .wait_ms = 0};
         }
         if (other->suspect_ms) {

@@ -55,7 +55,7 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->cell.is_trusted = prng_chance(p, 500000);
     e->cell.is_starting = prng_chance(p, 500000);
     e->cell.has_crashed = prng_chance(p, 500000);
-    e->cell.has_relapsed = prng_chance(p, 500000);
+    e->cell.failed_again = prng_chance(p, 500000);
     e->cell.start_ms = (uint32_t)sample_number(p);
 }
 
