@@ -40,6 +40,7 @@ struct config {
     char advertise[UNITS_ADDRESS_SIZE];
     char uri[513];
     uint64_t priority;
+    char site[33];
     /* [cluster] */
     char cluster_name[65]; /* "": none */
     /* the same with its quotes and comment, as earlier versions read it: their members compare
@@ -50,7 +51,7 @@ struct config {
         uint32_t id;
         char address[UNITS_ADDRESS_SIZE];
     } members[CONFIG_FOUNDERS_MAX]; /* by ascending id */
-    struct application_list applications;
+    struct application_list applications, locks;
     /* [raft] */
     uint64_t heartbeat_ms, election_timeout_ms, shutdown_transfer_timeout_ms;
     /* [storage] */

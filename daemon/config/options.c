@@ -46,6 +46,10 @@ const struct option option_table[OPTIONS] = {
      "leadership returns to that voter when it has been steady for 30s. A voter with 0 leads only "
      "while no other one can.",
      0, 1000000, FIELD(priority), OPTION_COUNT, OPTION_RELOADABLE},
+    {"node", "site", "",
+     "Name of the room or data center of this host. If the loss of one site would end the quorum, "
+     "raftd warns.",
+     0, 0, FIELD(site), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"cluster", "name", "",
      "Protects against mixing up clusters: if it is set, raftd refuses nodes whose cluster has "
@@ -63,6 +67,10 @@ const struct option option_table[OPTIONS] = {
      "applications still run on the leader, but do not move the leadership. With none, it follows "
      "no application. Default: it follows all.",
      0, 0, FIELD(applications), OPTION_NAMES, OPTION_EMPTY_OK | OPTION_RELOADABLE},
+    {"cluster", "locks", "",
+     "Names of the locks whose services have to be up, such as db, vip: at most 16, and the same on "
+     "all nodes. If one of them is down for 10s, also after a stop, the cluster is degraded.",
+     0, 0, FIELD(locks), OPTION_LOCKS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"raft", "heartbeat_interval", "100ms",
      "Time between two heartbeats of the leader.",

@@ -26,7 +26,8 @@ enum option_kind {
     OPTION_HTTP,      /* struct config_list, repeatable */
     OPTION_DNS,       /* the same, without Unix sockets */
     OPTION_CGROUP,    /* the same, with control groups */
-    OPTION_NAMES,     /* config.applications */
+    OPTION_NAMES,     /* struct application_list */
+    OPTION_LOCKS,     /* the same, with the names of locks */
     OPTION_LEVEL,     /* enum log_level */
     OPTION_FORMAT,    /* enum log_format */
     OPTION_YES_NO,    /* bool */
@@ -50,7 +51,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 42 };
+enum { OPTIONS = 44 };
 extern const struct option option_table[OPTIONS];
 _Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 

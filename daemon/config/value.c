@@ -243,9 +243,14 @@ static int set_list(const struct option *o, const char *value, struct config *c,
     return 0;
 }
 
-static int add_name(struct application_list *list, const char *name, int size, struct buf *why)
+static int add_name(const struct option *o, struct application_list *list, const char *name,
+                    int size, struct buf *why)
 {
-    if (!application_is_name(name, (size_t)size)) {
+    if (o->kind == OPTION_LOCKS && (size == 0 || size >= APPLICATION_NAME_SIZE)) {
+        return buf_fail(why, -RD_EINVALID, "a name has %d bytes; write one of 1 to %d", size,
+                        APPLICATION_NAME_SIZE - 1);
+    }
+    if (o->kind == OPTION_NAMES && !application_is_name(name, (size_t)size)) {
         return buf_fail(why, -RD_EINVALID, "\"%.*s\" is not a name; " APPLICATION_NAME_RULE, size,
                         name);
     }
@@ -267,19 +272,19 @@ static int add_name(struct application_list *list, const char *name, int size, s
 }
 
 /* Commas or blanks are between the names. */
-static int set_names(const char *value, struct config *c, struct buf *why)
+static int set_names(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     struct application_list list = {.is_set = *value != 0};
 
     for (const char *p = strcasecmp(value, "none") == 0 ? "" : value; *p; p += strspn(p, ", ")) {
         const size_t size = strcspn(p, ", ");
 
-        if (add_name(&list, p, (int)size, why)) {
+        if (add_name(o, &list, p, (int)size, why)) {
             return -RD_EINVALID;
         }
         p += size;
     }
-    c->applications = list;
+    memcpy((char *)c + o->offset, &list, sizeof list);
     return 0;
 }
 
@@ -421,7 +426,8 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_CGROUP:
         return set_list(o, value, c, why);
     case OPTION_NAMES:
-        return set_names(value, c, why);
+    case OPTION_LOCKS:
+        return set_names(o, value, c, why);
     case OPTION_LEVEL:
         return log_level_by_name(value, &c->log_level)
                    ? 0
@@ -480,7 +486,8 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
         buf_put_str(out, ((const struct config_list *)field_in(o, c))->items[nth]);
         break;
     case OPTION_NAMES:
-        print_names(&c->applications, out);
+    case OPTION_LOCKS:
+        print_names((const void *)((const char *)c + o->offset), out);
         break;
     case OPTION_LEVEL:
         buf_put_str(out, log_level_name(c->log_level));

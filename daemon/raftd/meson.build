@@ -1,11 +1,11 @@
 # Everything but main(), so that the tests can link it.
-raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, wire, libevent]
+raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, survey, wire, libevent]
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/errand.c', 'server/groups.c', 'server/health.c', 'server/holders.c', 'server/limits.c', 'server/snapshots.c',
   'server/memory.c', 'server/shared_read.c', 'server/stall.c',
   'show/application.c', 'show/application_list.c', 'show/verdicts.c',
   'show/lock_changes.c', 'show/lock_list.c', 'show/lock_log_lines.c', 'show/log_lines.c', 'show/metrics.c',
-  'show/overview.c', 'show/report.c', 'show/start.c', 'show/view.c', 'show/web.c', 'show/holder_location.c', 'show/lock_survey.c',
+  'show/overview.c', 'show/report.c', 'show/start.c', 'show/view.c', 'show/web.c', 'show/holder_location.c', 'show/problems.c',
   'commands/answers.c', 'commands/backup.c', 'commands/claims.c', 'commands/membership.c', 'commands/requests.c',
   'commands/identify.c', 'commands/lock_state.c', 'commands/slots.c', 'commands/status.c',
   'admin_group.c', 'api.c', 'certs.c', 'check.c', 'checkpoint.c', 'drain.c', 'evlog.c', 'file_reader.c', 'inbox.c',

@@ -207,6 +207,7 @@ static int turn(struct server *s)
     commands_backups_turn(s);
     commands_identify_turn(s);
     show_lock_log_lines(s);
+    (void)show_problems_turn(s);
     raftd_memos_turn(s);
     raftd_certs_turn(s);
     server_health_turn(s);
@@ -254,6 +255,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));
     at = mono_earlier(at, lock_history_due(s));
+    at = mono_earlier(at, s->problems.look_at);
     at = mono_earlier(at, raftd_memos_due(s));
     at = mono_earlier(at, raftd_file_due(s));
     at = mono_earlier(at, raftd_group_due(s));

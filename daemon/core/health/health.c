@@ -54,136 +54,7 @@ static void put_state(const char *state, const char *why, struct buf *out)
     buf_put_str(out, why);
 }
 
-/* ---- What is wrong ---- */
-
-static void put_name(const char *before, const struct health_member *m, struct buf *out)
-{
-    buf_put_str(out, before);
-    human_node(out, m->id, m->name);
-}
-
-static void put_node(const struct health_member *m, struct buf *out)
-{
-    put_name("; ", m, out);
-}
-
-static void put_links(const struct health_facts *f, struct buf *out)
-{
-    enum { PAIRS_MAX = 4 };
-    uint32_t pairs = 0;
-
-    for (uint32_t i = 0; i < f->members_count * f->members_count; i++) {
-        const uint32_t from = i / f->members_count, to = i % f->members_count;
-        const bool is_mutual = f->members[to].lacks >> from & 1;
-
-        if (f->members[from].lacks >> to & 1 && !(is_mutual && to < from) && pairs++ < PAIRS_MAX) {
-            put_node(&f->members[from], out);
-            put_name(is_mutual ? " and " : " cannot reach ", &f->members[to], out);
-            buf_put_str(out, is_mutual ? " cannot reach each other" : "");
-        }
-    }
-    if (pairs > PAIRS_MAX) {
-        buf_printf(out, "; %" PRIu32 " more %s no link", pairs - PAIRS_MAX,
-                   pairs == PAIRS_MAX + 1 ? "pair has" : "pairs have");
-    }
-}
-
-static void put_silent(const struct health_facts *f, struct buf *out)
-{
-    for (uint32_t i = 0; i < f->members_count; i++) {
-        const struct health_member *m = &f->members[i];
-        if (m->answers) {
-            continue;
-        }
-        put_node(m, out);
-        if (m->silent_ms == HEALTH_UNKNOWN) {
-            buf_put_str(out, " does not answer");
-        } else {
-            buf_printf(out, " has not answered for %s", human_duration_text(m->silent_ms).text);
-        }
-        if (strcmp(text_of(m->disk), "stalled") == 0) { /* it cannot store a new leader's term */
-            buf_put_str(out, ", and last reported a stalled disk");
-        }
-    }
-}
-
-static bool disk_works(const char *disk)
-{
-    return text_of(disk)[0] == 0 || strcmp(disk, "ok") == 0;
-}
-
-/* Appends "disk low (1.5 MiB free, 900.0 KiB in reserve)", and the reason if it is about the
- * disk. Returns the reason if it is about something else. */
-static const char *put_own_disk(const struct health_facts *f, struct buf *out)
-{
-    static const char about_disk[] = "disk: ";
-    const char *reason = text_of(f->reason);
-
-    buf_printf(out, "; disk %s", f->disk);
-    if (strcmp(f->disk, "low") == 0 && f->free_bytes != HEALTH_UNKNOWN &&
-        f->reserve_bytes != HEALTH_UNKNOWN) {
-        buf_put_str(out, " (");
-        human_size(out, f->free_bytes);
-        buf_put_str(out, " free, ");
-        human_size(out, f->reserve_bytes);
-        buf_put_str(out, " in reserve)");
-    }
-    if (strncmp(reason, about_disk, sizeof about_disk - 1) != 0) {
-        return reason;
-    }
-    buf_printf(out, ": %s", reason + sizeof about_disk - 1);
-    return "";
-}
-
-static void put_members(const struct health_facts *f, struct buf *out)
-{
-    for (uint32_t i = 0; i < f->members_count; i++) {
-        const struct health_member *m = &f->members[i];
-        if (m->id != f->self && m->answers && !disk_works(m->disk)) {
-            put_node(m, out);
-            buf_printf(out, ": disk %s", m->disk);
-        }
-        if (m->lag) {
-            put_node(m, out);
-            buf_printf(out, " %s", m->lag);
-        }
-    }
-}
-
-static bool all_share(const struct health_facts *f, const char *no_return)
-{
-    for (uint32_t i = 0; i < f->members_count; i++) {
-        if (strcmp(text_of(f->members[i].no_return), no_return) != 0) {
-            return false;
-        }
-    }
-    return f->members_count > 1;
-}
-
-static void put_no_returns(const struct health_facts *f, struct buf *out)
-{
-    for (uint32_t i = 0; i < f->members_count; i++) {
-        const struct health_member *m = &f->members[i];
-
-        if (m->no_return && all_share(f, m->no_return)) {
-            buf_printf(out, "; no member can make a new connection: on each, %s", m->no_return);
-            return;
-        }
-        if (m->no_return) {
-            put_node(m, out);
-            buf_printf(out, " cannot make a new connection: %s", m->no_return);
-        }
-    }
-}
-
-static void put_reason(const char *reason, struct buf *out)
-{
-    if (reason[0]) {
-        buf_printf(out, "; %s", reason);
-    }
-}
-
-/* ---- The verdict ---- */
+/* ---- The headline ---- */
 
 static bool is_counted(const struct health_facts *f)
 {
@@ -214,36 +85,333 @@ static void put_counts(const struct health_facts *f, uint64_t tolerates, struct 
     put_tolerated(tolerates, out);
 }
 
-/* Returns the reason, unless it was appended. */
-static const char *put_troubles(const struct health_facts *f, struct buf *out)
+static bool has_quorum(const struct health_facts *f)
 {
-    put_silent(f, out);
-    const char *reason = disk_works(f->disk) ? text_of(f->reason) : put_own_disk(f, out);
-    put_members(f, out);
-    put_links(f, out);
-    put_no_returns(f, out);
-    return reason;
+    return !is_counted(f) || f->reachable >= f->need + f->unable;
 }
 
-static struct health judge_led(const struct health_facts *f, struct buf *line)
+/* Returns why this node cannot use the cluster; PROBLEM_CODE_COUNT: it can. The voters may have a
+ * quorum that a learner does not see. */
+static enum problem_code headline_of(const struct health_facts *f)
 {
-    struct buf troubles = BUF_INIT;
-    const char *reason = put_troubles(f, &troubles);
+    const bool is_learner = strcmp(text_of(f->state), "learner") == 0;
+
+    return outside_text(text_of(f->state))                   ? PROBLEM_NOT_MEMBER
+           : f->is_cut_off || (is_learner && !has_quorum(f)) ? PROBLEM_MEMBER_CUT_OFF
+           : !has_quorum(f)                                  ? PROBLEM_NO_QUORUM
+           : f->is_behind                                    ? PROBLEM_MEMBER_BEHIND
+           : f->leader_known || f->moves                     ? PROBLEM_CODE_COUNT
+                                                             : PROBLEM_NO_LEADER;
+}
+
+/* Appends ": 1 of 3 voters reachable, 2 needed". */
+static void put_reachable(const struct health_facts *f, struct buf *out)
+{
+    if (!is_counted(f) || f->is_cut_off) {
+        return;
+    }
+    buf_printf(out, ": %" PRIu64 " of %" PRIu64 " voters reachable", f->reachable, f->voters);
+    if (!has_quorum(f) && f->unable) {
+        buf_printf(out, ", %" PRIu64 " can write", f->reachable - f->unable);
+    }
+    if (!has_quorum(f)) {
+        buf_printf(out, ", %" PRIu64 " needed", f->need);
+    }
+}
+
+static void put_outside(const struct health_facts *f, struct buf *out)
+{
+    put_state(f->state, text_of(f->reason)[0] ? f->reason : outside_text(f->state), out);
+}
+
+static void put_part(const char *text, struct buf *out)
+{
+    if (text_of(text)[0]) {
+        buf_printf(out, "; %s", text);
+    }
+}
+
+/* Adds the problem that keeps this node from using the cluster. All of these problems have one
+ * onset, so a node that changes between them does not begin its delay again. */
+static void find_headline(const struct health_facts *f, enum problem_code code,
+                          struct problem_list *list)
+{
+    static const char *const texts[PROBLEM_CODE_COUNT] = {
+        [PROBLEM_NO_QUORUM] = "the cluster has no quorum",
+        [PROBLEM_NO_LEADER] = "the cluster has no leader",
+        [PROBLEM_NOT_MEMBER] = " is in no cluster: ",
+        [PROBLEM_MEMBER_CUT_OFF] = " is cut off",
+        [PROBLEM_MEMBER_BEHIND] = " is behind"};
+    const uint64_t key = problem_key(code == PROBLEM_NOT_MEMBER ? code : PROBLEM_NO_LEADER,
+                                     problem_subject(NULL), 0);
+    struct problem_draft draft = {.code = code, .has_own_times = true};
+    struct buf text = BUF_INIT;
+
+    draft.age_ms = draft.lasted_ms = list->onsets ? onsets_note(list->onsets, key, 0, true) : 0;
+    if (problem_table[code].kind == SUBJECT_MEMBER) {
+        draft.subject = problem_subject(f->name);
+        draft.member = (uint32_t)f->self;
+        human_node(&text, f->self, f->name);
+    }
+    buf_put_str(&text, texts[code]);
+    if (code == PROBLEM_NOT_MEMBER) {
+        put_outside(f, &text);
+    } else if (code == PROBLEM_NO_QUORUM) {
+        put_reachable(f, &text);
+        draft.advice = f->quorum_advice;
+    } else {
+        put_part(f->reason, &text);
+    }
+    if (!draft.member && text_of(f->services)[0]) {
+        buf_printf(&text, ". That stops %s", f->services);
+    }
+    problem_add(list, &draft, "%s", buf_str(&text));
+    buf_done(&text);
+}
+
+/* ---- The members ---- */
+
+#define MEMBER_EACH(m, f)                                                                          \
+    for (const struct health_member *(m) = (f)->members;                                           \
+         (m) && (m) < (f)->members + (f)->members_count; (m)++)
+
+static struct problem_draft draft_on(enum problem_code code, uint64_t id, const char *name)
+{
+    return (struct problem_draft){
+        .code = code, .subject = problem_subject(name), .member = (uint32_t)id};
+}
+
+/* Adds a problem whose text is the member's name and these two parts. */
+static void add_on(struct problem_list *list, enum problem_code code, const struct health_member *m,
+                   const char *first, const char *second)
+{
+    const struct problem_draft draft = draft_on(code, m->id, m->name);
+
+    problem_add(list, &draft, "%s%s%s", human_node_text(m->id, m->name).text, first, second);
+}
+
+static void find_silent(const struct health_member *m, struct problem_list *list)
+{
+    const bool is_timed = m->silent_ms != HEALTH_UNKNOWN;
+    const bool was_stalled = strcmp(text_of(m->disk), "stalled") == 0; /* it cannot store a term */
+    struct problem_draft draft = draft_on(PROBLEM_MEMBER_SILENT, m->id, m->name);
+
+    draft.age_ms = is_timed ? m->silent_ms : 0;
+    problem_add(list, &draft, "%s %s%s%s", human_node_text(m->id, m->name).text,
+                is_timed ? "has not answered for " : "does not answer",
+                is_timed ? human_duration_text(m->silent_ms).text : "",
+                was_stalled ? ", and last reported a stalled disk" : "");
+}
+
+/* Returns PROBLEM_CODE_COUNT if the disk works, or is not known. */
+static enum problem_code disk_code(const char *disk)
+{
+    return text_of(disk)[0] == 0 || strcmp(disk, "ok") == 0 ? PROBLEM_CODE_COUNT
+           : strcmp(disk, "low") == 0                       ? PROBLEM_DISK_LOW
+           : strcmp(disk, "slow") == 0                      ? PROBLEM_DISK_SLOW
+                                                            : PROBLEM_DISK_STALLED;
+}
+
+/* Returns what the reason says of this node's faulty disk; NULL: it is about something else. */
+static const char *reason_of_disk(const struct health_facts *f)
+{
+    static const char about_disk[] = "disk: ";
+
+    return disk_code(f->disk) != PROBLEM_CODE_COUNT &&
+                   strncmp(text_of(f->reason), about_disk, strlen(about_disk)) == 0
+               ? f->reason + strlen(about_disk)
+               : NULL;
+}
+
+/* Adds "web1 (node 1): disk low (1.5 MiB free, 900.0 KiB in reserve)". */
+static void find_own_disk(const struct health_facts *f, struct problem_list *list)
+{
+    struct buf text = BUF_INIT;
+
+    buf_put_str(&text, f->disk);
+    if (disk_code(f->disk) == PROBLEM_DISK_LOW && f->free_bytes != HEALTH_UNKNOWN &&
+        f->reserve_bytes != HEALTH_UNKNOWN) {
+        buf_put_str(&text, " (");
+        human_size(&text, f->free_bytes);
+        buf_put_str(&text, " free, ");
+        human_size(&text, f->reserve_bytes);
+        buf_put_str(&text, " in reserve)");
+    }
+    if (reason_of_disk(f)) {
+        buf_printf(&text, ": %s", reason_of_disk(f));
+    }
+    add_on(list, disk_code(f->disk), &(struct health_member){.id = f->self, .name = f->name},
+           ": disk ", buf_str(&text));
+    buf_done(&text);
+}
+
+/* Adds one problem for all links that a member lacks. Of a pair that lacks both directions, only the
+ * first member has the problem. */
+static void find_links(const struct health_facts *f, uint32_t from, struct problem_list *list)
+{
+    const struct health_member *m = &f->members[from];
+    const struct problem_draft draft = draft_on(PROBLEM_LINK_MISSING, m->id, m->name);
+    struct buf text = BUF_INIT;
+
+    for (uint32_t to = 0; to < f->members_count; to++) {
+        const bool is_mutual = f->members[to].lacks >> from & 1;
+
+        if (m->lacks >> to & 1 && !(is_mutual && to < from)) {
+            buf_printf(&text, "%s%s %s %s%s", text.size ? "; " : "",
+                       human_node_text(m->id, m->name).text, is_mutual ? "and" : "cannot reach",
+                       human_node_text(f->members[to].id, f->members[to].name).text,
+                       is_mutual ? " cannot reach each other" : "");
+        }
+    }
+    if (text.size) {
+        problem_add(list, &draft, "%s", buf_str(&text));
+    }
+    buf_done(&text);
+}
+
+static bool all_share(const struct health_facts *f, const char *no_return)
+{
+    MEMBER_EACH (m, f) {
+        if (strcmp(text_of(m->no_return), no_return) != 0) {
+            return false;
+        }
+    }
+    return f->members_count > 1;
+}
+
+/* Adds each member that could make no new connection, or one problem if all have the same fault. */
+static void find_no_returns(const struct health_facts *f, struct problem_list *list)
+{
+    const struct problem_draft all = {
+        .code = PROBLEM_TLS_REFUSED,
+        .advice =
+            "Correct the clocks, or renew the certificates or the authority that have expired."};
+
+    MEMBER_EACH (m, f) {
+        if (m->no_return && all_share(f, m->no_return)) {
+            problem_add(list, &all, "no member can make a new connection: on each, %s",
+                        m->no_return);
+            return;
+        }
+        if (m->no_return) {
+            add_on(list, PROBLEM_TLS_REFUSED, m, " cannot make a new connection: ", m->no_return);
+        }
+    }
+}
+
+static void find_of_members(const struct health_facts *f, struct problem_list *list)
+{
+    MEMBER_EACH (m, f) {
+        if (!m->answers) {
+            find_silent(m, list);
+        }
+    }
+    if (disk_code(f->disk) != PROBLEM_CODE_COUNT && !f->has_bad_files) {
+        find_own_disk(f, list);
+    }
+    MEMBER_EACH (m, f) {
+        if (m->id != f->self && m->answers && !m->has_bad_files &&
+            disk_code(m->disk) != PROBLEM_CODE_COUNT) {
+            add_on(list, disk_code(m->disk), m, ": disk ", m->disk);
+        }
+        if (m->lag) {
+            add_on(list, PROBLEM_MEMBER_LAGS, m, " ", m->lag);
+        }
+        find_links(f, (uint32_t)(m - f->members), list);
+    }
+    find_no_returns(f, list);
+}
+
+static void add_if_told(struct problem_list *list, enum problem_code code, const char *text)
+{
+    if (text_of(text)[0]) {
+        problem_add(list, &(struct problem_draft){.code = code}, "%s", text);
+    }
+}
+
+void health_find(const struct health_facts *f, struct problem_list *list)
+{
+    const enum problem_code headline = headline_of(f);
+    const struct problem_draft no_claim = draft_on(PROBLEM_NO_CLAIM, f->self, f->name);
+
+    if (headline != PROBLEM_CODE_COUNT) {
+        find_headline(f, headline, list);
+    }
+    if (headline == PROBLEM_NOT_MEMBER) {
+        return;
+    }
+    find_of_members(f, list);
+    if (headline == PROBLEM_CODE_COUNT && !f->moves && text_of(f->reason)[0] &&
+        !reason_of_disk(f)) {
+        problem_add(list, &no_claim, "%s", f->reason);
+    }
+    add_if_told(list, PROBLEM_TWO_CLUSTERS, f->two_clusters);
+    add_if_told(list, PROBLEM_QUOTA_FULL, f->quota);
+}
+
+/* ---- The verdict ---- */
+
+/* Returns how much of a problem's text the line has. Of the applications after the first it has only
+ * the first clause, so that all names fit. */
+static int size_in_line(const struct problem *p, bool follows_application)
+{
+    const char *end = p->text;
+
+    while (*end && !(follows_application && p->code == PROBLEM_APPLICATION_DOWN &&
+                     strchr(".:,", *end) && end[1] == ' ')) {
+        end++;
+    }
+    return (int)(end - p->text);
+}
+
+/* Appends each problem that changes the verdict, and the worst of the others. It counts the rest. */
+static void put_problems(const struct problem_list *list, struct buf *out)
+{
+    uint32_t more = list->left_out;
+    bool has_other = false, has_application = false;
+
+    PROBLEM_EACH(p, list)
+    {
+        const unsigned flags = problem_table[p->code].flags;
+        const bool is_other = !p->degrades && !(flags & PROBLEM_IN_LINE);
+
+        if (is_other && has_other) {
+            more++;
+        } else if (!(flags & PROBLEM_IS_HEAD)) {
+            buf_printf(out, "; %.*s", size_in_line(p, has_application), p->text);
+        }
+        has_other |= is_other;
+        has_application |= p->code == PROBLEM_APPLICATION_DOWN;
+    }
+    if (more) {
+        buf_printf(out, "; %" PRIu32 " more problem%s", more, more == 1 ? "" : "s");
+    }
+}
+
+/* Is the cluster degraded for another reason than an application? */
+static bool is_degraded_itself(const struct problem_list *list)
+{
+    PROBLEM_EACH(p, list)
+    {
+        if (p->degrades && p->code != PROBLEM_APPLICATION_DOWN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct health judge_led(const struct health_facts *f, const struct problem_list *list,
+                               struct buf *line)
+{
     struct health h = {.status = HEALTH_HEALTHY};
 
     if (is_counted(f) && f->reachable > f->need + f->unable + f->low + f->unlinked) {
         h.tolerates = f->reachable - f->need - f->unable - f->low - f->unlinked;
     }
-    if (!f->moves) {
-        put_reason(reason, &troubles);
-    }
-    if (!troubles.size && h.tolerates && f->reachable == f->voters) {
+    if (!is_degraded_itself(list) && h.tolerates && f->reachable == f->voters) {
         h.proving_ms = f->proving_ms;
     }
-    if (text_of(f->application)[0]) {
-        buf_printf(&troubles, "; the application %s", f->application);
-    }
-    if (troubles.size || !is_counted(f) || f->reachable < f->voters) {
+    if (list->degrades || !is_counted(f) || f->reachable < f->voters) {
         h.status = HEALTH_DEGRADED;
     } else if (h.tolerates == 0) {
         h.status = HEALTH_FRAGILE;
@@ -252,54 +420,40 @@ static struct health judge_led(const struct health_facts *f, struct buf *line)
         buf_printf(line, "%s: ", health_status_name(h.status));
     }
     put_counts(f, h.tolerates, line);
-    buf_put(line, troubles.data, troubles.size);
-    if (f->moves) {
-        put_reason(reason, line);
-    }
-    buf_done(&troubles);
+    h.headline_size = line->size;
+    put_problems(list, line);
+    put_part(f->moves && !reason_of_disk(f) ? f->reason : NULL, line);
     return h;
 }
 
-static struct health judge_leaderless(const struct health_facts *f, bool quorum, struct buf *line)
+struct health health_judge(const struct health_facts *f, const struct problem_list *list,
+                           struct buf *line)
 {
-    /* The voters may have a quorum that a learner does not see. */
-    const char *too_few = strcmp(text_of(f->state), "learner") == 0 ? "CUT OFF" : "NO QUORUM";
+    static const char *const words[PROBLEM_CODE_COUNT] = {[PROBLEM_NO_QUORUM] = "NO QUORUM",
+                                                          [PROBLEM_NO_LEADER] = "NO LEADER",
+                                                          [PROBLEM_MEMBER_CUT_OFF] = "CUT OFF",
+                                                          [PROBLEM_MEMBER_BEHIND] = "BEHIND"};
+    const enum problem_code headline = headline_of(f);
+    struct health h = {.status =
+                           has_quorum(f) || f->is_cut_off ? HEALTH_NO_LEADER : HEALTH_NO_QUORUM};
 
-    buf_put_str(line, !quorum ? too_few : f->is_behind ? "BEHIND" : "NO LEADER");
-    if (is_counted(f)) {
-        buf_printf(line, ": %" PRIu64 " of %" PRIu64 " voters reachable", f->reachable, f->voters);
-        if (!quorum && f->unable) {
-            buf_printf(line, ", %" PRIu64 " can write", f->reachable - f->unable);
-        }
-        if (!quorum) {
-            buf_printf(line, ", %" PRIu64 " needed", f->need);
-        }
+    if (headline == PROBLEM_CODE_COUNT) {
+        return judge_led(f, list, line);
     }
-    if (!quorum && f->unable) {
-        put_reason(put_troubles(f, line), line);
-    } else {
-        put_silent(f, line);
-        put_no_returns(f, line);
-        put_reason(text_of(f->reason), line);
+    if (headline == PROBLEM_NOT_MEMBER) {
+        put_outside(f, line);
+        h = (struct health){.status = HEALTH_NOT_MEMBER, .headline_size = line->size};
+        put_problems(list, line);
+        return h;
     }
-    return (struct health){.status = quorum ? HEALTH_NO_LEADER : HEALTH_NO_QUORUM};
-}
-
-struct health health_judge(const struct health_facts *f, struct buf *line)
-{
-    const char *why = outside_text(text_of(f->state));
-    bool quorum = !is_counted(f) || f->reachable >= f->need + f->unable;
-
-    if (why) {
-        put_state(f->state, text_of(f->reason)[0] ? f->reason : why, line);
-        return (struct health){.status = HEALTH_NOT_MEMBER};
-    }
+    buf_put_str(line, words[headline]);
+    put_reachable(f, line);
+    h.headline_size = line->size;
     if (f->is_cut_off) {
-        buf_printf(line, "CUT OFF: %s", text_of(f->reason));
-        return (struct health){.status = HEALTH_NO_LEADER};
+        buf_printf(line, ": %s", text_of(f->reason));
+    } else {
+        put_problems(list, line);
+        put_part(reason_of_disk(f) ? NULL : f->reason, line);
     }
-    if (quorum && !f->is_behind && (f->leader_known || f->moves)) {
-        return judge_led(f, line);
-    }
-    return judge_leaderless(f, quorum, line);
+    return h;
 }

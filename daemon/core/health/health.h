@@ -1,9 +1,9 @@
 /* health.h - the verdict on a cluster: a word for programs, a line for people, and the number of
  * failures it tolerates.
  *
- * Pure: the input is plain facts. raftd judges what the leader reports to every member, so all
- * members come to the same verdict. An older raftd sends no verdict in its status. In that case
- * raftctl judges the status itself.
+ * Pure: plain facts become problems (problem.h), and the list of all problems gives the verdict.
+ * raftd judges what the leader reports to every member, so all members come to the same verdict.
+ * An older raftd sends no verdict in its status. In that case raftctl judges the status itself.
  *
  * Threads: any. Ownership: facts are borrowed for the call, text is appended. */
 #ifndef RAFTD_CORE_HEALTH_HEALTH_H
@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/buf.h"
+#include "core/health/problem.h"
 
 #define HEALTH_UNKNOWN UINT64_MAX /* an unknown number */
 
@@ -36,12 +36,15 @@ struct health_member {
     const char *disk;      /* "ok", "low", "slow", "stalled"; NULL: not known */
     const char *lag;       /* of a voter that cannot write for it: "is far behind"; NULL: none */
     const char *no_return; /* why its links would not come back after a break; NULL: they would */
+    bool has_bad_files;    /* that problem explains the state of its disk */
     uint32_t lacks;        /* a bit for each of the members to which it has long had no link */
 };
 
-struct health_facts {           /* text may be NULL or "" */
-    uint64_t self;              /* id of this node */
-    const char *state, *reason; /* as in `status` */
+struct health_facts { /* text may be NULL or "" */
+    uint64_t self;    /* id of this node */
+    const char *name;
+    const char *state, *reason;       /* as in `status` */
+    const char *two_clusters, *quota; /* sentences on these problems, which `reason` then lacks */
     bool leader_known;
     bool is_behind;  /* this node cannot apply what its leader sends, and `reason` says so */
     bool is_cut_off; /* it hears its leader but has no link to it, and `reason` says so */
@@ -50,9 +53,11 @@ struct health_facts {           /* text may be NULL or "" */
     uint64_t unable;   /* reachable voters that cannot write */
     uint64_t low;      /* those that can, but only from the reserve of their disk */
     uint64_t unlinked; /* links that are missing or would not return lower the tolerance by this */
-    const char *application; /* what is wrong with that of the leader: "runs nowhere" */
-    uint32_t proving_ms;     /* after a failure, its new copy has to last so much longer */
+    const char *quorum_advice; /* a sentence, if this node knows better than the table */
+    const char *services;      /* the names of those that need a leader: "billing, mail" */
+    uint32_t proving_ms;       /* after a failure, its new copy has to last so much longer */
     const char *disk;
+    bool has_bad_files; /* as in struct health_member */
     uint64_t free_bytes, reserve_bytes;
     const struct health_member *members;
     uint32_t members_count;
@@ -60,11 +65,16 @@ struct health_facts {           /* text may be NULL or "" */
 
 struct health {
     enum health_status status;
-    uint64_t tolerates;  /* of voters */
-    uint32_t proving_ms; /* as in the facts, if only that copy decides whether it is healthy */
+    uint64_t tolerates;   /* of voters */
+    size_t headline_size; /* of the line, up to the sentences of the problems */
+    uint32_t proving_ms;  /* as in the facts, if only that copy decides whether it is healthy */
 };
 
-/* Appends one line without a newline: "healthy: 3 voters, tolerates 1 failure". */
-struct health health_judge(const struct health_facts *f, struct buf *line);
+/* Adds the problems of the cluster and of its members. */
+void health_find(const struct health_facts *f, struct problem_list *list);
+/* Appends one line without a newline: "healthy: 3 voters, tolerates 1 failure". The list has those
+ * problems, and may have others. */
+struct health health_judge(const struct health_facts *f, const struct problem_list *list,
+                           struct buf *line);
 
 #endif

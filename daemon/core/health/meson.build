@@ -1,2 +1,3 @@
-health_lib = static_library('health', 'differences.c', 'health.c', include_directories: inc, dependencies: base, c_args: warnings)
+health_lib = static_library('health', 'differences.c', 'onsets.c', 'problem.c', 'health.c',
+  include_directories: inc, dependencies: base, c_args: warnings)
 health = declare_dependency(link_with: health_lib, include_directories: inc, dependencies: base)

@@ -45,6 +45,7 @@
 #include "core/node/peers/address.h"
 #include "core/node/peers/contact.h"
 #include "core/node/peers/copies.h"
+#include "core/node/peers/findings.h"
 #include "core/node/peers/formation.h"
 #include "core/node/peers/known.h"
 #include "core/node/peers/lag.h"
@@ -111,6 +112,7 @@ struct node {
     struct promises promises;
     struct addresses addresses;
     struct copies copies;
+    struct findings findings;
     struct applications applications;
     struct hosts hosts;
     struct handover handover;

@@ -2,7 +2,7 @@ node_sources = files(
   'types.c', 'cells.c', 'output.c', 'core.c',
   'peers/known.c', 'peers/names.c', 'peers/slowness.c', 'peers/contact.c', 'peers/self.c', 'peers/lag.c',
   'peers/promises.c', 'peers/link_reports.c', 'peers/address.c', 'peers/trust.c', 'peers/refusals.c', 'peers/level.c',
-  'peers/formation.c', 'peers/copies.c',
+  'peers/formation.c', 'peers/copies.c', 'peers/findings.c',
   'leadership/table.c', 'leadership/placement.c',
   'leadership/applications.c', 'leadership/hosts.c', 'leadership/handover.c', 'leadership/motives.c',
   'leadership/leader_history.c', 'leadership/leader_report.c', 'leadership/health.c',
@@ -16,4 +16,4 @@ node_sources = files(
   'admission.c', 'hello.c', 'targets.c', 'links.c', 'view.c', 'node.c')
 node_lib = static_library('node', node_sources, include_directories: inc, dependencies: libbsd_headers,
   c_args: warnings)
-node = declare_dependency(link_with: node_lib, include_directories: inc, dependencies: [base, raft, state])
+node = declare_dependency(link_with: node_lib, include_directories: inc, dependencies: [base, health, raft, state])

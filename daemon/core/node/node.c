@@ -45,6 +45,7 @@ void node_free(struct node *n)
     refusals_free(n);
     known_free(n);
     hosts_free(n);
+    findings_free(n);
     buf_done(&n->scratch);
     apply_free(n);
     state_free(n->state);

@@ -368,6 +368,16 @@ struct node_settings node_member_settings(const struct node *n, raft_id id);
 void node_set_tls(struct node *n, const struct peer_tls *tls);
 void node_set_drained(struct node *n, bool is_drained);
 void node_set_priority(struct node *n, uint32_t priority); /* [node] priority */
+/* This node has found a problem that only it can know of. `detail` follows the member's name in the
+ * list of problems, and is cut to PEER_DETAIL_SIZE. NULL: the problem is over. Also between two turns. */
+void node_set_finding(struct node *n, enum problem_code code, const char *detail);
+/* The same for what a leader has found on another member. It counts while this node leads. */
+void node_set_finding_on(struct node *n, raft_id member, enum problem_code code,
+                         const char *detail);
+bool node_has_finding(const struct node *n, raft_id member, enum problem_code code);
+/* Walks through the findings of all members. `*at` begins with 0. NULL: there is no further one. */
+const struct peer_finding *node_next_finding(const struct node *n, uint32_t *at);
+struct onsets *node_onsets(struct node *n); /* for core/survey. The node tells them to the others */
 /* The leader's verdict on that member. It is VOTER_NONE if no leader has reported one. */
 struct peer_verdict node_member_verdict(const struct node *n, raft_id id);
 /* The longest time that a holder with a claim needs to stop its program; 0: no holder does so when
@@ -415,7 +425,9 @@ bool node_is_outranked(const struct node *n, const struct application *app, bool
 
 const struct state *node_state(const struct node *n); /* borrowed */
 const struct raft *node_raft(const struct node *n);   /* borrowed */
-uint64_t node_quota(const struct node *n);            /* config.state_bytes_max */
+raft_id node_id(const struct node *n);
+bool node_was_handed_over(const struct node *n); /* the current term has begun with a hand-over */
+uint64_t node_quota(const struct node *n);       /* config.state_bytes_max */
 /* Is the leader's quota used up? If so, appends what that means and what to do. Until the leader
  * has taken a put, this node goes by its own quota. */
 bool node_quota_is_full(const struct node *n, struct buf *why);
@@ -520,12 +532,13 @@ enum { NODE_REASON_SIZE = 640 }; /* with an address and the text of a refusal */
 
 struct node_public { /* what an application beside raftd needs */
     enum node_state_name state;
-    enum raft_role role;     /* 0: not a member */
-    bool is_leader;          /* this node may claim to lead, at the time of the call */
-    bool is_behind;          /* node_is_behind() */
-    bool is_cut_off;         /* node_is_cut_off() */
-    bool has_two_clusters;   /* this member has contact with another cluster */
-    const char *called_from; /* formation_reason(); borrowed from the node */
+    enum raft_role role;      /* 0: not a member */
+    bool is_leader;           /* this node may claim to lead, at the time of the call */
+    bool is_behind;           /* node_is_behind() */
+    bool is_cut_off;          /* node_is_cut_off() */
+    bool has_two_clusters;    /* this member has contact with another cluster */
+    uint32_t two_clusters_at; /* where the sentence on that begins in `reason`; else its length */
+    const char *called_from;  /* formation_reason(); borrowed from the node */
     /* 0: none known. Known is a leader that has committed an entry of its term, while its lease
      * is valid (on the leader) or its last message is recent (on a follower) */
     raft_id leader;

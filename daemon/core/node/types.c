@@ -21,6 +21,12 @@ const char *peer_disk_text(enum peer_disk disk)
     return names[disk];
 }
 
+static void problems_done(struct peer_problems *p)
+{
+    blob_unref(blob_take(&p->findings));
+    blob_unref(blob_take(&p->onsets));
+}
+
 void peer_msg_done(struct peer_msg *m)
 {
     switch (m->type) {
@@ -43,11 +49,15 @@ void peer_msg_done(struct peer_msg *m)
         for (uint32_t i = 0; m->progress && i < m->progress->members_count; i++) {
             blob_unref(m->progress->members[i].row);
         }
+        if (m->progress) {
+            problems_done(&m->progress->problems);
+        }
         mem_free(m->progress);
         m->progress = NULL;
         break;
     case PEER_PROGRESS_ASK:
         blob_unref(blob_take(&m->progress_ask.row));
+        problems_done(&m->progress_ask.problems);
         break;
     case PEER_FORWARD_REPLY: /* owns nothing */
         break;

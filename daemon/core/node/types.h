@@ -4,6 +4,7 @@
 #ifndef RAFTD_CORE_NODE_TYPES_H
 #define RAFTD_CORE_NODE_TYPES_H
 
+#include "core/health/problem.h"
 #include "core/node/cells.h"
 #include "core/raft/types.h"
 #include "core/state/state.h"
@@ -274,12 +275,26 @@ struct peer_links {
     raft_id ids[PEER_LINKS_MAX];
 };
 
+enum { PEER_DETAIL_SIZE = 241, PEER_FINDINGS_MAX = 48 };
+
+struct peer_finding { /* findings.h */
+    enum problem_code code;
+    raft_id member, by; /* it is about `member`. `by` has found it: that member, or a leader */
+    char detail[PEER_DETAIL_SIZE];
+};
+
+struct peer_problems {     /* one reference to each is owned. NULL: there is none */
+    struct blob *findings; /* of struct peer_finding */
+    struct blob *onsets;   /* of struct told_onset */
+};
+
 /* Asks the leader for the state and the progress of the members. */
 struct peer_progress_ask {
     uint64_t seq; /* not 0; the answer repeats it */
     struct peer_links links;
     struct peer_host host;
     struct blob *row; /* of its applications; one reference owned. NULL: not told */
+    struct peer_problems problems;
 };
 
 /* The leader's answer to it. */
@@ -288,6 +303,7 @@ struct peer_progress {
     raft_term term;  /* the sender's */
     raft_index last; /* of its log */
     enum application_state application;
+    struct peer_problems problems;
     uint32_t members_count; /* the sender included; 0: the sender does not lead */
     struct {
         raft_id id;

@@ -15,6 +15,16 @@ const struct raft *node_raft(const struct node *n)
     return n->raft;
 }
 
+raft_id node_id(const struct node *n)
+{
+    return n->config.raft.id;
+}
+
+bool node_was_handed_over(const struct node *n)
+{
+    return n->offer.term && n->offer.term + 1 == view_of(n).term;
+}
+
 uint64_t node_quota(const struct node *n)
 {
     return n->config.state_bytes_max;
@@ -237,10 +247,13 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     out->is_leader = out->lease_remaining_ms > 0;
     out->fence = out->leader ? view.term : 0;
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
+    node_add_names(n, out->reason, sizeof out->reason);
+    out->two_clusters_at = (uint32_t)strlen(out->reason);
     if (out->role) {
         out->has_two_clusters = refusals_append_conflict(n, now, out->reason, sizeof out->reason);
     }
-    node_add_names(n, out->reason, sizeof out->reason);
+    node_add_names(n, out->reason + out->two_clusters_at,
+                   sizeof out->reason - out->two_clusters_at);
 }
 
 void node_public_for_holder(const struct node *n, mono_ms now, struct node_public *out)

@@ -233,15 +233,18 @@ static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *o
     Raftd__Peer__ProgressAsk m = RAFTD__PEER__PROGRESS_ASK__INIT;
     struct links_memory links;
     Raftd__Peer__Applications applications;
+    size_t room = ROWS_BYTES_MAX;
 
     rd_assert(a->seq > 0 && field_is_number(a->seq));
     m.seq = a->seq;
     m.links = links_encode(&a->links, &links);
     m.host = host_encode(a->host);
     m.applications = applications_encode(a->host, &applications);
-    m.row = peer_row_encode(a->row, &(size_t){ROWS_BYTES_MAX});
+    m.problems = peer_problems_encode(&a->problems, &room);
+    m.row = peer_row_encode(a->row, &room);
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK, &m.base, 0, out));
     mem_free(m.row);
+    mem_free(m.problems);
 }
 
 static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct frame *frame,
@@ -251,10 +254,10 @@ static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct f
         !links_are_valid(m->links)) {
         return -RD_EPROTOCOL;
     }
-    *out = (struct peer_msg){.type = PEER_PROGRESS_ASK,
-                             .progress_ask = {m->seq, links_decode(m->links),
-                                              host_decode(m->host, m->applications),
-                                              peer_row_decode(m->row)}};
+    *out = (struct peer_msg){
+        .type = PEER_PROGRESS_ASK,
+        .progress_ask = {m->seq, links_decode(m->links), host_decode(m->host, m->applications),
+                         peer_row_decode(m->row), peer_problems_decode(m->problems)}};
     return 0;
 }
 
@@ -299,6 +302,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
     size_t room = ROWS_BYTES_MAX;
 
     rd_assert(p->members_count <= RAFT_MEMBERS_MAX);
+    m.problems = peer_problems_encode(&p->problems, &room);
     for (uint32_t i = 0; i < p->members_count; i++) {
         raftd__peer__member_progress__init(&members[i]);
         members[i].id = p->members[i].id;
@@ -328,6 +332,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
     for (uint32_t i = 0; i < p->members_count; i++) {
         mem_free(members[i].row);
     }
+    mem_free(m.problems);
 }
 
 static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *frame,
@@ -341,6 +346,7 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
     p->term = m->term;
     p->last = m->last;
     p->application = m->application < APPLICATION_STATES ? m->application : APPLICATION_UNKNOWN;
+    p->problems = peer_problems_decode(m->problems);
     p->members_count = (uint32_t)m->n_members;
     for (uint32_t i = 0; i < p->members_count; i++) {
         p->members[i].id = m->members[i]->id;

@@ -61,4 +61,8 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room);
 struct blob *peer_row_decode(const Raftd__Peer__Row *m); /* one reference; NULL for NULL */
 
+/* peer_problems.c, in the same way. They always fit. NULL: there is nothing to tell. */
+Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *room);
+struct peer_problems peer_problems_decode(const Raftd__Peer__Problems *m);
+
 #endif

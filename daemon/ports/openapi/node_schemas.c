@@ -105,6 +105,17 @@ const struct schema node_schemas[] = {
         FIELD("cause", F_STRING, "`failed`, `stopped` or `lost_majority`.")
         FIELD("age_ms", F_INTEGER, "The time since then."))},
 
+    {"Problem", "Something that is wrong.", FIELDS(
+        FIELD("code", F_STRING, "A stable word, such as `member_silent`.")
+        FIELD("severity", F_STRING, "`critical` if clients suffer now or data is in danger, else `warning`.")
+        FIELD("kind", F_STRING, "Of the subject: `cluster`, `member`, `application`, `lock`, `job` or `site`.")
+        FIELD("subject", STRING_OR_NULL, "Its name. Null for the cluster, and for a lock or job that show_locks hides.")
+        FIELD("member", INTEGER_OR_NULL, "The id of the subject, if that is a member.")
+        FIELD("since_ms", F_INTEGER, "When the problem began, in milliseconds since 1970.")
+        FIELD("age_ms", F_INTEGER, "The time since then.")
+        FIELD("summary", F_STRING, "What is wrong, for people.")
+        FIELD("advice", F_STRING, "What to do, for people."))},
+
     {"Status", "The state of a node.", FIELDS(
         SCHEMA
         FIELD("version", F_STRING, "The version of raftd.")
@@ -138,6 +149,7 @@ const struct schema node_schemas[] = {
         FIELD("health", F_OBJECT, "The verdict of `raftctl health`.")
         FIELD("health.status", F_STRING, "`healthy`, `fragile`, `degraded`, `no_leader`, `no_quorum` or `not_member`.")
         FIELD("health.summary", F_STRING, "The verdict as a line for people.")
+        FIELD("health.headline", F_STRING, "The beginning of that line, without the sentences of the problems.")
         FIELD("health.tolerates", F_INTEGER, "How many more voters may fail, whichever they are.")
         FLAG("health.unsettled", "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.")
         FLAG("health.starting", "if the verdict may be bad only because this node has just started or is joining. It then still waits for a dial, a leader, its first entries or a report.")
@@ -175,6 +187,8 @@ const struct schema node_schemas[] = {
         FIELD("application", F_OBJECT, "The `raftctl exec` and the announced sidecars, which follow the leader.")
         FIELD("application.state", STRING_OR_NULL, "`none`, `runs`, `finished` or `moving`, or the faults `failing` and `nowhere`. Here `runs` includes a copy that is starting. Null without a leader, or if that runs an earlier release.")
         FIELD("application.summary", STRING_OR_NULL, "Where it runs and waits, for people.")
+        FIELD_OF("problems", F_OBJECT | F_LIST, "Problem", "All that is wrong, the worst first. At most 32.")
+        FIELD("problems_left_out", F_INTEGER, "The number of further problems.")
         FIELD_OF("applications", F_OBJECT | F_LIST, "Application", "Each of them, sorted by name.")
         FIELD("maintenance", F_OBJECT | F_NULL, "The permit of `raftctl maintain`, or null if no member has it.")
         FIELD("maintenance.member", F_INTEGER, "The id of the member that has it.")

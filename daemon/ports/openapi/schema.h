@@ -53,7 +53,7 @@ struct schema {
 
 extern const struct schema data_schemas[], node_schemas[]; /* end at the name NULL */
 
-enum { SCHEMAS_MAX = 32 };
+enum { SCHEMAS_MAX = 40 };
 
 struct schemas {
     const struct schema *items[SCHEMAS_MAX];
@@ -68,7 +68,7 @@ void schemas_add(struct schemas *set, const struct schema *schema);
 enum { SCHEMA_WORD_SIZE = 64 };
 bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE]);
 
-enum { SCHEMA_FIELDS_MAX = 128 };
+enum { SCHEMA_FIELDS_MAX = 160 };
 
 struct fields { /* of one schema, as an answer has them */
     struct flat_field {

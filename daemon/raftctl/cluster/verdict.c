@@ -130,7 +130,9 @@ static struct health judge(const json_t *status, struct buf *line)
     const char *state = answer_text(status, "state");
     struct health_member members[MEMBERS_MAX];
     struct buf reason = BUF_INIT;
+    struct problem_list problems = {0};
     struct health_facts f = {
+        .name = answer_text(json_object_get(status, "node"), "name"),
         .self = answer_number(json_object_get(status, "node"), "id", 0),
         .state = state ? state : "",
         .reason = answer_text(status, "reason"),
@@ -149,7 +151,8 @@ static struct health judge(const json_t *status, struct buf *line)
     if (uncounted_links(status)) {
         count_links(status, members, &f, &reason);
     }
-    const struct health h = health_judge(&f, line);
+    health_find(&f, &problems);
+    const struct health h = health_judge(&f, &problems, line);
     buf_done(&reason);
     return h;
 }

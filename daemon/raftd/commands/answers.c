@@ -133,7 +133,8 @@ void commands_free(struct server *s)
     holders_done(&s->holders);
     buf_done(&s->watch_seen);
     buf_done(&s->json);
-    buf_done(&s->shown.status);
+    buf_done(&s->shown.status[0]);
+    buf_done(&s->shown.status[1]);
     buf_done(&s->shown.members);
     buf_done(&s->shown.overview);
     buf_done(&s->shown.history);

@@ -10,15 +10,18 @@ enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */
 static void answer_status(struct server *s, struct slot *slot)
 {
     struct server_shown *shown = &s->shown;
+    const bool shows_locks =
+        s->config->http_show_locks || (slot->call && admin_call_may(slot->call, ADMIN_CHANGE));
+    struct buf *json = &shown->status[shows_locks];
 
-    if (shown->status.size == 0) {
+    if (json->size == 0) {
         struct report_status status;
-        show_status(s, &status);
-        report_status(&shown->status, &status);
+        show_status(s, shows_locks, &status);
+        report_status(json, &status);
         shown->public = status.public;
     }
     show_record_claim(s, &shown->public); /* each client that gets the status gets its claim */
-    commands_reply(s, slot, &shown->status);
+    commands_reply(s, slot, json);
 }
 
 static void answer_members(struct server *s, struct slot *slot)
@@ -35,7 +38,8 @@ static void answer_members(struct server *s, struct slot *slot)
 
 void commands_status_forget(struct server *s)
 {
-    commands_text_reset(&s->shown.status);
+    commands_text_reset(&s->shown.status[0]);
+    commands_text_reset(&s->shown.status[1]);
     commands_text_reset(&s->shown.members);
     commands_text_reset(&s->shown.overview);
     commands_text_reset(&s->shown.history);

@@ -11,6 +11,7 @@
 #include "core/call/calls.h"
 #include "core/node/locks/lock_news.h"
 #include "core/node/node.h"
+#include "core/survey/survey.h"
 #include "net/net.h"
 #include "ports/admin/admin.h"
 #include "ports/api/api.h"
@@ -42,7 +43,8 @@ struct server_tokens { /* of slots, in the order of their requests */
 
 /* Rendered once for all clients that are answered at the same time. Empty in between. */
 struct server_shown {
-    struct buf status, members;
+    struct buf status[2]; /* without the names of locks, and with them */
+    struct buf members;
     struct buf overview, history; /* the overview of clients without rights */
     struct node_public public;    /* as `status` has it */
 };
@@ -117,6 +119,13 @@ struct server_health {
     mono_ms quorum_missing; /* no quorum since then; 0: there is one */
     uint32_t quorum_looks;  /* checks in a row without a quorum */
     bool quorum_is_logged;  /* the loss was logged */
+};
+
+struct server_problems {
+    struct survey survey;
+    struct problem_list list; /* as of the last look, with the names of locks */
+    mono_ms look_at;          /* the next look is due then */
+    uint32_t steps;           /* that the last survey of the locks has taken */
 };
 
 struct server {
@@ -204,6 +213,7 @@ struct server {
     mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
     struct server_health health;
+    struct server_problems problems;
     mono_ms joined_at;       /* when this node last waited for its first entries */
     bool knows_cluster;      /* show_is_starting() is over for good */
     struct node_public seen; /* as logged last */

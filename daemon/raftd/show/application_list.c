@@ -278,31 +278,37 @@ static void put_line(const struct report_status *s, struct buf *out)
     }
 }
 
-static bool has_failed_on_each_standby(const struct report_status *s,
-                                       const struct application_row *r)
-{
-    bool has_one = false;
-
-    MEMBER_EACH (m, s) {
-        if (waits_on_voter(s, r, m)) {
-            if (!cell_of(s, r, m->id)->suspect_ms ||
-                application_copy(s, r, m->id).loss != LOSS_FAILED) {
-                return false;
-            }
-            has_one = true;
-        }
-    }
-    return has_one;
-}
-
-void application_list_remark(const struct report_status *s, struct buf *line)
+void application_list_put_down(const struct report_status *s, const struct table_column *column,
+                               struct buf *out)
 {
     APPLICATION_ROW_EACH (r, s) {
-        if (r->state == APPLICATION_RUNS && r->column->key.kind == KIND_NAMED &&
-            has_failed_on_each_standby(s, r)) {
-            buf_printf(line, "; %s has failed on each standby", r->column->key.name);
+        struct application_row down = *r;
+
+        if (r->column != column) {
+            continue;
         }
+        if (s->application.rows_count > 1 || column->key.kind == KIND_NAMED) {
+            buf_printf(out, "%s ", application_label(&column->key).text);
+        }
+        if (!r->is_down) {
+            buf_put_str(out, r->is_starting ? "is down, because no copy has passed its check. It "
+                                            : "is down until a copy has run for 10s. It ");
+        }
+        down.is_down = true;
+        put_summary(s, &down, out);
+        return;
     }
+    buf_put_str(out, s->application.line);
+}
+
+void application_list_mark_down(struct report_status *s, uint64_t columns)
+{
+    struct report_application *all = &s->application;
+
+    for (struct application_row *r = all->rows; r < all->rows + all->rows_count; r++) {
+        r->is_down |= columns >> (r->column - all->table->columns) & 1;
+    }
+    all->is_down = columns ? 1 : all->is_down;
 }
 
 /* ---- The rows ---- */

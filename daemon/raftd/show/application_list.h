@@ -21,8 +21,11 @@ struct application_copy application_copy(const struct report_status *s,
 
 /* Completes s->application. Needs the members. Without `has_names`, the leader tells only counts, and there are no rows. */
 void application_list_fill(struct report_status *s, bool has_names);
-/* For the verdict: names each application that runs, but may not after a fail-over. */
-void application_list_remark(const struct report_status *s, struct buf *line);
+/* Appends the sentences on an application that is down, with its label. NULL: those on all. */
+void application_list_put_down(const struct report_status *s, const struct table_column *column,
+                               struct buf *out);
+/* `columns` has a bit for each application that the list of problems has as down. */
+void application_list_mark_down(struct report_status *s, uint64_t columns);
 void application_list_put(struct jw *j, const struct report_status *s);
 
 #endif

@@ -9,8 +9,8 @@
 #include "core/native/report.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/state/own.h"
+#include "core/survey/lock_survey.h"
 #include "raftd/show/lock_changes.h"
-#include "raftd/show/lock_survey.h"
 
 static const struct state_lease *lease_after(const struct state *state, const struct state_lease *l)
 {

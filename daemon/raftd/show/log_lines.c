@@ -137,7 +137,7 @@ static void log_outage(struct server *s)
 {
     struct report_status status;
 
-    show_status(s, &status);
+    show_status(s, true, &status);
     if (s->outage.logged) {
         log_warning("raft", "an application is down", LOG_STR("why", status.application.line));
     } else {

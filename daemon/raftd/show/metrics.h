@@ -6,8 +6,8 @@
 #define RAFTD_RAFTD_SHOW_METRICS_H
 
 #include "core/native/once.h"
+#include "core/survey/lock_survey.h"
 #include "raftd/server/server.h"
-#include "raftd/show/lock_survey.h"
 #include "raftd/show/report.h"
 
 struct metrics_view {

@@ -231,6 +231,7 @@ static void put_health(struct jw *j, const struct report_health *h)
     jw_object(j, "health");
     jw_str(j, "status", health_status_name(h->verdict.status));
     jw_str(j, "summary", h->line);
+    jw_strn(j, "headline", h->line, min_u64(h->verdict.headline_size, strlen(h->line)));
     jw_u64(j, "tolerates", h->verdict.tolerates);
     jw_flag(j, "unsettled", h->is_unsettled);
     jw_flag(j, "starting", h->is_starting);
@@ -247,6 +248,27 @@ static void put_health(struct jw *j, const struct report_health *h)
     }
     jw_array_end(j);
     jw_object_end(j);
+}
+
+static void put_problems(struct jw *j, const struct report_status *s)
+{
+    jw_array(j, "problems");
+    PROBLEM_EACH(p, &s->problems)
+    {
+        jw_object(j, NULL);
+        jw_str(j, "code", problem_table[p->code].word);
+        jw_str(j, "severity", problem_severity_word(p->severity));
+        jw_str(j, "kind", problem_kind_word(problem_table[p->code].kind));
+        jw_str_or_null(j, "subject", p->subject);
+        put_nonzero(j, "member", p->member);
+        jw_u64(j, "since_ms", s->now_ms - min_u64(p->age_ms, s->now_ms));
+        jw_u64(j, "age_ms", p->age_ms);
+        jw_str(j, "summary", p->text);
+        jw_str(j, "advice", p->advice);
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+    jw_u64(j, "problems_left_out", s->problems.left_out);
 }
 
 static void put_application(struct jw *j, const struct report_application *a)
@@ -384,6 +406,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_identity(&j, s);
     put_public(&j, s);
     put_health(&j, &s->health);
+    put_problems(&j, s);
     put_application(&j, &s->application);
     application_list_put(&j, s);
     put_progress(&j, s);

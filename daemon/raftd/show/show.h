@@ -26,9 +26,15 @@ void show_members(const struct server *s, struct report_members *out);
 void show_steady(struct node_public *p);
 /* Call this with every state that leaves the process: a claim in it counts as told. */
 void show_record_claim(struct server *s, const struct node_public *p);
-void show_status(struct server *s, struct report_status *out);
+/* Without `shows_locks`, the problems of locks and jobs have no names. */
+void show_status(struct server *s, bool shows_locks, struct report_status *out);
 struct report_date show_date(int64_t seconds); /* since 1970 */
 void show_certs(const struct server *s, struct report_tls *out);
+
+/* problems.c. Completes a status with the problems and the verdict. */
+void show_problems(struct server *s, const struct lock_survey *locks, bool shows_locks,
+                   struct report_status *out);
+bool show_problems_turn(struct server *s); /* true: it has looked, and s->problems.list is new */
 
 /* start.c. True until this process knows a leader and its report, or knows that there is none. */
 bool show_is_starting(struct server *s);

@@ -11,8 +11,6 @@
 #include "base/minmax.h"
 #include "core/raft/membership.h"
 #include "core/state/permit.h"
-#include "raftd/show/application_list.h"
-#include "raftd/show/lock_survey.h"
 #include "raftd/show/show.h"
 
 /* What a member says of itself in its hello, or what this node knows of itself. */
@@ -277,10 +275,10 @@ static void view_quota(const struct server *s, struct node_public *p)
     buf_done(&reason);
 }
 
-static void view_data(const struct server *s, struct report_status *out)
+static void view_data(const struct server *s, const struct lock_survey *survey,
+                      struct report_status *out)
 {
     const struct state *state = node_state(s->node);
-    struct lock_survey survey;
     struct raft_view view;
 
     raft_view_get(node_raft(s->node), &view);
@@ -298,15 +296,13 @@ static void view_data(const struct server *s, struct report_status *out)
     out->key_watches = watch_count(state_watches(state));
     out->history = state_history(state);
     out->history_max_bytes = s->config->history_bytes;
-
-    lock_survey_take(s->node, s->now, mono_wall_ms(), &survey);
     out->locks = state_lines(state);
-    out->abandoned_locks = survey.abandoned;
-    out->flapping_locks = survey.flapping;
-    out->stuck_locks = survey.stuck;
-    out->leftover_locks = survey.leftover;
-    out->no_standby_locks = survey.no_standby;
-    out->paused_locks = survey.paused;
+    out->abandoned_locks = survey->abandoned;
+    out->flapping_locks = survey->flapping;
+    out->stuck_locks = survey->stuck;
+    out->leftover_locks = survey->leftover;
+    out->no_standby_locks = survey->no_standby;
+    out->paused_locks = survey->paused;
 }
 
 /* Needs the members. */
@@ -323,172 +319,6 @@ static void view_maintenance(const struct server *s, struct report_status *out)
                                                            permit_age_ms(&permit, mono_wall_ms())};
         }
     }
-}
-
-/* ---- The verdict ---- */
-
-/* Does this node hand over, or wait for claims of the previous leader? Then `reason` says so. */
-static bool leadership_moves(const struct server *s, const struct node_public *p)
-{
-    return p->state == NODE_HANDING_OVER ||
-           (p->state == NODE_LEADER && p->leader == s->config->node_id && !p->is_leader);
-}
-
-/* It is no fault that a learner catches up. */
-static const char *lag_text(const struct node_member_health *m)
-{
-    static const char *const texts[RAFT_ABILITY_COUNT] = {
-        [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
-
-    return m->role == RAFT_VOTER ? texts[m->ability] : NULL;
-}
-
-/* NULL: there is none. */
-static const char *tls_fault_text(const struct server *s, const struct node_member_health *m)
-{
-    static const char *const texts[PEER_TLS_FAULTS] = {
-        [PEER_TLS_EXPIRED] = "its certificate has expired",
-        [PEER_TLS_EARLY] = "its certificate is not valid yet by its clock",
-        [PEER_TLS_AUTHORITY_EXPIRED] = "its authority has expired",
-        [PEER_TLS_WRONG_CLOCK] = "its clock refuses the certificate of another member"};
-
-    return m->answers ? texts[node_member_tls(s->node, m->id).fault] : NULL;
-}
-
-/* Each such voter is lost as soon as its links break. */
-static uint32_t voters_with_tls_fault(const struct server *s, const struct node_health *now)
-{
-    uint32_t count = 0;
-
-    for (const struct node_member_health *m = now->members; m < now->members + now->count; m++) {
-        count += m->role == RAFT_VOTER && m->ability == RAFT_SOUND && tls_fault_text(s, m);
-    }
-    return count;
-}
-
-static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh, raft_id id)
-{
-    uint32_t lacks = 0;
-
-    for (uint32_t i = 0; i < now->count; i++) {
-        lacks |= (uint32_t)mesh_lacks(mesh, MESH_LASTING, id, now->members[i].id) << i;
-    }
-    return lacks;
-}
-
-static void view_differences(const struct server *s, struct report_status *out)
-{
-    struct health_settings members[RAFT_MEMBERS_MAX];
-    struct buf text = BUF_INIT;
-
-    for (uint32_t i = 0; i < out->members.count; i++) {
-        const struct report_member *m = &out->members.rows[i];
-        const struct node_settings told = node_member_settings(s->node, m->id);
-
-        members[i] = (struct health_settings){m->id,
-                                              m->name,
-                                              {[HEALTH_ELECTION_TIMEOUT] = told.election_timeout_ms,
-                                               [HEALTH_HEARTBEAT] = told.heartbeat_ms,
-                                               [HEALTH_STATE_MAX] = told.state_max_bytes,
-                                               [HEALTH_USERS] = told.users,
-                                               [HEALTH_APPLICATIONS] = told.applications}};
-    }
-    for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
-        text.size = 0;
-        health_put_difference(members, out->members.count, i, &text);
-        (void)snprintf(out->health.differences[i], sizeof out->health.differences[i], "%s",
-                       buf_str(&text));
-    }
-    buf_done(&text);
-}
-
-/* A difference does not change the verdict: a script that changes a setting on one member after
- * the other waits for `health` in between. */
-static void put_remarks(struct server *s, struct report_health *h, struct buf *line)
-{
-    const enum health_status status = h->verdict.status;
-
-    /* With the vote of a node that has just joined, the cluster may no longer be fragile. */
-    h->is_starting =
-        show_is_starting(s) && status >= (s->joined_at ? HEALTH_FRAGILE : HEALTH_DEGRADED);
-    if (h->is_starting && !node_awaits_entries(s->node)) {
-        buf_put_str(line, "; this node has just started");
-    }
-    for (size_t i = 0; i < HEALTH_SETTINGS && status <= HEALTH_DEGRADED; i++) {
-        if (h->differences[i][0]) {
-            buf_printf(line, "; %s", h->differences[i]);
-        }
-    }
-}
-
-static void judge(struct server *s, const struct node_health *now, const struct node_links *links,
-                  struct report_status *out)
-{
-    const struct node_public *p = &out->public;
-    struct health_member members[RAFT_MEMBERS_MAX];
-    struct buf line = BUF_INIT;
-    /* the leader's report is missing, so this node does not know its view */
-    bool untold = p->leader && now->by == 0;
-    struct health_facts facts = {
-        .self = out->id,
-        .state = node_state_text(p->state),
-        .reason = p->reason,
-        .leader_known = p->leader != 0,
-        .is_behind = p->is_behind,
-        .is_cut_off = p->is_cut_off,
-        .moves = leadership_moves(s, p),
-        .voters = now->voters,
-        .need = now->need,
-        .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,
-        .unable = now->tally.reachable - now->tally.able,
-        .low = now->tally.able - now->tally.sound,
-        .unlinked = out->health.unlinked,
-        .application = application_is_down(out->application.state) ? out->application.line : NULL,
-        .proving_ms = out->application.proving_ms,
-        .disk = out->disk_state,
-        .free_bytes = out->free_bytes,
-        .reserve_bytes = out->reserve_bytes,
-        .members = members,
-        .members_count = untold ? 0 : now->count};
-
-    for (uint32_t i = 0; i < facts.members_count; i++) {
-        members[i] =
-            (struct health_member){.id = now->members[i].id,
-                                   .name = node_member_name(s->node, now->members[i].id),
-                                   .answers = now->members[i].answers,
-                                   .silent_ms = now->members[i].silent_ms,
-                                   .disk = peer_disk_text(now->members[i].disk),
-                                   .lag = lag_text(&now->members[i]),
-                                   .no_return = tls_fault_text(s, &now->members[i]),
-                                   .lacks = lacks_of(now, &links->mesh, now->members[i].id)};
-    }
-    out->health.verdict = health_judge(&facts, &line);
-    put_remarks(s, &out->health, &line);
-    if (out->health.verdict.status <= HEALTH_DEGRADED) {
-        application_list_remark(out, &line);
-    }
-    (void)snprintf(out->health.line, sizeof out->health.line, "%s", buf_str(&line));
-    buf_done(&line);
-}
-
-/* Needs the other parts of the status. */
-static void view_verdict(struct server *s, struct report_status *out)
-{
-    struct node_health now;
-    struct node_links links;
-
-    node_health_get(s->node, s->now, &now);
-    node_links_get(s->node, &now, &links);
-    links.tolerates -= min_u32(links.tolerates, voters_with_tls_fault(s, &now));
-    out->health.unlinked =
-        now.tally.sound > now.need ? now.tally.sound - now.need - links.tolerates : 0;
-    out->health.is_unsettled = links.is_unsettled;
-    out->voters = now.voters;
-    out->need = now.need;
-    out->tally = now.tally;
-    out->health.by = now.by;
-    out->health.age_ms = now.by ? now.age_ms : REPORT_UNKNOWN;
-    judge(s, &now, &links, out);
 }
 
 void show_record_claim(struct server *s, const struct node_public *p)
@@ -539,8 +369,11 @@ static void view_limits(const struct server *s, struct report_status *out)
     out->admin_connections = admin_connections(s->admin);
 }
 
-void show_status(struct server *s, struct report_status *out)
+void show_status(struct server *s, bool shows_locks, struct report_status *out)
 {
+    struct lock_survey locks;
+
+    lock_survey_take(s->node, s->now, mono_wall_ms(), &locks);
     *out = (struct report_status){.cluster_name = s->config->cluster_name,
                                   .id = s->config->node_id,
                                   .name = s->config->node_name,
@@ -566,11 +399,10 @@ void show_status(struct server *s, struct report_status *out)
     show_members(s, &out->members);
     view_disk(s, out);
     view_quota(s, &out->public);
-    view_data(s, out);
+    view_data(s, &locks, out);
     view_maintenance(s, out);
     view_groups(s, out);
     show_certs(s, &out->tls);
     show_applications(s, out);
-    view_differences(s, out);
-    view_verdict(s, out);
+    show_problems(s, &locks, shows_locks, out);
 }

@@ -219,7 +219,7 @@ void show_metrics(void *server, bool with_names, struct buf *out)
     if (shows_locks) {
         lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
     }
-    show_status(s, &view.status);
+    show_status(s, shows_locks, &view.status);
     view.status.application.rows_count *= with_names;
     show_record_claim(s, &view.status.public);
     monitor_stats_get(s->monitor, &view.http);

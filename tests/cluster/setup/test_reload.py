@@ -19,7 +19,7 @@ from needs import needs_strace
 OTHER = {
     "node.id": 7, "node.name": "other", "node.data_dir": "/var/lib/other", "node.listen": "127.0.0.1:17400",
     "node.advertise": "127.0.0.1:17401", "node.uri": "amqp://other", "cluster.name": "other",
-    "node.priority": 200, "cluster.applications": "billing",
+    "node.priority": 200, "cluster.applications": "billing", "node.site": "east", "cluster.locks": "db",
     "cluster.member": "1@{address}", "raft.heartbeat_interval": "90ms", "raft.election_timeout": "6s",
     "raft.shutdown_transfer_timeout": "4s", "storage.map_size": "2G", "storage.log_keep_entries": 7,
     "storage.log_keep_bytes": "1M", "storage.stall_timeout": "9s", "storage.state_max_bytes": "1M",
@@ -77,7 +77,8 @@ def test_every_option(node):
     """The answer lists each changed key alone, under the right one of its two heads. The way back
     works, too. Keys that need a restart change nothing."""
     taken = {"node.uri", "raft.shutdown_transfer_timeout", "storage.stall_timeout", "log.level", "tls.cert", "tls.key",
-             "tls.ca", "tls.optional", "api.lease_cgroup", "cluster.applications", "node.priority"}
+             "tls.ca", "tls.optional", "api.lease_cgroup", "cluster.applications", "node.priority",
+             "node.site", "cluster.locks"}
     follows = {"node.listen": {"node.advertise"}, "api.client_ca": {"http.show_locks"},
                "api.users": {"http.show_locks"}}
     assert set(all_keys(node)) == set(OTHER), "OTHER has every option"

@@ -224,7 +224,7 @@ static void dumps_explain_every_key(void **state)
     }
     assert_non_null(strstr(dump, "# IPv6.\n# Source: default\nlisten = 0.0.0.0:7400\n"));
     assert_non_null(strstr(dump, "\nuri =\n#"));
-    assert_non_null(strstr(dump, "\npriority = 100\n\n[cluster]\n"));
+    assert_non_null(strstr(dump, "\nsite =\n\n[cluster]\n"));
     free(dump);
 }
 

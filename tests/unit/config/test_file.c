@@ -368,7 +368,7 @@ static void messages_are_printable(void **state)
     assert_refused("[node]\nid = 1\n\x1b[2Jx\n\xff\xfe = 1\n",
                    "F:3: expected \"key = value\", found \"?[2Jx\"\n"
                    "F:4: unknown key \"??\" in [node]; the keys of [node] are id name data_dir "
-                   "listen advertise uri priority\n");
+                   "listen advertise uri priority site\n");
 }
 
 static void empty_files(void **state)

@@ -37,9 +37,11 @@ static void table_has_the_released_keys(void **state)
                                 "node.advertise=\n"
                                 "node.uri= reloadable\n"
                                 "node.priority=100 reloadable\n"
+                                "node.site= reloadable\n"
                                 "cluster.name=\n"
                                 "cluster.member= repeatable\n"
                                 "cluster.applications= reloadable\n"
+                                "cluster.locks= reloadable\n"
                                 "raft.heartbeat_interval=100ms\n"
                                 "raft.election_timeout=500ms\n"
                                 "raft.shutdown_transfer_timeout=5s reloadable\n"
@@ -121,7 +123,7 @@ static void keys_are_suggested(void **state)
     assert_key_hint("log", "lvl", "; did you mean \"level\"?");
     assert_key_hint("node", "stall_timeout", "; it belongs in [storage]");
     assert_key_hint("node", "zzz",
-                    "; the keys of [node] are id name data_dir listen advertise uri priority");
+                    "; the keys of [node] are id name data_dir listen advertise uri priority site");
     assert_key_hint("log", "", "; the keys of [log] are level format");
 }
 

@@ -12,8 +12,8 @@
 #include "base/minmax.h"
 #include "core/node/internal.h"
 #include "core/state/txn.h"
+#include "core/survey/lock_survey.h"
 #include "raftd/show/lock_list.h"
-#include "raftd/show/lock_survey.h"
 
 static struct node *node;
 static struct state *s;

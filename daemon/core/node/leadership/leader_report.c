@@ -82,6 +82,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
     }
     link_reports_take(n, from, &ask->links);
     hosts_take(n, from, ask->host, ask->row);
+    findings_take(n, from, &ask->problems, false);
     hosts_turn(n);
     const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER) {
@@ -92,6 +93,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
     p->term = view.term;
     p->last = view.last;
     p->application = node_application_state(n);
+    p->problems = findings_tell(n);
     for (uint32_t i = 0; i < m->members_count && view.state == RAFT_LEADER; i++) {
         fill_row(n, &view, m->members[i].id, p);
     }
@@ -134,7 +136,9 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     n->report.told_by = leads ? from : 0;
     if (leads) {
         n->report.told = *p;
+        n->report.told.problems = (struct peer_problems){0}; /* the message owns them */
         n->report.told_at = n->now;
+        findings_take(n, from, &p->problems, true);
         for (uint32_t i = 0; i < p->members_count; i++) {
             n->report.told.members[i].row = NULL; /* the message owns it */
             contact_told(n, p, i);
@@ -217,7 +221,7 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
             .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now)),
-                             applications_of_host(n), applications_row(n)}};
+                             applications_of_host(n), applications_row(n), findings_tell(n)}};
     }
 }
 
@@ -226,6 +230,9 @@ void report_turn(struct node *n)
     const struct raft_view view = view_of(n);
 
     if (applications_take_news(n)) {
+        report_has_news(n);
+    }
+    if (findings_take_news(n)) {
         report_has_news(n);
     }
     raft_id leader = leader_now(n, &view);

@@ -1,8 +1,8 @@
 /* The rule for whether a standby can take over, and that the views agree with a planned move. */
 #include "core/node/locks/contest.h"
 #include "core/state/own.h"
+#include "core/survey/lock_survey.h"
 #include "desk.h"
-#include "raftd/show/lock_survey.h"
 
 enum { HOUR_MS = 3600 * 1000, HOLDER = 1, STANDBY = 2, MEMBER = 3, NOTICED_MS = 5000 };
 

@@ -45,13 +45,21 @@ static void silence(struct situation *s, uint32_t id, uint64_t ms)
     s->facts.reachable--;
 }
 
+static struct health judge(const struct health_facts *facts, struct buf *line)
+{
+    struct problem_list problems = {0};
+
+    health_find(facts, &problems);
+    return health_judge(facts, &problems, line);
+}
+
 static void expect(struct situation *s, enum health_status status, uint64_t tolerates,
                    const char *line)
 {
     struct buf out = BUF_INIT;
 
     s->facts.members = s->members;
-    struct health h = health_judge(&s->facts, &out);
+    struct health h = judge(&s->facts, &out);
     assert_string_equal(buf_str(&out), line);
     assert_string_equal(health_status_name(h.status), health_status_name(status));
     assert_int_equal(h.tolerates, tolerates);
@@ -109,13 +117,16 @@ static void all_members_report_a_disk_that_does_not_work(void **state)
     own.facts.free_bytes = 1024;
     own.facts.reserve_bytes = 1 << 20;
     expect(&own, HEALTH_DEGRADED, 1,
-           "degraded: 3 voters, tolerates 1 failure; disk low (1.0 KiB free, 1.0 MiB in reserve)");
+           "degraded: 3 voters, tolerates 1 failure; node 1: disk low (1.0 KiB free, 1.0 MiB in "
+           "reserve)");
     own.facts.disk = "stalled";
     own.facts.reason = "disk: a log commit is overdue";
-    expect(&own, HEALTH_DEGRADED, 1,
-           "degraded: 3 voters, tolerates 1 failure; disk stalled: a log commit is overdue");
+    expect(
+        &own, HEALTH_DEGRADED, 1,
+        "degraded: 3 voters, tolerates 1 failure; node 1: disk stalled: a log commit is overdue");
     own.facts.reason = "late";
-    expect(&own, HEALTH_DEGRADED, 1, "degraded: 3 voters, tolerates 1 failure; disk stalled; late");
+    expect(&own, HEALTH_DEGRADED, 1,
+           "degraded: 3 voters, tolerates 1 failure; node 1: disk stalled; late");
     others.members[1].disk = "stalled";
     others.members[2].disk = NULL; /* an older raftd does not report it */
     expect(&others, HEALTH_DEGRADED, 1,
@@ -151,12 +162,10 @@ static void a_missing_link_is_named(void **state)
     s.members[1].lacks = 4 | 8 | 16;
     s.members[2].lacks = 2 | 8 | 16;
     s.facts.unlinked = 1;
-    expect(
-        &s, HEALTH_DEGRADED, 1,
-        "degraded: 5 voters, tolerates 1 failure; node 2 and node 3 cannot reach each other; node "
-        "2 "
-        "cannot reach node 4; node 2 cannot reach node 5; node 3 cannot reach node 4; 1 more pair "
-        "has no link");
+    expect(&s, HEALTH_DEGRADED, 1,
+           "degraded: 5 voters, tolerates 1 failure; node 2 and node 3 cannot reach each other; "
+           "node 2 cannot reach node 4; node 2 cannot reach node 5; node 3 cannot reach node 4; "
+           "node 3 cannot reach node 5");
 }
 
 static void a_hand_over_is_no_fault(void **state)
@@ -265,9 +274,8 @@ static void a_new_copy_is_awaited_only_if_it_decides(void **state)
     all[2].members[1].disk = "slow";
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         all[i].facts.members = all[i].members;
-        all[i].facts.application = "keeps failing";
         all[i].facts.proving_ms = 7;
-        assert_int_equal(health_judge(&all[i].facts, &line).proving_ms, i ? 0 : 7);
+        assert_int_equal(judge(&all[i].facts, &line).proving_ms, i ? 0 : 7);
     }
     buf_done(&line);
 }

@@ -2,8 +2,8 @@
  * (core/state/notes.h).
  *
  * Threads: that of the state. Ownership: results borrow from the node until its state changes. */
-#ifndef RAFTD_RAFTD_SHOW_LOCK_SURVEY_H
-#define RAFTD_RAFTD_SHOW_LOCK_SURVEY_H
+#ifndef RAFTD_CORE_SURVEY_LOCK_SURVEY_H
+#define RAFTD_CORE_SURVEY_LOCK_SURVEY_H
 
 #include "core/node/locks/lock_history.h"
 #include "core/node/node.h"
@@ -50,6 +50,7 @@ struct lock_facts {
     const struct lock_record *record; /* NULL: the lock has no log */
     uint64_t waiting, holders, failures;
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
+    bool has_standby;  /* a waiting contestant could take over */
     bool has_leftover; /* as in struct lock_hosts */
     bool is_down;      /* as in struct lock_marks */
     bool is_starting;  /* the same, but not in a pause */
@@ -66,5 +67,8 @@ struct lock_survey { /* the locks that are held or were lately, have notes or ar
 /* `now_ms` is the wall clock. */
 void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
                       struct lock_survey *out);
+/* The same for one lock, also if the survey would leave it out. It borrows `name`. */
+struct lock_facts lock_survey_one(const struct node *node, mono_ms now, uint64_t now_ms,
+                                  struct cursor name);
 
 #endif

@@ -1,6 +1,5 @@
-#include "raftd/show/lock_survey.h"
+#include "core/survey/lock_survey.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "core/call/standby.h"
@@ -153,10 +152,10 @@ static bool find_note(void *is_found, const struct note *n)
 }
 
 /* Each status takes a survey, so it does not walk the line of a lock that has no note. */
-static void add_lock(const struct search *s, struct cursor name, const struct lock_record *r)
+static struct lock_facts facts_of(const struct search *s, struct cursor name,
+                                  const struct lock_record *r, uint32_t *steps)
 {
     const struct state *state = node_state(s->node);
-    struct lock_survey *all = s->survey;
     struct lock_hosts h = {.line = state_line(state, name.data, name.left)};
     bool has_note = false;
 
@@ -168,26 +167,59 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
     const bool is_blocked = !is_held && !is_paused && h.has_outsider;
     const bool was_left = !is_held && !is_paused && r && lock_verdict_is_abandoned(r, s->now_ms);
     const struct lock_marks m = lock_marks_of(state, name, h.line.first.lease);
-    const struct lock_facts f = {.name = name,
-                                 .record = r,
-                                 .waiting = h.line.length - is_held,
-                                 .holders = r ? r->log->holders : 0,
-                                 .failures = r ? r->log->failures : 0,
-                                 .is_held = is_held,
-                                 .is_abandoned = was_left || (is_blocked && h.is_service),
-                                 .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
-                                 .is_stuck = m.is_stuck,
-                                 .has_leftover = h.has_leftover,
-                                 .is_paused = is_paused,
-                                 .is_down = m.is_down,
-                                 .is_starting = m.is_starting && !is_paused,
-                                 .lacks_standby = h.lacks_standby,
-                                 .is_moving = m.is_evicted || m.is_stopping || m.is_starting,
-                                 .is_blocked = is_blocked};
 
-    all->steps += 1 + h.steps;
-    if (is_held || is_blocked || is_paused || (r && lock_verdict_is_visible(r, s->now_ms))) {
-        all->locks[all->count++] = f;
+    *steps += 1 + h.steps;
+    return (struct lock_facts){.name = name,
+                               .record = r,
+                               .waiting = h.line.length - is_held,
+                               .holders = r ? r->log->holders : 0,
+                               .failures = r ? r->log->failures : 0,
+                               .is_held = is_held,
+                               .is_abandoned = was_left || (is_blocked && h.is_service),
+                               .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
+                               .is_stuck = m.is_stuck,
+                               .has_standby = has_note ? h.standbys > 0 : h.line.length > 1,
+                               .has_leftover = h.has_leftover,
+                               .is_paused = is_paused,
+                               .is_down = m.is_down,
+                               .is_starting = m.is_starting && !is_paused,
+                               .lacks_standby = h.lacks_standby,
+                               .is_moving = m.is_evicted || m.is_stopping || m.is_starting,
+                               .is_blocked = is_blocked};
+}
+
+struct lock_facts lock_survey_one(const struct node *node, mono_ms now, uint64_t now_ms,
+                                  struct cursor name)
+{
+    const struct lock_record *r = lock_history_find(node_lock_history(node), name.data, name.left);
+
+    return facts_of(&(struct search){.node = node, .now = now, .now_ms = now_ms}, name,
+                    r && r->log ? r : NULL, &(uint32_t){0});
+}
+
+static int by_name(struct cursor a, struct cursor b)
+{
+    return span_order(a.data, a.left, b.data, b.left);
+}
+
+/* Most locks come in the order of their names, so few have to make room. */
+static void insert(struct lock_survey *all, const struct lock_facts *f)
+{
+    uint32_t at = all->count++;
+
+    for (; at > 0 && by_name(all->locks[at - 1].name, f->name) > 0; at--) {
+        all->locks[at] = all->locks[at - 1];
+    }
+    all->locks[at] = *f;
+}
+
+static void add_lock(const struct search *s, struct cursor name, const struct lock_record *r)
+{
+    struct lock_survey *all = s->survey;
+    const struct lock_facts f = facts_of(s, name, r, &all->steps);
+
+    if (f.is_held || f.is_blocked || f.is_paused || (r && lock_verdict_is_visible(r, s->now_ms))) {
+        insert(all, &f);
         all->abandoned += f.is_abandoned;
         all->flapping += f.is_flapping;
         all->stuck += f.is_stuck;
@@ -195,14 +227,6 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
         all->paused += f.is_paused;
         all->no_standby += f.lacks_standby;
     }
-}
-
-/* It also compares two facts, which begin with their names. */
-static int by_name(const void *first, const void *second)
-{
-    const struct cursor *a = first, *b = second;
-
-    return span_order(a->data, a->left, b->data, b->left);
 }
 
 static void add_unless_logged(const struct search *s, struct cursor name)
@@ -228,7 +252,7 @@ static bool add_noted_lock(void *search, const struct note *n)
     struct search *s = search;
 
     if (n->flags & (NOTE_SERVICE | NOTE_OUTSIDE | NOTE_STUCK | NOTE_STOPPING) &&
-        by_name(&n->name, &s->last)) {
+        by_name(n->name, s->last)) {
         s->last = n->name;
         if (!pauses_find(node_state(s->node), n->name).revision) {
             add_unless_logged(s, n->name);
@@ -251,5 +275,4 @@ void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
     pauses_each(node_state(node), add_paused_lock, &s);
     notes_each(node_state(node), cursor_over(NULL, 0), add_noted_lock, &s);
     out->steps += s.notes;
-    qsort(out->locks, out->count, sizeof *out->locks, by_name);
 }

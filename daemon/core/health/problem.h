@@ -1,0 +1,115 @@
+/* problem.h - the list of what is wrong with a cluster. Each view prints this list, and the verdict
+ * of health.h comes from it. problem_codes.h has the table of all problems.
+ *
+ * Pure. Threads: any. Ownership: plain data, which borrows only `onsets`. */
+#ifndef RAFTD_CORE_HEALTH_PROBLEM_H
+#define RAFTD_CORE_HEALTH_PROBLEM_H
+
+#include "base/buf.h"
+#include "core/health/onsets.h"
+#include "core/health/problem_codes.h"
+
+#define PROBLEM_SYMBOL(symbol, ...) PROBLEM_##symbol,
+enum problem_code { PROBLEM_CODES(PROBLEM_SYMBOL) PROBLEM_CODE_COUNT };
+#undef PROBLEM_SYMBOL
+
+enum problem_severity { SEVERITY_WARNING, SEVERITY_CRITICAL };
+
+enum problem_kind { /* of its subject */
+                    SUBJECT_CLUSTER,
+                    SUBJECT_MEMBER,
+                    SUBJECT_APPLICATION,
+                    SUBJECT_LOCK,
+                    SUBJECT_JOB,
+                    SUBJECT_SITE,
+};
+
+enum {
+    /* It makes the cluster degraded. So it is listed at once, as a warning until its delay is over.
+     * Other problems are listed only after their delay. */
+    PROBLEM_DEGRADES = 1,
+    PROBLEM_LOCAL = 2,   /* each member finds it for itself, also without a leader */
+    PROBLEM_IN_LINE = 4, /* the line of the verdict has it, also beside worse ones */
+    PROBLEM_IS_HEAD = 8, /* that line begins with it */
+    PROBLEM_HEADLINE = PROBLEM_IS_HEAD | PROBLEM_LOCAL | PROBLEM_DEGRADES,
+};
+
+struct problem_row {
+    const char *word, *meaning, *advice;
+    enum problem_kind kind;
+    enum problem_severity severity;
+    uint32_t delay_ms;
+    unsigned flags;
+};
+extern const struct problem_row problem_table[PROBLEM_CODE_COUNT];
+
+const char *problem_severity_word(enum problem_severity severity);
+const char *problem_kind_word(enum problem_kind kind);
+/* PROBLEM_CODE_COUNT: no code has this word. */
+enum problem_code problem_code_of(const void *word, size_t size);
+
+enum {
+    PROBLEMS_MAX = 32,
+    PROBLEM_SUBJECT_SIZE = 256,
+    PROBLEM_TEXT_SIZE = 1024,
+    PROBLEM_ADVICE_SIZE = 512,
+};
+
+struct problem {
+    enum problem_code code;
+    enum problem_severity severity;
+    uint32_t member; /* of the kind SUBJECT_MEMBER; else 0 */
+    uint64_t age_ms;
+    uint32_t proving_ms; /* a new copy has run for so long, but does not count as up yet */
+    bool has_lasted;     /* its delay is over */
+    bool degrades;       /* it makes the cluster degraded */
+    bool is_minor;       /* any local user could have caused it */
+    /* A name, in which %XX stands for %, a control character or a byte that is not UTF-8. "": the
+     * subject is the cluster, or is hidden. */
+    char subject[PROBLEM_SUBJECT_SIZE];
+    char text[PROBLEM_TEXT_SIZE];     /* it names the subject, and has no full stop at its end */
+    char advice[PROBLEM_ADVICE_SIZE]; /* whole sentences */
+};
+
+struct problem_list {
+    /* The caller sets these, and zeros the counts: */
+    struct onsets *onsets; /* NULL: each problem is as old as its draft says */
+    bool hides_locks;      /* the names of locks and jobs */
+    bool is_partial;       /* there is no leader's report, so services and findings are missing */
+
+    uint32_t count, left_out;
+    bool degrades;                      /* one of them does, also one that is left out */
+    struct problem items[PROBLEMS_MAX]; /* the worst first */
+};
+
+#define PROBLEM_EACH(p, list)                                                                      \
+    for (const struct problem *(p) = (list)->items; (p) < (list)->items + (list)->count; (p)++)
+
+struct problem_draft {
+    enum problem_code code;
+    struct cursor subject; /* a name. A member without one is shown by its id */
+    uint32_t member;
+    uint64_t age_ms;    /* if it is known to be older than this look */
+    bool has_own_times; /* `age_ms` is final, and `lasted_ms` is held against the delay */
+    uint64_t lasted_ms;
+    uint32_t proving_ms;
+    bool is_minor;
+    bool degrades;      /* after its delay, although the table does not say so */
+    const char *advice; /* NULL: that of the table */
+};
+
+struct cursor problem_subject(const char *name); /* `name` may be NULL */
+/* The key of its onset. */
+uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t member);
+
+/* Adds a problem, unless its delay hides it. `format` makes its text. A full list leaves out the
+ * least important problem. */
+void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
+                 ...) __attribute__((format(printf, 3, 4)));
+/* Returns the subject as problem_add() stores it, for the text of the problem. */
+struct problem_name {
+    char text[PROBLEM_SUBJECT_SIZE];
+};
+struct problem_name problem_name(struct cursor subject);
+
+#endif

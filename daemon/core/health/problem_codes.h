@@ -1,0 +1,141 @@
+/* problem_codes.h - the table of all that can be wrong with a cluster.
+ *
+ * The list of problems, the manual and the peer protocol read it. Scripts depend on each word.
+ *
+ * X(symbol, word, kind of subject, severity, delay in seconds, flags, meaning, advice)
+ * NAME in an advice stands for the subject. problem.h explains the flags. */
+#ifndef RAFTD_CORE_HEALTH_PROBLEM_CODES_H
+#define RAFTD_CORE_HEALTH_PROBLEM_CODES_H
+
+/* clang-format off */
+#define PROBLEM_CODES(X) \
+    X(NO_QUORUM, "no_quorum", CLUSTER, CRITICAL, 5, PROBLEM_HEADLINE, \
+      "Too few voters answer or can write, so no write is possible and services stop.", \
+      "Start the voters that are missing, or repair the network. If they are lost for good, see man raftd-recovery.") \
+    X(NO_LEADER, "no_leader", CLUSTER, CRITICAL, 10, PROBLEM_HEADLINE, \
+      "Enough voters answer, but they elect no leader.", \
+      "Run raftctl status on each voter, and repair the disk or the link that it names. If the hosts are slow, raise election_timeout.") \
+    X(NO_CLAIM, "no_claim", MEMBER, CRITICAL, 10, PROBLEM_DEGRADES, \
+      "The leader may not act, because the other voters do not answer in time.", \
+      "Repair the disks and the links of the voters. If the hosts are slow, raise election_timeout.") \
+    X(TWO_CLUSTERS, "two_clusters", CLUSTER, CRITICAL, 0, PROBLEM_DEGRADES | PROBLEM_LOCAL, \
+      "The hosts form two clusters, so each service can run twice.", \
+      "Stop the clients, and keep one of the two clusters: see man raftd-recovery.") \
+    X(LOST_MEMBERS_RUN, "lost_members_run", CLUSTER, WARNING, 0, 0, \
+      "Members that a recovery has left out are running again, without a leader.", \
+      "Run raftctl reset on those hosts, and add them again.") \
+    X(QUOTA_FULL, "quota_full", CLUSTER, CRITICAL, 0, PROBLEM_DEGRADES | PROBLEM_LOCAL, \
+      "The data has reached storage.state_max_bytes, so new keys are refused.", \
+      "Delete keys or leases, or raise storage.state_max_bytes on all members.") \
+    X(SETTINGS_DIFFER, "settings_differ", CLUSTER, WARNING, 0, PROBLEM_IN_LINE, \
+      "A setting that has to be the same on all members is not.", \
+      "Give it the same value in each raftd.conf, and reload or restart those members.") \
+    X(SITE_HOLDS_QUORUM, "site_holds_quorum", SITE, WARNING, 0, 0, \
+      "The loss of one site would end the quorum.", \
+      "Put a voter at a further site, or demote one at NAME, so that the other sites have a majority.") \
+    \
+    X(APPLICATION_DOWN, "application_down", APPLICATION, CRITICAL, 10, PROBLEM_DEGRADES, \
+      "An application that follows the leader runs nowhere, keeps failing, or has not passed its check since a failure.", \
+      "Find the cause in the journal of the application's unit. Repair or roll back the application, and start it on each voter.") \
+    X(APPLICATION_STOPPED, "application_stopped", APPLICATION, WARNING, 10, 0, \
+      "An application was stopped on all hosts.", \
+      "Start NAME again. If it was stopped for good, this warning ends after 10 minutes.") \
+    X(APPLICATION_NO_STANDBY, "application_no_standby", APPLICATION, WARNING, 5, 0, \
+      "An application runs, but no other voter could take it over.", \
+      "Start NAME on another voter, or repair and restart it there.") \
+    X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
+      "The service under a lock has no holder, or has not passed its check since a failure.", \
+      "Run raftctl locks and raftctl history --lock NAME to find the cause. Repair a host, or start the service again. If it was stopped for good, run raftctl forget NAME.") \
+    X(LOCK_STUCK, "lock_stuck", LOCK, CRITICAL, 0, 0, \
+      "The holder of a lock cannot stop its work, so no other host starts.", \
+      "End the process that raftctl locks names, or turn that host off.") \
+    X(LOCK_LEFTOVER, "lock_leftover", LOCK, CRITICAL, 0, 0, \
+      "A host has lost a lock, and cannot stop a unit. Two hosts may write to one disk.", \
+      "Stop the unit that raftctl locks names on that host, or turn the host off.") \
+    X(LOCK_STOPPED, "lock_stopped", LOCK, WARNING, 10, 0, \
+      "The service under a lock was stopped or drained on all hosts.", \
+      "Start the service again, or undrain a host. If it was stopped for good, run raftctl forget NAME.") \
+    X(LOCK_PAUSED, "lock_paused", LOCK, WARNING, 0, 0, \
+      "A lock is paused, so no other host takes over.", \
+      "When the work is done, run raftctl resume NAME.") \
+    X(LOCK_NO_STANDBY, "lock_no_standby", LOCK, WARNING, 5, 0, \
+      "The service under a lock runs, but no other host could take it over.", \
+      "Start the service on another host, or repair a host that raftctl locks shows as out or unfit.") \
+    X(LOCK_FLAPS, "lock_flaps", LOCK, WARNING, 0, 0, \
+      "In the last 10 minutes, 5 holders of a lock have failed, or the lock has had 60 holders.", \
+      "Repair the cause that raftctl history --lock NAME shows. This warning ends within 10 minutes after that.") \
+    X(JOB_FAILED, "job_failed", JOB, WARNING, 0, 0, \
+      "The last run of a job of raftctl once has failed.", \
+      "Repair the job: its next success ends this warning. If the job was removed, run raftctl once NAME --forget.") \
+    \
+    X(NOT_MEMBER, "not_member", MEMBER, WARNING, 10, PROBLEM_HEADLINE, \
+      "This node is in no cluster: not yet, or no longer.", \
+      "Form a cluster, or add this node to one. If the node was removed, run raftctl reset on it.") \
+    X(MEMBER_CUT_OFF, "member_cut_off", MEMBER, CRITICAL, 10, PROBLEM_HEADLINE, \
+      "This member cannot reach the leader or the voters, so it cannot serve its clients.", \
+      "Let the firewall pass the connections from NAME to the other members.") \
+    X(MEMBER_BEHIND, "member_behind", MEMBER, CRITICAL, 10, PROBLEM_HEADLINE, \
+      "This member hears the leader, but does not apply its changes in time.", \
+      "Repair the disk of NAME, or wait until that member has received its snapshot.") \
+    X(MEMBER_SILENT, "member_silent", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
+      "A member does not answer.", \
+      "Start raftd on NAME, or repair the network. If that host is lost for good, run raftctl remove-server NAME.") \
+    X(MEMBER_LAGS, "member_lags", MEMBER, WARNING, 5, PROBLEM_DEGRADES, \
+      "A voter is far behind the leader, or needs a snapshot.", \
+      "Wait until NAME has caught up. If it does not, repair its disk or its link.") \
+    X(MEMBER_DRAINED, "member_drained", MEMBER, WARNING, 10, 0, \
+      "A member is drained, so it takes no locks and runs no jobs.", \
+      "When the work on NAME is done, run raftctl undrain there.") \
+    X(VOTER_UNSTEADY, "voter_unsteady", MEMBER, WARNING, 0, 0, \
+      "A voter has dropped out three times in 10 minutes.", \
+      "Repair the network or the host of NAME. This warning ends within 10 minutes after that.") \
+    X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 10, 0, \
+      "A voter is down, and a learner that has caught up could replace it.", \
+      "If NAME does not return soon, remove it, and promote the learner.") \
+    X(LINK_MISSING, "link_missing", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
+      "A member cannot reach another one, although both run.", \
+      "Run raftctl status on NAME, which says why. Let the firewall pass the members' port in both directions.") \
+    X(ADDRESS_MISSING, "address_missing", MEMBER, CRITICAL, 0, 0, \
+      "A host no longer has the address that the other members dial.", \
+      "Give NAME its address back, or set the new one as advertise in [node] and restart raftd there.") \
+    \
+    X(DISK_STALLED, "disk_stalled", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
+      "A write to a member's disk is overdue, so that member cannot store writes.", \
+      "Look for disk errors in the kernel's log on NAME, and repair that disk.") \
+    X(DISK_LOW, "disk_low", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
+      "A member's disk has only the space left that raftd has reserved.", \
+      "Free space on the file system of data_dir on NAME.") \
+    X(DISK_SLOW, "disk_slow", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
+      "A member's disk is so slow that elections may fail.", \
+      "Take other load off the disk of NAME, or raise election_timeout on all members.") \
+    X(FILES_LOST, "files_lost", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
+      "The files of a running member were deleted or replaced.", \
+      "Do not restart raftd on NAME yet. If the files were only moved or hidden, put them back. Otherwise run raftctl backup FILE there. Then rebuild NAME, or restore that backup if no majority has its files: see \"Lost or damaged files\" in man raftd-recovery.") \
+    X(FILES_DAMAGED, "files_damaged", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
+      "The log or the state of a member has a wrong checksum.", \
+      "Check the disk of NAME, and rebuild that member: a restart does not help. If it is the only voter, first run raftctl backup FILE, and restore that: see \"Lost or damaged files\" in man raftd-recovery.") \
+    X(FILES_UNCHECKED, "files_unchecked", MEMBER, WARNING, 5, 0, \
+      "A member could not check its files in time.", \
+      "Check the disk of NAME, its kernel log, and the permissions of data_dir. This warning ends with the next check that succeeds.") \
+    X(BACKUP_FAILED, "backup_failed", MEMBER, WARNING, 0, 0, \
+      "The last raftctl backup --keep on a member has failed.", \
+      "Repair the cause, and run the backup on NAME again.") \
+    \
+    X(TLS_REFUSED, "tls_refused", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
+      "A member could make no new connection, because of a certificate's dates or its clock.", \
+      "Correct the clock of NAME, or renew the certificate or the authority that has expired.") \
+    X(CERTIFICATE_LAST_DAY, "certificate_last_day", MEMBER, CRITICAL, 0, 0, \
+      "The certificate of a member expires within a day.", \
+      "Run raftctl invite NAME --renew where the authority's key is, and raftctl join on NAME.") \
+    X(CERTIFICATE_EXPIRES, "certificate_expires", MEMBER, WARNING, 0, 0, \
+      "The certificate of a member expires within 14 days.", \
+      "Run raftctl invite NAME --renew where the authority's key is, and raftctl join on NAME.") \
+    X(CERTIFICATE_NOT_LOADED, "certificate_not_loaded", MEMBER, WARNING, 0, 0, \
+      "The files of [tls] on a member are not the ones that raftd has loaded.", \
+      "Run raftctl reload on NAME.") \
+    X(AUTHORITY_EXPIRES, "authority_expires", MEMBER, WARNING, 0, 0, \
+      "An authority that a member trusts expires within 30 days.", \
+      "Replace the authority, as tls.md describes. If it is no longer used, remove it from tls.ca on NAME.")
+/* clang-format on */
+
+#endif

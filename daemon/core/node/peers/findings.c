@@ -1,0 +1,152 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "core/node/internal.h"
+
+#define FINDING_EACH(f, n)                                                                         \
+    for (__typeof__ (&*(n)->findings.items)(f) = (n)->findings.items;                              \
+         (f) && (f) < (n)->findings.items + (n)->findings.count; (f)++)
+
+void findings_free(struct node *n)
+{
+    mem_free(n->findings.items);
+    onsets_done(&n->findings.onsets);
+}
+
+struct onsets *node_onsets(struct node *n)
+{
+    return &n->findings.onsets;
+}
+
+static struct peer_finding *find(const struct node *n, raft_id member, enum problem_code code)
+{
+    FINDING_EACH(f, n)
+    {
+        if (f->member == member && f->code == code) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+/* Stores a finding in place of the earlier one with its member and code. */
+static void put(struct node *n, const struct peer_finding *finding)
+{
+    struct findings *all = &n->findings;
+    struct peer_finding *place = find(n, finding->member, finding->code);
+
+    if (!place) {
+        all->items = mem_grow(all->items, all->count, &all->capacity, sizeof *all->items);
+        place = &all->items[all->count++];
+    }
+    *place = *finding;
+}
+
+void node_set_finding_on(struct node *n, raft_id member, enum problem_code code, const char *detail)
+{
+    struct peer_finding *old = find(n, member, code);
+    struct peer_finding finding = {.code = code, .member = member, .by = n->config.raft.id};
+
+    n->findings.has_news |= !old != !detail;
+    if (detail) {
+        (void)snprintf(finding.detail, sizeof finding.detail, "%s", detail);
+        put(n, &finding);
+    } else if (old) {
+        *old = n->findings.items[--n->findings.count];
+    }
+}
+
+void node_set_finding(struct node *n, enum problem_code code, const char *detail)
+{
+    node_set_finding_on(n, n->config.raft.id, code, detail);
+}
+
+/* What one member has found on another counts only while that member leads. */
+static bool counts(const struct node *n, const struct peer_finding *f)
+{
+    return f->member == n->config.raft.id && f->by == f->member
+               ? true
+               : membership_find(raft_membership(n->raft), f->member) &&
+                     (f->by == f->member || f->by == view_of(n).leader);
+}
+
+bool node_has_finding(const struct node *n, raft_id member, enum problem_code code)
+{
+    const struct peer_finding *f = find(n, member, code);
+
+    return f && counts(n, f);
+}
+
+const struct peer_finding *node_next_finding(const struct node *n, uint32_t *at)
+{
+    while (*at < n->findings.count) {
+        const struct peer_finding *f = &n->findings.items[(*at)++];
+
+        if (counts(n, f)) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+bool findings_take_news(struct node *n)
+{
+    const bool has_news = n->findings.has_news;
+
+    n->findings.has_news = false;
+    return has_news;
+}
+
+/* Critical findings come first, in case not all fit. */
+struct peer_problems findings_tell(const struct node *n)
+{
+    const raft_id self = n->config.raft.id;
+    const bool leads = view_of(n).state == RAFT_LEADER;
+    struct peer_finding told[PEER_FINDINGS_MAX];
+    uint32_t count = 0;
+
+    for (int severity = SEVERITY_CRITICAL; severity >= SEVERITY_WARNING; severity--) {
+        FINDING_EACH(f, n)
+        {
+            if ((int)problem_table[f->code].severity == severity && count < PEER_FINDINGS_MAX &&
+                counts(n, f) && (leads || (f->member == self && f->by == self))) {
+                told[count++] = *f;
+            }
+        }
+    }
+    return (struct peer_problems){count ? blob_copy(told, count * sizeof *told) : NULL,
+                                  onsets_tell(&n->findings.onsets, n->now)};
+}
+
+/* Is this a finding that the message replaces? A node knows best what it has found on itself. */
+static bool is_told_by(const struct node *n, const struct peer_finding *f, raft_id from,
+                       bool is_report)
+{
+    const raft_id self = n->config.raft.id;
+
+    return is_report ? f->member != self || f->by != self : f->member == from && f->by == from;
+}
+
+void findings_take(struct node *n, raft_id from, const struct peer_problems *told, bool is_report)
+{
+    const struct blob *list = told->findings;
+    uint32_t kept = 0;
+
+    FINDING_EACH(f, n)
+    {
+        if (!is_told_by(n, f, from, is_report)) {
+            n->findings.items[kept++] = *f;
+        }
+    }
+    n->findings.count = kept;
+    for (size_t i = 0; list && i < list->size / sizeof(struct peer_finding); i++) {
+        const struct peer_finding *f = (const struct peer_finding *)(const void *)list->data + i;
+
+        if (is_told_by(n, f, from, is_report)) {
+            put(n, f);
+        }
+    }
+    if (is_report || view_of(n).state == RAFT_LEADER) {
+        onsets_take(&n->findings.onsets, told->onsets, n->now, is_report);
+    }
+}

@@ -1,0 +1,166 @@
+/* The problems of the applications that follow the leader. */
+#include "core/survey/look.h"
+
+#define CELL_EACH(c, a, t)                                                                         \
+    for (const struct application_cell *(c) = (a)->on; (c) < (a)->on + (t)->members_count; (c)++)
+
+/* Any local user can start a program with a name. Such an application is only down while the table
+ * says so, and raises no warning of its own. */
+static bool is_minor(const struct table_column *a)
+{
+    return a->rank != APPLICATION_TRUSTED && !a->is_expected;
+}
+
+/* Has the leader's copy yet to last, because two copies in a row have failed before it? */
+static bool is_on_probation(const struct application_table *t, const struct table_column *a)
+{
+    const uint64_t row_ms = (uint64_t)a->on[t->leader].since_ms + 3 * OUTAGE_PROOF_MS;
+    uint32_t crashes = 0;
+
+    CELL_EACH(c, a, t)
+    {
+        crashes += c->lost_ms < row_ms ? c->crashes : 0;
+    }
+    return a->proving_ms && crashes > 1;
+}
+
+static bool is_up(const struct application_table *t, const struct table_column *a)
+{
+    return a->state == APPLICATION_DONE ||
+           (a->state == APPLICATION_RUNS && !a->on[t->leader].is_starting &&
+            !is_on_probation(t, a));
+}
+
+/* Returns the age of the last crash on any member; UINT64_MAX: there was none. */
+static uint64_t failed_ms(const struct application_table *t, const struct table_column *a)
+{
+    uint64_t age_ms = UINT64_MAX;
+
+    CELL_EACH(c, a, t)
+    {
+        age_ms = c->crashes ? min_u64(age_ms, c->lost_ms) : age_ms;
+    }
+    return age_ms;
+}
+
+/* Has the leader's copy had all its time to pass its check? */
+static bool is_overdue(const struct application_cell *own)
+{
+    return own->is_starting && own->since_ms > (own->start_ms ? own->start_ms : OUTAGE_START_MS);
+}
+
+static void add_down(const struct look *l, const struct table_column *a,
+                     const struct problem_draft *draft)
+{
+    struct buf text = BUF_INIT;
+
+    if (l->in->put_application) {
+        l->in->put_application(l->in->arg, a, &text);
+    } else {
+        buf_printf(&text, "%s is down", problem_name(draft->subject).text);
+    }
+    problem_add(l->list, draft, "the application %s", buf_str(&text));
+    buf_done(&text);
+}
+
+/* Judges an application that is not up. What the table calls down is listed at once, and the rest
+ * when it has lasted. */
+static void find_outage(const struct look *l, const struct application_table *t,
+                        const struct table_column *a, struct problem_draft draft)
+{
+    const struct application_cell *own = &a->on[t->leader];
+    const bool is_down = a->is_down && application_is_down(node_application_state(l->node));
+    const bool is_stopped = a->state == APPLICATION_NOWHERE && !a->is_down;
+    const struct outage_facts facts = {.failed_ms = failed_ms(t, a),
+                                       .is_failing =
+                                           is_down || is_overdue(own) || l->follows_election,
+                                       .is_stopped = is_stopped};
+
+    if (draft.is_minor && !is_down) {
+        return;
+    }
+    const bool has_failed = outage_note(l, facts, &draft);
+    draft.proving_ms =
+        cell_is_connected(own) && !own->is_starting && a->proving_ms ? own->since_ms : 0;
+    if (is_stopped && a->key.kind == KIND_NAMED) {
+        draft.code = PROBLEM_APPLICATION_STOPPED;
+        draft.lasted_ms = draft.age_ms;
+        problem_add(l->list, &draft, "the application %s was stopped on all hosts", a->key.name);
+    } else if (is_down || (has_failed && draft.lasted_ms >= problem_table[draft.code].delay_ms)) {
+        l->out->applications_down |= UINT64_C(1) << (a - t->columns);
+        add_down(l, a, &draft);
+    }
+}
+
+/* Warns if no other voter could take over a running application. */
+static void find_standby(const struct look *l, const struct application_table *t,
+                         const struct table_column *a, struct problem_draft draft)
+{
+    bool had_one = false, has_failed = false;
+
+    for (uint32_t i = 0; i < t->members_count; i++) {
+        const struct application_cell *c = &a->on[i];
+        const struct node_member_health *m = look_member(l, t->members[i].id);
+        const bool could_lead = m && m->role == RAFT_VOTER && raft_can_write(m->ability) &&
+                                !t->members[i].host.is_drained;
+        const bool waits = could_lead && (cell_replaces(c, &a->on[t->leader]) ||
+                                          table_has_only_counts(&t->members[i]));
+        const bool is_suspect = c->suspect_ms && (c->crashes || c->failed_ms != APPLICATION_NEVER);
+
+        if (i == t->leader) {
+            continue;
+        }
+        if (waits && !is_suspect) {
+            return;
+        }
+        has_failed |= waits;
+        had_one |= cell_is_connected(c) || cell_ended_ms(c) < APPLICATION_MEMORY_MS;
+    }
+    draft.code = PROBLEM_APPLICATION_NO_STANDBY;
+    if (has_failed) { /* no restart is under way, so it needs no delay */
+        draft.has_own_times = true;
+        draft.age_ms =
+            onsets_note(l->list->onsets, problem_key(draft.code, draft.subject, 0), 0, false);
+        draft.lasted_ms = UINT64_MAX;
+    }
+    if (has_failed || !draft.is_minor) {
+        outage_warn_of_standby(l, &draft, had_one || a->is_expected,
+                               has_failed ? "has failed on each standby" : "has no standby");
+    }
+}
+
+void applications_find(const struct look *l)
+{
+    const struct application_table *t = node_applications(l->node);
+    const enum application_state state = node_application_state(l->node);
+
+    TABLE_EACH (a, t) {
+        const struct application_label label = application_label(&a->key);
+        const struct problem_draft draft = {.code = PROBLEM_APPLICATION_DOWN,
+                                            .subject = problem_subject(label.text),
+                                            .is_minor = is_minor(a)};
+
+        if (l->list->is_partial || !state || t->leader == t->members_count) {
+            outage_recall(l, draft);
+        } else if (a->state == APPLICATION_NONE || !t->members[t->leader].tells_names) {
+            continue;
+        } else if (!is_up(t, a)) {
+            find_outage(l, t, a, draft);
+        } else if (a->key.kind == KIND_NAMED) {
+            find_standby(l, t, a, draft);
+        }
+    }
+    if (!l->list->is_partial && application_is_down(state) &&
+        !l->out->applications_down) { /* only the leader knows it */
+        add_down(l, NULL, &(struct problem_draft){.code = PROBLEM_APPLICATION_DOWN});
+    }
+}
+
+void applications_put_names(const struct look *l, struct buf *out)
+{
+    TABLE_EACH (a, node_applications(l->node)) {
+        if (a->key.kind == KIND_NAMED) {
+            buf_printf(out, "%s%s", out->size ? ", " : "", a->key.name);
+        }
+    }
+}

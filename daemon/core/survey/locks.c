@@ -1,0 +1,300 @@
+/* The problems of locks and jobs. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "core/native/lock.h"
+#include "core/native/once.h"
+#include "core/node/locks/lock_verdict.h"
+#include "core/survey/look.h"
+
+struct lock { /* all that the rules need to know of one lock */
+    const struct lock_facts *facts;
+    struct lock_marks holder;
+    struct problem_name name;
+    bool is_listed;
+    bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
+    uint64_t silent_ms; /* of that holder's member; 0: it answers */
+    uint64_t held_ms;   /* since the last change */
+    const struct lock_change *end; /* of the last holder; NULL: none is known */
+};
+
+static uint64_t age_of(const struct look *l, uint64_t at_ms)
+{
+    return l->in->wall_ms > at_ms ? l->in->wall_ms - at_ms : 0;
+}
+
+static bool is_listed(const struct look *l, struct cursor name)
+{
+    for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
+        const char *listed = l->in->listed->names[i];
+
+        if (strlen(listed) == name.left && memcmp(listed, name.data, name.left) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the last change before `next` that has ended a holder; NULL: there is none. */
+static const struct lock_change *end_before(const struct lock_log *log,
+                                            const struct lock_change *next)
+{
+    while (next > log->changes) {
+        if (lock_cause_is_end((--next)->cause)) {
+            return next;
+        }
+    }
+    return NULL;
+}
+
+static struct lock lock_of(const struct look *l, const struct lock_facts *f)
+{
+    const struct state *state = node_state(l->node);
+    const uint64_t lease = state_line(state, f->name.data, f->name.left).first.lease;
+    const struct note note = notes_find(state, f->name, lease);
+    const struct lock_record *r = f->record;
+    struct lock k = {.facts = f,
+                     .holder = lock_marks_of(state, f->name, lease),
+                     .name = problem_name(f->name),
+                     .is_listed = is_listed(l, f->name),
+                     .is_supervised = note.flags & (NOTE_SERVICE | NOTE_STARTS) || note.setup,
+                     .held_ms = r ? age_of(l, r->since_ms) : UINT64_MAX,
+                     .end = r ? end_before(r->log, r->log->changes + r->log->count) : NULL};
+    const struct node_member_health *member = look_member(l, k.holder.member);
+
+    k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
+    return k;
+}
+
+/* ---- Up or down ---- */
+
+/* Has the holder yet to last, because two holders in a row have failed before it? */
+static bool is_on_probation(const struct lock *k)
+{
+    if (!k->end || !lock_verdict_is_failure(k->end) || k->held_ms >= OUTAGE_PROOF_MS) {
+        return false;
+    }
+    const struct lock_change *before = end_before(k->facts->record->log, k->end);
+
+    return before && lock_verdict_is_failure(before) &&
+           k->end->at_ms < before->at_ms + 3 * OUTAGE_PROOF_MS;
+}
+
+static bool is_up(const struct lock *k)
+{
+    return k->facts->is_held && !k->facts->is_moving && !k->silent_ms && !k->holder.is_down &&
+           !is_on_probation(k);
+}
+
+/* Is a host outside the queue for another reason than a drain? */
+static bool has_faulty_host(const struct look *l, const struct lock *k)
+{
+    struct lock_hosts hosts;
+
+    lock_hosts_read(l->node, l->in->now, k->facts->name, &hosts);
+    for (uint32_t i = 0; i < hosts.unready_count; i++) {
+        if (strcmp(hosts.unready[i].state, "drained") != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A holder whose lease has expired was last known to run one TTL before that. */
+static struct outage_facts outage_of(const struct look *l, const struct lock *k)
+{
+    const struct lock_facts *f = k->facts;
+    const bool has_failed = k->end && lock_verdict_is_failure(k->end);
+    const uint64_t ended_ms = k->end ? age_of(l, k->end->at_ms) + k->end->ttl_ms : 0;
+    const bool is_new =
+        has_failed && age_of(l, k->end->at_ms) < 2 * SURVEY_LOOK_MS; /* the holder */
+
+    if (!f->is_held) {
+        const bool is_failing = k->is_listed || has_faulty_host(l, k);
+
+        return (struct outage_facts){.down_ms = ended_ms,
+                                     .failed_ms = has_failed ? ended_ms : UINT64_MAX,
+                                     .is_failing = is_failing,
+                                     .is_stopped = !is_failing && !has_failed};
+    }
+    return (struct outage_facts){
+        .down_ms = is_new ? ended_ms : k->silent_ms,
+        .failed_ms = has_failed ? ended_ms : UINT64_MAX,
+        .is_failing = k->silent_ms || k->holder.is_failing || k->holder.is_down || f->is_stuck ||
+                      (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS)};
+}
+
+/* Appends the state of a lock that is down, and how its last holder has left. */
+static void put_why(const struct look *l, const struct lock *k, struct buf *out)
+{
+    const raft_id holder = k->holder.member;
+    const struct lock_facts *f = k->facts;
+
+    if (f->is_paused) {
+        buf_put_str(out, "it is paused");
+    } else if (!f->is_held) {
+        buf_printf(out, "it has no holder, and %s",
+                   f->is_blocked ? "each of its hosts is out" : "no host waits for it");
+    } else {
+        buf_printf(out, "its holder%s%s %s", holder ? " on " : "",
+                   holder ? node_label(l->node, holder).text : "",
+                   k->silent_ms ? "does not answer, and keeps the lock until its lease expires"
+                   : k->holder.is_failing ? "fails its check, and no other host is better"
+                   : f->is_starting       ? "has not passed its check yet"
+                   : f->is_moving         ? "is stopping"
+                                          : "has not run for 10s yet");
+    }
+    if (k->end && !k->silent_ms) {
+        buf_printf(out, ". The last change was %s ago: ",
+                   human_duration_text(age_of(l, k->end->at_ms)).text);
+        lock_verdict_put_reason(k->end, node_member_name(l->node, k->end->previous), out);
+    }
+}
+
+/* Judges a service that is not up. */
+static void find_outage(const struct look *l, const struct lock *k)
+{
+    struct problem_draft draft = {
+        .code = PROBLEM_LOCK_DOWN, .subject = k->facts->name, .degrades = k->is_listed};
+    const struct outage_facts facts = outage_of(l, k);
+    const bool has_failed = outage_note(l, facts, &draft);
+    struct buf why = BUF_INIT;
+
+    if (facts.is_stopped) {
+        draft.code = PROBLEM_LOCK_STOPPED;
+        draft.lasted_ms = draft.age_ms;
+        problem_add(l->list, &draft, "the service of the lock %s was %s on all hosts", k->name.text,
+                    k->facts->is_blocked ? "stopped or drained" : "stopped");
+    } else if (has_failed && (!k->facts->is_stuck || k->is_listed)) {
+        draft.proving_ms = k->facts->is_held && !k->facts->is_moving && is_on_probation(k)
+                               ? (uint32_t)k->held_ms
+                               : 0;
+        draft.advice = k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
+                       : k->is_listed ? "Run raftctl locks and raftctl history --lock NAME to find "
+                                        "the cause. Repair a host, or "
+                                        "start the service again. If it was stopped for good, take "
+                                        "it out of locks in [cluster]."
+                                      : NULL;
+        put_why(l, k, &why);
+        problem_add(l->list, &draft, "the service of the lock %s is down: %s", k->name.text,
+                    buf_str(&why));
+    }
+    buf_done(&why);
+}
+
+/* ---- All problems of a lock ---- */
+
+static void add(const struct look *l, const struct lock *k, enum problem_code code,
+                const char *text)
+{
+    problem_add(l->list, &(struct problem_draft){.code = code, .subject = k->facts->name},
+                "the lock %s %s", k->name.text, text);
+}
+
+static void find_standby(const struct look *l, const struct lock *k)
+{
+    const struct lock_facts *f = k->facts;
+
+    if (!f->has_standby) {
+        outage_warn_of_standby(
+            l, &(struct problem_draft){.code = PROBLEM_LOCK_NO_STANDBY, .subject = f->name},
+            f->lacks_standby || k->is_listed || (f->record && f->record->had_waiter),
+            "has no standby");
+    }
+}
+
+/* A free lock has no holder whose note could tell a service from a job. So the guess of
+ * lock_verdict.h counts then. */
+static void find_of_lock(const struct look *l, const struct lock_facts *f)
+{
+    const struct lock k = lock_of(l, f);
+    const bool is_service = k.is_listed || k.is_supervised || f->is_abandoned;
+
+    if (l->list->is_partial) {
+        outage_recall(l, (struct problem_draft){.code = PROBLEM_LOCK_DOWN,
+                                                .subject = f->name,
+                                                .degrades = k.is_listed});
+        return;
+    }
+    if (is_service && !is_up(&k) &&
+        (!f->is_paused || (k.is_listed && (f->is_down || !f->is_held)))) {
+        find_outage(l, &k);
+    } else if (is_service && !f->is_paused) {
+        find_standby(l, &k);
+    }
+    if (f->is_stuck) {
+        add(l, &k, PROBLEM_LOCK_STUCK, "is stuck: its holder cannot stop its work");
+    }
+    if (f->has_leftover) {
+        add(l, &k, PROBLEM_LOCK_LEFTOVER,
+            "has a leftover: a host without the lock cannot stop a unit");
+    }
+    if (f->is_paused) {
+        add(l, &k, PROBLEM_LOCK_PAUSED,
+            f->is_down ? "is paused, and its service is down" : "is paused");
+    }
+    if (f->is_flapping) {
+        add(l, &k, PROBLEM_LOCK_FLAPS, "changes its holder often");
+    }
+}
+
+void locks_find(const struct look *l)
+{
+    for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
+        const struct lock_facts listed = lock_survey_one(l->node, l->in->now, l->in->wall_ms,
+                                                         problem_subject(l->in->listed->names[i]));
+
+        find_of_lock(l, &listed);
+    }
+    for (uint32_t i = 0; i < l->locks->count; i++) {
+        if (!is_listed(l, l->locks->locks[i].name)) {
+            find_of_lock(l, &l->locks->locks[i]);
+        }
+    }
+}
+
+void locks_put_names(const struct look *l, struct buf *out)
+{
+    for (uint32_t i = 0; i < l->locks->count && out->size < PROBLEM_TEXT_SIZE / 2; i++) {
+        const struct lock k = lock_of(l, &l->locks->locks[i]);
+
+        if (k.is_listed || k.is_supervised) {
+            buf_printf(out, "%s%s", out->size ? ", " : "", k.name.text);
+        }
+    }
+}
+
+/* ---- Jobs ---- */
+
+struct jobs {
+    const struct look *look;
+    uint32_t count;
+};
+
+static bool find_of_job(void *arg, const struct run_record *r)
+{
+    enum { JOBS_MAX = 10000 }; /* a look has to be quick */
+    struct jobs *jobs = arg;
+    const struct look *l = jobs->look;
+    const struct run_result result = run_result(node_state(l->node), r);
+    const struct problem_draft draft = {.code = PROBLEM_JOB_FAILED,
+                                        .subject = cursor_over(r->name, r->name_size),
+                                        .age_ms = age_of(l, r->began_ms + r->took_ms)};
+
+    if (result.failures == 1) {
+        problem_add(l->list, &draft, "the job %s has failed on %s",
+                    problem_name(draft.subject).text,
+                    problem_name(cursor_over(r->host, r->host_size)).text);
+    } else if (result.failures) {
+        problem_add(l->list, &draft, "the job %s has failed %" PRIu32 " times in a row",
+                    problem_name(draft.subject).text, result.failures);
+    }
+    return ++jobs->count < JOBS_MAX;
+}
+
+void jobs_find(const struct look *l)
+{
+    if (!l->list->is_partial) {
+        runs_each(node_state(l->node), find_of_job, &(struct jobs){.look = l});
+    }
+}

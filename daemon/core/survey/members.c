@@ -1,0 +1,166 @@
+/* The facts about the members, and their problems that core/health does not find itself. */
+#include <stdio.h>
+
+#include "core/raft/membership.h"
+#include "core/survey/look.h"
+
+/* Does this node hand over, or wait for claims of the previous leader? Then `reason` says so. */
+static bool leadership_moves(const struct look *l)
+{
+    const struct node_public *p = &l->public;
+
+    return p->state == NODE_HANDING_OVER ||
+           (p->state == NODE_LEADER && p->leader == l->self && !p->is_leader);
+}
+
+/* It is no fault that a learner catches up. */
+static const char *lag_text(const struct node_member_health *m)
+{
+    static const char *const texts[RAFT_ABILITY_COUNT] = {
+        [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
+
+    return m->role == RAFT_VOTER ? texts[m->ability] : NULL;
+}
+
+/* NULL: there is none. */
+static const char *tls_fault_text(const struct node *node, const struct node_member_health *m)
+{
+    static const char *const texts[PEER_TLS_FAULTS] = {
+        [PEER_TLS_EXPIRED] = "its certificate has expired",
+        [PEER_TLS_EARLY] = "its certificate is not valid yet by its clock",
+        [PEER_TLS_AUTHORITY_EXPIRED] = "its authority has expired",
+        [PEER_TLS_WRONG_CLOCK] = "its clock refuses the certificate of another member"};
+
+    return m->answers ? texts[node_member_tls(node, m->id).fault] : NULL;
+}
+
+/* Each such voter is lost as soon as its links break. */
+static uint32_t voters_with_tls_fault(const struct node *node, const struct node_health *now)
+{
+    uint32_t count = 0;
+
+    for (const struct node_member_health *m = now->members; m < now->members + now->count; m++) {
+        count += m->role == RAFT_VOTER && m->ability == RAFT_SOUND && tls_fault_text(node, m);
+    }
+    return count;
+}
+
+static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh, raft_id id)
+{
+    uint32_t lacks = 0;
+
+    for (uint32_t i = 0; i < now->count; i++) {
+        lacks |= (uint32_t)mesh_lacks(mesh, MESH_LASTING, id, now->members[i].id) << i;
+    }
+    return lacks;
+}
+
+/* Such a member reports a stalled disk, so that members of earlier releases do not count on it. */
+static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk disk)
+{
+    return disk == PEER_DISK_STALLED && (node_has_finding(node, id, PROBLEM_FILES_LOST) ||
+                                         node_has_finding(node, id, PROBLEM_FILES_DAMAGED));
+}
+
+void members_facts(const struct look *l, struct health_member *members, struct health_facts *out)
+{
+    const struct node_health *now = l->members;
+    const struct node_public *p = &l->public;
+    const bool untold = p->leader && now->by == 0; /* the leader's report is missing */
+    struct node_links links;
+
+    node_links_get(l->node, now, &links);
+    links.tolerates -= min_u32(links.tolerates, voters_with_tls_fault(l->node, now));
+    l->out->unlinked =
+        now->tally.sound > now->need ? now->tally.sound - now->need - links.tolerates : 0;
+    l->out->is_unsettled = links.is_unsettled;
+    *out = (struct health_facts){.self = l->self,
+                                 .name = node_member_name(l->node, l->self),
+                                 .state = node_state_text(p->state),
+                                 .leader_known = p->leader != 0,
+                                 .is_behind = p->is_behind,
+                                 .is_cut_off = p->is_cut_off,
+                                 .moves = leadership_moves(l),
+                                 .voters = now->voters,
+                                 .need = now->need,
+                                 .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,
+                                 .unable = now->tally.reachable - now->tally.able,
+                                 .low = now->tally.able - now->tally.sound,
+                                 .unlinked = l->out->unlinked,
+                                 .proving_ms = l->in->proving_ms,
+                                 .disk = peer_disk_text(l->in->disk),
+                                 .has_bad_files = has_bad_files(l->node, l->self, l->in->disk),
+                                 .free_bytes = l->in->free_bytes,
+                                 .reserve_bytes = l->in->reserve_bytes,
+                                 .members = members,
+                                 .members_count = untold ? 0 : now->count};
+    for (uint32_t i = 0; i < out->members_count; i++) {
+        const struct node_member_health *m = &now->members[i];
+
+        members[i] = (struct health_member){.id = m->id,
+                                            .name = node_member_name(l->node, m->id),
+                                            .answers = m->answers,
+                                            .silent_ms = m->silent_ms,
+                                            .disk = peer_disk_text(m->disk),
+                                            .has_bad_files = has_bad_files(l->node, m->id, m->disk),
+                                            .lag = lag_text(m),
+                                            .no_return = tls_fault_text(l->node, m),
+                                            .lacks = lacks_of(now, &links.mesh, m->id)};
+    }
+}
+
+/* A difference does not change the verdict: a script that changes a setting on one member after
+ * the other waits for `health` in between. */
+static void find_differences(const struct look *l)
+{
+    struct health_settings members[RAFT_MEMBERS_MAX];
+    struct buf text = BUF_INIT, all = BUF_INIT;
+
+    for (uint32_t i = 0; i < l->members->count; i++) {
+        const raft_id id = l->members->members[i].id;
+        const struct node_settings told = node_member_settings(l->node, id);
+
+        members[i] = (struct health_settings){id,
+                                              node_member_name(l->node, id),
+                                              {[HEALTH_ELECTION_TIMEOUT] = told.election_timeout_ms,
+                                               [HEALTH_HEARTBEAT] = told.heartbeat_ms,
+                                               [HEALTH_STATE_MAX] = told.state_max_bytes,
+                                               [HEALTH_USERS] = told.users,
+                                               [HEALTH_APPLICATIONS] = told.applications}};
+    }
+    for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
+        text.size = 0;
+        health_put_difference(members, l->members->count, i, &text);
+        (void)snprintf(l->out->differences[i], sizeof l->out->differences[i], "%s", buf_str(&text));
+        buf_printf(&all, "%s%s", all.size && text.size ? "; " : "", buf_str(&text));
+    }
+    if (all.size && !l->list->is_partial) {
+        problem_add(l->list, &(struct problem_draft){.code = PROBLEM_SETTINGS_DIFFER}, "%s",
+                    buf_str(&all));
+    }
+    buf_done(&text);
+    buf_done(&all);
+}
+
+/* Without a leader's report, the findings of the other members may be outdated. */
+void members_find(const struct look *l)
+{
+    const struct peer_finding *f;
+
+    for (uint32_t at = 0; (f = node_next_finding(l->node, &at));) {
+        const struct problem_draft draft = look_draft_on(l, f->code, f->member);
+
+        if (!l->list->is_partial || f->by == l->self) {
+            problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);
+        }
+    }
+    for (uint32_t i = 0; i < l->members->count && !l->list->is_partial; i++) {
+        const raft_id id = l->members->members[i].id;
+        const struct problem_draft draft = look_draft_on(l, PROBLEM_MEMBER_DRAINED, id);
+
+        if (node_member_host(l->node, id).is_drained) {
+            problem_add(l->list, &draft, "%s is drained", node_label(l->node, id).text);
+        }
+    }
+    find_differences(l);
+}

@@ -1,0 +1,82 @@
+#include <string.h>
+
+#include "core/survey/look.h"
+
+/* Each adds one family of problems. Among equally bad problems, the list keeps this order. */
+static void (*const families[])(const struct look *l) = {applications_find, locks_find,
+                                                         members_find, jobs_find};
+
+struct sentences { /* that the facts borrow */
+    struct buf reason, quota, advice, services;
+};
+
+/* Splits the node's reason into the problems that it names, and adds what the facts lack. */
+static void add_sentences(const struct look *l, struct sentences *s, struct health_facts *facts)
+{
+    const char *rest = l->public.reason + l->public.two_clusters_at;
+    const char *advice = l->list->is_partial ? node_quorum_advice(l->node, NULL) : NULL;
+
+    buf_put(&s->reason, l->public.reason, l->public.two_clusters_at);
+    (void)node_quota_is_full(l->node, &s->quota);
+    if (advice) {
+        buf_printf(&s->advice, "%c%s.", advice[0] & ~0x20, advice + 1);
+    }
+    if (l->list->is_partial) {
+        applications_put_names(l, &s->services);
+    }
+    if (l->list->is_partial && !l->in->hides_locks) {
+        locks_put_names(l, &s->services);
+    }
+    facts->reason = buf_str(&s->reason);
+    facts->two_clusters = rest + strspn(rest, "; ");
+    facts->quota = buf_str(&s->quota);
+    facts->quorum_advice = advice ? buf_str(&s->advice) : NULL;
+    facts->services = buf_str(&s->services);
+}
+
+static void judge(const struct look *l, struct buf *line)
+{
+    struct health_member members[RAFT_MEMBERS_MAX];
+    struct sentences sentences = {0};
+    struct health_facts facts;
+
+    members_facts(l, members, &facts);
+    add_sentences(l, &sentences, &facts);
+    health_find(&facts, l->list);
+    for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
+        families[i](l);
+    }
+    l->out->verdict = health_judge(&facts, l->list, line);
+    buf_done(&sentences.reason);
+    buf_done(&sentences.quota);
+    buf_done(&sentences.advice);
+    buf_done(&sentences.services);
+}
+
+void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
+                 struct survey_result *out, struct buf *line)
+{
+    struct look l = {.node = node,
+                     .in = in,
+                     .self = node_id(node),
+                     .members = &out->members,
+                     .locks = in->locks,
+                     .list = &out->problems,
+                     .out = out};
+
+    node_public_get(node, in->now, &l.public);
+    node_health_get(node, in->now, &out->members);
+    out->applications_down = 0;
+    l.list->count = l.list->left_out = 0;
+    l.list->degrades = false;
+    l.list->onsets = node_onsets(node);
+    l.list->hides_locks = in->hides_locks;
+    l.list->is_partial =
+        !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
+    l.follows_election =
+        survey->term && survey->term != l.public.term && !node_was_handed_over(node);
+    onsets_begin_look(l.list->onsets, in->now);
+    judge(&l, line);
+    onsets_end_look(l.list->onsets, !l.list->is_partial);
+    survey->term = l.list->is_partial ? survey->term : l.public.term;
+}

@@ -1,0 +1,49 @@
+/* survey.h - makes the list of problems (core/health/problem.h) and the verdict from what a node
+ * knows. The daemon and the simulator run the same code.
+ *
+ * Pure. Threads: that of the node. Ownership: the input is borrowed for the call. All zeros is a new
+ * `struct survey`, which is kept for as long as the node. */
+#ifndef RAFTD_CORE_SURVEY_SURVEY_H
+#define RAFTD_CORE_SURVEY_SURVEY_H
+
+#include "core/health/differences.h"
+#include "core/health/health.h"
+#include "core/node/node.h"
+#include "core/survey/lock_survey.h"
+
+enum { SURVEY_LOOK_MS = 500 }; /* the caller looks at least this often */
+
+struct survey {
+    raft_term term; /* at the last look with a leader's report */
+};
+
+struct survey_input {
+    mono_ms now;
+    uint64_t wall_ms;
+    bool hides_locks;                      /* as in struct problem_list */
+    const struct application_list *listed; /* [cluster] locks; may be NULL */
+    const struct lock_survey *locks;       /* lock_survey_take() */
+    enum peer_disk disk;
+    uint64_t free_bytes, reserve_bytes; /* of that disk, or HEALTH_UNKNOWN */
+    /* Appends where an application that is down has failed and waits, and why it does not move. May
+     * be NULL. `column` is NULL if the leader tells no names. */
+    void (*put_application)(const void *arg, const struct table_column *column, struct buf *out);
+    uint32_t proving_ms; /* as in struct health_facts */
+    const void *arg;
+};
+
+struct survey_result {
+    struct problem_list problems;
+    struct health verdict;
+    struct node_health members;
+    uint32_t unlinked;                                        /* as in struct health_facts */
+    bool is_unsettled;                                        /* as in struct node_links */
+    char differences[HEALTH_SETTINGS][PROBLEM_TEXT_SIZE / 2]; /* "": all members agree */
+    uint64_t applications_down; /* a bit for each column of node_applications() that is down */
+};
+
+/* Looks at the node, and appends the line of the verdict. The node notes the onsets. */
+void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
+                 struct survey_result *out, struct buf *line);
+
+#endif
