@@ -10,6 +10,7 @@ import pytest
 from exec_jobs import FAILED, Exec
 from harness import wait_until
 from needs import needs_cgroups, needs_namespaces
+from problems import await_end, await_problem
 from unit_hosts import UNITS
 from views import sample
 
@@ -126,6 +127,7 @@ def test_after_a_kill_of_the_whole_unit_only_the_clean_up_releases(hosts):
     assert not a.runs() and not (a.dir / "mounted").exists() and not os.listdir(a.dir / "run/raftd-lock/m")
 
 
+@pytest.mark.problem("lock_stuck")
 def test_a_busy_mount_keeps_the_lock(hosts):
     a, b = hosts
     first, _ = pair(hosts, "--ttl", "1h")
@@ -133,10 +135,13 @@ def test_a_busy_mount_keeps_the_lock(hosts):
     a.node.ok("step-down", "--lock", "m", "--no-wait")
     first.said("stuck: data.mount is active", 30)
     assert not a.runs() and not b.runs()
+    await_problem(b.node, "lock_stuck", "m", "critical")
     (a.dir / "busy").unlink()
     b.until_it_runs()
+    await_end(b.node, "lock_stuck")
 
 
+@pytest.mark.problem("lock_leftover")
 @pytest.mark.parametrize("how", ["lost", "killed", "restarted"])
 def test_a_host_without_the_lock_reports_its_busy_mount(hosts, how):
     """After a kill, ExecStopPost= reports it, and then the next raftctl."""
@@ -160,9 +165,11 @@ def test_a_host_without_the_lock_reports_its_busy_mount(hosts, how):
             wait_until(lambda: "m: n1 is stuck without the lock: data.mount is active" in
                        node.run("locks", text=True).stderr, 30, "locks shows it")
             assert " LEFTOVER" in node.run("locks", text=True).stdout and sample(node, "leftover") == 1
+            await_problem(node, "lock_leftover", "m", "critical")
         finally:
             (a.dir / "busy").unlink()
     wait_until(lambda: sample(node, "leftover") == 0, 30, "the note has ended")
+    await_end(node, "lock_leftover")
 
 
 def test_a_reload_keeps_the_record_of_a_mount_that_is_left(hosts):

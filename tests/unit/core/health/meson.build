@@ -1,2 +1,4 @@
 exe = executable('test_health', 'test_health.c', dependencies: [health, cmocka], kwargs: unit_build)
 tests += {'core/health/health': {'program': exe}}
+tests += {'core/health/problem': {'program': executable('test_problem', 'test_problem.c', dependencies: [health, cmocka],
+  kwargs: unit_build)}}

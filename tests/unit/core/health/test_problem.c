@@ -1,0 +1,146 @@
+/* The list of problems, and their onsets. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "core/health/problem.h"
+
+static void add(struct problem_list *list, enum problem_code code, const char *subject,
+                bool is_minor)
+{
+    const struct problem_draft draft = {
+        .code = code, .subject = problem_subject(subject), .is_minor = is_minor};
+
+    problem_add(list, &draft, "%s is wrong", subject);
+}
+
+/* One look that finds only this problem. */
+static const struct problem *look(struct onsets *onsets, uint64_t now, enum problem_code code)
+{
+    static struct problem_list list;
+
+    list = (struct problem_list){.onsets = onsets};
+    onsets_begin_look(onsets, now);
+    add(&list, code, "a", false);
+    onsets_end_look(onsets, true);
+    return list.count ? list.items : NULL;
+}
+
+static void tell(const struct onsets *from, uint64_t sent, struct onsets *to, uint64_t now,
+                 bool is_of_leader)
+{
+    struct blob *told = onsets_tell(from, sent);
+
+    onsets_take(to, told, now, is_of_leader);
+    blob_unref(told);
+}
+
+static void a_problem_has_its_severity_after_its_delay(void **state)
+{
+    struct onsets o = {0};
+
+    (void)state;
+    assert_null(look(&o, 1000, PROBLEM_LOCK_DOWN));
+    assert_null(look(&o, 10999, PROBLEM_LOCK_DOWN));
+    assert_int_equal(look(&o, 11000, PROBLEM_LOCK_DOWN)->severity, SEVERITY_CRITICAL);
+    /* One that degrades is listed at once. */
+    assert_int_equal(look(&o, 12000, PROBLEM_APPLICATION_DOWN)->severity, SEVERITY_WARNING);
+    assert_int_equal(look(&o, 22000, PROBLEM_APPLICATION_DOWN)->severity, SEVERITY_CRITICAL);
+    assert_null(look(&o, 23000, PROBLEM_LOCK_DOWN)); /* it had ended */
+    onsets_done(&o);
+}
+
+static void a_look_without_a_leader_ends_only_local_conditions(void **state)
+{
+    struct onsets o = {0};
+    uint64_t age_ms;
+
+    (void)state;
+    onsets_begin_look(&o, 1000);
+    (void)onsets_note(&o, 1, 5000, false); /* from before this clock began */
+    (void)onsets_note(&o, 2, 0, true);
+    onsets_end_look(&o, true);
+    onsets_begin_look(&o, 2000);
+    onsets_end_look(&o, false);
+    assert_true(onsets_find(&o, 1, &age_ms));
+    assert_int_equal(age_ms, 6000);
+    assert_false(onsets_find(&o, 2, &age_ms));
+    onsets_done(&o);
+}
+
+static void the_time_of_the_leader_counts(void **state)
+{
+    struct onsets leader = {0}, cut_off = {0}, restarted = {0};
+
+    (void)state;
+    (void)look(&cut_off, 1000, PROBLEM_JOB_FAILED);
+    (void)look(&leader, 500, PROBLEM_LOCK_PAUSED);
+    (void)look(&leader, 60000, PROBLEM_JOB_FAILED);
+    tell(&cut_off, 70000, &leader, 70000, false);
+    assert_int_equal(look(&leader, 70000, PROBLEM_JOB_FAILED)->age_ms, 10000);
+    tell(&leader, 70000, &cut_off, 70000, true);
+    assert_int_equal(look(&cut_off, 70000, PROBLEM_JOB_FAILED)->age_ms, 10000);
+
+    /* A leader learns what began before its own start. */
+    (void)look(&restarted, 100, PROBLEM_JOB_FAILED);
+    tell(&cut_off, 80000, &restarted, 200, false);
+    assert_int_equal(look(&restarted, 200, PROBLEM_JOB_FAILED)->age_ms, 20000);
+    onsets_done(&leader);
+    onsets_done(&cut_off);
+    onsets_done(&restarted);
+}
+
+static void names_without_rights_push_nothing_out(void **state)
+{
+    static struct problem_list list;
+    const struct problem_draft minor = {
+        .code = PROBLEM_APPLICATION_DOWN, .age_ms = 60000, .is_minor = true};
+
+    (void)state;
+    add(&list, PROBLEM_JOB_FAILED, "first", false);
+    for (int i = 0; i < 2 * PROBLEMS_MAX; i++) {
+        problem_add(&list, &minor, "down");
+    }
+    add(&list, PROBLEM_LOCK_PAUSED, "last", false);
+    assert_int_equal(list.count, PROBLEMS_MAX);
+    assert_int_equal(list.left_out, PROBLEMS_MAX + 2);
+    assert_int_equal(list.items[0].severity, SEVERITY_CRITICAL);
+    assert_string_equal(list.items[PROBLEMS_MAX - 2].subject, "first");
+    assert_string_equal(list.items[PROBLEMS_MAX - 1].subject, "last");
+}
+
+static void subjects_are_escaped_or_hidden(void **state)
+{
+    static struct problem_list list;
+    char name[600];
+
+    (void)state;
+    add(&list, PROBLEM_LOCK_PAUSED, "a%\n\xff\xc3\xa4", false);
+    assert_string_equal(list.items[0].subject, "a%25%0A%FF\xc3\xa4");
+    assert_non_null(strstr(list.items[0].advice, "raftctl resume a%25%0A%FF\xc3\xa4."));
+    list.hides_locks = true;
+    add(&list, PROBLEM_LOCK_PAUSED, "secret", false);
+    assert_string_equal(list.items[1].subject, "");
+    assert_string_equal(list.items[1].text, "a lock is paused, so no other host takes over");
+    assert_null(strstr(list.items[1].advice, "secret"));
+    memset(name, 1, sizeof name);
+    assert_in_range(strlen(problem_name(cursor_over(name, sizeof name)).text), 250, 255);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_problem_has_its_severity_after_its_delay),
+        cmocka_unit_test(a_look_without_a_leader_ends_only_local_conditions),
+        cmocka_unit_test(the_time_of_the_leader_counts),
+        cmocka_unit_test(names_without_rights_push_nothing_out),
+        cmocka_unit_test(subjects_are_escaped_or_hidden),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
