@@ -131,7 +131,7 @@ enum voter_verdict {
     VOTER_FEWER_LINKS,
     /* Its priority does not help: */
     VOTER_HAS_FAILED,
-    VOTER_RELAPSED,
+    VOTER_FAILED_AGAIN,
     VOTER_REPEATS_JOB,
     /* There is no reason to move: */
     VOTER_UNKNOWN, /* it tells no names */

@@ -27,7 +27,7 @@ static const struct {
     [VOTER_EARLIER] = {"earlier_release", "a voter runs a release without priorities"},
     [VOTER_FEWER_LINKS] = {"fewer_links", "@ reaches fewer members than $"},
     [VOTER_HAS_FAILED] = {"has_failed", "@ is suspect after a loss of #" RESTART_THERE},
-    [VOTER_RELAPSED] = {"relapsed", "# failed on @ after the last return" RESTART_THERE},
+    [VOTER_FAILED_AGAIN] = {"failed_again", "# failed on @ after the last return" RESTART_THERE},
     [VOTER_REPEATS_JOB] = {"repeats_job",
                            "@ would run the finished job # again. Stop that waiting copy"},
     [VOTER_UNKNOWN] = {"unknown", NULL},

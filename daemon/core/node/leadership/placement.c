@@ -298,7 +298,7 @@ static struct placement by_priority(const struct application_table *t, uint32_t 
         const struct application_cell *other = &a->on[member];
 
         if (other->failed_again && cell_is_connected(other)) {
-            return (struct placement){VOTER_RELAPSED, a, .wait_ms = 0};
+            return (struct placement){VOTER_FAILED_AGAIN, a, .wait_ms = 0};
         }
         if (other->suspect_ms) {
             return (struct placement){VOTER_HAS_FAILED, a, .wait_ms = other->suspect_ms};

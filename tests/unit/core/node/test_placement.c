@@ -152,11 +152,12 @@ static void say_table(void)
 static void say_verdicts(void)
 {
     static const char *const names[VOTER_VERDICTS] = {
-        "-",        "lacks",       "suspect",     "no-rights", "learner",     "silent",
-        "unable",   "drained",     "transfer",    "removal",   "low-space",   "stepped-down",
-        "unheard",  "maintained",  "maintenance", "earlier",   "fewer-links", "has-failed",
-        "relapsed", "repeats-job", "unknown",     "no-better", "paced",       "pauses",
-        "waits",    "preferred",   "try",         "better"};
+        "-",         "lacks",        "suspect",    "no-rights",    "learner",
+        "silent",    "unable",       "drained",    "transfer",     "removal",
+        "low-space", "stepped-down", "unheard",    "maintained",   "maintenance",
+        "earlier",   "fewer-links",  "has-failed", "failed-again", "repeats-job",
+        "unknown",   "no-better",    "paced",      "pauses",       "waits",
+        "preferred", "try",          "better"};
     raft_id via = 1;
 
     run(600); /* for the next report */
