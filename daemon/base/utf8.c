@@ -108,3 +108,13 @@ size_t utf8_count_plain(const uint8_t *p, size_t size)
     }
     return i;
 }
+
+size_t utf8_cut(const char *text, size_t size_max)
+{
+    size_t size = strnlen(text, size_max);
+
+    while (size && ((uint8_t)text[size] & 0xc0) == 0x80) {
+        size--;
+    }
+    return size;
+}

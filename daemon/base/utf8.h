@@ -15,6 +15,9 @@ size_t utf8_sequence(const uint8_t *p, size_t left);
 /* How many of the first bytes are printable ASCII, and no quote or backslash. */
 size_t utf8_count_plain(const uint8_t *p, size_t size);
 
+/* Returns the size of the whole characters of `text` that fit into `size_max` bytes. */
+size_t utf8_cut(const char *text, size_t size_max);
+
 /* The character in a well-formed sequence. */
 uint32_t utf8_decode(const uint8_t *p, size_t size);
 

@@ -82,13 +82,9 @@ struct problem_name problem_name(struct cursor subject)
 /* Copies as many whole characters as fit. */
 static void copy_text(char *to, size_t size, struct buf *from)
 {
-    const char *text = buf_str(from);
-    size_t used = from->size < size ? from->size : size - 1;
+    const size_t used = utf8_cut(buf_str(from), size - 1);
 
-    while (used && ((uint8_t)text[used] & 0xc0) == 0x80) {
-        used--;
-    }
-    memcpy(to, text, used);
+    memcpy(to, from->data, used);
     to[used] = 0;
 }
 

@@ -92,6 +92,9 @@
     X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 10, 0, \
       "A voter is down, and a learner that has caught up could replace it.", \
       "If NAME does not return soon, remove it, and promote the learner.") \
+    X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
+      "In the last minute, a member has refused clients because of a limit.", \
+      "Run raftctl status on NAME, which says how to raise that limit, or stop some clients.") \
     X(LINK_MISSING, "link_missing", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
       "A member cannot reach another one, although both run.", \
       "Run raftctl status on NAME, which says why. Let the firewall pass the members' port in both directions.") \

@@ -148,8 +148,9 @@ void members_find(const struct look *l)
     const struct peer_finding *f;
 
     for (uint32_t at = 0; (f = node_next_finding(l->node, &at));) {
-        const struct problem_draft draft = look_draft_on(l, f->code, f->member);
+        struct problem_draft draft = look_draft_on(l, f->code, f->member);
 
+        draft.is_minor = f->code == PROBLEM_LIMIT_REACHED; /* any local user can connect */
         if (!l->list->is_partial || f->by == l->self) {
             problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);
         }

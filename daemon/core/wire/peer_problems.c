@@ -59,12 +59,15 @@ static struct blob *findings_decode(const Raftd__Peer__Problems *m)
     struct peer_finding findings[PEER_FINDINGS_MAX];
     uint32_t count = 0;
 
+    memset(findings, 0, sizeof findings); /* also the padding */
     for (size_t i = 0; i < m->n_findings && count < PEER_FINDINGS_MAX; i++) {
         const Raftd__Peer__Finding *f = m->findings[i];
         const enum problem_code code = problem_code_of(f->code.data, f->code.len);
 
         if (code != PROBLEM_CODE_COUNT && field_text_fits(&f->detail, PEER_DETAIL_SIZE)) {
-            findings[count] = (struct peer_finding){.code = code, .member = f->member, .by = f->by};
+            findings[count].code = code;
+            findings[count].member = f->member;
+            findings[count].by = f->by;
             field_copy_text(&f->detail, findings[count++].detail);
         }
     }

@@ -8,6 +8,7 @@ import pytest
 from admin_socket import ERRORS, AdminSocket, frame
 from grpc_client import Connection
 from harness import CALM, wait_until
+from problems import await_end, await_problem
 from views import metrics
 
 pytestmark = pytest.mark.usefixtures("many_descriptors")
@@ -190,3 +191,14 @@ def test_the_api_port_and_sidecars_share_the_descriptors(make_cluster, stack):
     connect(stack, node, 300)
     assert "raise LimitNOFILE" in refusal(node, "watch")
     node.ok("put", "k", "v")
+
+
+@pytest.mark.slow
+@pytest.mark.problem("limit_reached")
+def test_a_refusal_is_a_problem_for_a_minute(make_cluster):
+    node = small_node(make_cluster)
+    with contextlib.ExitStack() as sidecars:
+        follow(connect(sidecars, node, LIMIT))
+        refusal(node, "watch")
+        assert await_problem(node, "limit_reached", "n1")["summary"].endswith("at its limit for sidecars")
+    await_end(node, "limit_reached", seconds=90)

@@ -278,8 +278,9 @@ static void health_of_an_older_raftd(void **state)
                   "health    NO QUORUM: 1 of 3 voters reachable, 2 needed");
     expect_health("{" LED ",\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":null}}",
                   "health    degraded: a leader is known, but has not reported on the members yet");
-    expect_health("{" LED "," QUORUM(3, 2, 3) ",\"disk\":{\"state\":\"stalled\"}}",
-                  "health    degraded: 3 voters, tolerates 1 failure; disk stalled");
+    expect_health("{" LED
+                  "," QUORUM(3, 2, 3) ",\"node\":{\"id\":1},\"disk\":{\"state\":\"stalled\"}}",
+                  "health    degraded: 3 voters, tolerates 1 failure; node 1: disk stalled");
     expect_health("{\"state\":\"follower\",\"leader\":null," QUORUM(3, 2, 2) ",\"reason\":\"y\"}",
                   "health    NO LEADER: 2 of 3 voters reachable; y");
     expect_health("{\"state\":\"removed\",\"reason\":\"removed from x: stop it\"}",

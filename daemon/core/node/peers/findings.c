@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/utf8.h"
 #include "core/node/internal.h"
 
 #define FINDING_EACH(f, n)                                                                         \
@@ -50,6 +51,7 @@ void node_set_finding_on(struct node *n, raft_id member, enum problem_code code,
     n->findings.has_news |= !old != !detail;
     if (detail) {
         (void)snprintf(finding.detail, sizeof finding.detail, "%s", detail);
+        finding.detail[utf8_cut(detail, sizeof finding.detail - 1)] = 0;
         put(n, &finding);
     } else if (old) {
         *old = n->findings.items[--n->findings.count];

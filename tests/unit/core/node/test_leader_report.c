@@ -549,9 +549,43 @@ static void an_answer_to_an_earlier_process_is_not_fresh(void **state)
     rig_done(&g);
 }
 
+static void expect_finding(const struct rig *g, raft_id member, enum problem_code code,
+                           bool is_known)
+{
+    for (raft_id id = 1; id <= 3; id++) {
+        assert_true(!g->nodes[id] || node_has_finding(g->nodes[id], member, code) == is_known);
+    }
+}
+
+static void every_node_knows_the_findings_of_all(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_init(&g, 3, 3);
+    const raft_id leader = rig_leader(&g), follower = other_than(leader);
+    node_set_finding(g.nodes[follower], PROBLEM_BACKUP_FAILED, "no space");
+    node_set_finding_on(g.nodes[leader], follower, PROBLEM_LINK_MISSING, "by the leader");
+    rig_run(&g, 2000);
+    expect_finding(&g, follower, PROBLEM_BACKUP_FAILED, true);
+    expect_finding(&g, follower, PROBLEM_LINK_MISSING, true);
+
+    rig_kill(&g, leader); /* what it has found on others ends with its term */
+    rig_run(&g, 3000);
+    rig_restart(&g, leader);
+    rig_run(&g, 2000);
+    expect_finding(&g, follower, PROBLEM_BACKUP_FAILED, true);
+    expect_finding(&g, follower, PROBLEM_LINK_MISSING, false);
+    node_set_finding(g.nodes[follower], PROBLEM_BACKUP_FAILED, NULL);
+    rig_run(&g, 2000);
+    expect_finding(&g, follower, PROBLEM_BACKUP_FAILED, false);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_node_knows_the_findings_of_all),
         cmocka_unit_test(every_node_shows_what_the_leader_knows),
         cmocka_unit_test(a_member_that_never_answered_has_no_numbers),
         cmocka_unit_test(requests_of_one_turn_share_a_question),

@@ -342,6 +342,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         .application = (enum application_state)prng_range(p, 0, APPLICATION_STATES),
         .members_count = (uint32_t)prng_range(p, 0, RAFT_MEMBERS_MAX + 1),
     };
+    out->problems = sample_problems(p);
     for (uint32_t i = 0; i < out->members_count; i++) {
         out->members[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
         out->members[i].match = sample_number(p);
@@ -387,6 +388,7 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out)
         out->progress_ask.links = sample_links(p);
         out->progress_ask.host = sample_host(p);
         out->progress_ask.row = sample_row(p, APPLICATION_ROW_MAX);
+        out->progress_ask.problems = sample_problems(p);
         return;
     case PEER_PROGRESS:
         out->progress = mem_alloc(sizeof *out->progress);
@@ -532,6 +534,7 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
     assert_int_equal(a->last, b->last);
     assert_int_equal(a->members_count, b->members_count);
     assert_int_equal(a->application, b->application);
+    assert_problems_equal(&a->problems, &b->problems);
     for (uint32_t i = 0; i < a->members_count; i++) {
         assert_int_equal(a->members[i].id, b->members[i].id);
         assert_int_equal(a->members[i].match, b->members[i].match);
@@ -624,6 +627,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
                             sizeof(struct peer_links));
         assert_memory_equal(&a->progress_ask.host, &b->progress_ask.host, sizeof(struct peer_host));
         assert_row_equal(a->progress_ask.row, b->progress_ask.row);
+        assert_problems_equal(&a->progress_ask.problems, &b->progress_ask.problems);
         return;
     case PEER_PROGRESS:
         assert_progress_equal(a->progress, b->progress);

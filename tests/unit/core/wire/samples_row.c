@@ -79,3 +79,31 @@ void assert_row_equal(const struct blob *a, const struct blob *b)
                             sizeof(struct application_entry));
     }
 }
+
+struct peer_problems sample_problems(struct prng *p)
+{
+    struct peer_finding findings[PEER_FINDINGS_MAX];
+    struct told_onset onsets[ONSETS_TOLD_MAX];
+    const bool has_many = prng_chance(p, 20000);
+    const size_t count = prng_range(p, 0, has_many ? PEER_FINDINGS_MAX + 1 : 2);
+    const size_t ages = prng_range(p, 0, has_many ? ONSETS_TOLD_MAX + 1 : 2);
+
+    memset(findings, 0, sizeof findings);
+    for (size_t i = 0; i < count; i++) {
+        findings[i].code = (enum problem_code)prng_range(p, 0, PROBLEM_CODE_COUNT);
+        findings[i].member = (raft_id)prng_range(p, 1, UINT32_MAX);
+        findings[i].by = (raft_id)prng_range(p, 1, UINT32_MAX);
+        memset(findings[i].detail, 'x', prng_range(p, 0, PEER_DETAIL_SIZE));
+    }
+    for (size_t i = 0; i < ages; i++) {
+        onsets[i] = (struct told_onset){prng_range(p, 0, UINT64_MAX), prng_range(p, 0, 1ULL << 42)};
+    }
+    return (struct peer_problems){count ? blob_copy(findings, count * sizeof *findings) : NULL,
+                                  ages ? blob_copy(onsets, ages * sizeof *onsets) : NULL};
+}
+
+void assert_problems_equal(const struct peer_problems *a, const struct peer_problems *b)
+{
+    assert_blob_equal(a->findings, b->findings);
+    assert_blob_equal(a->onsets, b->onsets);
+}
