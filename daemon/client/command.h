@@ -60,6 +60,7 @@ struct command {
     /* For a command that changes something: what to do if no answer came, so that the outcome is
      * unknown. NULL: the command only asks. */
     const char *unanswered;
+    bool is_order;    /* the history of all members has it, with its user */
     bool progress;    /* replies before the last one report progress */
     bool awaits_stop; /* a signal is its normal end: SIGHUP, SIGINT and SIGTERM stay blocked */
     bool no_batch;    /* not allowed as a line of `batch`, like all commands with `run` */

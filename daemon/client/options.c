@@ -213,6 +213,8 @@ const struct option ctl_options[OPT_COUNT] = {
                         "the member NAME is to trust no other authority, and no node without TLS"},
     [OPT_HOST] = {"host", 0, OPTION_TEXT, "NAME[,...]", 0, 0, NULL,
                   "more names or IP addresses for the certificate, which HTTPS clients use"},
+    [OPT_ALL] = {"all", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                 "also the problems, and the orders of operators"},
 };
 #pragma GCC diagnostic pop
 
@@ -236,6 +238,7 @@ static const struct {
     {"evict", OPT_FENCE, "only while the holder has the fence N"},
     {"step-down", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"transfer", OPT_FENCE, "with --lock: only while the holder has the fence N"},
+    {"report", OPT_UNIT, "also the whole journal of this unit; can be repeated"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"init", OPT_FORCE, DESPITE_CALLS},
     {"bootstrap", OPT_FORCE, DESPITE_CALLS},

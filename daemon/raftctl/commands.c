@@ -14,6 +14,7 @@
 #include "raftctl/data/commands.h"
 #include "raftctl/follow/follow.h"
 #include "raftctl/help.h"
+#include "raftctl/history/commands.h"
 #include "raftctl/keys/commands.h"
 #include "raftctl/keys/keys.h"
 #include "raftctl/keys/leases.h"
@@ -46,6 +47,7 @@ const struct command command_table[] = {
      .call = verdict_ask_started,
      .render = render_status},
     {.name = "add-server",
+     .is_order = true,
      .args = "[ID] HOST[:PORT]",
      .options = {OPT_LEARNER, OPT_NO_WAIT},
      .needs = NEEDS_OPERATOR,
@@ -67,6 +69,7 @@ const struct command command_table[] = {
      .render = render_member,
      .advise = advise_of_newcomer},
     {.name = "promote",
+     .is_order = true,
      .args = "MEMBER",
      .options = {OPT_FORCE},
      .needs = NEEDS_OPERATOR,
@@ -81,6 +84,7 @@ const struct command command_table[] = {
      .call = changes_ask,
      .render = render_member},
     {.name = "demote",
+     .is_order = true,
      .args = "MEMBER",
      .options = {OPT_FORCE, OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
@@ -97,6 +101,7 @@ const struct command command_table[] = {
      .run_dry = preview_run,
      .render = render_member},
     {.name = "step-down",
+     .is_order = true,
      .options = {OPT_IF_LEADER, OPT_UNLESS_EXEC, OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_LEADER,
@@ -121,6 +126,7 @@ const struct command command_table[] = {
      .render = render_move,
      .advise = advise_of_warnings},
     {.name = "transfer",
+     .is_order = true,
      .args = "MEMBER",
      .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
      .needs = NEEDS_OPERATOR,
@@ -142,6 +148,7 @@ const struct command command_table[] = {
      .render = render_move,
      .advise = advise_of_warnings},
     {.name = "remove-server",
+     .is_order = true,
      .args = "MEMBER",
      .options = {OPT_FORCE, OPT_DRY_RUN, OPT_CONFIG},
      .needs = NEEDS_OPERATOR,
@@ -155,6 +162,7 @@ const struct command command_table[] = {
      .run_dry = preview_run,
      .render = render_removed},
     {.name = "replace-server",
+     .is_order = true,
      .args = "OLD [NEW] HOST[:PORT]",
      .options = {OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
@@ -175,6 +183,7 @@ const struct command command_table[] = {
      .render = render_replaced,
      .advise = advise_of_differences},
     {.name = "set-address",
+     .is_order = true,
      .args = "MEMBER HOST[:PORT]",
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
@@ -194,6 +203,7 @@ const struct command command_table[] = {
      .render = render_address,
      .advise = advise_if_silent},
     {.name = "maintain",
+     .is_order = true,
      .args = "[-- CMD...]",
      .usage_status = SUPERVISOR_FAILED,
      .options = {OPT_REBOOT, OPT_CHECK, OPT_WAIT_TIMEOUT, OPT_FORCE, OPT_DRY_RUN, OPT_RELEASE,
@@ -259,6 +269,7 @@ const struct command command_table[] = {
      .examples = new_authority_examples,
      .run = new_authority_run},
     {.name = "raise-level",
+     .is_order = true,
      .args = "[LEVEL]",
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
@@ -320,20 +331,24 @@ const struct command command_table[] = {
      .call = verdict_ask_started,
      .render = render_members},
     {.name = "history",
-     .options = {OPT_LOCK},
+     .options = {OPT_ALL, OPT_LOCK},
      .help = "when and why the leader, or a lock's holder, changed",
      .details =
          "The changes that this node has seen, oldest first, in local time. GAP is the "
          "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
-         "--lock, each row is a new holder of that lock, or none. GAP is the time without a "
+         "--all, it also has each problem with its length, and each order, such as `step-down` or "
+         "`maintain`, with its user, its member and its result. Only users with rights see the "
+         "users.\n\nWith --lock, each row is a new holder of that lock, or none. GAP is the time "
+         "without a "
          "holder. If it begins with <=, it is an upper limit that includes the TTL of "
          "an expired lease, and a time without a leader. REASON says why the previous holder left. "
          "With --json, `cause` has the word on the left:",
      .terms = lock_causes,
      .examples = "  raftctl history\n"
+                 "  raftctl history --all\n"
                  "  raftctl history --lock mail\n",
-     .fill = fill_history,
-     .render = render_history},
+     .fill = timeline_fill,
+     .render = timeline_render},
     {.name = "wait",
      .options = {OPT_FOR, OPT_LOCK},
      .required = {OPT_FOR},
@@ -455,6 +470,7 @@ const struct command command_table[] = {
      .render = render_holder,
      .run_watch = holders_watch},
     {.name = "pause",
+     .is_order = true,
      .args = "NAME",
      .names_lock = true,
      .options = {OPT_STOP},
@@ -474,6 +490,7 @@ const struct command command_table[] = {
      .call = pauses_change_lock,
      .render = render_pause},
     {.name = "resume",
+     .is_order = true,
      .args = "NAME",
      .names_lock = true,
      .needs = NEEDS_OPERATOR,
@@ -489,6 +506,7 @@ const struct command command_table[] = {
      .call = pauses_change_lock,
      .render = render_pause},
     {.name = "drain",
+     .is_order = true,
      .options = {OPT_FORCE, OPT_DRY_RUN},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
@@ -510,6 +528,7 @@ const struct command command_table[] = {
      .judge = judge_drain,
      .render = render_drain},
     {.name = "undrain",
+     .is_order = true,
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .no_batch = true,
@@ -537,6 +556,7 @@ const struct command command_table[] = {
                  "  raftctl once nightly\n",
      .run = once_run_or_show},
     {.name = "evict",
+     .is_order = true,
      .args = "NAME",
      .names_lock = true,
      .options = {OPT_FENCE, OPT_NO_WAIT, OPT_FORCE},
@@ -781,6 +801,21 @@ const struct command command_table[] = {
          "--keep is given. ^C ends the run early.",
      .examples = "  raftctl bench --clients 32 --duration 5s\n",
      .run = bench_run},
+    {.name = "report",
+     .args = "[FILE]",
+     .options = {OPT_UNIT, OPT_CONFIG},
+     .help = "write one file for a bug report",
+     .details =
+         "Writes this host's views, its history, its settings and a day of its journals into a new "
+         "file with the mode 0600, and prints the file's name. Run it as root. If raftd is down or "
+         "hangs, or the host has no journal, it writes the rest, and says what is missing. The "
+         "exit "
+         "status is then still 0.\n\nIt hides `uri`, and the values of keys and locks. The "
+         "journals "
+         "have what your scripts have printed, so read the file before you send it.",
+     .examples = "  raftctl report\n"
+                 "  raftctl report --unit billing\n",
+     .run = report_run},
     {.name = "version",
      .help = "the version of raftctl, and of the raftd that runs",
      .details = "If raftd does not answer within 1s or --timeout, a note says why. The exit "

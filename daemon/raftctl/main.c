@@ -13,6 +13,7 @@
 #include "client/client.h"
 #include "client/ctl.h"
 #include "client/error.h"
+#include "client/order.h"
 #include "client/output.h"
 #include "config/config.h"
 #include "net/modules.h"
@@ -69,6 +70,18 @@ static void end_as_any_process(void)
     }
 }
 
+static int run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    if (!inv->command->is_order || inv->set[OPT_DRY_RUN]) {
+        return command_run(ctl, inv, e);
+    }
+    struct admin_request order = order_begin(ctl, inv);
+    const int status = command_run(ctl, inv, e);
+
+    order_end(ctl, &order, status, e);
+    return status;
+}
+
 int main(int argc, char **argv)
 {
     /* The command decides what these signals mean, so they wait until it is known. */
@@ -107,7 +120,7 @@ int main(int argc, char **argv)
                                     : help_print(command_table, inv.command, &e);
         return code ? ctl_report(&(struct ctl){0}, NULL, &e) : 0;
     }
-    int status = command_run(&ctl, &inv, &e);
+    int status = run(&ctl, &inv, &e);
     client_close(&ctl.client);
     return status < 0 ? fail(&ctl, inv.command, argv, &e) : status;
 }

@@ -52,7 +52,7 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
     show_status_line(s);
     s->drain_requests++;
     s->memos[MEMO_DRAINED].is_awaited = true;
-    (void)commands_slot_open(s, answer_saved, call);
+    commands_order_begin(s, commands_slot_find(s, commands_slot_open(s, answer_saved, call)), r, 0);
 }
 
 const struct admin_command raftd_drain_commands[] = {

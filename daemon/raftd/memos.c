@@ -1,4 +1,4 @@
-/* Keeps the memos: the histories of leadership and locks, the names of the members, the drain,
+/* Keeps the memos: the histories of leadership, locks, problems and orders, the names of the members, the drain,
  * what is known about copies of data directories, and the last addresses of host names. */
 #include <stdio.h>
 
@@ -36,6 +36,16 @@ static bool restore_addresses(struct server *s, const struct buf *in)
     return address_book_decode(&s->book, in->data, in->size);
 }
 
+static bool restore_problems(struct server *s, const struct buf *in)
+{
+    struct cursor rest = cursor_over(in->data, in->size);
+
+    past_problems_decode(&s->past, &rest);
+    orders_merge(&s->orders, &rest, 0, NULL, NULL);
+    s->memos[MEMO_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
+    return !rest.bad;
+}
+
 /* One byte needs no sum. */
 static bool restore_drained(struct server *s, const struct buf *in)
 {
@@ -68,6 +78,12 @@ static void encode_addresses(const struct server *s, struct buf *out)
     address_book_encode(&s->book, out);
 }
 
+static void encode_problems(const struct server *s, struct buf *out)
+{
+    past_problems_encode(&s->past, out);
+    orders_encode(&s->orders, 0, out);
+}
+
 static void encode_drained(const struct server *s, struct buf *out)
 {
     buf_put_str(out, s->calls.is_drained ? "1" : "0");
@@ -97,6 +113,9 @@ static const struct {
                      "known copies of data directories are forgotten", .needs_cluster = true},
     [MEMO_ADDRESSES] = {"addresses", ADDRESS_BOOK_BYTES_MAX, restore_addresses, encode_addresses,
                         "the last addresses of host names are forgotten", .needs_cluster = false},
+    [MEMO_PROBLEMS] = {"problems", PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
+                       encode_problems, "a part of the history of problems and orders is lost",
+                       .needs_cluster = true, .pause_ms = 1000, .bytes_per_ms = 16},
 };
 
 static uint64_t edits_of(const struct server *s, enum memo m)
@@ -106,7 +125,8 @@ static uint64_t edits_of(const struct server *s, enum memo m)
                                    [MEMO_NAMES] = node_names_edits(s->node),
                                    [MEMO_DRAINED] = s->drain_requests,
                                    [MEMO_COPIES] = node_copies_edits(s->node),
-                                   [MEMO_ADDRESSES] = s->book.edits};
+                                   [MEMO_ADDRESSES] = s->book.edits,
+                                   [MEMO_PROBLEMS] = s->past.edits + s->orders.edits};
 
     return edits[m];
 }
@@ -179,6 +199,7 @@ void raftd_memos_close(struct server *s)
 {
     if (s->ran) {
         leader_history_stop(&s->leaders, mono_wall_ms());
+        past_problems_stop(&s->past);
     }
     /* Also without an edit: the revision in the file shows the next process that it has missed nothing. */
     if (s->ran && node_lock_history(s->node)->count > 0) {

@@ -353,10 +353,19 @@ static int open_net(struct server *s)
 static int open_admin(struct server *s)
 {
     static const struct admin_command *const tables[] = {
-        commands_status_table,     commands_claim_table,    commands_lock_state_table,
-        commands_membership_table, admin_native_commands,   commands_backup_table,
-        raftd_file_commands,       raftd_reload_commands,   commands_overview_table,
-        raftd_drain_commands,      commands_identify_table, NULL,
+        commands_status_table,
+        commands_claim_table,
+        commands_lock_state_table,
+        commands_membership_table,
+        admin_native_commands,
+        commands_backup_table,
+        raftd_file_commands,
+        raftd_reload_commands,
+        commands_overview_table,
+        raftd_drain_commands,
+        commands_identify_table,
+        commands_order_table,
+        NULL,
     };
     const struct admin_config config = server_admin_config(s->config);
     const struct admin_ops ops = {.server = s,
@@ -556,6 +565,7 @@ void raftd_close(struct server *s)
     }
     listener_use_book(NULL);
     address_book_done(&s->book);
+    past_problems_done(&s->past);
     raftd_inbox_free(s);
     commands_free(s);
     buf_done(&s->lock_lists[0].json);

@@ -207,7 +207,9 @@ static int turn(struct server *s)
     commands_backups_turn(s);
     commands_identify_turn(s);
     show_lock_log_lines(s);
-    (void)show_problems_turn(s);
+    if (show_problems_turn(s)) {
+        show_past_turn(s);
+    }
     raftd_memos_turn(s);
     raftd_certs_turn(s);
     server_health_turn(s);

@@ -109,23 +109,13 @@ def test_each_example_of_locks_has_a_name(page):
     assert not unnamed, "put `<!-- example: NAME -->` above the block, and run it in a test of this file"
 
 
-def test_a_bug_report_has_no_password(make_cluster, shell, tmp_path):
-    """The journal also has what raftctl prints elsewhere, because earlier releases wrote that into it."""
-    uri = "amqp://user:hunter2@10.0.0.1"
-    node = make_cluster(1, api=True, options={**CALM, "node.uri": f'"{uri}" x'}).formed()[1]
-    shell(node, f"exec raftctl lock db --value {uri} -- sleep 600")
-    wait_until(lambda: node.ctl("holder", "db").code == 0, 30, "the lock is held")
-    waits = "raftctl lock db --wait-timeout 0 -- true"
-    output(shell(node, f"""touch own other; JOURNAL_STREAM=$(stat -c %d:%i own) {waits} 2>own || {waits} 2>other ||
-                           raftctl holder db --json >>other; raftctl leader --json >>other"""))
-    assert "n1 holds db" in (tmp_path / "own").read_text() and (tmp_path / "other").read_text().count(uri) == 3
-    assert "node.uri: is read" in node.log_text() and "hunter2" not in node.log_text()
-    for name, text in {"journalctl": "cat other", "raftd": f'exec {RAFTD} -c {node.conf} "$@"'}.items():
+def test_a_bug_report(single, shell, tmp_path):
+    """tests/cluster/problems/test_report.py looks at its content."""
+    for name, text in {"journalctl": "", "raftd": f'exec {RAFTD} -c {single[1].conf} "$@"'}.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)
-    output(shell(node, example("report", "docs/symptoms.md")))
-    report = next(tmp_path.glob("raftd-report-*.txt")).read_text()
-    assert "holds db with fence" in report and "data_dir" in report and "hunter2" not in report
+    name = output(shell(single[1], example("report", "docs/symptoms.md"))).strip()
+    assert "data_dir" in (tmp_path / name).read_text()
 
 
 def test_finding_and_evicting(make_cluster, shell):

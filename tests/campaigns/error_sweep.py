@@ -28,7 +28,7 @@ class ErrorSweep(Sweep):
 
     def judge(self, point):
         lines = [x for x in self.bench.victim.logged_since(self.log_mark).splitlines()
-                 if " error " in x and "the quorum is lost" not in x]  # a leader that was paused may log that first
+                 if " error " in x and "code=no_quorum" not in x]  # a leader that was paused may log that first
         if len(lines) != 1 or str(self.bench.victim.data) not in lines[0]:
             raise Violation(f"expected one clear line, found{lines}")
         super().judge(point)

@@ -39,7 +39,7 @@ CLIENTS = 8
 TAIL_ENTRIES = 4
 MAY_FAIL = ("/LOCK", "fallocate(")  # for people to read only, and space that is allocated ahead
 # The node works without these files. Their own tests, such as test_overview.py and test_names.py, have their faults.
-HISTORIES = ("/log/leaders", "/log/history", "/log/names", "/log/copies", "/log/addresses")
+HISTORIES = ("/log/leaders", "/log/history", "/log/names", "/log/copies", "/log/addresses", "/log/problems")
 TRIES = 3
 UNMET_SHARE = 0.5  # of the calls of a phase: if more are not reached, the sweep proves too little
 FEW_UNMET = 2  # of a sample, which is too small for a share: a flush may have come before the stop

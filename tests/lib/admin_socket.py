@@ -77,11 +77,15 @@ def ask_together(path: pathlib.Path, requests: list[Request], connections: int =
 
 
 @contextlib.contextmanager
-def relayed(path: pathlib.Path, cuts: Callable[[bytes], object]) -> Iterator[str]:
-    """Yields another socket for the same raftd. It ends a connection in place of passing on data that `cuts` names."""
+def relayed(path: pathlib.Path, cuts: Callable[[bytes], object], cuts_orders: bool = False) -> Iterator[str]:
+    """Yields another socket for the same raftd. It ends a connection in place of passing on data that `cuts` names.
+    `cuts` does not see raftctl's report of an order, which also names the command. `cuts_orders` cuts those."""
+    def is_cut(data: bytes) -> object:
+        return cuts_orders if re.search(b"(begin|end)-order", data) else cuts(data)
+
     def relay(source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
-            while (data := source.recv(65536)) and not cuts(data):
+            while (data := source.recv(65536)) and not is_cut(data):
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_RDWR)
 

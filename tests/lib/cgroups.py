@@ -39,10 +39,11 @@ def entering(directory: pathlib.Path) -> list[str]:
 class Group:
     """A new group below `parent`, or below that of this process. Leaving `with` kills and removes it."""
 
-    def __init__(self, parent: "Group | None" = None) -> None:
+    def __init__(self, parent: "Group | None" = None, name: str = "") -> None:
         assert MOUNT
         above = parent.path if parent else own_group()
-        self.path = f"{above}/raftd-test-{os.getpid()}-{next(NUMBERS)}".lstrip("/")  # as lease_cgroup wants it
+        name = name or f"raftd-test-{os.getpid()}-{next(NUMBERS)}"
+        self.path = f"{above}/{name}".lstrip("/")  # as lease_cgroup wants it
         self.directory = MOUNT / self.path
         self.make()
 

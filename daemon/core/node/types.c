@@ -51,6 +51,7 @@ void peer_msg_done(struct peer_msg *m)
         }
         if (m->progress) {
             problems_done(&m->progress->problems);
+            blob_unref(m->progress->orders);
         }
         mem_free(m->progress);
         m->progress = NULL;

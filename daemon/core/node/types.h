@@ -297,6 +297,8 @@ struct peer_progress_ask {
     struct peer_problems problems;
 };
 
+#define PEER_NO_QUESTION INT64_MAX /* the seq of a peer_progress that carries only `orders` */
+
 /* The leader's answer to it. */
 struct peer_progress {
     uint64_t seq;
@@ -304,6 +306,7 @@ struct peer_progress {
     raft_index last; /* of its log */
     enum application_state application;
     struct peer_problems problems;
+    struct blob *orders;    /* orders_encode(); one reference owned. NULL: it is an answer */
     uint32_t members_count; /* the sender included; 0: the sender does not lead */
     struct {
         raft_id id;

@@ -133,11 +133,13 @@ size_t admin_call_unsent(const struct admin_call *call);
 uint64_t admin_call_client(const struct admin_call *call);
 
 bool admin_call_may(const struct admin_call *call, enum admin_permission permission);
+const struct credentials *admin_call_credentials(const struct admin_call *call); /* of its client */
 
 /* The application that the client is, for the server to fill in. All zeros at first. */
 struct application *admin_call_application(struct admin_call *call);
 void admin_visit_applications(struct admin *a,
                               void (*visit)(void *server, struct application *app));
+pid_t admin_application_pid(const struct application *app); /* of one that is visited */
 
 /* The server's own number for a call, to find it again in cancel(). */
 void admin_call_set(struct admin_call *call, uint64_t token);

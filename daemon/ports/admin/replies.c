@@ -56,6 +56,18 @@ bool admin_call_may(const struct admin_call *call, enum admin_permission permiss
     return credentials_allow(&call->conn->who, &call->conn->admin->policy, permission);
 }
 
+const struct credentials *admin_call_credentials(const struct admin_call *call)
+{
+    return &call->conn->who;
+}
+
+pid_t admin_application_pid(const struct application *app)
+{
+    const void *conn = (const char *)app - offsetof(struct admin_conn, application);
+
+    return ((const struct admin_conn *)conn)->who.pid;
+}
+
 void admin_call_set(struct admin_call *call, uint64_t token)
 {
     call->token = token;

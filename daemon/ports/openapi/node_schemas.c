@@ -257,7 +257,8 @@ const struct schema node_schemas[] = {
         FIELD_OF("jobs", F_OBJECT | F_LIST, "Run", "The last runs of up to 20 jobs of `raftctl once`, the failed ones first. Empty if show_locks is no.")
         FIELD("jobs_count", F_INTEGER, "The number of jobs.")
         FIELD("jobs_failed", F_INTEGER, "The number of jobs whose last finished run did not succeed.")
-        FIELD_OF("history", F_OBJECT | F_LIST, "LeaderChange", "The newest 20 changes of /v1/history."))},
+        FIELD_OF("history", F_OBJECT | F_LIST, "LeaderChange", "The newest 20 changes of /v1/history.")
+        FIELD_OF("past_problems", F_OBJECT | F_LIST, "PastProblem", "Those of /v1/history that last, and the newest 20 others of each severity."))},
     {"Run", "The last run of a job.", FIELDS(
         FIELD("name", F_BYTES, "The name of the job.")
         FIELD("host", F_BYTES, "The host of the run, cut to 100 bytes.")
@@ -321,7 +322,32 @@ const struct schema node_schemas[] = {
 
     {"LeaderHistory", "The changes of leadership that a node saw.", FIELDS(
         NOW OLDEST
-        FIELD_OF("changes", F_OBJECT | F_LIST, "LeaderChange", "Up to 256 changes, the oldest first."))},
+        FIELD_OF("changes", F_OBJECT | F_LIST, "LeaderChange", "Up to 256 changes, the oldest first.")
+        FIELD_OF("past_problems", F_OBJECT | F_LIST, "PastProblem", "Up to 136 problems, the oldest first.")
+        FIELD_OF("orders", F_OBJECT | F_LIST, "Order", "Up to 64 orders, the oldest first."))},
+    {"PastProblem", "A problem that a node has seen.", FIELDS(
+        FIELD("code", F_STRING, "As in the problems of the status.")
+        FIELD("severity", F_STRING, "The worst that it has had: `warning` or `critical`.")
+        FIELD("kind", F_STRING, "The kind of its subject.")
+        FIELD("subject", STRING_OR_NULL, "The name of its subject, or null for the cluster or a hidden name.")
+        FIELD("since_ms", F_INTEGER, "Its beginning on the node's wall clock.")
+        FIELD("until_ms", INTEGER_OR_NULL, "Its end, or null while it lasts.")
+        FIELD("length_ms", F_INTEGER, "How long it has lasted.")
+        FIELD("end_unseen", F_BOOLEAN, "True if the node was stopped or cut off, so the problem may have lasted longer.")
+        FIELD("summary", F_STRING, "The sentence from its beginning."))},
+    {"Order", "A command of an operator, on any member.", FIELDS(
+        FIELD("at_ms", F_INTEGER, "Its beginning on the node's wall clock.")
+        FIELD("command", F_STRING, "Such as `step-down`.")
+        FIELD("arguments", STRING_OR_NULL, "Its arguments and flags, or null if it has none or they name a hidden lock.")
+        FIELD("member", F_INTEGER, "The member on which it was given.")
+        FIELD("member_name", STRING_OR_NULL, "The name of that member.")
+        FIELD("member_left", F_BOOLEAN, "True if the cluster no longer has that member.")
+        FIELD("user", STRING_OR_NULL, "Such as `alice as root`. It needs rights, so it is null over HTTP.")
+        FIELD("uid", INTEGER_OR_NULL, "The user id of the client. It needs rights, too.")
+        FIELD("result", STRING_OR_NULL, "`succeeded` or `failed`, or null if none is known.")
+        FIELD("status", INTEGER_OR_NULL, "The exit status of the command.")
+        FIELD("error", STRING_OR_NULL, "The word of its error.")
+        FIELD("took_ms", INTEGER_OR_NULL, "How long it ran."))},
     {"LeaderChange", "A change of leadership.", FIELDS(
         FIELD("at_ms", F_INTEGER, "Its time on the node's wall clock.")
         FIELD("term", F_INTEGER, "The node's term.")

@@ -17,6 +17,7 @@
 #include "client/call.h"
 #include "client/member_id.h"
 #include "client/node_config.h"
+#include "client/order.h"
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/setup/authority.h"
@@ -572,6 +573,17 @@ static int add_invitation(struct invite *v, struct ctl_error *e)
     return code;
 }
 
+/* Only these steps are an order. Before them, the socket of --config is not known. */
+static int change_members(struct invite *v, struct ctl_error *e)
+{
+    struct admin_request order = order_begin(v->ctl, v->inv);
+    int code = remove_old(v, e);
+
+    code = code ? code : add_invitation(v, e);
+    order_end(v->ctl, &order, code, e);
+    return code;
+}
+
 /* ---- Output ---- */
 
 static void protect_output(const struct invite *v)
@@ -684,7 +696,7 @@ static step_fn *const inviting[] = {
     take_arguments,  load_config,    open_authority, ask_node,     ask_cluster,
     check_reachable, find_old,       check_free,     choose_id,    list_members,
     make_line,       check_versions, check_old_role, check_voters, check_old_is_dead,
-    remove_old,      add_invitation, print_line,     explain,      NULL};
+    change_members,  print_line,     explain,        NULL};
 
 /* It needs no leader, because there may be none while certificates have expired. */
 static step_fn *const renewing[] = {take_renewal_arguments,

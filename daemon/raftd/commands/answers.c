@@ -20,6 +20,7 @@ void commands_text_reset(struct buf *text)
 void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
 {
     s->counts.changes.answered += slot->is_change;
+    commands_order_end(s, slot, 0);
     if (slot->web) {
         monitor_answer(slot->web, json->data, json->size);
     } else {
@@ -36,6 +37,7 @@ void commands_refuse(struct server *s, struct slot *slot, int code, raft_id lead
                                            : "";
 
     s->counts.changes.failed += slot->is_change;
+    commands_order_end(s, slot, code);
     admin_answer(slot->call, code, leader, why, facts, strlen(facts));
     commands_slot_close(s, slot);
 }

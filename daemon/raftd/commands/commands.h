@@ -50,6 +50,8 @@ struct slot {                   /* an open request that is not a call of the eng
     struct admin_call *call;  /* the client's request on the admin socket, */
     struct monitor_call *web; /* or over HTTP */
     struct slot_change change;
+    uint64_t order; /* the id of the order that this request is; 0: none */
+    mono_ms ordered_at;
     struct link *probe;                    /* identify; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
     struct backup *backup;                 /* backup; owned */
@@ -64,6 +66,7 @@ extern const struct admin_command commands_lock_state_table[]; /* lock_state.c *
 extern const struct admin_command commands_membership_table[]; /* membership.c */
 extern const struct admin_command commands_identify_table[];   /* identify.c */
 extern const struct admin_command commands_backup_table[];     /* backup.c */
+extern const struct admin_command commands_order_table[];      /* orders.c */
 
 /* slots.c. Returns the token of the new slot. `call` is NULL for a request over HTTP. */
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call);
@@ -105,6 +108,13 @@ void commands_web_status(void *server, struct monitor_call *call);
 void commands_web_members(void *server, struct monitor_call *call);
 /* Within a turn: passes the first `count` of s->views on to the node. */
 void commands_views_ask(struct server *s, uint32_t count);
+
+/* orders.c. Records a request as an order, unless it is a step of one. `member`: 0, or its object. */
+void commands_order_begin(struct server *s, struct slot *slot, const struct admin_request *r,
+                          raft_id member);
+void commands_order_end(struct server *s, const struct slot *slot, int code); /* of any request */
+void commands_orders_send(struct server *s, raft_id to); /* 0: to all members */
+void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders);
 
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 

@@ -150,6 +150,7 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
     memcpy(c->asked.address, change->address, sizeof c->asked.address);
     (void)snprintf(c->leaving, sizeof c->leaving, "%s",
                    node_member_name(s->node, change->replaces ? change->replaces : change->id));
+    commands_order_begin(s, commands_slot_find(s, token), r, change->id);
     if (change->kind == PEER_CHANGE_TRANSFER) {
         warn_of_target(s, call, c);
     }

@@ -136,7 +136,12 @@ static void answer_overview(struct server *s, struct slot *slot)
 
 static void answer_history(struct server *s, struct slot *slot)
 {
-    answer_shared(s, slot, &s->shown.history, show_history);
+    if (admin_call_may(slot->call, ADMIN_CHANGE)) {
+        show_history_all(s, &s->json);
+        commands_reply(s, slot, &s->json);
+    } else {
+        answer_shared(s, slot, &s->shown.history, show_history);
+    }
 }
 
 /* At once, so that a client that does not read its pages cannot ask for more. */
@@ -165,10 +170,31 @@ static void run_lock_history(void *server, struct admin_call *call, struct admin
     buf_done(&json);
 }
 
+static void put_pid(void *server, struct application *app)
+{
+    struct buf *json = &((struct server *)server)->json;
+
+    if (app->rank == APPLICATION_TRUSTED) {
+        buf_printf(json, "%s%d", json->data[json->size - 1] == '[' ? "" : ",",
+                   admin_application_pid(app));
+    }
+}
+
+/* `raftctl report` finds the units of the applications by their processes. */
+static void answer_pids(struct server *s, struct slot *slot)
+{
+    buf_put_str(&s->json, "{\"pids\":[");
+    admin_visit_applications(s->admin, put_pid);
+    buf_put_str(&s->json, "]}");
+    commands_reply(s, slot, &s->json);
+}
+
 const struct admin_command commands_overview_table[] = {
     {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_overview)},
     {"locks", ADMIN_ASK, ADMIN_ONCE, NULL, run_locks, NULL},
     {"history", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_history)},
+    {"history-all", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_history)},
+    {"application-pids", ADMIN_CHANGE, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_pids)},
     {"lock-history", ADMIN_ASK, ADMIN_ONCE, native_check_name, run_lock_history, NULL},
     {0},
 };

@@ -9,6 +9,8 @@
 #include "base/systemd.h"
 #include "config/config.h"
 #include "core/call/calls.h"
+#include "core/health/orders.h"
+#include "core/health/past_problems.h"
 #include "core/node/locks/lock_news.h"
 #include "core/node/node.h"
 #include "core/survey/survey.h"
@@ -56,6 +58,7 @@ enum memo {
     MEMO_DRAINED,
     MEMO_COPIES,
     MEMO_ADDRESSES,
+    MEMO_PROBLEMS,
     MEMOS
 };
 
@@ -88,13 +91,6 @@ struct server_lock_states { /* commands/lock_state.c */
     mono_ms search_at; /* no search before this time */
 };
 
-struct server_silence { /* a member does not answer */
-    raft_id id;
-    mono_ms since;
-    uint32_t looks; /* checks in a row that found it silent */
-    bool is_logged;
-};
-
 enum server_file_state { SERVER_FILE_UNKNOWN, SERVER_FILE_VALID, SERVER_FILE_INVALID };
 
 struct server_file {            /* raftd.conf as it was read for `status` */
@@ -111,14 +107,8 @@ enum server_room {
 };
 
 struct server_health {
-    mono_ms look_at;    /* no check before this time */
     uint64_t commit_ms; /* time of a log commit, averaged over the last few */
     mono_ms slow_until; /* the disk counts as slow until then */
-    struct server_silence silences[RAFT_MEMBERS_MAX];
-    uint32_t silences_count;
-    mono_ms quorum_missing; /* no quorum since then; 0: there is one */
-    uint32_t quorum_looks;  /* checks in a row without a quorum */
-    bool quorum_is_logged;  /* the loss was logged */
 };
 
 struct server_problems {
@@ -221,15 +211,13 @@ struct server {
     raft_term known_term;
     struct raft_view seen_view; /* for the message of a failed assertion */
     raft_index seen_membership; /* the last one that was logged */
-    struct {                    /* hashes of the applications that are down; 0: none is */
-        uint64_t seen, logged;
-        mono_ms look_at;
-    } outage;
-    struct buf watch_seen;   /* last sent to watchers, without values that always change */
-    struct node_public view; /* this node, as queries and watchers see it in this turn */
-    struct buf json;         /* the reply being written */
+    struct buf watch_seen;      /* last sent to watchers, without values that always change */
+    struct node_public view;    /* this node, as queries and watchers see it in this turn */
+    struct buf json;            /* the reply being written */
     struct server_shown shown;
     struct leader_history leaders;
+    struct past_problems past;
+    struct orders orders;
     struct server_lock_history lock_history;
     struct server_memo memos[MEMOS];
     struct address_book book;
@@ -248,9 +236,8 @@ void server_groups_take(struct server *s); /* at the start, and after a reload *
 const char *server_groups_trouble(const struct config *config, const struct owners *owners,
                                   const char *group); /* as owners_trouble() */
 
-/* health.c: logs once when a member stops answering or the quorum is lost, and once when that is
- * over. After each turn. */
-void server_health_turn(struct server *s);
+/* health.c: the state of this node's disk. */
+void server_health_turn(struct server *s);                     /* tells it to the node */
 void server_health_commit(struct server *s, uint64_t took_ms); /* a log commit is durable */
 enum peer_disk server_disk(const struct server *s);            /* as all members show it */
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "core/raft/membership.h"
@@ -133,42 +132,6 @@ static void log_motive(const struct server *s, const struct node_out *out)
     }
 }
 
-static void log_outage(struct server *s)
-{
-    struct report_status status;
-
-    show_status(s, true, &status);
-    if (s->outage.logged) {
-        log_warning("raft", "an application is down", LOG_STR("why", status.application.line));
-    } else {
-        log_notice("raft", "no application is down any more");
-    }
-}
-
-/* Only what two looks in a row have found is logged, so a restart or a move is not. */
-static void look_for_outage(struct server *s)
-{
-    enum { LOOK_MS = 3000 };
-    const struct application_table *t = node_applications(s->node);
-    uint64_t mark = 0;
-
-    if (s->now < s->outage.look_at || !node_application_state(s->node)) {
-        return;
-    }
-    if (application_is_down(node_application_state(s->node))) {
-        mark = 1;
-        TABLE_EACH (a, t) {
-            mark ^= a->is_down ? hash64(a->key.number, a->key.name, strlen(a->key.name)) << 1 : 0;
-        }
-    }
-    if (mark == s->outage.seen && mark != s->outage.logged) {
-        s->outage.logged = mark;
-        log_outage(s);
-    }
-    s->outage.seen = mark;
-    s->outage.look_at = s->now + LOOK_MS;
-}
-
 static void log_snapshot(const struct server *s, const struct node_out *out)
 {
     static const struct {
@@ -242,7 +205,6 @@ void show_log_lines_turn(struct server *s, const struct node_out *out)
     (void)show_is_starting(s); /* so that a later fault is not taken for the start */
     log_membership(s);
     log_motive(s, out);
-    look_for_outage(s);
     if (out->handover.over) {
         log_handover(s, out);
     }

@@ -46,6 +46,7 @@ static void put_overview(struct server *s, enum lock_list_access access, struct 
                                                    .reads = s->calls.counts[CALL_READ].answered,
                                                    .lock_list = lock_list(s, access),
                                                    .leader_history = &s->leaders});
+    show_past_problems(s, access == LOCK_LIST_ALL, REPORT_RECENT_CHANGES, out);
 }
 
 static enum lock_list_access public_access(const struct server *s)
@@ -75,13 +76,24 @@ void show_locks(const struct server *s, bool has_rights, const struct blob *from
     jw_object_end(&j);
 }
 
-void show_history(void *server, struct buf *out)
+static void put_history(const struct server *s, bool has_rights, struct buf *out)
 {
-    const struct server *s = server;
     struct report_members members;
 
     show_members(s, &members);
     report_history(out, &s->leaders, &members, mono_wall_ms());
+    show_past_problems(s, has_rights, PAST_PROBLEMS_MAX, out);
+    show_orders(s, has_rights, out);
+}
+
+void show_history(void *server, struct buf *out)
+{
+    put_history(server, false, out);
+}
+
+void show_history_all(const struct server *s, struct buf *out)
+{
+    put_history(s, true, out);
 }
 
 bool show_lock_history(const struct server *s, bool has_rights, struct cursor name, struct buf *out)
@@ -114,13 +126,9 @@ static uint64_t locks_mark(struct server *s)
 uint64_t show_overview_mark(void *server)
 {
     struct server *s = server;
-    const uint64_t own[] = {s->leaders.edits,
-                            s->seen.state,
-                            s->seen.leader,
-                            s->seen.is_leader,
-                            s->seen_membership,
-                            locks_mark(s),
-                            node_application_state(s->node)};
+    const uint64_t own[] = {
+        s->leaders.edits,  s->past.edits,      s->seen.state, s->seen.leader,
+        s->seen.is_leader, s->seen_membership, locks_mark(s), node_application_state(s->node)};
     struct node_health health;
     struct node_links links;
 

@@ -43,13 +43,20 @@ bool show_is_starting(struct server *s);
 void show_overview(void *server, struct buf *out);
 void show_history(void *server, struct buf *out);
 uint64_t show_overview_mark(void *server);
-void show_overview_all(struct server *s, struct buf *out); /* for a client with rights */
+void show_overview_all(struct server *s, struct buf *out);      /* for a client with rights */
+void show_history_all(const struct server *s, struct buf *out); /* the same */
 /* One page of the locks. `from` is the first name, or NULL. */
 void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out);
 /* False: the locks are hidden from this client. */
 bool show_lock_history(const struct server *s, bool has_rights, struct cursor name,
                        struct buf *out);
 bool show_lock_history_public(void *server, struct cursor name, struct buf *out);
+
+/* past.c */
+void show_past_turn(struct server *s); /* after each look at the problems */
+/* These two add a field to the object at the end of `out`. `most` limits the ended problems of each rank. */
+void show_past_problems(const struct server *s, bool has_rights, uint32_t most, struct buf *out);
+void show_orders(const struct server *s, bool has_rights, struct buf *out);
 
 /* lock_log_lines.c: after each turn. */
 void show_lock_log_lines(struct server *s);

@@ -43,13 +43,13 @@ def test_every_node_reports_a_frozen_member(brisk, role):
         for word, cells in (("status", "n{0} +{0}"), ("members", "{0}  n{0}")):
             line = rf"\b{cells.format(frozen.id)} .* NO, for \d"
             wait_until(lambda n=node, w=word, p=line: re.search(p, n.run(w, text=True).stdout), 10, f"{word} shows it")
-    wait_until(lambda: logged(now, "a member does not answer"), 5, "the leader logs it")
+    begun, ended = (f"a problem has {word} code=member_silent subject=n{frozen.id} " for word in ("begun", "ended"))
+    wait_until(lambda: all(logged(node, begun) for node in others), 10, "each member logs it")
     frozen.resume()
     healthy(brisk)
-    wait_until(lambda: logged(now, "a member answers again"), 5, "the leader logs that the member answers")
-    for text in ("a member does not answer", "a member answers again"):
-        lines = [line for node in brisk for line in logged(node, text)]
-        assert len(lines) == 1 and f"id={frozen.id} name=n{frozen.id} " in lines[0], lines
+    wait_until(lambda: all(logged(node, ended) for node in others), 10, "each member logs that it answers")
+    assert all(len(logged(node, text)) == 1 for node in others for text in (begun, ended))
+    assert not logged(frozen, "code=member_silent"), "its own pause is not the silence of another member"
 
 
 def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
@@ -65,15 +65,15 @@ def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
     assert refused.error == "no_quorum" and refused.message.endswith("man raftd-recovery"), refused
     web = leader.get("/v1/leader")
     assert web.status == 503 and web.obj["reason"] == "no_quorum" and "man raftd-recovery" in web.obj["message"]
-    lost = wait_until(lambda: logged(leader, "quorum is lost"), 10, "the loss is logged")
-    assert re.search(r" error +raft: ", lost[0]) and "man raftd-recovery" in lost[0]
-    assert all(re.search(rf"n{n.id} \(node {n.id}\) for \d", lost[0]) for n in missing), lost
+    lost = wait_until(lambda: logged(leader, "begun code=no_quorum"), 15, "the loss is logged")
+    assert re.search(r" error +raftd: ", lost[0]) and "man raftd-recovery" in lost[0]
+    assert all(logged(leader, f"begun code=member_silent subject=n{n.id} ") for n in missing)
     for node in missing:
         node.resume()
     healthy(brisk)
-    back = wait_until(lambda: logged(leader, "quorum is back"), 10, "the end of the loss is logged")
-    assert re.search(r" notice +raft: ", back[0])
-    assert len(logged(leader, "quorum is")) == 2
+    back = wait_until(lambda: logged(leader, "ended code=no_quorum"), 10, "the end of the loss is logged")
+    assert re.search(r" notice +raftd: .* lasted=\d", back[0])
+    assert len(logged(leader, "code=no_quorum")) == 2
 
 
 def test_a_removed_leader_has_handed_over(brisk):
@@ -87,7 +87,7 @@ def test_a_removed_leader_has_handed_over(brisk):
     all_agree(brisk.others(leader), 1, "2 voters, tolerates no failure")
     code, line = verdict(leader)
     assert code == 1 and line.startswith("removed from the cluster")
-    assert not logged(leader, "quorum is lost")
+    assert not logged(leader, "code=no_quorum")
 
 
 def test_one_voter_is_reported_as_fragile(single):

@@ -240,7 +240,8 @@ static void test_each_command_checks_its_request(void **state)
          "begin-run, "
          "end-run, "
          "forget-run, forget-lock, watch-key, watch-holder, backup, "
-         "check-config, reload, log-level, overview, locks, history, lock-history, drain, undrain"},
+         "check-config, reload, log-level, overview, locks, history, history-all, "
+         "application-pids, lock-history, drain, undrain"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -284,8 +285,10 @@ static void connect_as_another_user(struct process *p)
 static bool is_for_every_user(const char *command)
 {
     static const char *const names[] = {
-        "status",  "members", "overview", "history",      "leader",     "is-leader",       "hold",
-        "release", "watch",   "locks",    "lock-history", "lock-state", "watch-lock-state"};
+        "status",       "members",    "overview",         "history",     "leader",
+        "is-leader",    "hold",       "release",          "watch",       "locks",
+        "lock-history", "lock-state", "watch-lock-state", "history-all", "begin-order",
+        "end-order" /* these two do nothing for such a user */};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(names[i], command) == 0) {
@@ -320,7 +323,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 58);
+    assert_int_equal(count, 62);
 }
 
 static void test_a_member_is_named(void **state)

@@ -2,3 +2,7 @@ exe = executable('test_health', 'test_health.c', dependencies: [health, cmocka],
 tests += {'core/health/health': {'program': exe}}
 tests += {'core/health/problem': {'program': executable('test_problem', 'test_problem.c', dependencies: [health, cmocka],
   kwargs: unit_build)}}
+foreach name : ['orders', 'past_problems']
+  exe = executable('test_' + name, 'test_' + name + '.c', dependencies: [health, cmocka], kwargs: unit_build)
+  tests += {'core/health/' + name: {'program': exe}}
+endforeach

@@ -1,0 +1,154 @@
+#include "client/order.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/accounts.h"
+#include "base/entropy.h"
+#include "base/fd.h"
+#include "base/thread.h"
+#include "base/typed.h"
+#include "base/units.h"
+#include "base/utf8.h"
+#include "client/client.h"
+
+enum { PATIENCE_MS = 300 }; /* with the directory of users, and with raftd */
+
+/* ---- The user ---- */
+
+enum { LOGIN, EFFECTIVE, USERS };
+
+struct users {
+    uid_t ids[USERS];
+    struct account accounts[USERS];
+};
+
+static bool parse_uid(const char *text, uid_t *out)
+{
+    uint64_t number = 0;
+    const bool is_uid = text && units_parse_number(text, 0, UINT32_MAX - 1, &number) == 0;
+
+    *out = is_uid ? (uid_t)number : *out;
+    return is_uid;
+}
+
+/* Returns the user who has logged in. The kernel keeps that through sudo and su. If it has none, as
+ * in a container, sudo's variable counts, but only for root: any other user could set it. */
+static uid_t login_user(void)
+{
+    const int fd = open("/proc/self/loginuid", O_RDONLY | O_CLOEXEC);
+    char text[16] = "";
+    uid_t id = geteuid();
+
+    (void)!read(fd, text, sizeof text - 1);
+    fd_close(fd);
+    if (!parse_uid(text, &id) && id == 0) {
+        (void)parse_uid(getenv("SUDO_UID"), &id); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+    return id;
+}
+
+static void look_up(void *job)
+{
+    struct users *u = job;
+
+    for (int i = 0; i < USERS; i++) {
+        (void)accounts_user(NULL, u->ids[i], &u->accounts[i]);
+    }
+}
+
+/* Writes "root", or "alice as root". The directory of users may be down when an operator is needed,
+ * so a user may get only a number. */
+static void name_user(char *out, size_t size)
+{
+    struct users u = {.ids = {[LOGIN] = login_user(), [EFFECTIVE] = geteuid()}};
+    const bool is_other = u.ids[LOGIN] != u.ids[EFFECTIVE];
+
+    for (int i = 0; i < USERS; i++) {
+        (void)snprintf(u.accounts[i].name, sizeof u.accounts[i].name, "uid %u", u.ids[i]);
+    }
+    (void)thread_call_within(PATIENCE_MS, "raftctl-user", look_up, &u, sizeof u);
+    (void)snprintf(out, size, "%.32s%s%.28s", u.accounts[LOGIN].name, is_other ? " as " : "",
+                   is_other ? u.accounts[EFFECTIVE].name : "");
+    utf8_make_printable(out, strlen(out));
+}
+
+/* ---- The request ---- */
+
+static void put_word(struct buf *out, const char *prefix, const char *word)
+{
+    const int shown = typed_shown_size(word);
+
+    buf_printf(out, "%s%s%.*s%s", out->size ? " " : "", prefix, shown, word,
+               word[shown] ? "..." : "");
+}
+
+/* Returns the arguments, the flags, and the options that name a member or a lock. A program or a
+ * script may contain a secret, and is left out. */
+static struct blob *arguments_of(const struct invocation *inv)
+{
+    struct buf words = BUF_INIT;
+
+    for (uint32_t i = 0; i < inv->args_count && inv->args[i]; i++) {
+        put_word(&words, "", inv->args[i]);
+    }
+    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
+        const bool is_name = *o == OPT_LOCK || *o == OPT_RELEASE || *o == OPT_REPLACE;
+
+        if (inv->set[*o] && (is_name || ctl_options[*o].kind == OPTION_FLAG)) {
+            put_word(&words, "--", ctl_options[*o].name);
+        }
+        if (inv->set[*o] && is_name) {
+            put_word(&words, "", inv->text[*o]);
+        }
+    }
+    struct blob *arguments = blob_copy(buf_str(&words), words.size);
+    buf_done(&words);
+    return arguments;
+}
+
+/* Sends a request on a connection of its own, which a late answer cannot disturb. The wait for the
+ * answer puts the request before those of the command. */
+static void tell(const struct ctl *ctl, const char *name, struct admin_request *req)
+{
+    const uint64_t deadline = ctl_deadline(PATIENCE_MS);
+    struct client *client = NULL;
+    struct admin_reply reply;
+    struct ctl_error ignored;
+
+    (void)snprintf(req->command, sizeof req->command, "%s", name);
+    if (client_open(ctl->socket, deadline, &client, &ignored) == 0 &&
+        client_send(client, req, deadline, &ignored) == 0 &&
+        client_receive(client, deadline, &reply, &ignored) == 0) {
+        admin_reply_done(&reply);
+    }
+    client_close(&client);
+}
+
+struct admin_request order_begin(const struct ctl *ctl, const struct invocation *inv)
+{
+    struct admin_request order = {.key = arguments_of(inv)};
+
+    entropy_fill(&order.run.id, sizeof order.run.id);
+    order.lock = inv->set[OPT_LOCK] || inv->command->names_lock ? blob_copy("1", 1) : NULL;
+    (void)snprintf(order.text, sizeof order.text, "%s", inv->command->name);
+    name_user(order.address, sizeof order.address);
+    tell(ctl, "begin-order", &order);
+    order.run.elapsed_ms = mono_now_ms(); /* order_end() subtracts it */
+    return order;
+}
+
+void order_end(const struct ctl *ctl, struct admin_request *order, int status,
+               const struct ctl_error *e)
+{
+    order->run.elapsed_ms = mono_now_ms() - order->run.elapsed_ms;
+    order->run.status = (uint32_t)(status >= 0 ? status
+                                   : e->status ? e->status
+                                               : err_exit_ctl(status));
+    order->reason = status < 0 ? (uint32_t)-status : 0;
+    tell(ctl, "end-order", order);
+    admin_request_done(order);
+}

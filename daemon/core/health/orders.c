@@ -1,0 +1,154 @@
+#include "core/health/orders.h"
+
+#include <string.h>
+
+#include "core/health/records.h"
+
+enum { SKEW_MS = 1000 }; /* a smaller difference of two clocks may be the delay of the message */
+
+_Static_assert((sizeof(struct order) + 32) * ORDERS_MAX <= ORDERS_BYTES_MAX, "all orders fit");
+
+const struct order *orders_find(const struct orders *o, uint64_t id)
+{
+    for (const struct order *item = o->items; item < o->items + o->count; item++) {
+        if (item->id == id) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+bool orders_is_under_way(const struct orders *o, uint32_t member, uint32_t pid)
+{
+    for (const struct order *item = o->items; item < o->items + o->count; item++) {
+        if (item->member == member && item->pid == pid && !item->has_ended) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_before(const struct order *a, const struct order *b)
+{
+    return a->number != b->number ? a->number < b->number : a->id < b->id;
+}
+
+/* Inserts an order at its place. NULL: the set is full of later ones. */
+static const struct order *insert(struct orders *o, const struct order *order)
+{
+    if (o->count == ORDERS_MAX) {
+        if (is_before(order, &o->items[0])) {
+            return NULL;
+        }
+        memmove(o->items, o->items + 1, --o->count * sizeof *o->items);
+    }
+    struct order *place = o->items + o->count++;
+    for (; place > o->items && is_before(order, place - 1); place--) {
+        *place = place[-1];
+    }
+    *place = *order;
+    o->edits++;
+    return place;
+}
+
+/* Adds an order, or takes the result of a known one. NULL: nothing has changed. */
+static const struct order *take(struct orders *o, const struct order *order)
+{
+    const struct order *found = orders_find(o, order->id);
+
+    if (!found) {
+        return insert(o, order);
+    }
+    if (found->has_ended || !order->has_ended) {
+        return NULL;
+    }
+    struct order *known = &o->items[found - o->items];
+    known->has_ended = true;
+    known->took_ms = order->took_ms;
+    known->status = order->status;
+    memcpy(known->error, order->error, sizeof known->error);
+    o->edits++;
+    return known;
+}
+
+const struct order *orders_note(struct orders *o, struct order order)
+{
+    order.number = o->count ? o->items[o->count - 1].number + 1 : 1;
+    return take(o, &order);
+}
+
+/* ---- Bytes: the clock, and a record for each order ---- */
+
+void orders_encode(const struct orders *o, uint64_t wall_ms, struct buf *out)
+{
+    buf_put_u64(out, wall_ms);
+    for (const struct order *item = o->items; item < o->items + o->count; item++) {
+        const size_t at = records_begin(out);
+
+        buf_put_u64(out, item->id);
+        buf_put_u64(out, item->number);
+        buf_put_u64(out, item->at_ms);
+        buf_put_u64(out, item->took_ms);
+        buf_put_u32(out, item->member);
+        buf_put_u32(out, item->uid);
+        buf_put_u32(out, item->pid);
+        buf_put_u8(out, item->names_lock);
+        buf_put_u8(out, item->has_ended);
+        buf_put_u8(out, item->status);
+        records_put_text(out, item->member_name);
+        records_put_text(out, item->user);
+        records_put_text(out, item->command);
+        records_put_text(out, item->arguments);
+        records_put_text(out, item->error);
+        records_end(out, at);
+    }
+    records_close(out);
+}
+
+static bool decode(struct cursor *in, struct order *item)
+{
+    item->id = cursor_u64(in);
+    item->number = cursor_u64(in);
+    item->at_ms = cursor_u64(in);
+    item->took_ms = cursor_u64(in);
+    item->member = cursor_u32(in);
+    item->uid = cursor_u32(in);
+    item->pid = cursor_u32(in);
+    item->names_lock = cursor_u8(in);
+    item->has_ended = cursor_u8(in);
+    item->status = cursor_u8(in);
+    records_take_text(in, item->member_name, sizeof item->member_name);
+    records_take_text(in, item->user, sizeof item->user);
+    records_take_text(in, item->command, sizeof item->command);
+    records_take_text(in, item->arguments, sizeof item->arguments);
+    records_take_text(in, item->error, sizeof item->error);
+    return !in->bad && item->number <= INT64_MAX && item->took_ms <= INT64_MAX;
+}
+
+/* Returns a time of the sender on the clock of this node. */
+static uint64_t translate(uint64_t at_ms, uint64_t theirs_ms, uint64_t ours_ms)
+{
+    const bool agree = theirs_ms <= ours_ms + SKEW_MS && ours_ms <= theirs_ms + SKEW_MS;
+    const uint64_t own_ms = agree ? at_ms : at_ms - theirs_ms + ours_ms;
+
+    return own_ms <= INT64_MAX ? own_ms : 0;
+}
+
+void orders_merge(struct orders *o, struct cursor *in, uint64_t wall_ms, orders_news_fn *news,
+                  void *arg)
+{
+    const uint64_t theirs_ms = cursor_u64(in);
+    struct cursor record;
+    struct order order;
+
+    while (records_next(in, &record)) {
+        if (!decode(&record, &order)) {
+            continue;
+        }
+        order.at_ms = translate(order.at_ms, theirs_ms, wall_ms);
+        const struct order *taken = take(o, &order);
+        if (taken && news) {
+            news(arg, taken);
+        }
+    }
+}

@@ -1,0 +1,334 @@
+#include "core/health/past_problems.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "core/health/records.h"
+
+enum {
+    SLACK_MS = 1000,  /* two times that differ by less are the same moment */
+    UNSEEN_MS = 5000, /* after so long without a look at a problem, its end is not known */
+    /* A longer time between two looks is a pause of this node. All other members seem silent then,
+     * so no problem begins in so many looks. */
+    PAUSE_MS = 750,
+    DOUBTFUL_LOOKS = 2,
+    REPEATS_MAX = 8, /* if places are short, a problem with more of them gives one up */
+    /* A power cut leaves the length as it was saved. So the length is saved when it has grown by
+     * this part, and at least by this time. That makes about 50 writes in a week. */
+    GROWTH_PART = 4,
+    GROWTH_MIN_MS = 10000,
+};
+
+_Static_assert((int)PAST_PROBLEMS_MAX >= (int)PROBLEMS_MAX, "each listed problem has a place");
+_Static_assert((2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX) *
+                       (PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 128) <=
+                   PAST_PROBLEMS_BYTES_MAX,
+               "all problems fit");
+
+#define PAST_EACH(p, h)                                                                            \
+    for (struct past_problem * (p) = (h)->items; (p) && (p) < (h)->items + (h)->count; (p)++)
+
+static enum past_rank rank_of(bool is_minor, enum problem_severity severity)
+{
+    return is_minor ? PAST_MINOR : severity == SEVERITY_CRITICAL ? PAST_CRITICAL : PAST_WARNING;
+}
+
+enum past_rank past_problem_rank(const struct past_problem *p)
+{
+    return rank_of(p->is_minor, p->severity);
+}
+
+/* A member is known by its id, because its name may change. A service may move to another one. */
+static bool is_about(const struct past_problem *p, enum problem_code code, uint32_t member,
+                     const char *subject)
+{
+    return p->code == code &&
+           (problem_table[code].kind == SUBJECT_MEMBER ? p->member == member
+                                                       : strcmp(p->subject, subject) == 0);
+}
+
+/* ---- Places ---- */
+
+static void drop(struct past_problems *h, struct past_problem *p)
+{
+    mem_free(p->subject);
+    mem_free(p->text);
+    memmove(p, p + 1, (size_t)(h->items + --h->count - p) * sizeof *p);
+}
+
+static uint32_t count_repeats(const struct past_problems *h, const struct past_problem *of)
+{
+    uint32_t count = 0;
+
+    PAST_EACH (p, h) {
+        count += is_about(p, of->code, of->member, of->subject);
+    }
+    return count;
+}
+
+/* Returns the ended problem that is missed least: the shortest one of those that flap, or else the
+ * oldest. NULL: none has ended. */
+static struct past_problem *find_dispensable(const struct past_problems *h, enum past_rank rank)
+{
+    struct past_problem *oldest = NULL, *shortest = NULL;
+
+    PAST_EACH (p, h) {
+        if (!p->has_ended || past_problem_rank(p) != rank) {
+            continue;
+        }
+        oldest = oldest ? oldest : p;
+        if ((!shortest || p->length_ms < shortest->length_ms) &&
+            count_repeats(h, p) > REPEATS_MAX) {
+            shortest = p;
+        }
+    }
+    return shortest ? shortest : oldest;
+}
+
+/* Frees a place of this rank if all are taken. False: their problems still last. */
+static bool make_room(struct past_problems *h, enum past_rank rank)
+{
+    uint32_t count = 0;
+
+    PAST_EACH (p, h) {
+        count += past_problem_rank(p) == rank;
+    }
+    if (count < (rank == PAST_MINOR ? PAST_MINOR_MAX : PAST_PROBLEMS_MAX)) {
+        return true;
+    }
+    struct past_problem *dispensable = find_dispensable(h, rank);
+    if (dispensable) {
+        drop(h, dispensable);
+    }
+    return dispensable != NULL;
+}
+
+/* Appends a copy of `item` with these texts. NULL: there is no place for it. */
+static struct past_problem *append(struct past_problems *h, struct past_problem item,
+                                   const struct problem *words)
+{
+    if (!make_room(h, past_problem_rank(&item))) {
+        return NULL;
+    }
+    item.subject = mem_strdup(words->subject);
+    item.text = mem_strdup(words->text);
+    h->items = mem_grow(h->items, h->count, &h->capacity, sizeof *h->items);
+    h->items[h->count] = item;
+    return &h->items[h->count++];
+}
+
+void past_problems_done(struct past_problems *h)
+{
+    while (h->count) {
+        drop(h, &h->items[h->count - 1]);
+    }
+    mem_free(h->items);
+    *h = (struct past_problems){0};
+}
+
+/* ---- A look ---- */
+
+static void edit(struct past_problems *h, struct past_problem *p)
+{
+    p->edited_ms = p->length_ms;
+    h->edits++;
+}
+
+static uint64_t before(uint64_t at_ms, uint64_t ms)
+{
+    return at_ms - min_u64(at_ms, ms);
+}
+
+/* Extends a problem that is still listed. If the wall clock was set, its beginning follows. */
+static void extend(struct past_problems *h, struct past_problem *p, const struct problem *present,
+                   const struct past_look *look)
+{
+    p->length_ms += look->now - p->seen_at;
+    p->seen_at = look->now;
+    p->proving_ms = present->proving_ms;
+
+    const uint64_t since_ms = before(look->wall_ms, p->length_ms);
+    const bool was_set = since_ms > p->since_ms + SLACK_MS || p->since_ms > since_ms + SLACK_MS;
+    const uint64_t growth_ms = max_u64(p->edited_ms / GROWTH_PART, GROWTH_MIN_MS);
+    p->since_ms = was_set ? since_ms : p->since_ms;
+    if (was_set || (!p->is_minor && p->length_ms >= p->edited_ms + growth_ms)) {
+        edit(h, p);
+    }
+}
+
+/* Ends a problem. If a copy has proved itself, the outage ended when that copy started. */
+static void end(struct past_problems *h, struct past_problem *p, const struct past_look *look)
+{
+    const uint64_t unseen_ms = look->now - p->seen_at;
+
+    p->has_ended = true;
+    p->is_end_unseen = unseen_ms > UNSEEN_MS;
+    p->length_ms = p->proving_ms      ? before(p->length_ms, p->proving_ms)
+                   : p->is_end_unseen ? p->length_ms
+                                      : p->length_ms + unseen_ms;
+    edit(h, p);
+    look->tell(look->arg, p, NULL);
+}
+
+/* Could the list lack this problem although it lasts? */
+static bool may_be_hidden(const struct past_problem *p, const struct past_look *look)
+{
+    const struct problem_list *list = look->list;
+    const struct problem *last = list->left_out ? &list->items[list->count - 1] : NULL;
+
+    if (last && past_problem_rank(p) <= rank_of(last->is_minor, last->severity)) {
+        return true;
+    }
+    return list->is_partial && !(problem_table[p->code].flags & PROBLEM_LOCAL) &&
+           p->member != look->self;
+}
+
+static const struct problem *find_listed(const struct problem_list *list,
+                                         const struct past_problem *past)
+{
+    PROBLEM_EACH (p, list) {
+        if (is_about(past, p->code, p->member, p->subject)) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+static struct past_problem *find_newest(const struct past_problems *h,
+                                        const struct problem *present)
+{
+    struct past_problem *newest = NULL;
+
+    PAST_EACH (p, h) {
+        newest = is_about(p, present->code, present->member, present->subject) ? p : newest;
+    }
+    return newest;
+}
+
+/* Records a problem that has lasted, unless the history has it. If it began before the end of its
+ * predecessor, as after a restart of this node, both are one. That one may also become worse. */
+static void begin(struct past_problems *h, const struct problem *present,
+                  const struct past_look *look)
+{
+    struct past_problem *old = find_newest(h, present);
+    struct past_problem item = {.code = present->code,
+                                .severity = present->severity,
+                                .is_minor = present->is_minor,
+                                .member = present->member,
+                                .since_ms = before(look->wall_ms, present->age_ms),
+                                .length_ms = present->age_ms,
+                                .seen_at = look->now,
+                                .proving_ms = present->proving_ms};
+    const uint64_t until_ms = old ? old->since_ms + old->length_ms : 0;
+
+    if (old && !old->has_ended && past_problem_rank(old) >= past_problem_rank(&item)) {
+        return;
+    }
+    if (old && (!old->has_ended ||
+                (item.since_ms <= until_ms + SLACK_MS && until_ms <= look->wall_ms + SLACK_MS))) {
+        item.since_ms = min_u64(item.since_ms, old->since_ms);
+        item.length_ms = max_u64(item.length_ms, look->wall_ms - item.since_ms);
+        item.severity = old->severity == SEVERITY_CRITICAL ? old->severity : item.severity;
+        drop(h, old);
+    }
+    struct past_problem *p = append(h, item, present);
+    if (p) {
+        edit(h, p);
+        look->tell(look->arg, p, present);
+    }
+}
+
+/* If all looks are slow, some of them still count. */
+static bool is_doubtful(struct past_problems *h, mono_ms now)
+{
+    if (h->doubtful_looks) {
+        h->doubtful_looks--;
+    } else if (h->looked_at && now > h->looked_at + PAUSE_MS) {
+        h->doubtful_looks = DOUBTFUL_LOOKS;
+    }
+    h->looked_at = now;
+    return h->doubtful_looks > 0;
+}
+
+void past_problems_follow(struct past_problems *h, const struct past_look *look)
+{
+    PAST_EACH (p, h) {
+        const struct problem *present = p->has_ended ? NULL : find_listed(look->list, p);
+
+        if (present) {
+            extend(h, p, present, look);
+        } else if (!p->has_ended && !may_be_hidden(p, look)) {
+            end(h, p, look);
+        }
+    }
+    if (is_doubtful(h, look->now)) {
+        return;
+    }
+    PROBLEM_EACH (p, look->list) {
+        if (p->has_lasted) {
+            begin(h, p, look);
+        }
+    }
+}
+
+void past_problems_stop(struct past_problems *h)
+{
+    PAST_EACH (p, h) {
+        if (!p->has_ended) {
+            edit(h, p);
+        }
+    }
+}
+
+/* ---- Bytes: a record for each problem. A code is stored as its word ---- */
+
+void past_problems_encode(const struct past_problems *h, struct buf *out)
+{
+    PAST_EACH (p, h) {
+        const size_t at = records_begin(out);
+
+        buf_put_u64(out, p->since_ms);
+        buf_put_u64(out, p->length_ms);
+        buf_put_u32(out, p->member);
+        buf_put_u8(out, p->severity == SEVERITY_CRITICAL);
+        buf_put_u8(out, p->is_minor);
+        buf_put_u8(out, p->is_end_unseen || !p->has_ended);
+        records_put_text(out, problem_table[p->code].word);
+        records_put_text(out, p->subject);
+        records_put_text(out, p->text);
+        records_end(out, at);
+    }
+    records_close(out);
+}
+
+/* Appends the problem of a record. One with the code of a later release is left out. */
+static void decode(struct past_problems *h, struct cursor *in)
+{
+    struct past_problem item = {.has_ended = true};
+    struct problem words;
+    char code[64];
+
+    item.since_ms = cursor_u64(in);
+    item.length_ms = cursor_u64(in);
+    item.member = cursor_u32(in);
+    item.severity = cursor_u8(in) ? SEVERITY_CRITICAL : SEVERITY_WARNING;
+    item.is_minor = cursor_u8(in);
+    item.is_end_unseen = cursor_u8(in);
+    records_take_text(in, code, sizeof code);
+    records_take_text(in, words.subject, sizeof words.subject);
+    records_take_text(in, words.text, sizeof words.text);
+    item.code = problem_code_of(code, strlen(code));
+    if (!in->bad && item.code < PROBLEM_CODE_COUNT) {
+        (void)append(h, item, &words);
+    }
+}
+
+void past_problems_decode(struct past_problems *h, struct cursor *in)
+{
+    struct cursor record;
+
+    while (records_next(in, &record)) {
+        decode(h, &record);
+    }
+}

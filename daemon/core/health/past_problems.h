@@ -1,0 +1,69 @@
+/* past_problems.h - the beginning and the length of the last problems that this node has seen.
+ *
+ * It is only for people: no decision depends on it. Critical problems, warnings and minor problems
+ * have places of their own, so one kind never pushes out another. Lengths come from the monotonic
+ * clock.
+ *
+ * Pure. Threads: one history, one thread. Ownership: all zeros is an empty history. It owns its
+ * items until past_problems_done(). */
+#ifndef RAFTD_CORE_HEALTH_PAST_PROBLEMS_H
+#define RAFTD_CORE_HEALTH_PAST_PROBLEMS_H
+
+#include "base/buf.h"
+#include "base/mono.h"
+#include "core/health/problem.h"
+
+enum past_rank { PAST_MINOR, PAST_WARNING, PAST_CRITICAL, PAST_RANKS };
+
+enum {
+    PAST_PROBLEMS_MAX = 64, /* of the warnings, and of the critical problems */
+    PAST_MINOR_MAX = 8,
+    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* of their encoding */
+};
+
+struct past_problem {
+    enum problem_code code;
+    enum problem_severity severity; /* the worst that it has had */
+    bool is_minor;
+    uint32_t member;
+    char *subject, *text; /* the sentence is from the time when it got that severity */
+    uint64_t since_ms;    /* wall clock */
+    uint64_t length_ms;
+    bool has_ended;
+    bool
+        is_end_unseen; /* this node was stopped or cut off, so the problem may have lasted longer */
+    /* While it lasts: */
+    mono_ms seen_at;     /* the last look that has found it. The length is as of then */
+    uint64_t proving_ms; /* as of that look */
+    uint64_t edited_ms;  /* its length at its last edit */
+};
+
+struct past_problems {
+    struct past_problem *items; /* in the order in which they were recorded */
+    uint32_t count, capacity;
+    uint64_t edits; /* grows when the history is worth saving */
+    mono_ms looked_at;
+    uint32_t doubtful_looks; /* that are left after a pause of this node */
+};
+
+struct past_look {
+    const struct problem_list *list;
+    uint32_t self; /* the id of this node */
+    mono_ms now;
+    uint64_t wall_ms;
+    /* Is called if a problem begins or becomes critical. It is called with NULL at the end. */
+    void (*tell)(void *arg, const struct past_problem *past, const struct problem *present);
+    void *arg;
+};
+
+void past_problems_follow(struct past_problems *h, const struct past_look *look);
+void past_problems_stop(struct past_problems *h); /* before the last save */
+void past_problems_done(struct past_problems *h);
+enum past_rank past_problem_rank(const struct past_problem *p);
+
+void past_problems_encode(const struct past_problems *h, struct buf *out);
+/* Into an empty history, up to the first damaged record. A problem that still lasted has an unseen
+ * end, until a look finds that it has lasted all the time. */
+void past_problems_decode(struct past_problems *h, struct cursor *in);
+
+#endif

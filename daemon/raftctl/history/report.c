@@ -1,0 +1,427 @@
+/* `report`: one file for a bug report. Each part is the output of another process with a time
+ * limit, so a part that fails or hangs costs no other part. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/fd.h"
+#include "base/utf8.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "raftctl/history/commands.h"
+#include "raftctl/history/secrets.h"
+#include "supervisor/process/runner.h"
+
+enum {
+    VIEW_MS = 3000,            /* for raftd's answer, without --timeout */
+    PART_MS = 120000,          /* for a journal, or the settings */
+    PART_BYTES_MAX = 16 << 20, /* the end of a longer part is kept */
+    UNITS_MAX = 32,            /* of applications */
+    WORDS_MAX = 16 + 2 * OPTION_UNITS_MAX + UNITS_MAX,
+};
+
+struct report {
+    struct ctl *ctl;
+    const struct invocation *inv;
+    char self[PATH_MAX]; /* this program */
+    int fd, code;        /* the file, and the first error of a write */
+    json_t *units;       /* names, in which applications with rights run */
+    json_t *missing;     /* sentences */
+};
+
+struct part {
+    const char *title;
+    const char *words[WORDS_MAX]; /* its command line */
+    size_t count;
+    bool (*keeps)(const char *line); /* NULL: all lines */
+};
+
+static void add_word(struct part *p, const char *word)
+{
+    p->words[p->count++] = word;
+}
+
+static void add_words(struct part *p, const char *const *words)
+{
+    while (*words) {
+        add_word(p, *words++);
+    }
+}
+
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* ---- The file ---- */
+
+/* Writes a section without its secrets, and frees the text. */
+static void write_section(struct report *r, const char *title, struct buf *text)
+{
+    struct buf out = BUF_INIT;
+
+    buf_printf(&out, "===== %s\n", title);
+    secrets_hide(text, &out);
+    buf_put_u8(&out, '\n');
+    r->code = r->code ? r->code : fd_write_all(r->fd, out.data, out.size);
+    buf_done(&out);
+    buf_done(text);
+}
+
+static void note_missing(struct report *r, const char *title, const char *why)
+{
+    struct buf text = BUF_INIT, hidden = BUF_INIT;
+
+    buf_printf(&text, "%s: %s", title, why);
+    utf8_make_printable(text.data, text.size);
+    secrets_hide(&text, &hidden);
+    (void)json_array_append_new(r->missing, json_stringn(buf_str(&hidden), hidden.size - 1));
+    buf_done(&text);
+    buf_done(&hidden);
+}
+
+static void write_list(struct report *r, const char *title, const json_t *list)
+{
+    struct buf text = BUF_INIT;
+
+    ANSWER_FOREACH (item, list) {
+        buf_printf(&text, "%s\n", json_string_value(item));
+    }
+    buf_put_str(&text, text.size ? "" : "none");
+    write_section(r, title, &text);
+}
+
+/* ---- Parts ---- */
+
+static void filter_lines(struct buf *text, bool (*keeps)(const char *line))
+{
+    struct buf kept = BUF_INIT;
+    char *state = NULL;
+
+    (void)buf_str(text);
+    for (char *line = strtok_r((char *)text->data, "\n", &state); line;
+         line = strtok_r(NULL, "\n", &state)) {
+        if (keeps(line)) {
+            buf_printf(&kept, "%s\n", line);
+        }
+    }
+    buf_done(text);
+    *text = kept;
+}
+
+/* Drops whole lines at the beginning, because a secret is not recognised in a part of its line. */
+static bool keep_end(struct buf *text, size_t size)
+{
+    const uint8_t *end =
+        text->size > size ? memchr(text->data + text->size - size, '\n', size) : NULL;
+
+    if (end) {
+        buf_drop(text, (size_t)(end + 1 - text->data));
+    }
+    return end != NULL;
+}
+
+/* Runs the command of a part to its end. False: the beginning of its output was dropped. */
+static bool run_part(const struct report *r, const struct part *p, struct runner *run,
+                     struct buf *text)
+{
+    mono_ms note_at = ctl_deadline(PROGRESS_UNHEARD_MS);
+    bool is_whole = true;
+
+    runner_start(
+        run, &(struct runner_task){
+                 .argv = p->words, .output = RUNNER_TWO_PIPES, .text = text, .limit_ms = PART_MS});
+    while (!runner_step(run)) {
+        if (text->size > PART_BYTES_MAX && keep_end(text, PART_BYTES_MAX / 2)) {
+            is_whole = false;
+        }
+        if (mono_now_ms() >= note_at) {
+            ctl_note(r->ctl, "reading %s, for %s so far ...", p->title,
+                     human_duration_text(mono_now_ms() - run->began).text);
+            note_at = ctl_deadline(5 * (uint64_t)PROGRESS_EVERY_MS);
+        }
+        runner_wait(run, NULL, 0, note_at);
+    }
+    runner_finish(run);
+    return is_whole;
+}
+
+/* Writes the output of a command, and notes what it lacks. False: the command has failed. */
+static bool write_part(struct report *r, const struct part *p)
+{
+    struct buf text = BUF_INIT, why = BUF_INIT;
+    struct runner run;
+
+    if (!run_part(r, p, &run, &text)) {
+        note_missing(r, p->title, "it is too long, so the report has only its end");
+    }
+    if (run.end.status != 0) {
+        buf_printf(&why, "%s: ", p->words[0]);
+        runner_describe(&run, &why);
+        note_missing(r, p->title, buf_str(&why));
+    } else if (strstr(buf_str(&text), "No journal files were") ||
+               strstr(buf_str(&text), "Hint: You are currently not seeing messages")) {
+        note_missing(r, p->title, "this host has no journal, or only root may read all of it");
+    }
+    if (p->keeps) {
+        filter_lines(&text, p->keeps);
+    }
+    write_section(r, p->title, &text);
+    buf_done(&why);
+    return run.end.status == 0;
+}
+
+/* ---- raftd's views ---- */
+
+static uint32_t view_timeout(const struct report *r)
+{
+    return (uint32_t)options_number(r->inv, OPT_TIMEOUT, VIEW_MS);
+}
+
+static bool write_view(struct report *r, const char *title, const char *const *words)
+{
+    struct part p = {.title = title};
+    char timeout[sizeof "4294967295ms"];
+
+    (void)snprintf(timeout, sizeof timeout, "%ums", view_timeout(r));
+    add_words(&p, WORDS(r->self, "--socket", r->ctl->socket, "--timeout", timeout));
+    add_words(&p, words);
+    return write_part(r, &p);
+}
+
+/* Adds the unit of a process to the list. That is the first service in its control group. */
+static void note_unit(struct report *r, json_int_t pid)
+{
+    char path[64], groups[4096] = "";
+
+    (void)snprintf(path, sizeof path, "/proc/%lld/cgroup", pid);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    (void)!read(fd, groups, sizeof groups - 1);
+    fd_close(fd);
+    char *end = strstr(groups, ".service");
+    if (!end) {
+        return;
+    }
+    end[strlen(".service")] = '\0';
+    const char *name = strrchr(groups, '/');
+    ANSWER_FOREACH (unit, r->units) {
+        name = name && strcmp(json_string_value(unit), name + 1) != 0 ? name : NULL;
+    }
+    if (name && json_array_size(r->units) < UNITS_MAX) {
+        (void)json_array_append_new(r->units, json_string(name + 1));
+    }
+}
+
+/* Asks raftd for the processes of its applications. False: raftd does not answer. */
+static bool find_units(struct report *r)
+{
+    struct admin_request req = {.command = "application-pids", .timeout_ms = view_timeout(r)};
+    struct ctl_error e = {0};
+    json_t *answer = command_ask_json(r->ctl, r->inv->command, &req, &e);
+    const bool answers = answer || e.facts.is_unknown || e.code == -RD_EPERMISSION;
+
+    ANSWER_FOREACH (pid, json_object_get(answer, "pids")) {
+        note_unit(r, json_integer_value(pid));
+    }
+    if (!answer) {
+        note_missing(r, answers ? "the units of the applications" : "raftd's views and history",
+                     e.message);
+    }
+    json_decref(answer);
+    return answers;
+}
+
+/* The table of the locks has their values, which can be hidden only in JSON. */
+static void write_views(struct report *r)
+{
+    (void)write_view(r, "raftctl version", WORDS("version"));
+    (void)write_view(r, "raftctl status", WORDS("status"));
+    if (!write_view(r, "raftctl history --all", WORDS("history", "--all"))) {
+        (void)write_view(r, "raftctl history", WORDS("history"));
+    }
+    (void)write_view(r, "raftctl status --json", WORDS("status", "--json"));
+    (void)write_view(r, "raftctl locks --json", WORDS("locks", "--json"));
+}
+
+/* ---- The host ---- */
+
+static void write_host(struct report *r, const struct utsname *host)
+{
+    struct buf text = BUF_INIT;
+
+    buf_printf(&text, "raftctl " RAFTD_VERSION " on %s, %s %s %s, at %s", host->nodename,
+               host->sysname, host->release, host->machine,
+               human_time_text(mono_wall_ms(), 0).text);
+    write_section(r, "the host", &text);
+}
+
+static bool is_setting(const char *line)
+{
+    return line[0] != '#';
+}
+
+/* raftd is installed in sbin, which may not be in the PATH. */
+static void write_settings(struct report *r)
+{
+    struct part p = {.title = "the settings", .keeps = is_setting};
+    const char *slash = strrchr(r->self, '/');
+    char raftd[PATH_MAX + sizeof "/../sbin/raftd"];
+
+    (void)snprintf(raftd, sizeof raftd, "%.*s/../sbin/raftd", slash ? (int)(slash - r->self) : 0,
+                   r->self);
+    add_words(&p, WORDS(access(raftd, X_OK) == 0 ? raftd : "raftd", "--dump-config"));
+    if (r->inv->set[OPT_CONFIG]) {
+        add_words(&p, WORDS("-c", r->inv->text[OPT_CONFIG]));
+    }
+    (void)write_part(r, &p);
+}
+
+/* ---- The journals ---- */
+
+static struct part journal(const char *title)
+{
+    struct part p = {.title = title};
+
+    add_words(&p, WORDS("journalctl", "--no-pager", "--since=-24h", "--output=short-iso-precise"));
+    return p;
+}
+
+/* With --unit, journalctl adds systemd's lines about a unit, and those about its core dumps. */
+static void write_units(struct report *r)
+{
+    struct part p = journal("the journal of raftd's units, and of --unit");
+
+    add_words(&p, WORDS("--unit", "raftd*"));
+    for (uint32_t i = 0; i < r->inv->units.count; i++) {
+        add_words(&p, WORDS("--unit", r->inv->units.text[i]));
+    }
+    (void)write_part(r, &p);
+}
+
+/* raftctl logs a failed check in the unit of its application, which may have ended since. What an
+ * application prints itself may be private, so that needs --unit. */
+static void write_applications(struct report *r)
+{
+    struct part p = journal("the journal of raftctl, and systemd's lines about the applications");
+    char matches[UNITS_MAX][sizeof "UNIT=" + NAME_MAX];
+
+    add_word(&p, "_COMM=raftctl");
+    for (size_t i = 0; i < json_array_size(r->units); i++) {
+        (void)snprintf(matches[i], sizeof matches[i], "UNIT=%s",
+                       json_string_value(json_array_get(r->units, i)));
+        add_words(&p, i ? WORDS(matches[i]) : WORDS("+", matches[i]));
+    }
+    (void)write_part(r, &p);
+}
+
+static bool is_about_a_crash(const char *line)
+{
+    return strstr(line, "raftd") || strstr(line, "raftctl") || strstr(line, "Out of memory") ||
+           strstr(line, "I/O error");
+}
+
+static void write_kernel(struct report *r)
+{
+    struct part p = journal("the kernel's lines about raftd, memory and disks");
+
+    p.keeps = is_about_a_crash;
+    add_word(&p, "_TRANSPORT=kernel");
+    (void)write_part(r, &p);
+}
+
+/* ---- The command ---- */
+
+static void write_all(struct report *r, const struct utsname *host)
+{
+    write_host(r, host);
+    if (find_units(r)) {
+        write_views(r);
+        write_list(r, "the units of applications with rights", r->units);
+    }
+    write_settings(r);
+    write_units(r);
+    write_applications(r);
+    write_kernel(r);
+    write_list(r, "missing in this report", r->missing);
+}
+
+static bool is_included(const struct report *r, const char *unit)
+{
+    for (uint32_t i = 0; i < r->inv->units.count; i++) {
+        const char *given = r->inv->units.text[i], *suffix = unit + strlen(given);
+
+        if (strncmp(unit, given, strlen(given)) == 0 && (!*suffix || !strcmp(suffix, ".service"))) {
+            return true;
+        }
+    }
+    return strncmp(unit, "raftd", strlen("raftd")) == 0;
+}
+
+static int print_result(const struct report *r, const char *path, struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+
+    if (r->ctl->json) {
+        return ctl_print_json(json_pack("{s:o?,s:O,s:O}", "file", json_string(path), "units",
+                                        r->units, "missing", r->missing),
+                              e);
+    }
+    ANSWER_FOREACH (why, r->missing) {
+        ctl_warn("report", "missing: %s", json_string_value(why));
+    }
+    ANSWER_FOREACH (unit, r->units) {
+        if (!is_included(r, json_string_value(unit))) {
+            ctl_note(r->ctl, "an application runs in %s. For its own output, add --unit %s",
+                     json_string_value(unit), json_string_value(unit));
+        }
+    }
+    ctl_note(r->ctl, "the journals have what your scripts have printed, so read the file before "
+                     "you send it");
+    terminal_printf(&out, "%s\n", path);
+    return ctl_print(&out, e);
+}
+
+static void name_file(const struct utsname *host, char *out, size_t size)
+{
+    const time_t now = time(NULL);
+    char stamp[sizeof "20270104-223000"] = "";
+    struct tm local;
+
+    (void)strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", localtime_r(&now, &local));
+    (void)snprintf(out, size, "raftd-report-%s-%s.txt", host->nodename, stamp);
+}
+
+/* The file has to be new, because an existing one may be a link, or readable by other users. */
+int report_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct report r = {.ctl = ctl, .inv = inv};
+    struct utsname host;
+    char name[NAME_MAX];
+
+    (void)uname(&host);
+    name_file(&host, name, sizeof name);
+    const char *path = inv->args_count ? inv->args[0] : name;
+    r.fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (r.fd < 0) {
+        return ctl_fail(e, -errno, "%s cannot be made: %s. Name a new file in a writable directory",
+                        path, err_text(-errno));
+    }
+    if (readlink("/proc/self/exe", r.self, sizeof r.self - 1) <= 0) {
+        (void)snprintf(r.self, sizeof r.self, "raftctl");
+    }
+    r.units = json_array();
+    r.missing = json_array();
+    write_all(&r, &host);
+    r.code = r.code || fsync(r.fd) == 0 ? r.code : -errno;
+    fd_close(r.fd);
+    const int code = r.code
+                         ? ctl_fail(e, r.code, "%s is incomplete: %s. Name a file on another disk",
+                                    path, err_text(r.code))
+                         : print_result(&r, path, e);
+    json_decref(r.units);
+    json_decref(r.missing);
+    return code;
+}

@@ -1,0 +1,160 @@
+/* `history --all`: the problems, the orders and the changes of the leader in one order of time. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/answer.h"
+#include "client/output.h"
+#include "raftctl/history/commands.h"
+#include "raftctl/top/lists.h"
+#include "raftctl/top/top.h"
+
+/* An earlier raftd would answer `history` without the problems, as if there had been none. */
+int timeline_fill(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    if (!inv->set[OPT_ALL]) {
+        return fill_history(inv, req, e);
+    }
+    (void)snprintf(req->command, sizeof req->command, "history-all");
+    return inv->set[OPT_LOCK] ? ctl_fail(e, -RD_EUSAGE,
+                                         "--all is about the whole cluster, so it cannot be used "
+                                         "with --lock")
+                              : 0;
+}
+
+/* ---- Sentences ---- */
+
+static struct human_text length_of(const json_t *row, const char *key)
+{
+    return human_duration_text(answer_number(row, key, 0));
+}
+
+static void put_problem(const json_t *problem, struct buf *out)
+{
+    const bool has_ended = json_is_integer(json_object_get(problem, "until_ms"));
+    const char *code = answer_or_dash(problem, "code"), *suffix = strrchr(code, '_');
+    const char *subject = answer_text(problem, "subject");
+
+    if (subject && suffix && strcmp(suffix, "_down") == 0) {
+        buf_printf(out, "%s %s down", subject, has_ended ? "was" : "has been");
+    } else {
+        buf_printf(out, "%s%s%s %s", code, subject ? " of " : "", subject ? subject : "",
+                   has_ended ? "lasted" : "has lasted");
+    }
+    buf_printf(out, " for %s%s%s (%s)", answer_says(problem, "end_unseen") ? "at least " : "",
+               length_of(problem, "length_ms").text, has_ended ? "" : " so far",
+               answer_or_dash(problem, "summary"));
+}
+
+static void put_result(const json_t *order, struct buf *out)
+{
+    const char *error = answer_text(order, "error");
+
+    if (answer_is(order, "result", "succeeded")) {
+        buf_printf(out, "succeeded in %s", length_of(order, "took_ms").text);
+    } else if (answer_is(order, "result", "failed")) {
+        buf_printf(out, "failed after %s with exit status %s%s%s", length_of(order, "took_ms").text,
+                   answer_digits(order, "status").text, error ? ", " : "", error ? error : "");
+    } else if (answer_says(order, "member_left")) {
+        buf_put_str(out, "that member has left the cluster, and has told no result");
+    } else {
+        buf_put_str(out, "no result is known");
+    }
+}
+
+static void put_order(const json_t *order, struct buf *out)
+{
+    const char *arguments = answer_text(order, "arguments"), *user = answer_text(order, "user");
+
+    buf_printf(out, "%s%s%s,", answer_or_dash(order, "command"), arguments ? " " : "",
+               arguments ? arguments : "");
+    if (user) {
+        buf_printf(out, " by %s", user);
+    } else if (json_is_integer(json_object_get(order, "uid"))) {
+        buf_printf(out, " by uid %s", answer_digits(order, "uid").text);
+    }
+    buf_put_str(out, " on ");
+    human_node(out, answer_number(order, "member", 0), answer_text(order, "member_name"));
+    buf_put_str(out, ": ");
+    put_result(order, out);
+}
+
+static void put_change(const json_t *change, struct buf *out)
+{
+    const uint64_t leader = answer_number(change, "leader", 0);
+
+    if (leader) {
+        human_node(out, leader, answer_text(change, "leader_name"));
+        buf_printf(out, " leads in term %s", answer_digits(change, "term").text);
+    } else {
+        buf_put_str(out, "no leader is known");
+    }
+    if (json_is_integer(json_object_get(change, "gap_ms"))) {
+        buf_printf(out, ", after a gap of %s", length_of(change, "gap_ms").text);
+    }
+    buf_printf(out, ": %s", answer_or_dash(change, "reason"));
+}
+
+/* ---- The table ---- */
+
+static const struct {
+    const char *field, *time;
+    const char *kind; /* NULL: the severity of the row */
+    void (*put)(const json_t *row, struct buf *out);
+} sources[] = {{"orders", "at_ms", "order", put_order},
+               {"changes", "at_ms", "leader", put_change},
+               {"past_problems", "since_ms", NULL, put_problem}};
+
+/* Returns a new array of {at_ms, kind, text}, the oldest first. */
+static json_t *events_of(const json_t *answer)
+{
+    json_t *events = json_array();
+    struct buf text = BUF_INIT;
+
+    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+        ANSWER_FOREACH (row, json_object_get(answer, sources[i].field)) {
+            text.size = 0;
+            sources[i].put(row, &text);
+            (void)json_array_append_new(
+                events,
+                json_pack("{s:o,s:s,s:s}", "at_ms",
+                          ctl_number(answer_number(row, sources[i].time, 0)), "kind",
+                          sources[i].kind ? sources[i].kind : answer_or_dash(row, "severity"),
+                          "text", buf_str(&text)));
+        }
+    }
+    json_t *sorted = list_sorted(events, &(struct list_order){.field = "at_ms"}, false);
+    json_decref(events);
+    buf_done(&text);
+    return sorted;
+}
+
+static void put_timeline(const json_t *answer, struct buf *out)
+{
+    static const char *const heads[] = {"TIME", "KIND", "EVENT", NULL};
+    const uint64_t now_ms = answer_number(answer, "now_ms", 0);
+    json_t *events = events_of(answer);
+    struct table t = {0};
+
+    table_heads(&t, heads);
+    ANSWER_FOREACH (event, events) {
+        table_cell(&t, "%s", human_time_text(answer_number(event, "at_ms", 0), now_ms).text);
+        table_cell(&t, "%s", answer_or_dash(event, "kind"));
+        table_cell(&t, "%s", answer_or_dash(event, "text"));
+    }
+    table_end(&t, out);
+    json_decref(events);
+}
+
+void timeline_render(const struct result *r, struct buf *out)
+{
+    if (r->inv->set[OPT_ALL]) {
+        put_timeline(r->answer, out);
+        return;
+    }
+    render_history(r, out);
+    if (terminal_columns() && (json_array_size(json_object_get(r->answer, "past_problems")) ||
+                               json_array_size(json_object_get(r->answer, "orders")))) {
+        buf_put_str(out, "raftctl history --all also has the problems and the orders\n");
+    }
+}

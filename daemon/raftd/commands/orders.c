@@ -1,0 +1,183 @@
+/* Records the orders of operators, logs them, and spreads them to the other members.
+ *
+ * An order is a whole command of raftctl, which may be many requests. So raftctl reports its
+ * beginning and its end. If another client changes the members, the leader or the drain, that one
+ * request is recorded. Orders are not entries of the log, so they need no quorum. */
+#include <stdio.h>
+
+#include "base/entropy.h"
+#include "base/err.h"
+#include "base/human.h"
+#include "base/log.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
+#include "core/raft/membership.h"
+#include "raftd/commands/commands.h"
+
+enum { LATE_MS = 2000 }; /* the line of an older order has its age */
+
+static void log_order(void *server, const struct order *o)
+{
+    const uint64_t now_ms = mono_wall_ms(), then_ms = o->at_ms + o->took_ms;
+    const bool has_failed = o->status != 0;
+
+    (void)server;
+    log_notice("admin",
+               !o->has_ended ? "an order was given"
+               : has_failed  ? "an order has failed"
+                             : "an order has succeeded",
+               LOG_STR("command", o->command), LOG_STR("arguments", o->arguments),
+               LOG_STR("user", o->user), LOG_U64("uid", o->uid), LOG_U64("member", o->member),
+               LOG_STR("name", o->member_name),
+               LOG_STR("took", o->has_ended ? human_duration_text(o->took_ms).text : NULL),
+               has_failed ? LOG_U64("status", o->status) : LOG_STR("status", NULL),
+               LOG_STR("code", o->error),
+               LOG_STR("ago", now_ms > then_ms + LATE_MS
+                                  ? human_duration_text(now_ms - then_ms).text
+                                  : NULL));
+}
+
+/* ---- The other members ---- */
+
+void commands_orders_send(struct server *s, raft_id to)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+    struct buf bytes = BUF_INIT;
+
+    if (s->orders.count == 0) {
+        return;
+    }
+    orders_encode(&s->orders, mono_wall_ms(), &bytes);
+    struct peer_progress p = {.seq = PEER_NO_QUESTION, .orders = blob_copy(bytes.data, bytes.size)};
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (!to || m->members[i].id == to) {
+            net_send(s->net, m->members[i].id,
+                     &(struct peer_msg){.type = PEER_PROGRESS, .progress = &p});
+        }
+    }
+    blob_unref(p.orders);
+    buf_done(&bytes);
+}
+
+/* The leader passes news on, because the sender may lack a link to another member. */
+void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders)
+{
+    struct cursor in = cursor_over(orders->data, orders->size);
+    const uint64_t edits = s->orders.edits;
+
+    if (membership_find(raft_membership(node_raft(s->node)), from)) {
+        orders_merge(&s->orders, &in, mono_wall_ms(), log_order, s);
+    }
+    if (s->orders.edits != edits && s->seen.leader == s->config->node_id) {
+        commands_orders_send(s, 0);
+    }
+}
+
+/* ---- Orders on this member ---- */
+
+static void note(struct server *s, const struct order *order)
+{
+    const struct order *news = orders_note(&s->orders, *order);
+
+    if (news) {
+        log_order(s, news);
+        commands_orders_send(s, 0);
+    }
+}
+
+static void copy_text(char *to, size_t size, const void *from, size_t from_size)
+{
+    const size_t taken = min_u64(from_size, size - 1);
+
+    memcpy(to, from, taken);
+    utf8_make_printable(to, taken);
+    to[taken] = '\0';
+}
+
+static struct order order_of(const struct server *s, const struct admin_call *call,
+                             const char *command)
+{
+    const struct credentials *who = admin_call_credentials(call);
+    struct order o = {.at_ms = mono_wall_ms(),
+                      .member = s->config->node_id,
+                      .uid = who->uid,
+                      .pid = (uint32_t)who->pid};
+
+    (void)snprintf(o.member_name, sizeof o.member_name, "%s", node_member_name(s->node, o.member));
+    copy_text(o.command, sizeof o.command, command, strlen(command));
+    return o;
+}
+
+static void set_end(struct order *o, uint64_t took_ms, int status, int code)
+{
+    o->has_ended = true;
+    o->took_ms = took_ms;
+    o->status = (uint8_t)status;
+    (void)snprintf(o->error, sizeof o->error, "%s", code ? err_name(code) : "");
+}
+
+void commands_order_begin(struct server *s, struct slot *slot, const struct admin_request *r,
+                          raft_id member)
+{
+    struct order o = order_of(s, slot->call, r->command);
+
+    if (orders_is_under_way(&s->orders, o.member, o.pid)) {
+        return; /* a step of that order */
+    }
+    if (member) {
+        (void)snprintf(o.arguments, sizeof o.arguments, "%s", node_label(s->node, member).text);
+    }
+    entropy_fill(&o.id, sizeof o.id);
+    slot->order = o.id;
+    slot->ordered_at = s->now;
+    note(s, &o);
+}
+
+void commands_order_end(struct server *s, const struct slot *slot, int code)
+{
+    struct order o = {.id = slot->order};
+
+    if (slot->order && orders_find(&s->orders, o.id)) {
+        set_end(&o, s->now - slot->ordered_at, code ? err_exit_ctl(code) : 0, code);
+        note(s, &o);
+    }
+}
+
+/* ---- `begin-order` and `end-order` ---- */
+
+static const char *check_order(const struct admin_request *r)
+{
+    return r->run.id && r->text[0] && r->run.status <= UINT8_MAX && r->reason <= INT32_MAX
+               ? NULL
+               : "an order needs its command in text, and a run with an id and a status below 256";
+}
+
+/* The end repeats the whole order, because raftd may have been down at its beginning. A user
+ * without rights changes nothing, and must not push orders out. The log has the refusal of the
+ * command itself. */
+static void run_order(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct order o = order_of(server, call, r->text);
+    const uint64_t elapsed_ms = min_u64(r->run.elapsed_ms, o.at_ms);
+
+    o.id = r->run.id;
+    o.at_ms -= elapsed_ms;
+    o.names_lock = r->lock != NULL;
+    copy_text(o.user, sizeof o.user, r->address, strlen(r->address));
+    if (r->key) {
+        copy_text(o.arguments, sizeof o.arguments, r->key->data, r->key->size);
+    }
+    if (strcmp(r->command, "end-order") == 0) {
+        set_end(&o, elapsed_ms, (int)r->run.status, -(int)r->reason);
+    }
+    if (admin_call_may(call, ADMIN_CHANGE)) {
+        note(server, &o);
+    }
+    admin_answer(call, 0, 0, NULL, "{}", 2);
+}
+
+const struct admin_command commands_order_table[] = {
+    {"begin-order", ADMIN_ASK, ADMIN_ONCE, check_order, run_order, NULL},
+    {"end-order", ADMIN_ASK, ADMIN_ONCE, check_order, run_order, NULL},
+    {0},
+};

@@ -1,0 +1,337 @@
+/* The history of problems: their lengths, restarts, clocks, and which ones keep their places. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "core/health/past_problems.h"
+
+enum { LOOK_MS = 500, SELF = 1 };
+#define MIDNIGHT UINT64_C(1800000000000)
+
+static struct world {
+    struct past_problems h;
+    struct problem_list list;
+    mono_ms now;
+    uint64_t wall_ms;
+    uint32_t begun, ended; /* lines of the log */
+} w;
+
+static int reset(void **state)
+{
+    (void)state;
+    past_problems_done(&w.h);
+    memset(&w, 0, sizeof w);
+    w.wall_ms = MIDNIGHT;
+    return 0;
+}
+
+static void tell(void *arg, const struct past_problem *past, const struct problem *present)
+{
+    (void)arg;
+    assert_int_equal(past->has_ended, present == NULL);
+    *(present ? &w.begun : &w.ended) += 1;
+}
+
+static void look(void)
+{
+    past_problems_follow(&w.h, &(struct past_look){&w.list, SELF, w.now, w.wall_ms, tell, NULL});
+}
+
+static void pass(uint64_t ms)
+{
+    for (; ms; ms -= LOOK_MS) {
+        w.now += LOOK_MS;
+        w.wall_ms += LOOK_MS;
+        look();
+    }
+}
+
+/* Lists a problem that has lasted. The next look finds it. */
+static struct problem *list(enum problem_code code, const char *subject, uint64_t age_ms)
+{
+    struct problem *p = &w.list.items[w.list.count++];
+
+    *p = (struct problem){.code = code,
+                          .severity = problem_table[code].severity,
+                          .age_ms = age_ms,
+                          .has_lasted = true};
+    (void)snprintf(p->subject, sizeof p->subject, "%s", subject);
+    (void)snprintf(p->text, sizeof p->text, "%s is in trouble", subject);
+    return p;
+}
+
+static void clear(void)
+{
+    w.list.count = 0;
+    look();
+}
+
+/* A problem of this length, and a calm time after it. */
+static void happen(enum problem_code code, const char *subject, uint64_t ms, bool is_minor)
+{
+    list(code, subject, ms)->is_minor = is_minor;
+    look();
+    clear();
+    pass(20000);
+}
+
+/* Starts a new process with these bytes, a minute later. */
+static void restart(const struct buf *saved, size_t size)
+{
+    struct cursor in = cursor_over(saved->data, size);
+
+    past_problems_done(&w.h);
+    past_problems_decode(&w.h, &in);
+    w.list.count = 0;
+    w.now = 0;
+    w.wall_ms += 60000;
+}
+
+static void an_outage_lasts_from_its_onset(void **state)
+{
+    (void)state;
+    struct problem *p = list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
+
+    p->has_lasted = false;
+    look();
+    assert_int_equal(w.h.count, 0);
+    p->has_lasted = true;
+    look();
+    pass(275000);
+    assert_false(w.h.items[0].has_ended);
+    clear();
+    assert_int_equal(w.h.items[0].since_ms, MIDNIGHT - 10000);
+    assert_int_equal(w.h.items[0].length_ms, 285000);
+    assert_true(w.h.count == 1 && w.begun == 1 && w.ended == 1 && !w.h.items[0].is_end_unseen);
+
+    const uint64_t edits = w.h.edits;
+    pass(3600000);
+    assert_int_equal(w.h.edits, edits);
+}
+
+static void an_outage_ends_with_the_start_of_the_copy_that_lasts(void **state)
+{
+    (void)state;
+    struct problem *p = list(PROBLEM_LOCK_DOWN, "db", 10000);
+
+    look();
+    pass(19500);
+    p->proving_ms = 9500;
+    look();
+    w.list.count = 0;
+    pass(LOOK_MS);
+    assert_int_equal(w.h.items[0].length_ms, 20000);
+}
+
+static void a_partial_list_ends_only_what_this_node_knows(void **state)
+{
+    (void)state;
+    list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
+    list(PROBLEM_DISK_LOW, "n2", 0)->member = 2;
+    list(PROBLEM_DISK_LOW, "n1", 0)->member = SELF;
+    list(PROBLEM_NO_QUORUM, "", 5000);
+    look();
+    w.list.is_partial = true;
+    clear();
+    pass(60000);
+    assert_true(w.ended == 2 && w.h.items[2].has_ended && w.h.items[3].has_ended);
+
+    w.list.is_partial = false;
+    list(PROBLEM_APPLICATION_DOWN, "billing", 70000);
+    look();
+    assert_true(w.begun == 4 && !w.h.items[0].has_ended && w.h.items[0].length_ms == 70000);
+    assert_true(w.h.items[1].is_end_unseen && w.h.items[1].length_ms == 0);
+}
+
+static void a_full_list_ends_only_what_it_would_have(void **state)
+{
+    (void)state;
+    list(PROBLEM_LOCK_DOWN, "db", 10000);
+    list(PROBLEM_LOCK_PAUSED, "mail", 0);
+    look();
+    w.list.count = 0;
+    w.list.left_out = 1;
+    list(PROBLEM_JOB_FAILED, "job", 0);
+    look();
+    assert_true(w.h.items[0].has_ended && !w.h.items[1].has_ended);
+}
+
+static void a_power_cut_keeps_most_of_the_length(void **state)
+{
+    (void)state;
+    struct buf saved = BUF_INIT;
+    uint32_t writes = 0;
+
+    list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
+    for (uint64_t edits = 0; w.now < 86400000; edits = w.h.edits, pass(LOOK_MS)) {
+        if (w.h.edits != edits) {
+            saved.size = 0;
+            past_problems_encode(&w.h, &saved);
+            writes++;
+        }
+    }
+    restart(&saved, saved.size);
+    look();
+    assert_in_range(writes, 1, 50);
+    assert_in_range(w.h.items[0].length_ms, 86400000 / 5 * 4, 86410000);
+    assert_true(w.h.items[0].has_ended && w.h.items[0].is_end_unseen && w.ended == 0);
+    assert_string_equal(w.h.items[0].text, "billing is in trouble");
+    buf_done(&saved);
+}
+
+static void a_problem_that_outlasts_a_restart_is_one(void **state)
+{
+    (void)state;
+    struct buf saved = BUF_INIT;
+
+    list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
+    list(PROBLEM_LOCK_DOWN, "db", 10000);
+    look();
+    pass(5000);
+    const uint64_t edits = w.h.edits;
+    past_problems_stop(&w.h);
+    assert_true(w.h.edits > edits);
+    past_problems_encode(&w.h, &saved);
+    restart(&saved, saved.size);
+    list(PROBLEM_APPLICATION_DOWN, "billing", 75000);
+    list(PROBLEM_LOCK_DOWN, "db", 10000); /* a new one */
+    look();
+    clear();
+    assert_int_equal(w.h.count, 3);
+    assert_true(w.h.items[0].length_ms == 15000 && w.h.items[0].is_end_unseen);
+    assert_true(w.h.items[1].length_ms == 75000 && !w.h.items[1].is_end_unseen);
+    buf_done(&saved);
+}
+
+static void a_clock_that_jumps_changes_no_length(void **state)
+{
+    (void)state;
+    static const int64_t jumps[] = {3600000, -7200000};
+
+    for (size_t i = 0; i < 2; i++) {
+        list(PROBLEM_LOCK_DOWN, "db", 10000);
+        look();
+        w.wall_ms += (uint64_t)jumps[i];
+        pass(5000);
+        clear();
+        assert_int_equal(w.h.items[i].length_ms, 15000);
+        assert_int_equal(w.h.items[i].since_ms, w.wall_ms - 15000);
+        pass(20000);
+    }
+    w.wall_ms -= 3600000;
+    happen(PROBLEM_LOCK_DOWN, "db", 10000, false);
+    assert_true(w.h.count == 3 && w.h.items[2].length_ms == 10000);
+}
+
+static void a_pause_of_this_node_is_no_problem_of_another(void **state)
+{
+    (void)state;
+    pass(5000);
+    w.now += 2000;
+    list(PROBLEM_MEMBER_SILENT, "n2", 2000)->member = 2;
+    look();
+    pass(LOOK_MS);
+    assert_int_equal(w.begun, 0);
+    w.now += 2000; /* slow looks do not hide it for good */
+    look();
+    assert_int_equal(w.begun, 1);
+}
+
+static void a_warning_that_becomes_critical_is_logged_again(void **state)
+{
+    (void)state;
+    struct problem *p = list(PROBLEM_DISK_STALLED, "n2", 0);
+
+    look();
+    pass(5000);
+    p->severity = SEVERITY_CRITICAL;
+    look();
+    p->severity = SEVERITY_WARNING;
+    pass(5000);
+    assert_true(w.h.count == 1 && w.begun == 2 && w.h.items[0].length_ms == 10000);
+    assert_int_equal(w.h.items[0].severity, SEVERITY_CRITICAL);
+}
+
+static void nothing_that_flaps_pushes_an_outage_out(void **state)
+{
+    (void)state;
+    char name[16];
+
+    happen(PROBLEM_APPLICATION_DOWN, "billing", 11000, false);
+    happen(PROBLEM_LOCK_DOWN, "db", 285000, false);
+    happen(PROBLEM_LOCK_PAUSED, "db", 0, false);
+    for (uint32_t i = 0; i < 3 * PAST_PROBLEMS_MAX; i++) {
+        (void)snprintf(name, sizeof name, "guest%u", i);
+        happen(PROBLEM_APPLICATION_DOWN, name, 10000, true);
+        happen(PROBLEM_DISK_SLOW, "n2", 1000, false);
+        happen(PROBLEM_LOCK_DOWN, "db", 12000, false);
+    }
+    assert_int_equal(w.h.count, 2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX);
+    assert_string_equal(w.h.items[0].subject, "billing");
+    assert_int_equal(w.h.items[1].length_ms, 285000);
+    assert_int_equal(w.h.items[2].code, PROBLEM_LOCK_PAUSED);
+}
+
+static void the_oldest_goes_unless_it_lasts(void **state)
+{
+    (void)state;
+    char name[16];
+
+    list(PROBLEM_LOCK_PAUSED, "db", 0);
+    for (uint32_t i = 0; i < PAST_PROBLEMS_MAX; i++) {
+        (void)snprintf(name, sizeof name, "job%u", i);
+        list(PROBLEM_JOB_FAILED, name, 0);
+        look();
+        w.list.count = 1;
+        look();
+    }
+    assert_string_equal(w.h.items[0].subject, "db");
+    assert_string_equal(w.h.items[1].subject, "job1");
+}
+
+static void a_damaged_file_keeps_its_beginning(void **state)
+{
+    (void)state;
+    struct buf saved = BUF_INIT;
+
+    happen(PROBLEM_LOCK_DOWN, "a", 11000, false);
+    happen(PROBLEM_LOCK_DOWN, "b", 12000, false);
+    past_problems_encode(&w.h, &saved);
+    const size_t record = (saved.size - 6) / 2;
+    for (size_t at = 0; at < 2 * record; at++) {
+        restart(&saved, at);
+        assert_int_equal(w.h.count, at / record);
+        saved.data[at] ^= 1;
+        restart(&saved, saved.size);
+        assert_int_equal(w.h.count, at / record);
+        saved.data[at] ^= 1;
+    }
+    buf_done(&saved);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, reset, reset)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_outage_lasts_from_its_onset),
+        TEST(an_outage_ends_with_the_start_of_the_copy_that_lasts),
+        TEST(a_partial_list_ends_only_what_this_node_knows),
+        TEST(a_full_list_ends_only_what_it_would_have),
+        TEST(a_power_cut_keeps_most_of_the_length),
+        TEST(a_problem_that_outlasts_a_restart_is_one),
+        TEST(a_clock_that_jumps_changes_no_length),
+        TEST(a_pause_of_this_node_is_no_problem_of_another),
+        TEST(a_warning_that_becomes_critical_is_logged_again),
+        TEST(nothing_that_flaps_pushes_an_outage_out),
+        TEST(the_oldest_goes_unless_it_lasts),
+        TEST(a_damaged_file_keeps_its_beginning),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
