@@ -239,6 +239,7 @@ static const struct {
     {"step-down", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"transfer", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"report", OPT_UNIT, "also the whole journal of this unit; can be repeated"},
+    {"backup", OPT_FORGET, "without FILE: this member makes no more backups, so end their warning"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"init", OPT_FORCE, DESPITE_CALLS},
     {"bootstrap", OPT_FORCE, DESPITE_CALLS},
@@ -615,11 +616,11 @@ static void check_complete(struct parser *p)
         MISTAKE(p, "a command is missing");
         return;
     }
-    const bool needs_no_cmd = inv->set[OPT_FLOATING] || inv->set[OPT_ATTACH] ||
-                              inv->set[OPT_UNIT] || inv->set[OPT_LOCK_FILE] ||
-                              inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD] ||
-                              inv->set[OPT_FREE_UNITS];
-    if (inv->args_count + needs_no_cmd < command_args(inv->command).min) {
+    const bool needs_one_less = inv->set[OPT_FLOATING] || inv->set[OPT_ATTACH] ||
+                                inv->set[OPT_UNIT] || inv->set[OPT_LOCK_FILE] ||
+                                inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD] ||
+                                inv->set[OPT_FREE_UNITS] || inv->set[OPT_FORGET];
+    if (inv->args_count + needs_one_less < command_args(inv->command).min) {
         MISTAKE(p, "an argument is missing: %s", inv->command->args);
     }
     for (const enum option_id *o = inv->command->required; *o != OPT_END; o++) {

@@ -456,6 +456,34 @@ int listener_try(const struct host_port *address, int type)
     return fd < 0 ? fd : 0;
 }
 
+/* With ip_nonlocal_bind, bind() accepts any IPv4 address, but connect() finds no route from it. */
+enum listener_presence listener_presence_of(const union ip_address *address)
+{
+    union ip_address at = *address;
+
+    ip_address_set_port(&at, 0);
+    const int fd = listener_socket(&at, SOCK_DGRAM, 0);
+    if (fd < 0) {
+        return fd == -EADDRNOTAVAIL ? LISTENER_ABSENT : LISTENER_UNKNOWN;
+    }
+    at = place_of(fd);
+    const int error = connect(fd, &at.any, ip_address_size(&at)) ? errno : 0;
+    (void)close(fd);
+    return !error ? LISTENER_PRESENT : error == ENETUNREACH ? LISTENER_ABSENT : LISTENER_UNKNOWN;
+}
+
+enum listener_presence listener_presence(const struct listener *l)
+{
+    enum listener_presence presence = LISTENER_ABSENT;
+
+    for (int i = 0; i < l->count && presence == LISTENER_ABSENT; i++) {
+        const union ip_address place = place_of(l->fds[i]);
+
+        presence = listener_presence_of(&place);
+    }
+    return presence;
+}
+
 bool listener_is_local(const struct listener *l)
 {
     for (int i = 0; i < l->count; i++) {

@@ -90,6 +90,11 @@ bool listener_would_be_local(const struct host_port *address);
 /* Would connections to `address` fail, although this host listens on `listen`? False if a router
  * can forward them, or a name is unknown. Blocks while it resolves names, if it may. */
 bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve);
+enum listener_presence { LISTENER_UNKNOWN, LISTENER_PRESENT, LISTENER_ABSENT };
+/* Does this host have the address now? It sends nothing, and does not block. */
+enum listener_presence listener_presence_of(const union ip_address *address);
+/* The same for the addresses of a listener. One of them is enough. */
+enum listener_presence listener_presence(const struct listener *l);
 /* Binds a socket of this type, and closes it. 0, or -errno. A name is not tried, because its
  * look-up would block the loop. */
 int listener_try(const struct host_port *address, int type);

@@ -313,6 +313,16 @@ void net_bound(const struct net *n, char *text, size_t size)
     listener_address(n->listener, text, size);
 }
 
+enum listener_presence net_presence(const struct net *n)
+{
+    return listener_presence(n->listener);
+}
+
+bool net_is_dialled(const struct net *n)
+{
+    return n->accepted_count > 0;
+}
+
 bool net_is_local(const struct net *n)
 {
     return listener_is_local(n->listener);

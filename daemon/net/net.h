@@ -33,6 +33,7 @@
 #include "base/units.h"
 #include "core/node/node.h"
 #include "net/address_book.h"
+#include "net/listener.h"
 #include "net/socket.h"
 #include "net/tls.h"
 
@@ -166,6 +167,8 @@ struct net_stats { /* only the tests read them */
     uint32_t inbound, outbound;
 };
 void net_bound(const struct net *n, char *text, size_t size); /* as listener_address() */
-bool net_is_local(const struct net *n);                       /* as listener_is_local() */
+enum listener_presence net_presence(const struct net *n);     /* as listener_presence() */
+bool net_is_dialled(const struct net *n); /* has a member a connection to this node? */
+bool net_is_local(const struct net *n);   /* as listener_is_local() */
 
 #endif

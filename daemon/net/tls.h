@@ -45,6 +45,7 @@ struct tls_files {
     const char *client_ca; /* HTTP clients need a certificate from it; NULL or "": they need none */
     const char *cluster;   /* name of the cluster, not empty */
     raft_id id;            /* of this node */
+    const struct tls_context *trust; /* its authorities replace `ca` and `client_ca`; may be NULL */
 };
 
 enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA, TLS_FILES };
@@ -52,7 +53,7 @@ enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA, TLS_FILES };
 struct tls_times { /* seconds since 1970 */
     /* Of this node's certificate and of those between it and the authority. */
     int64_t cert_from, cert_until;
-    int64_t ca_until; /* of the authority that expires first */
+    int64_t ca_until, last_ca_until; /* of the authorities that expire first and last */
 };
 
 /* Reads and checks the files. The certificate has to name this node, to allow both ends of a
@@ -70,6 +71,9 @@ bool tls_context_equals(const struct tls_context *a, const struct tls_context *b
 /* Differs if the content of the file does. 0: `x` is NULL, or has no such file. */
 uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file);
 struct tls_times tls_context_times(const struct tls_context *x);
+bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other);
+/* Does the certificate of `other` have a host name or an address that this one lacks? */
+bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_context *other);
 bool tls_context_is_prepared(const struct tls_context *x); /* TLS_PREPARED; NULL is allowed */
 /* Would peers with the same authorities refuse the certificate now? Returns the reason, or NULL. */
 const char *tls_context_refused_now(const struct tls_context *x);

@@ -220,6 +220,11 @@ static int trust(SSL_CTX *ctx, const char *path, uint64_t *digest, struct buf *w
 
 static int load_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
+    if (files->trust) {
+        SSL_CTX_set1_cert_store(x->ctx, SSL_CTX_get_cert_store(files->trust->ctx));
+        x->digests[TLS_CA] = files->trust->digests[TLS_CA];
+        return 0;
+    }
     return trust(x->ctx, files->ca, &x->digests[TLS_CA], why);
 }
 
@@ -409,13 +414,19 @@ static void open_web_context(struct tls_context *x)
     rd_assert(SSL_CTX_set1_chain_cert_store(x->web, SSL_CTX_get_cert_store(x->ctx)) == 1);
 }
 
-static int load_client_ca(struct tls_context *x, const char *path, struct buf *why)
+static int load_client_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    if (!path || !*path) {
+    if (files->trust ? !files->trust->digests[TLS_CLIENT_CA]
+                     : !files->client_ca || !*files->client_ca) {
         return 0;
     }
     require_certificate(x->web);
-    return trust(x->web, path, &x->digests[TLS_CLIENT_CA], why);
+    if (files->trust) {
+        SSL_CTX_set1_cert_store(x->web, SSL_CTX_get_cert_store(files->trust->web));
+        x->digests[TLS_CLIENT_CA] = files->trust->digests[TLS_CLIENT_CA];
+        return 0;
+    }
+    return trust(x->web, files->client_ca, &x->digests[TLS_CLIENT_CA], why);
 }
 
 static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
@@ -437,7 +448,7 @@ static int load_all(struct tls_context *x, const struct tls_files *files, enum t
     }
     open_web_context(x);
     *which = TLS_CLIENT_CA;
-    return load_client_ca(x, files->client_ca, why);
+    return load_client_ca(x, files, why);
 }
 
 static struct tls_context *open_context(const char *cluster, raft_id id)

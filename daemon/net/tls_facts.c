@@ -83,6 +83,7 @@ static void note_authorities(struct tls_context *x, const STACK_OF(X509) * trust
         const int64_t until = seconds_of(X509_get0_notAfter(ca));
 
         x->times.ca_until = until < x->times.ca_until ? until : x->times.ca_until;
+        x->times.last_ca_until = until > x->times.last_ca_until ? until : x->times.last_ca_until;
         if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
             x->told.trusts[i] = tls_authority_id(ca);
         }
@@ -112,6 +113,23 @@ void tls_facts_note(struct tls_context *x)
 struct tls_times tls_context_times(const struct tls_context *x)
 {
     return x->times;
+}
+
+/* ---- Successors ---- */
+
+bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other)
+{
+    return x->told.signer && x->told.signer == other->told.signer;
+}
+
+bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_context *other)
+{
+    struct buf lost = BUF_INIT;
+    const bool lacks = tls_put_hosts(SSL_CTX_get0_certificate(other->ctx),
+                                     SSL_CTX_get0_certificate(x->ctx), ",", &lost);
+
+    buf_done(&lost);
+    return lacks;
 }
 
 /* ---- Doubts ---- */

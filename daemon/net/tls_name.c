@@ -1,11 +1,15 @@
 /* The name in a certificate: the URI raftd://CLUSTER/ID. It is written in exactly one way, so
  * names are compared as bytes. The common name is ignored, as everywhere today. */
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/err.h"
+#include "base/units.h"
+#include "base/utf8.h"
 #include "net/tls_internal.h"
 
 #define TLS_SCHEME "raftd://"
@@ -113,4 +117,55 @@ int tls_name_check(const char *uri, const char *prefix, raft_id id, char *why, s
     bool other_cluster = strncmp(uri, prefix, strlen(prefix)) != 0;
     (void)snprintf(why, why_size, "shows the certificate of %s, not of %s", uri, wanted);
     return other_cluster ? -RD_EWRONG_CLUSTER : -RD_EINVALID;
+}
+
+/* ---- Host names, which only clients of HTTPS check ---- */
+
+static GENERAL_NAMES *names_of(const X509 *cert)
+{
+    return cert ? X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL) : NULL;
+}
+
+/* False: it is neither a host name nor an IP address. */
+static bool host_text(const GENERAL_NAME *name, char text[UNITS_HOST_SIZE])
+{
+    if (name->type == GEN_DNS) {
+        (void)snprintf(text, UNITS_HOST_SIZE, "%.*s", ASN1_STRING_length(name->d.dNSName),
+                       (const char *)ASN1_STRING_get0_data(name->d.dNSName));
+        utf8_make_printable(text, strlen(text));
+        return true;
+    }
+    int size = name->type == GEN_IPADD ? ASN1_STRING_length(name->d.iPAddress) : 0;
+    return (size == 4 || size == 16) &&
+           inet_ntop(size == 4 ? AF_INET : AF_INET6, ASN1_STRING_get0_data(name->d.iPAddress), text,
+                     UNITS_HOST_SIZE);
+}
+
+static bool has_host(const GENERAL_NAMES *names, const char *host)
+{
+    char text[UNITS_HOST_SIZE];
+
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        if (host_text(sk_GENERAL_NAME_value(names, i), text) && strcasecmp(text, host) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tls_put_hosts(const X509 *cert, const X509 *except, const char *between, struct buf *out)
+{
+    GENERAL_NAMES *names = names_of(cert), *others = names_of(except);
+    char text[UNITS_HOST_SIZE];
+    bool has_any = false;
+
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        if (host_text(sk_GENERAL_NAME_value(names, i), text) && !has_host(others, text)) {
+            buf_printf(out, "%s%s", has_any ? between : "", text);
+            has_any = true;
+        }
+    }
+    GENERAL_NAMES_free(names);
+    GENERAL_NAMES_free(others);
+    return has_any;
 }

@@ -16,6 +16,9 @@ X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known);
 
 /* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
+/* Appends the host names and addresses of `cert` that `except` lacks. Each may be NULL. False: there
+ * are none. */
+bool tls_put_hosts(const X509 *cert, const X509 *except, const char *between, struct buf *out);
 bool tls_is_future(const ASN1_TIME *when); /* false also if it is no valid time */
 bool tls_is_prepared(const X509 *cert);    /* has it TLS_PREPARED? */
 /* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */

@@ -71,14 +71,20 @@ static void tell_users(struct server *s, const struct users *users)
     node_set_users(s->node, hash | 1);
 }
 
+void raftd_api_set_certs(struct server *s, struct tls_context *x)
+{
+    api_set_tls(s->api, x);
+    tls_context_unref(s->api_certs);
+    s->api_certs = x ? tls_context_ref(x) : NULL;
+}
+
 bool raftd_access_take(struct server *s, struct raftd_access *access)
 {
     tell_users(s, access->users);
     bool changed = access->users && api_set_users(s->api, access->users);
 
     access->users = NULL;
-    api_set_tls(s->api, access->tls);
-    s->client_ca_digest = tls_context_digest(access->tls, TLS_CLIENT_CA);
+    raftd_api_set_certs(s, access->tls);
     raftd_access_done(access);
     return changed;
 }
@@ -122,9 +128,6 @@ int raftd_api_open(struct server *s)
     s->api_is_of_systemd = config.listen.fds_count > 0;
     tell_users(s, access.users);
     config.users = access.users;
-    config.tls = access.tls;
-    s->client_ca_digest = tls_context_digest(access.tls, TLS_CLIENT_CA);
-    int code = api_open(s->base, &s->calls, &config, &s->api);
-    tls_context_unref(access.tls);
-    return code;
+    config.tls = s->api_certs = access.tls;
+    return api_open(s->base, &s->calls, &config, &s->api);
 }

@@ -1,4 +1,4 @@
-/* The certificates of [tls]: read at the start and at a reload, and checked for expiry. */
+/* The certificates of [tls]: read at the start and at a reload, and described in the hello. */
 
 #include <string.h>
 
@@ -7,8 +7,6 @@
 #include "raftd/internal.h"
 
 enum {
-    CERTS_DAY_S = 24 * 60 * 60,
-    CERTS_WARN_S = 14 * CERTS_DAY_S,
     CERTS_TELL_MS = 1000,
     CERTS_SKEW_S = 10, /* for a member to report that its certificate has expired */
 };
@@ -46,7 +44,7 @@ int raftd_certs_load(const struct config *files, const struct config *names, con
 }
 
 /* The date shows whether the clock is the cause. */
-static enum tls_file put_fault(const struct tls_context *x, struct buf *why)
+enum tls_file raftd_certs_put_fault(const struct tls_context *x, struct buf *why)
 {
     const struct tls_times times = tls_context_times(x);
     const int64_t now = (int64_t)(mono_wall_ms() / 1000);
@@ -72,7 +70,7 @@ int raftd_certs_check_usable(const struct tls_context *x, const struct config *f
                              const char *path, struct buf *errors)
 {
     struct buf why = BUF_INIT;
-    const enum tls_file which = put_fault(x, &why);
+    const enum tls_file which = raftd_certs_put_fault(x, &why);
 
     if (which != TLS_FILES) {
         put_error(files, path, which, buf_str(&why), errors);
@@ -95,7 +93,7 @@ static void advise_of_files(const struct tls_context *x, const struct config *co
 
     buf_put_str(&why, "warning: ");
     const size_t head = why.size;
-    const enum tls_file faulty = put_fault(x, &why);
+    const enum tls_file faulty = raftd_certs_put_fault(x, &why);
     if (faulty != TLS_FILES) {
         put_error(config, path, faulty, buf_str(&why), out);
     }
@@ -131,10 +129,15 @@ void raftd_certs_advise(const struct config *config, const char *path, struct bu
 int raftd_certs_open(struct server *s)
 {
     struct buf errors = BUF_INIT;
-    int code = raftd_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
 
+    raftd_cert_files_note(s);
+    int code = raftd_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
     if (code) { /* they were correct when the configuration was checked */
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
+    } else if (s->certs &&
+               mono_wall_ms() / 1000 < (uint64_t)tls_context_times(s->certs).cert_from) {
+        log_error("raftd", "the certificate is not valid yet: compare the clocks",
+                  LOG_STR("option", "tls.cert"));
     }
     buf_done(&errors);
     return code;
@@ -205,7 +208,7 @@ bool raftd_certs_take(struct server *s, struct tls_context *x, const struct conf
     }
     tls_context_unref(s->certs);
     s->certs = x;
-    s->certs_warn_at = 0;
+    s->cert_files = (struct server_cert_files){0};
     net_set_tls(s->net, x, fresh->tls_optional);
     monitor_set_tls(s->monitor, x);
     return true;
@@ -241,47 +244,20 @@ void raftd_certs_tell(struct server *s)
         if (!told.fault && refuses_by_clock(s, now)) {
             told.fault = PEER_TLS_WRONG_CLOCK;
         }
+        raftd_certs_judge(s);
     }
     node_set_tls(s->node, &told);
     s->certs_tell_at = s->now + CERTS_TELL_MS;
 }
 
-/* ---- Growing old ---- */
-
-static void warn_of(const char *option, const char *which, const char *until, int64_t left_s)
-{
-    if (left_s >= CERTS_WARN_S) {
-        return;
-    }
-    log_write(left_s > 0 ? LOG_WARNING : LOG_ERROR, "raftd",
-              left_s > 0 ? "a certificate expires soon"
-                         : "a certificate has expired: connections that need it are refused",
-              LOG_STR("option", option), LOG_STR("which", which), LOG_STR("not_after", until),
-              LOG_I64("days_left", left_s / CERTS_DAY_S),
-              LOG_STR("do", "replace it, then run: raftctl reload"), LOG_END);
-}
-
 void raftd_certs_turn(struct server *s)
 {
-    struct report_tls view;
-
-    if (s->certs && s->now >= s->certs_tell_at) {
+    if (s->now >= raftd_certs_due(s)) {
         raftd_certs_tell(s);
     }
-    if (!s->certs || s->now < s->certs_warn_at) {
-        return;
-    }
-    s->certs_warn_at = s->now + (mono_ms)CERTS_DAY_S * 1000;
-    show_certs(s, &view);
-    if (mono_wall_ms() / 1000 < (uint64_t)tls_context_times(s->certs).cert_from) {
-        log_error("raftd", "the certificate is not valid yet: compare the clocks",
-                  LOG_STR("option", "tls.cert"));
-    }
-    warn_of("tls.cert", "the certificate of this node", view.cert_until.text, view.cert_left_s);
-    warn_of("tls.ca", "the authority that expires first", view.ca_until.text, view.ca_left_s);
 }
 
 mono_ms raftd_certs_due(const struct server *s)
 {
-    return s->certs ? mono_earlier(s->certs_warn_at, s->certs_tell_at) : UINT64_MAX;
+    return s->certs ? s->certs_tell_at : UINT64_MAX;
 }

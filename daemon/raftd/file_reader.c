@@ -1,5 +1,6 @@
 /* Reads the configuration and the files that it names: for a reload, for `check-config`, and for
- * `status`, which shows the changes that need a restart.
+ * `status`, which shows the changes that need a restart. Between these reads, the same errand does the
+ * looks of cert_watch.c.
  *
  * An errand reads them, because their disk may hang. A request waits for a read that begins after
  * it, so a tool sees the file that it has just written. While a read hangs, `status` does not wait,
@@ -23,6 +24,7 @@ struct waiter { /* a request `reload` or `check-config` */
 struct file_reader {
     struct errand *errand;
     struct raftd_read read;
+    struct cert_look *look; /* the errand does this, and no read; NULL: none */
     mono_ms hangs_at; /* of the read under way; 0: there is none, or it already counts as hung */
     uint32_t views;   /* the first of s->views, which came before it */
     bool reload_is_next, check_is_next;
@@ -34,16 +36,25 @@ struct file_reader {
 
 /* ---- The errand ---- */
 
-static void read_files(void *job)
+static void read_files(struct raftd_read *read)
 {
-    struct raftd_read *read = job;
-
     read->code = config_source_load(read->source, &read->fresh, &read->errors, &read->warnings);
     if (read->code == 0 && read->reloads) {
         raftd_reload_read(read);
     }
     if (read->code == 0 && read->checks) {
         raftd_check_read(read);
+    }
+}
+
+static void run_errand(void *reader)
+{
+    struct file_reader *r = reader;
+
+    if (r->look) {
+        raftd_cert_look_run(r->look);
+    } else {
+        read_files(&r->read);
     }
 }
 
@@ -210,13 +221,37 @@ static bool is_read_due(const struct server *s, const struct file_reader *r)
            !errand_is_busy(r->errand) && !raftd_group_is_awaited(s);
 }
 
+/* ---- A look ---- */
+
+static void begin_look(struct server *s, struct file_reader *r)
+{
+    r->look = raftd_cert_look_begin(s);
+    r->hangs_at = s->now + ERRAND_HANGS_MS;
+    errand_begin(r->errand);
+}
+
+static void take_look(struct server *s, struct file_reader *r)
+{
+    raftd_cert_look_take(s, r->look);
+    raftd_cert_look_free(r->look);
+    r->look = NULL;
+    r->hangs_at = 0;
+}
+
+/* A reload goes first, because it may name other files. Other reads do not, because a steady flow
+ * of them would leave no time for a look. */
+static mono_ms look_due(const struct server *s, const struct file_reader *r)
+{
+    return errand_is_busy(r->errand) || r->reload_is_next ? UINT64_MAX : raftd_cert_look_due(s);
+}
+
 /* ---- Life ---- */
 
 void raftd_file_open(struct server *s)
 {
     struct file_reader *r = s->file.reader = mem_zalloc(sizeof *r);
 
-    r->errand = errand_open(s->base, "raftd-conf", read_files, &r->read);
+    r->errand = errand_open(s->base, "raftd-conf", run_errand, r);
 }
 
 void raftd_file_turn(struct server *s)
@@ -227,11 +262,13 @@ void raftd_file_turn(struct server *s)
         queue_reload(s, r);
     }
     if (errand_take(r->errand, 0)) {
-        take_read(s, r);
+        (r->look ? take_look : take_read)(s, r);
     }
     sweep_waiters(s, r);
     r->stop_at = s->now < r->stop_at ? r->stop_at : 0;
-    if (is_read_due(s, r)) {
+    if (s->now >= look_due(s, r)) {
+        begin_look(s, r);
+    } else if (is_read_due(s, r)) {
         begin_read(s, r);
     } else if (errand_is_busy(r->errand) && s->now >= r->hangs_at) {
         s->file.state = SERVER_FILE_UNKNOWN;
@@ -248,7 +285,7 @@ bool raftd_file_delays_stop(const struct server *s)
 mono_ms raftd_file_due(const struct server *s)
 {
     const struct file_reader *r = s->file.reader;
-    mono_ms due = r->stop_at ? r->stop_at : UINT64_MAX;
+    mono_ms due = mono_earlier(r->stop_at ? r->stop_at : UINT64_MAX, look_due(s, r));
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
         due = mono_earlier(due, r->waiters[i].until);
@@ -266,6 +303,7 @@ void raftd_file_close(struct server *s)
     buf_done(&s->file.needs_restart);
     if (r && errand_close(r->errand, ERRAND_HANGS_MS)) {
         read_done(&r->read);
+        raftd_cert_look_free(r->look);
         mem_free(r->waiters);
         mem_free(r);
     }

@@ -61,6 +61,12 @@ extern const struct admin_command raftd_drain_commands[];
 void raftd_drain_set(struct server *s, bool is_drained);
 void raftd_drain_saved(struct server *s); /* the write of its memo has ended */
 
+/* backup_result.c: keeps s->backup */
+extern const struct admin_command raftd_backup_result_commands[];
+void raftd_backup_result_turn(struct server *s);
+void raftd_backup_result_encode(const struct server *s, struct buf *out); /* `out` is empty */
+bool raftd_backup_result_restore(struct server *s, const struct buf *in);
+
 /* api.c: the [api] port, and its files */
 struct raftd_access {
     struct users *users; /* each may be NULL */
@@ -73,6 +79,7 @@ int raftd_access_load(const struct config *files, const struct config *config, c
 /* Puts it in force, and empties it. True: the users have changed. */
 bool raftd_access_take(struct server *s, struct raftd_access *access);
 void raftd_access_done(struct raftd_access *access);
+void raftd_api_set_certs(struct server *s, struct tls_context *x); /* borrows `x`; it may be NULL */
 /* Appends a warning for each user whose prefix looks like a mistake. */
 void raftd_users_advise(const struct config *config, struct buf *out);
 /* After the admin socket. 0, -RD_ENO_ADDRESS or -RD_ECONFIG. */
@@ -133,6 +140,8 @@ void raftd_check(struct server *s, struct raftd_read *read, struct buf *said);
  * with one line in `errors`. */
 int raftd_certs_load(const struct config *files, const struct config *names, const char *client_ca,
                      const char *path, struct buf *errors, struct tls_context **out);
+/* Which file would make a connection fail now? Appends the reason. TLS_FILES: none. */
+enum tls_file raftd_certs_put_fault(const struct tls_context *x, struct buf *why);
 /* Would a connection with them work now? 0, or -RD_ECONFIG with one line in `errors`. */
 int raftd_certs_check_usable(const struct tls_context *x, const struct config *files,
                              const char *path, struct buf *errors);
@@ -148,9 +157,19 @@ int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *er
 /* Puts new certificates in force. False: they are the same as before. Takes `x`, which may
  * be NULL. */
 bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh);
-void raftd_certs_tell(struct server *s);         /* brings the hello up to date */
-void raftd_certs_turn(struct server *s);         /* logs what expires soon, once a day */
+void raftd_certs_tell(struct server *s);         /* brings the hello and the findings up to date */
+void raftd_certs_turn(struct server *s);         /* does that each second */
 mono_ms raftd_certs_due(const struct server *s); /* UINT64_MAX: never */
+
+/* cert_watch.c: the problems of the certificates, and the looks at their files */
+struct cert_look;
+void raftd_certs_judge(struct server *s);            /* sets the findings about their expiry */
+void raftd_cert_files_note(struct server *s);        /* at the start, before the files are read */
+mono_ms raftd_cert_look_due(const struct server *s); /* UINT64_MAX: never */
+struct cert_look *raftd_cert_look_begin(struct server *s);
+void raftd_cert_look_run(struct cert_look *l);
+void raftd_cert_look_take(struct server *s, struct cert_look *l); /* it may load a certificate */
+void raftd_cert_look_free(struct cert_look *l);                   /* NULL is allowed */
 
 /* checkpoint.c: the state on disk. Codes as of raftd_run(). */
 int raftd_state_load(struct server *s);       /* before the entries are restored */

@@ -116,6 +116,9 @@ static const struct {
     [MEMO_PROBLEMS] = {"problems", PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
                        encode_problems, "a part of the history of problems and orders is lost",
                        .needs_cluster = true, .pause_ms = 1000, .bytes_per_ms = 16},
+    [MEMO_BACKUP] = {"backup", SERVER_BACKUP_MEMO_BYTES, raftd_backup_result_restore,
+                     raftd_backup_result_encode, "the result of the last backup is forgotten",
+                     .needs_cluster = false},
 };
 
 static uint64_t edits_of(const struct server *s, enum memo m)
@@ -126,7 +129,8 @@ static uint64_t edits_of(const struct server *s, enum memo m)
                                    [MEMO_DRAINED] = s->drain_requests,
                                    [MEMO_COPIES] = node_copies_edits(s->node),
                                    [MEMO_ADDRESSES] = s->book.edits,
-                                   [MEMO_PROBLEMS] = s->past.edits + s->orders.edits};
+                                   [MEMO_PROBLEMS] = s->past.edits + s->orders.edits,
+                                   [MEMO_BACKUP] = s->backup.edits};
 
     return edits[m];
 }

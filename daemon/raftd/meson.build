@@ -8,7 +8,7 @@ raftd_parts_lib = static_library('raftd_parts',
   'show/overview.c', 'show/past.c', 'show/report.c', 'show/start.c', 'show/view.c', 'show/web.c', 'show/holder_location.c', 'show/problems.c',
   'commands/answers.c', 'commands/backup.c', 'commands/claims.c', 'commands/membership.c', 'commands/requests.c',
   'commands/identify.c', 'commands/lock_state.c', 'commands/orders.c', 'commands/slots.c', 'commands/status.c',
-  'admin_group.c', 'api.c', 'certs.c', 'check.c', 'checkpoint.c', 'drain.c', 'evlog.c', 'file_reader.c', 'inbox.c',
+  'admin_group.c', 'api.c', 'backup_result.c', 'cert_watch.c', 'certs.c', 'check.c', 'checkpoint.c', 'drain.c', 'evlog.c', 'file_reader.c', 'inbox.c',
   'log_disk.c', 'memos.c', 'open.c', 'own_name.c', 'reload.c', 'stop.c', 'turn.c',
   include_directories: inc, dependencies: raftd_needs, c_args: warnings)
 raftd_parts = declare_dependency(link_with: raftd_parts_lib, include_directories: inc, dependencies: raftd_needs)

@@ -353,19 +353,13 @@ static int open_net(struct server *s)
 static int open_admin(struct server *s)
 {
     static const struct admin_command *const tables[] = {
-        commands_status_table,
-        commands_claim_table,
-        commands_lock_state_table,
-        commands_membership_table,
-        admin_native_commands,
-        commands_backup_table,
-        raftd_file_commands,
-        raftd_reload_commands,
-        commands_overview_table,
-        raftd_drain_commands,
-        commands_identify_table,
-        commands_order_table,
-        NULL,
+        commands_status_table,        commands_claim_table,
+        commands_lock_state_table,    commands_membership_table,
+        admin_native_commands,        commands_backup_table,
+        raftd_file_commands,          raftd_reload_commands,
+        commands_overview_table,      raftd_drain_commands,
+        commands_identify_table,      commands_order_table,
+        raftd_backup_result_commands, NULL,
     };
     const struct admin_config config = server_admin_config(s->config);
     const struct admin_ops ops = {.server = s,
@@ -552,6 +546,7 @@ void raftd_close(struct server *s)
         net_close(s->net);
     }
     tls_context_unref(s->certs);
+    tls_context_unref(s->api_certs);
     if (s->store) {
         if (s->ran) {
             /* the store, which snapshots are read from, is about to be closed */

@@ -134,8 +134,8 @@ static void reload(struct server *s, struct config *fresh, struct tls_context *c
         r.file_changed[file] =
             tls_context_digest(certs, file) != tls_context_digest(s->certs, file);
     }
-    r.file_changed[TLS_CLIENT_CA] =
-        tls_context_digest(access->tls, TLS_CLIENT_CA) != s->client_ca_digest;
+    r.file_changed[TLS_CLIENT_CA] = tls_context_digest(access->tls, TLS_CLIENT_CA) !=
+                                    tls_context_digest(s->api_certs, TLS_CLIENT_CA);
     r.certs_changed = raftd_certs_take(s, certs, fresh);
     r.users_changed = raftd_access_take(s, access);
     tell_changes(&r, said);

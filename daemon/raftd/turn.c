@@ -212,6 +212,8 @@ static int turn(struct server *s)
     }
     raftd_memos_turn(s);
     raftd_certs_turn(s);
+    raftd_backup_result_turn(s);
+    server_address_turn(s);
     server_health_turn(s);
     admin_flush(s->admin); /* 6 */
     admin_reap(s->admin);

@@ -3,6 +3,8 @@ import _ssl
 import ctypes
 import ssl
 import subprocess
+import tempfile
+import time
 
 from harness import ROOT
 
@@ -68,6 +70,20 @@ class Certs:
         if node_id:
             context.load_cert_chain(self.path(f"{node_id}.crt"), self.path(f"{node_id}.key"))
         return context
+
+
+def redate(stem, left_s, age_s=90 * 86400, signer=None):
+    """Signs STEM.crt again, so that it has this age, and expires in this time. The usual signer is `ca` beside it."""
+    signer = signer or stem.with_name("ca")
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + s)) for s in (-age_s, left_s))
+    with tempfile.TemporaryDirectory() as work:
+        subprocess.run(["bash", "-ec", rf"""touch index
+            printf '%s\n' [a] database=index serial=serial new_certs_dir=. policy=any copy_extensions=copy >conf
+            echo [any] >>conf
+            openssl x509 -x509toreq -copy_extensions copy -in "$0.crt" -key "$0.key" -out csr
+            openssl ca -batch -notext -config conf -name a -md sha256 -rand_serial -preserveDN -in csr -out "$0.new" \
+                -cert "$1.crt" -keyfile "$1.key" {"-selfsign" * (stem == signer)} -startdate {start} -enddate {end}
+            mv "$0.new" "$0.crt" """, stem, signer], cwd=work, check=True, capture_output=True)
 
 
 def without(node):

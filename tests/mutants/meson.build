@@ -3,13 +3,13 @@ weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
     'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
-    'planned': planned_sources}
+    'planned': planned_sources, 'certificate': files('../../daemon/core/health/certificate.c')}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
+        'certificates.toml', 'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
         'planned.toml', 'removal.toml', 'successor.toml', 'placement.toml'),
       build_by_default: false)
@@ -81,4 +81,6 @@ foreach name : ['absence', 'departure', 'duties', 'maintenance', 'removal', 'tra
     woven['planned'], 'switch.c', dependencies: [base, raft, planned_traces, cmocka], include_directories: inc,
     c_args: ['-O0', '-U_FORTIFY_SOURCE'], build_by_default: false)
 endforeach
+unit_mutants += executable('core-health-certificate-mutants', '../unit/core/health/test_certificate.c',
+  woven['certificate'], 'switch.c', dependencies: [base, cmocka], include_directories: inc, build_by_default: false)
 alias_target('unit-mutants', unit_mutants)

@@ -98,9 +98,9 @@
     X(LINK_MISSING, "link_missing", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
       "A member cannot reach another one, although both run.", \
       "Run raftctl status on NAME, which says why. Let the firewall pass the members' port in both directions.") \
-    X(ADDRESS_MISSING, "address_missing", MEMBER, CRITICAL, 0, 0, \
+    X(ADDRESS_MISSING, "address_missing", MEMBER, CRITICAL, 5, PROBLEM_IN_LINE, \
       "A host no longer has the address that the other members dial.", \
-      "Give NAME its address back, or set the new one as advertise in [node] and restart raftd there.") \
+      "Give NAME its address back. Or correct advertise and listen in [node], and restart raftd there. Then give the host a fixed address.") \
     \
     X(DISK_STALLED, "disk_stalled", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
       "A write to a member's disk is overdue, so that member cannot store writes.", \
@@ -122,23 +122,23 @@
       "Check the disk of NAME, its kernel log, and the permissions of data_dir. This warning ends with the next check that succeeds.") \
     X(BACKUP_FAILED, "backup_failed", MEMBER, WARNING, 0, 0, \
       "The last raftctl backup --keep on a member has failed.", \
-      "Repair the cause, and run the backup on NAME again.") \
+      "Repair the cause, and run the backup on NAME again, for example by systemctl start raftd-backup. If NAME no longer makes backups, run raftctl backup --forget there.") \
     \
     X(TLS_REFUSED, "tls_refused", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
       "A member could make no new connection, because of a certificate's dates or its clock.", \
       "Correct the clock of NAME, or renew the certificate or the authority that has expired.") \
     X(CERTIFICATE_LAST_DAY, "certificate_last_day", MEMBER, CRITICAL, 0, 0, \
-      "The certificate of a member expires within a day.", \
-      "Run raftctl invite NAME --renew where the authority's key is, and raftctl join on NAME.") \
+      "The certificate of a member, or its authority, expires within a day or has expired.", \
+      "If NAME has a new certificate, run raftctl reload there. Otherwise run raftctl invite NAME --renew where the authority's key is, and give its output to raftctl join on NAME. If the authority expires, change that first.") \
     X(CERTIFICATE_EXPIRES, "certificate_expires", MEMBER, WARNING, 0, 0, \
       "The certificate of a member expires within 14 days.", \
-      "Run raftctl invite NAME --renew where the authority's key is, and raftctl join on NAME.") \
-    X(CERTIFICATE_NOT_LOADED, "certificate_not_loaded", MEMBER, WARNING, 0, 0, \
+      "Run raftctl invite NAME --renew where the authority's key is, and give its output to raftctl join on NAME. If you make certificates yourself, replace the files, and run raftctl reload there.") \
+    X(CERTIFICATE_NOT_LOADED, "certificate_not_loaded", MEMBER, WARNING, 10, 0, \
       "The files of [tls] on a member are not the ones that raftd has loaded.", \
-      "Run raftctl reload on NAME.") \
+      "Run raftctl reload on NAME. If it refuses the files, correct what it names before raftd restarts.") \
     X(AUTHORITY_EXPIRES, "authority_expires", MEMBER, WARNING, 0, 0, \
       "An authority that a member trusts expires within 30 days.", \
-      "Replace the authority, as tls.md describes. If it is no longer used, remove it from tls.ca on NAME.")
+      "Run raftctl new-authority on one member. Then give raftctl join on each member the output of raftctl invite with --trust, then with --renew, then with --trust-only: see \"Changing the authority\" in tls.md. If that authority is no longer used, remove it from tls.ca on NAME, and reload.")
 /* clang-format on */
 
 #endif

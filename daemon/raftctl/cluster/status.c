@@ -234,13 +234,14 @@ static void put_days(const json_t *tls, const char *key, const char *what, struc
     }
 }
 
-/* A new certificate helps only if the authority lasts longer. */
+/* For a raftd that sends no problems. A new certificate helps only if the authority lasts longer. */
 static void put_renewal(const json_t *status, const json_t *tls, struct buf *out)
 {
     enum { SOON_S = 14 * 86400 }; /* raftd warns as early */
     const json_t *left = json_object_get(tls, "cert_expires_in_s");
 
-    if (json_is_integer(left) && json_integer_value(left) < SOON_S &&
+    if (!json_object_get(status, "problems") && json_is_integer(left) &&
+        json_integer_value(left) < SOON_S &&
         json_integer_value(json_object_get(tls, "ca_expires_in_s")) >= SOON_S) {
         buf_printf(out,
                    "          renew it: raftctl invite %" PRIu64

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "base/mono.h"
 #include "client/call.h"
 #include "client/client.h"
@@ -15,6 +16,10 @@
 #include "raftctl/data/series.h"
 
 enum { CALM_MS = 2000, TELL_EVERY_MS = 500 };
+enum {
+    NOTE_WAIT_MS = 2000, /* a raftd that hangs must not delay the backup's own error for long */
+    SERIES_MS = 15 * 60 * 1000, /* without a result by then, raftd counts the backup as failed */
+};
 
 struct taking {
     struct ctl *ctl;
@@ -218,13 +223,59 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
     return code;
 }
 
+/* ---- What raftd learns of a series ---- */
+
+/* Sends `note-backup`, and waits briefly for the answer. The backup does not depend on that. False:
+ * raftd has refused it, because it is older or this user has no rights. */
+static bool note(const struct ctl *ctl, const char *step, const char *why)
+{
+    const uint64_t deadline = ctl_deadline(min_u64(ctl->timeout_ms, NOTE_WAIT_MS));
+    struct admin_request request = {.command = "note-backup",
+                                    .timeout_ms = SERIES_MS,
+                                    .value = why ? blob_copy(why, strlen(why)) : NULL};
+    struct client *client = NULL;
+    struct admin_reply reply;
+    struct ctl_error ignored;
+    bool is_refused = false;
+
+    (void)snprintf(request.text, sizeof request.text, "%s", step);
+    if (client_open(ctl->socket, deadline, &client, &ignored) == 0 &&
+        client_send(client, &request, deadline, &ignored) == 0 &&
+        client_receive(client, deadline, &reply, &ignored) == 0) {
+        is_refused = reply.code == -RD_EPERMISSION || reply.code == -RD_EINVALID;
+        admin_reply_done(&reply);
+    }
+    client_close(&client);
+    admin_request_done(&request);
+    return !is_refused;
+}
+
+static int forget_series(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct admin_request request = {
+        .command = "note-backup", .text = "given-up", .timeout_ms = (uint32_t)ctl->timeout_ms};
+    struct buf out = BUF_INIT;
+
+    if (inv->args_count || inv->set[OPT_KEEP_NEWEST]) {
+        return ctl_fail(e, -RD_EUSAGE, "--forget makes no backup, so it takes no FILE or --keep");
+    }
+    const int code = command_ask(ctl, inv->command, &request, NULL, e);
+    if (code) {
+        return code;
+    }
+    buf_put_str(&out, ctl->json ? "{}" : "this member has forgotten the results of its backups");
+    return ctl_print_result(ctl, &out, e);
+}
+
+/* ---- Its forms ---- */
+
 bool backup_streams(const struct invocation *inv)
 {
     return inv->command && inv->command->run == backup_run && inv->args_count &&
            strcmp(inv->args[0], "-") == 0;
 }
 
-int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int back_up(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const char *path = inv->args[0];
     const uint64_t keep = inv->number[OPT_KEEP_NEWEST];
@@ -241,5 +292,20 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
                             : to_file(&t, path, e);
     backup_close(&t.file);
     backup_done(&t.backup);
+    return code;
+}
+
+int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    if (inv->set[OPT_FORGET]) {
+        return forget_series(ctl, inv, e);
+    }
+    const bool is_noted = inv->set[OPT_KEEP_NEWEST] && !ctl->streams && note(ctl, "begun", NULL);
+    const int code = back_up(ctl, inv, e);
+
+    if (is_noted) {
+        client_close(&ctl->client); /* raftd may have no place for a second connection */
+        (void)note(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
+    }
     return code;
 }

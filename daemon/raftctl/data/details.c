@@ -20,7 +20,9 @@ const char backup_details[] =
     "the time in UTC and the cluster. When it is on disk, all but the N newest backups of that "
     "cluster are removed. A backup with a later date stays, and does not count. If the disk is "
     "full, the old backups are removed first, but never the newest one that is intact. "
-    "raftd-backup.timer does this every day.";
+    "raftd-backup.timer does this every day.\n\n"
+    "raftd learns the result of each backup with --keep. After a failure, or 15 minutes without a "
+    "result, it lists the problem backup_failed until the next success, or until --forget.";
 
 const char restore_details[] =
     "If FILE is -, the backup is read from standard input. The data directory must be empty or not "

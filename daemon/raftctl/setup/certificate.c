@@ -1,15 +1,12 @@
 #include "raftctl/setup/certificate.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/check.h"
 #include "base/units.h"
-#include "base/utf8.h"
 #include "raftctl/setup/pem.h"
 
 uint32_t certificate_node(const struct buf *cert, const char *cluster)
@@ -102,62 +99,6 @@ int certificate_check_time(const struct buf *cert, struct ctl_error *e)
 
 /* ---- Host names ---- */
 
-/* The alternative names of the first certificate; NULL: none. */
-static GENERAL_NAMES *names_of(const struct buf *cert)
-{
-    STACK_OF(X509) *all = pem_certificates(cert);
-    const X509 *first = sk_X509_value(all, 0);
-    GENERAL_NAMES *names = first ? X509_get_ext_d2i(first, NID_subject_alt_name, NULL, NULL) : NULL;
-
-    pem_free_certificates(all);
-    return names;
-}
-
-/* False: it is neither a host name nor an IP address. */
-static bool host_text(const GENERAL_NAME *name, char text[UNITS_HOST_SIZE])
-{
-    if (name->type == GEN_DNS) {
-        (void)snprintf(text, UNITS_HOST_SIZE, "%.*s", ASN1_STRING_length(name->d.dNSName),
-                       (const char *)ASN1_STRING_get0_data(name->d.dNSName));
-        utf8_make_printable(text, strlen(text));
-        return true;
-    }
-    int size = name->type == GEN_IPADD ? ASN1_STRING_length(name->d.iPAddress) : 0;
-    return (size == 4 || size == 16) &&
-           inet_ntop(size == 4 ? AF_INET : AF_INET6, ASN1_STRING_get0_data(name->d.iPAddress), text,
-                     UNITS_HOST_SIZE);
-}
-
-static bool has_host(const GENERAL_NAMES *names, const char *host)
-{
-    char text[UNITS_HOST_SIZE];
-
-    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        if (host_text(sk_GENERAL_NAME_value(names, i), text) && strcasecmp(text, host) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Appends the hosts of `cert` that are not in `except`. False: there are none. */
-static bool put_hosts(const struct buf *cert, const GENERAL_NAMES *except, const char *between,
-                      struct buf *out)
-{
-    GENERAL_NAMES *names = names_of(cert);
-    char text[UNITS_HOST_SIZE];
-    bool has_any = false;
-
-    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        if (host_text(sk_GENERAL_NAME_value(names, i), text) && !has_host(except, text)) {
-            buf_printf(out, "%s%s", has_any ? between : "", text);
-            has_any = true;
-        }
-    }
-    GENERAL_NAMES_free(names);
-    return has_any;
-}
-
 void certificate_describe(const struct buf *cert, struct buf *out)
 {
     STACK_OF(X509) *all = pem_certificates(cert);
@@ -165,7 +106,7 @@ void certificate_describe(const struct buf *cert, struct buf *out)
     if (sk_X509_num(all) > 0) {
         buf_printf(out, "valid until %s for ",
                    pem_date(X509_get0_notAfter(sk_X509_value(all, 0))).text);
-        if (!put_hosts(cert, NULL, ", ", out)) {
+        if (!tls_put_hosts(sk_X509_value(all, 0), NULL, ", ", out)) {
             buf_put_str(out, "no host name");
         }
     }
@@ -185,9 +126,11 @@ bool certificate_has_host(const struct buf *cert, const char *host)
 
 bool certificate_lost_hosts(const struct buf *old, const struct buf *fresh, struct buf *out)
 {
-    GENERAL_NAMES *kept = names_of(fresh);
-    bool has_lost = put_hosts(old, kept, ",", out);
+    STACK_OF(X509) *before = pem_certificates(old), *after = pem_certificates(fresh);
+    const bool has_lost =
+        tls_put_hosts(sk_X509_value(before, 0), sk_X509_value(after, 0), ",", out);
 
-    GENERAL_NAMES_free(kept);
+    pem_free_certificates(before);
+    pem_free_certificates(after);
     return has_lost;
 }

@@ -71,3 +71,72 @@ void server_address_review(struct server *s)
                     LOG_STR("do", only_local_advice));
     }
 }
+
+/* ---- An address that the host has lost ---- */
+
+enum { LOOK_MS = 2000 };
+
+/* The row of the address book with the `advertise` address, if this host has had it. */
+static const struct host_port own_row = {"advertise.invalid", 1};
+
+/* Behind NAT or in a container, the host has never had the address. What an earlier process has
+ * seen does not prove that: the data may have moved there. So it counts only while the other members
+ * do not reach this node. */
+static bool has_lost_advertised(struct server *s, const struct address_list *advertised)
+{
+    const enum listener_presence presence = listener_presence_of(advertised->items);
+    const struct address_list known = address_book_get(&s->book, &own_row);
+    const bool is_known = address_list_has(&known, advertised->items);
+
+    s->address.had_advertised |= presence == LISTENER_PRESENT;
+    if (presence == LISTENER_PRESENT && !is_known) {
+        address_book_put(&s->book, &own_row, advertised);
+    }
+    if (presence != LISTENER_ABSENT || s->address.had_advertised) {
+        return presence == LISTENER_ABSENT;
+    }
+    if (is_known && net_is_dialled(s->net)) {
+        address_book_put(&s->book, &own_row, &(struct address_list){0});
+        return false;
+    }
+    return is_known && raft_membership(node_raft(s->node))->members_count > 1;
+}
+
+static bool has_lost_bound(struct server *s)
+{
+    const enum listener_presence presence =
+        units_is_wildcard(&s->config->listen) || net_is_local(s->net) ? LISTENER_UNKNOWN
+                                                                      : net_presence(s->net);
+
+    s->address.had_bound |= presence == LISTENER_PRESENT;
+    return presence == LISTENER_ABSENT && s->address.had_bound;
+}
+
+/* A host name in `advertise` is not resolved, because that may block. */
+static void put_lost(struct server *s, struct buf *out)
+{
+    const char *advertise = s->config->advertise;
+    struct address_list advertised = {0};
+    struct host_port own;
+
+    if (units_parse_host_port(advertise, &own) == 0 && !units_is_loopback(advertise) &&
+        address_list_look_up(&advertised, own.host, own_row.port, AI_NUMERICHOST) == 0 &&
+        has_lost_advertised(s, &advertised)) {
+        buf_printf(out, "its host no longer has the address %s, which it advertises", own.host);
+    } else if (has_lost_bound(s)) {
+        buf_printf(out, "its host no longer has the address on which it listens: %s", s->bound);
+    }
+}
+
+void server_address_turn(struct server *s)
+{
+    struct buf lost = BUF_INIT;
+
+    if (s->now < s->address.look_at) {
+        return;
+    }
+    s->address.look_at = s->now + LOOK_MS;
+    put_lost(s, &lost);
+    node_set_finding(s->node, PROBLEM_ADDRESS_MISSING, lost.size ? buf_str(&lost) : NULL);
+    buf_done(&lost);
+}

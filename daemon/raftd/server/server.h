@@ -59,6 +59,7 @@ enum memo {
     MEMO_COPIES,
     MEMO_ADDRESSES,
     MEMO_PROBLEMS,
+    MEMO_BACKUP,
     MEMOS
 };
 
@@ -97,6 +98,30 @@ struct server_file {            /* raftd.conf as it was read for `status` */
     struct file_reader *reader; /* file_reader.c */
     enum server_file_state state;
     struct buf needs_restart; /* SECTION.KEY, separated by commas */
+};
+
+struct server_cert_files { /* the files of [tls] as of the last look: cert_watch.c */
+    mono_ms look_at;
+    uint64_t stamp;         /* a hash of their status while they are the loaded ones; else 0 */
+    int64_t reloaded_until; /* these two as in core/health/certificate.h */
+    const char *obstacle;
+};
+
+struct server_address { /* addresses.c */
+    mono_ms look_at;
+    bool had_advertised, had_bound; /* this process has seen that the host has these addresses */
+};
+
+enum {
+    SERVER_BACKUP_FAILURE_SIZE = 240,
+    SERVER_BACKUP_MEMO_BYTES = 20 + SERVER_BACKUP_FAILURE_SIZE
+};
+
+struct server_backup { /* backup_result.c. Times are since 1970, and 0 is none */
+    uint64_t succeeded_s;
+    uint64_t due_s;                           /* a backup has begun, and has to end by then */
+    char failure[SERVER_BACKUP_FAILURE_SIZE]; /* of the last one; "": none */
+    uint64_t edits;
 };
 
 /* On the disk. */
@@ -140,10 +165,12 @@ struct server {
     bool api_is_of_systemd; /* its sockets */
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
-    mono_ms certs_warn_at;     /* when to check next whether they expire */
     mono_ms certs_tell_at;     /* when to judge them next for the hello */
     mono_ms trial_until;       /* until then, `check-config` goes on with the trial of net_try() */
-    uint64_t client_ca_digest; /* of the file that is in force */
+    struct tls_context *api_certs; /* the same with [api] client_ca; NULL: no [api] https */
+    struct server_cert_files cert_files;
+    struct server_address address;
+    struct server_backup backup;
     mono_ms started;
     uint64_t started_wall_ms; /* the same on the wall clock */
     mono_ms ready_at;         /* the end of the start. Only since then does it hear other nodes */
@@ -229,6 +256,7 @@ struct server {
 void server_address_advise(const struct config *config, const char *path, struct buf *out);
 /* Sets `only_local`, logs that warning, and tells the node the URL of the [api] port. At the start and when the membership changes. */
 void server_address_review(struct server *s);
+void server_address_turn(struct server *s); /* finds out whether the host has lost its address */
 
 /* groups.c: [api] lease_cgroup. Appends a warning for each group that has no effect. */
 void server_groups_advise(const struct config *config, const char *path, struct buf *out);

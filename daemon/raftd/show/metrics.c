@@ -185,6 +185,13 @@ static void put_expiry(struct buf *out, const struct metric *m, const struct met
     }
 }
 
+static void put_backup(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    if (v->backup_succeeded_s) {
+        buf_printf(out, "%s %" PRIu64 "\n", m->name, v->backup_succeeded_s);
+    }
+}
+
 static void put_started(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     buf_printf(out, "%s %.3f\n", m->name, v->started_s);
@@ -391,6 +398,7 @@ static const struct metric metrics[] = {
     {"raftd_state_max_bytes", GAUGE, "storage.state_max_bytes of this node, which counts while it leads.", NUMBER(status.state_max_bytes)},
     {"raftd_disk_free_bytes", GAUGE, "Free space on the file system of data_dir.", NUMBER(status.free_bytes)},
     {"raftd_disk_reserve_bytes", GAUGE, "Space reserved for the log and the state.", NUMBER(status.reserve_bytes)},
+    {"raftd_backup_last_success_timestamp_seconds", GAUGE, "When raftctl backup --keep has last succeeded on this node; none before that.", BY(put_backup)},
     {"raftd_tls_certificate_expiry_timestamp_seconds", GAUGE, "When the certificate of this node expires; none without [tls].", EXPIRY(cert_until_s)},
     {"raftd_tls_ca_expiry_timestamp_seconds", GAUGE, "When the first authority in tls.ca expires; none without [tls].", EXPIRY(ca_until_s)},
     {"raftd_watches", GAUGE, "Watch streams on the admin socket.", NUMBER(watches)},

@@ -23,7 +23,8 @@ struct metrics_view {
     uint64_t group_leases, group_revocations;
     struct lock_survey locks; /* empty if their names are hidden */
     struct run_list jobs;
-    double started_s, cpu_s; /* wall clock time of the start; CPU time used */
+    uint64_t backup_succeeded_s; /* since 1970; 0: never */
+    double started_s, cpu_s;     /* wall clock time of the start; CPU time used */
 };
 
 void metrics_put(struct buf *out, const struct metrics_view *view);

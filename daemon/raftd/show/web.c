@@ -212,6 +212,7 @@ void show_metrics(void *server, bool with_names, struct buf *out)
         .group_leases = owners_leases(s->owners, NULL),
         .group_revocations = owners_revoked(s->owners),
         .jobs = {.state = node_state(s->node), .limit = shows_locks ? RUN_LIST_MAX : 0},
+        .backup_succeeded_s = s->backup.succeeded_s,
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };

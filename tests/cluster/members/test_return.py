@@ -56,9 +56,14 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
     assert {member["tls_fault"] for member in one.status()["members"]} == {"expired"}
     stays(one, "it has expired")
 
+    certs.dir = shutil.copytree(certs.dir, tmp_path / "renewed")  # raftd would load a successor in the old place
     certs.make("1,2,3", "--days", "900")
+    certs.use(cluster)
+    for node in cluster:
+        node.write_conf()
     one.ok("reload")
-    assert health_says(one, "failure; n2 (node 2) cannot make a new connection") == 1
+    assert health_says(one, "; n2 (node 2) cannot make a new connection") == 1
+    assert "n1 (node 1)" not in one.run("health", text=True).stdout
     three.ok("put", "k", "v")
     assert "dialled again" not in one.log_text(), "the links that are left must stay"
     for node in cluster:

@@ -13,6 +13,7 @@ from far_behind import bench, write_until
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
 from peer import HELLO, PROTOCOL, RAFT, REFUSAL, cluster_id, connect, frame, hello, message, receive, store_of
+from problems import await_problem
 from views import SHORT
 
 
@@ -415,9 +416,8 @@ def test_an_expired_certificate_is_not_loaded(secure, certs):
     certs.make("1", "--days", "-1")
     assert "it has expired" in secure[1].ctl("reload").message
     certs.make("1", "--days", "3")
-    mark = secure[1].log_mark()
     secure[1].ok("reload")
-    said(secure[1], mark, "a certificate expires soon .*tls.cert .*days_left=[23]")
+    assert secure[1].status()["tls"]["cert_not_after"] in await_problem(secure[1], "certificate_expires")["summary"]
     secure.linked(seconds=15)
 
 

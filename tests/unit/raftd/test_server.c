@@ -323,7 +323,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 62);
+    assert_int_equal(count, 63);
 }
 
 static void test_a_member_is_named(void **state)

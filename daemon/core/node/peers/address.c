@@ -190,6 +190,9 @@ const char *node_quorum_advice(const struct node *n, const char *usual)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
+    if (node_has_finding(n, n->config.raft.id, PROBLEM_ADDRESS_MISSING)) {
+        return "this host has lost its address: restore it, or correct advertise and listen";
+    }
     for (const struct raft_member *member = m->members; member < m->members + m->members_count;
          member++) {
         const struct node_address *w = where_find(n, member->id);

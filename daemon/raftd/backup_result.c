@@ -1,0 +1,117 @@
+/* What has become of the last `raftctl backup --keep` on this member. raftctl reports it, because
+ * only raftctl knows whether the file was written. It also reports the beginning, so a backup that
+ * hangs or is killed counts as failed when its time is over. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crc.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
+#include "raftd/internal.h"
+
+enum { ENCODING = 1 }; /* the start value of the CRC, so that another encoding does not pass */
+
+enum step { BEGUN, SUCCEEDED, FAILED, GIVEN_UP, STEPS };
+
+static enum step step_of(const struct admin_request *r)
+{
+    static const char *const words[STEPS] = {"begun", "succeeded", "failed", "given-up"};
+    enum step step = 0;
+
+    while (step < STEPS && strcmp(words[step], r->text) != 0) {
+        step++;
+    }
+    return step;
+}
+
+static void show_failure(struct server *s)
+{
+    node_set_finding(s->node, PROBLEM_BACKUP_FAILED,
+                     s->backup.failure[0] ? s->backup.failure : NULL);
+}
+
+static void note_failure(struct server_backup *b, const void *why, size_t size)
+{
+    (void)snprintf(b->failure, sizeof b->failure, "its last backup has failed: %.*s",
+                   (int)min_u64(size, sizeof b->failure), (const char *)why);
+    utf8_make_printable(b->failure, strlen(b->failure));
+    b->due_s = 0;
+}
+
+static void note_change(struct server *s)
+{
+    s->backup.edits++;
+    show_failure(s);
+}
+
+/* ---- The request ---- */
+
+static const char *check(const struct admin_request *r)
+{
+    if (step_of(r) == STEPS) {
+        return "the text is one of begun, succeeded, failed, given-up";
+    }
+    return step_of(r) == FAILED && !r->value ? "a failure needs its reason as the value" : NULL;
+}
+
+/* A backup that begins does not extend the time of an earlier one that has not ended. */
+static void run(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct server *s = server;
+    struct server_backup *b = &s->backup;
+    const uint64_t now_s = mono_wall_ms() / 1000;
+    const enum step step = step_of(r);
+
+    if (step == BEGUN) {
+        b->due_s = min_u64(b->due_s ? b->due_s : UINT64_MAX, now_s + r->timeout_ms / 1000);
+    } else if (step == FAILED) {
+        note_failure(b, r->value->data, r->value->size);
+    } else {
+        *b =
+            (struct server_backup){.edits = b->edits, .succeeded_s = step == SUCCEEDED ? now_s : 0};
+    }
+    note_change(s);
+    admin_answer(call, 0, 0, NULL, "{}", 2);
+}
+
+const struct admin_command raftd_backup_result_commands[] = {
+    {"note-backup", ADMIN_CHANGE, ADMIN_ONCE, check, run, NULL},
+    {0},
+};
+
+void raftd_backup_result_turn(struct server *s)
+{
+    static const char why[] = "raftctl has not reported its end, so it hangs or was killed";
+
+    if (s->backup.due_s && mono_wall_ms() / 1000 > s->backup.due_s) {
+        note_failure(&s->backup, why, strlen(why));
+        note_change(s);
+    }
+}
+
+/* ---- The memo ---- */
+
+void raftd_backup_result_encode(const struct server *s, struct buf *out)
+{
+    buf_put_u64(out, s->backup.succeeded_s);
+    buf_put_u64(out, s->backup.due_s);
+    buf_put(out, s->backup.failure, sizeof s->backup.failure);
+    buf_put_u32(out, crc32c(ENCODING, out->data, out->size));
+}
+
+bool raftd_backup_result_restore(struct server *s, const struct buf *in)
+{
+    struct cursor c = cursor_over(in->data, in->size);
+    struct server_backup b = {.succeeded_s = cursor_u64(&c)};
+
+    b.due_s = cursor_u64(&c);
+    cursor_copy(&c, b.failure, sizeof b.failure);
+    b.failure[sizeof b.failure - 1] = 0;
+    if (in->size != SERVER_BACKUP_MEMO_BYTES ||
+        cursor_u32(&c) != crc32c(ENCODING, in->data, in->size - sizeof(uint32_t))) {
+        return false;
+    }
+    s->backup = b;
+    show_failure(s);
+    return true;
+}
