@@ -160,7 +160,8 @@ mono_ms raftd_checkpoint_due(const struct server *s)
 {
     bool much = node_checkpoint_bytes(s->node) >= CHECKPOINT_BYTES && !s->checkpoint_failed;
 
-    if (!node_checkpoint_wanted(s->node)) {
+    /* LMDB may crash on a file that is damaged or cut short. The log keeps the entries. */
+    if (!node_checkpoint_wanted(s->node) || server_files_verdict(s) >= STORE_STATE_DAMAGED) {
         return UINT64_MAX;
     }
     if (node_checkpoint_is_urgent(s->node)) {

@@ -498,6 +498,7 @@ int raftd_open(struct config *config, const struct config_source *source, struct
     store_remove_history(s->store); /* only now: a start that fails leaves it for the next */
     raftd_file_open(s);
     raftd_group_open(s);
+    server_files_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
     server_address_review(s);
@@ -556,6 +557,7 @@ void raftd_close(struct server *s)
         }
         raftd_memos_close(s);
         server_snapshots_end(s);
+        server_files_close(s);
         store_close(s->store); /* before the node, because it may be reading the node's batch */
     }
     listener_use_book(NULL);

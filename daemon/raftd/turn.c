@@ -146,6 +146,7 @@ static int take_output(struct server *s, const struct node_out *out)
     commands_answer(s, out->answers, out->answers_count);
     commands_status_forget(s); /* it is rendered once for all of these answers */
     show_log_lines_turn(s, out);
+    server_files_note(s, out);
     node_witness(s->node, &s->leaders);
     if (out->hello_changed) {
         update_hello(s);
@@ -172,6 +173,7 @@ static int turn(struct server *s)
     raftd_group_turn(s);
     raftd_file_turn(s); /* before a stop, which waits for a reload that came before it */
     drain_if_wanted(s);
+    server_files_turn(s);
     /* before new messages: it releases those that waited for the disk */
     int code = raftd_commit_take(s);
     if (code) {
@@ -249,6 +251,7 @@ static mono_ms next_turn(struct server *s)
     mono_ms at = node_deadline(s->node);
 
     at = mono_earlier(at, raftd_stall_due(s));
+    at = mono_earlier(at, server_files_due(s));
     at = mono_earlier(at, systemd_watchdog(s->systemd, s->now));
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, monitor_due(s->monitor));

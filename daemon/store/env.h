@@ -29,6 +29,14 @@ int store_env_inspect(const char *dir, const char *name, struct store_env *out);
 int store_env_glance(const char *dir, const char *name, struct store_env *out);
 void store_env_close(struct store_env *env); /* close all transactions first */
 
+static inline int store_env_fd(const struct store_env *env) /* of its data.mdb; borrowed */
+{
+    int fd = -1;
+
+    (void)mdb_env_get_fd(env->mdb, &fd);
+    return fd;
+}
+
 /* rc. Commits if `rc` is 0, and aborts otherwise. Sets *txn to NULL, because LMDB frees the
  * transaction even if the commit fails. */
 int store_env_end(MDB_txn **txn, int rc);

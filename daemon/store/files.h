@@ -15,6 +15,8 @@
 
 #define STORE_ENV_LOG "log"
 #define STORE_ENV_STATE "state"
+#define STORE_LOG_FILE STORE_ENV_LOG "/data.mdb"
+#define STORE_STATE_FILE STORE_ENV_STATE "/data.mdb"
 
 struct store_files {
     struct store_dir dir;

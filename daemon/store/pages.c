@@ -34,7 +34,8 @@
 enum {
     HEADER_SIZE = 16,
     NODE_HEADER_SIZE = 8,
-    KEY_MAX = 511,
+    KEY_MAX = STORE_KEY_MAX,
+    DIRECT_BLOCK = 4096, /* O_DIRECT needs offsets, sizes and addresses that are multiples of it */
     LEVELS_MAX = 32,
     DATABASES_MAX = 8,
     DATABASE_SIZE = 48,
@@ -95,10 +96,13 @@ struct walk {
     uint64_t claimed;                     /* count of used and free pages so far */
     struct database found[DATABASES_MAX]; /* databases in the main one */
     unsigned found_count;
+    struct store_part *part; /* NULL: the whole file is checked */
+    uint64_t bytes_read;     /* of the database being walked */
 
     /* the database being walked */
     const struct database *database;
     bool is_main, is_free;
+    bool is_partial, is_cut; /* only a part of it is walked, and that part has ended */
     struct database counted;
     struct level levels[LEVELS_MAX];
     uint8_t key[KEY_MAX]; /* the last one */
@@ -145,12 +149,14 @@ static struct database database_at(const uint8_t *p)
 
 /* ---- Reading ---- */
 
-/* NULL, or why the bytes cannot be read. */
-static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t size)
+/* Reads `size` bytes, of which the file must have `needed`. NULL, or why it cannot. */
+static const char *read_some(struct walk *w, uint64_t offset, uint8_t *out, size_t size,
+                             size_t needed)
 {
     size_t done = 0;
 
-    while (done < size) {
+    w->bytes_read += size;
+    while (done < needed) {
         ssize_t n = pread(w->fd, out + done, size - done, (off_t)(offset + done));
         if (n < 0 && errno == EINTR) {
             continue;
@@ -165,6 +171,25 @@ static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t
         done += (size_t)n;
     }
     return NULL;
+}
+
+/* NULL, or why the bytes cannot be read. A part is read in whole blocks. */
+static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t size)
+{
+    if (!w->part) {
+        return read_some(w, offset, out, size, size);
+    }
+    const size_t before = offset % DIRECT_BLOCK;
+    const size_t whole = (before + size + DIRECT_BLOCK - 1) / DIRECT_BLOCK * DIRECT_BLOCK;
+    uint8_t *memory = mem_alloc(whole + DIRECT_BLOCK);
+    uint8_t *blocks = memory + (DIRECT_BLOCK - (uintptr_t)memory % DIRECT_BLOCK);
+    const char *why = read_some(w, offset - before, blocks, whole, before + size);
+
+    if (!why) {
+        memcpy(out, blocks + before, size);
+    }
+    mem_free(memory);
+    return why;
 }
 
 /* Marks these pages as used. */
@@ -243,15 +268,23 @@ static struct node node_of(const struct level *l, unsigned i, bool is_branch)
     return n;
 }
 
-static int compare(const struct walk *w, const uint8_t *key, size_t size)
+/* Compares a key with that of a node. */
+static int compare(const struct walk *w, const uint8_t *key, size_t size, const struct node *n)
 {
-    if (w->database->flags & DATABASE_INTEGER_KEYS) {
-        uint64_t a = u64_at(w->key);
-        uint64_t b = u64_at(key);
+    if (w->database->flags & DATABASE_INTEGER_KEYS && n->key_size == sizeof(uint64_t)) {
+        uint64_t a = u64_at(key);
+        uint64_t b = u64_at(n->key);
         return a < b ? -1 : a > b;
     }
-    int order = memcmp(w->key, key, min_u64(w->key_size, size));
-    return order ? order : (w->key_size > size) - (w->key_size < size);
+    int order = memcmp(key, n->key, min_u64(size, n->key_size));
+    return order ? order : (size > n->key_size) - (size < n->key_size);
+}
+
+/* Has an earlier part come as far as the key of this node? */
+static bool is_passed(const struct walk *w, const struct node *n)
+{
+    return w->is_partial && w->part->key_size &&
+           compare(w, w->part->key, w->part->key_size, n) >= 0;
 }
 
 /* Keys grow from left to right. A separator is above the keys on its left, and not above those
@@ -263,7 +296,7 @@ static const char *check_key(struct walk *w, const struct node *n, bool is_separ
         return "a key has an impossible size";
     }
     if (w->key_set) {
-        int order = compare(w, n->key, n->key_size);
+        int order = compare(w, w->key, w->key_size, n);
         if (order > 0 || (order == 0 && !w->key_may_equal)) {
             return "its keys are out of order";
         }
@@ -326,8 +359,31 @@ static const char *take_free(struct walk *w, const uint8_t *value, size_t size)
     return NULL;
 }
 
-static const char *take_big_free(struct walk *w, uint64_t first, size_t size)
+/* Gives a record to the caller of a part, and ends the part when it is large enough. */
+static const char *take_record(struct walk *w, const struct node *n, const uint8_t *value)
 {
+    struct store_part *part = w->part;
+    const char *why = (w->is_main ? part->named : part->record)(
+        part->arg, cursor_over(n->key, n->key_size), cursor_over(value, n->value_size));
+
+    if (!why && w->is_partial) {
+        memcpy(part->key, n->key, n->key_size);
+        part->key_size = n->key_size;
+        w->is_cut = w->bytes_read >= part->bytes;
+    }
+    return why;
+}
+
+static const char *take_value(struct walk *w, const struct node *n, const uint8_t *value)
+{
+    return w->is_free ? take_free(w, value, n->value_size)
+           : w->part  ? take_record(w, n, value)
+                      : NULL;
+}
+
+static const char *take_big_value(struct walk *w, const struct node *n, uint64_t first)
+{
+    const size_t size = n->value_size;
     uint64_t offset = first * w->page_size + HEADER_SIZE;
 
     if (offset > w->file_size || size > w->file_size - offset) {
@@ -337,7 +393,7 @@ static const char *take_big_free(struct walk *w, uint64_t first, size_t size)
     const char *why = read_at(w, offset, value, size);
 
     if (!why) {
-        why = take_free(w, value, size);
+        why = take_value(w, n, value);
     }
     mem_free(value);
     return why;
@@ -352,7 +408,7 @@ static const char *take_database(struct walk *w, const struct node *n)
         return "there are more databases than raftd uses";
     }
     w->found[w->found_count++] = database_at(n->value);
-    return NULL;
+    return take_value(w, n, n->value);
 }
 
 static const char *take_leaf(struct walk *w, const struct node *n)
@@ -361,19 +417,19 @@ static const char *take_leaf(struct walk *w, const struct node *n)
     const char *why = check_key(w, n, false);
 
     w->counted.entries++;
-    if (why) {
+    if (why || is_passed(w, n)) {
         return why;
     }
     switch (n->flags) {
     case 0:
-        return w->is_free ? take_free(w, n->value, n->value_size) : NULL;
+        return take_value(w, n, n->value);
     case NODE_DATABASE:
         return take_database(w, n);
     case NODE_BIG: {
         uint64_t first = u64_at(n->value);
         why = take_overflow(w, first, n->value_size);
-        if (!why && w->is_free) {
-            why = take_big_free(w, first, n->value_size);
+        if (!why && (w->is_free || w->part)) {
+            why = take_big_value(w, n, first);
         }
         if (!why) {
             w->at = at;
@@ -400,7 +456,7 @@ static const char *enter(struct walk *w, unsigned depth, uint64_t number)
     bool is_branch = depth + 1U < w->database->depth;
     const char *why = claim(w, number, 1);
 
-    if (!why) {
+    if (!why && !w->part) {
         why = go_on(w);
     }
     if (!why) {
@@ -424,12 +480,22 @@ static const char *enter(struct walk *w, unsigned depth, uint64_t number)
     return why;
 }
 
+/* Has an earlier part read all below the current node of this branch? */
+static bool is_child_passed(const struct walk *w, const struct level *l)
+{
+    if (l->next + 1 == l->count) {
+        return false;
+    }
+    const struct node next = node_of(l, l->next + 1, true);
+    return is_passed(w, &next);
+}
+
 static const char *walk_pages(struct walk *w)
 {
     unsigned depth = 0;
     const char *why = enter(w, 0, w->database->root);
 
-    while (!why) {
+    while (!why && !w->is_cut) {
         struct level *l = &w->levels[depth];
         bool is_branch = depth + 1U < w->database->depth;
         w->at = l->number;
@@ -445,7 +511,7 @@ static const char *walk_pages(struct walk *w)
             why = take_leaf(w, &n);
         } else {
             why = l->next == 0 ? NULL : check_key(w, &n, true); /* the first has no key */
-            if (!why) {
+            if (!why && !is_child_passed(w, l)) {
                 why = enter(w, ++depth, n.child);
             }
         }
@@ -473,6 +539,10 @@ static const char *walk_database(struct walk *w, const struct database *database
     w->database = database;
     w->is_main = is_main;
     w->is_free = is_free;
+    w->is_partial = w->part && !is_main && !is_free;
+    w->is_cut = false;
+    w->bytes_read = 0;
+    const bool is_from_first = !w->is_partial || !w->part->key_size;
     w->counted = (struct database){0};
     w->key_set = false;
     if (database->root == NO_PAGE ? database->depth != 0
@@ -491,7 +561,10 @@ static const char *walk_database(struct walk *w, const struct database *database
         }
         why = walk_pages(w);
     }
-    return why ? why : check_counts(w);
+    if (w->is_partial) {
+        w->part->is_last = !w->is_cut;
+    }
+    return why || w->is_cut || !is_from_first ? why : check_counts(w);
 }
 
 static const char *walk_all(struct walk *w, const struct meta *m)
@@ -608,13 +681,28 @@ static const char *pick_meta(struct walk *w, struct meta *out)
     return NULL;
 }
 
+uint64_t store_pages_last_commit(int fd)
+{
+    struct walk w = {.fd = fd};
+    struct meta metas[2];
+
+    if (read_meta(&w, 0, &metas[0]) || read_meta(&w, 1, &metas[1])) {
+        return 0;
+    }
+    const unsigned newer = metas[1].txn > metas[0].txn;
+    return follow_each_other(&metas[newer], &metas[!newer]) ? metas[newer].txn : 0;
+}
+
 static const char *check(struct walk *w, uint64_t file_size)
 {
     struct meta m;
 
     w->file_size = file_size;
     const char *why = pick_meta(w, &m);
-    if (!why) {
+    if (!why && w->part && m.txn < w->part->commit) {
+        why = "the disk lacks the last commit";
+    }
+    if (!why && !w->part) {
         w->ended = store_preload(w->fd, (m.last + 1) * w->page_size);
     }
     if (!why && !w->ended) {
@@ -629,6 +717,18 @@ static const char *check(struct walk *w, uint64_t file_size)
 }
 
 /* ---- The file ---- */
+
+const char *store_pages_check_part(int fd, struct store_part *part)
+{
+    struct walk w = {.fd = fd, .part = part};
+    struct stat st;
+
+    w.error = fstat(fd, &st) == 0 ? 0 : errno;
+    const char *why = w.error ? "it cannot be read" : check(&w, (uint64_t)st.st_size);
+    part->page = w.at;
+    part->error = w.error;
+    return why;
+}
 
 static int check_file(int fd, const char *file)
 {

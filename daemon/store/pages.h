@@ -12,13 +12,40 @@
  * First, the part of the file that is in use is read sequentially (preload.h), so the pages are in
  * memory afterwards. Of overflow pages only the header is verified.
  *
- * Threads:   one, while no process writes to the file. */
+ * Threads:   any. store_pages_check() needs a file to which no process writes. */
 #ifndef RAFTD_STORE_PAGES_H
 #define RAFTD_STORE_PAGES_H
+
+#include "base/buf.h"
 
 /* `path` is the directory of the environment. A missing or empty file is valid. Returns 0; after
  * one log line with file, page and reason -RD_ECORRUPT, or the code of a disk error; without a
  * log line the code of store_long_work_report(). */
 int store_pages_check(const char *path);
+
+/* The number of the last commit in an open data.mdb; 0: its meta pages do not tell now. */
+uint64_t store_pages_last_commit(int fd);
+
+enum { STORE_KEY_MAX = 511 };
+
+/* Returns NULL, or why the record is damaged. */
+typedef const char *store_record_check(void *arg, struct cursor key, struct cursor value);
+
+struct store_part {  /* of a file that is checked piece by piece */
+    uint64_t bytes;  /* how much of its database to read at once */
+    uint64_t commit; /* that of a read transaction, which has to be open meanwhile */
+    store_record_check *named, *record; /* get each named record, and those of the part */
+    void *arg;
+    uint8_t key[STORE_KEY_MAX]; /* the last record that has passed. The part begins after it */
+    size_t key_size;            /* 0: none yet */
+    /* Results: */
+    bool is_last;
+    uint64_t page; /* of the damage */
+    int error;     /* the errno of a read that has failed, which is no damage */
+};
+
+/* Checks the meta pages, the named records, the list of free pages, and the next part of the
+ * database. `fd` may have O_DIRECT. Logs nothing. Returns NULL, or why the check has ended. */
+const char *store_pages_check_part(int fd, struct store_part *part);
 
 #endif

@@ -59,6 +59,25 @@ static const char *unseal(const char *name, const void *data, size_t size, struc
     return NULL;
 }
 
+/* A record with the sum of another name has a damaged name. */
+const char *store_record_check_named(struct cursor name, struct cursor record)
+{
+    static const char *const names[] = {STORE_NAME_FMT,  STORE_NAME_HARD, STORE_NAME_BOOT,
+                                        STORE_NAME_USED, STORE_NAME_BASE, STORE_NAME_POSITION,
+                                        STORE_NAME_MARK};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const bool has_name =
+            name.left == strlen(names[i]) && memcmp(name.data, names[i], name.left) == 0;
+        const bool has_sum = !unseal(names[i], record.data, record.left, &(struct cursor){0});
+
+        if (has_name != has_sum) {
+            return "the checksum of a named record differs";
+        }
+    }
+    return NULL;
+}
+
 void store_record_put_identity(const struct store_identity *identity,
                                uint8_t out[STORE_IDENTITY_SIZE])
 {

@@ -72,6 +72,9 @@ struct store_position { /* how much of the journal LMDB has */
     uint64_t held;      /* the highest number that LMDB has from the journal in this run; 0: none */
 };
 
+/* Checks only the sum of a named record. Other names pass, because a later raftd may add some. */
+const char *store_record_check_named(struct cursor name, struct cursor record);
+
 void store_record_put_position(const struct store_position *position,
                                uint8_t out[STORE_POSITION_SIZE]);
 const char *store_record_get_position(const void *data, size_t size, struct store_position *out);

@@ -75,14 +75,6 @@ uint64_t store_file_system_bytes(const char *path)
     return has_size(path, &fs) ? (uint64_t)fs.f_frsize * fs.f_blocks : UINT64_MAX;
 }
 
-static int file_of(const struct store_reserve *r)
-{
-    int fd = -1;
-
-    (void)mdb_env_get_fd(r->env->mdb, &fd);
-    return fd;
-}
-
 struct measures {
     uint64_t used;  /* where the pages end that LMDB has ever used */
     uint64_t limit; /* of the map */
@@ -102,7 +94,7 @@ static struct measures measure(const struct store_reserve *r)
  * nothing. */
 static int allocate(const struct store_reserve *r, uint64_t to)
 {
-    while (fallocate(file_of(r), FALLOC_FL_KEEP_SIZE, 0, (off_t)to) != 0) {
+    while (fallocate(store_env_fd(r->env), FALLOC_FL_KEEP_SIZE, 0, (off_t)to) != 0) {
         if (errno != EINTR) {
             return -errno;
         }
@@ -115,7 +107,7 @@ static uint64_t allocated_before(const struct store_reserve *r)
 {
     struct stat file;
 
-    return fstat(file_of(r), &file) == 0 ? (uint64_t)file.st_blocks * STAT_BLOCK : 0;
+    return fstat(store_env_fd(r->env), &file) == 0 ? (uint64_t)file.st_blocks * STAT_BLOCK : 0;
 }
 
 /* ---- Keeping the reservation ---- */
@@ -135,7 +127,7 @@ uint64_t store_reserve_measure_free(struct store_reserve *r)
 
 int store_reserve_unshare(const struct store_reserve *r)
 {
-    return store_blocks_unshare(file_of(r), store_free_bytes(r->env->path) / 2);
+    return store_blocks_unshare(store_env_fd(r->env), store_free_bytes(r->env->path) / 2);
 }
 
 /* Only a commit finds out that the disk is low. A quarter of the step has to be left then. A
@@ -184,8 +176,8 @@ static struct measures begin(struct store_reserve *r)
     if (r->step == 0) {
         r->step = store_reserve_step(store_file_system_bytes(r->env->path));
         atomic_store(&r->wanted, r->step);
-        r->looks =
-            store_blocks_are_copied_on_write(file_of(r)) || store_blocks_are_shared(file_of(r));
+        r->looks = store_blocks_are_copied_on_write(store_env_fd(r->env)) ||
+                   store_blocks_are_shared(store_env_fd(r->env));
     }
     if (r->looks) {
         look(r, m.used, m.used + r->step);

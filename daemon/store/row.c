@@ -74,10 +74,42 @@ static int find_name(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-static int write_plain(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
+void store_tally_count(const struct store_tally *tally, struct cursor name, struct cursor value,
+                       bool is_gone)
+{
+    struct store_row row = store_row_read(val(name.data, name.left), val(value.data, value.left));
+
+    row.deleted = is_gone;
+    tally->auditor->count(tally->audit, &row);
+}
+
+/* Corrects the tally for a row that is about to be written, if the scrub has passed its name. */
+static void recount(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
+                    const struct store_tally *tally)
+{
+    const struct cursor name = cursor_over(row->key, row->key_size);
+    const MDB_val last = val(tally->part->key, tally->part->key_size);
+    MDB_val key = val(row->key, row->key_size), old;
+
+    if (mdb_cmp(txn, dbi, &key, &last) > 0) {
+        return;
+    }
+    if (mdb_get(txn, dbi, &key, &old) == 0) {
+        store_tally_count(tally, name, cursor_over(old.mv_data, old.mv_size), true);
+    }
+    if (!row->deleted) {
+        store_tally_count(tally, name, cursor_over(row->value, row->value_size), false);
+    }
+}
+
+static int write_plain(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
+                       const struct store_tally *tally)
 {
     MDB_val key = val(row->key, row->key_size), value = val(row->value, row->value_size);
 
+    if (tally) {
+        recount(txn, dbi, row, tally);
+    }
     if (!row->deleted) {
         return mdb_put(txn, dbi, &key, &value, 0);
     }
@@ -85,21 +117,23 @@ static int write_plain(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
     return rc == MDB_NOTFOUND ? 0 : rc; /* it was added and deleted between two checkpoints */
 }
 
-int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
+int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
+                    const struct store_tally *tally)
 {
     uint8_t name[NAME_SIZE];
     struct buf value = BUF_INIT;
 
     if (!is_long(row)) {
-        return write_plain(txn, dbi, row);
+        return write_plain(txn, dbi, row, tally);
     }
     buf_put_u16(&value, (uint16_t)row->key_size);
     buf_put(&value, row->key, row->key_size);
     buf_put(&value, row->value, row->deleted ? 0 : row->value_size);
     int rc = find_name(txn, dbi, row, name);
     if (rc == 0) {
-        rc = write_plain(
-            txn, dbi, &(struct store_row){name, NAME_SIZE, value.data, value.size, row->deleted});
+        rc = write_plain(txn, dbi,
+                         &(struct store_row){name, NAME_SIZE, value.data, value.size, row->deleted},
+                         tally);
     }
     buf_done(&value);
     return rc;

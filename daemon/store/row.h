@@ -10,10 +10,24 @@
 
 #include <lmdb.h>
 
+#include "store/pages.h"
 #include "store/store.h"
 
-int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row); /* LMDB's code */
-struct store_row store_row_read(MDB_val name, MDB_val value);                /* borrows */
-size_t store_row_size(const struct store_row *row); /* of its name and value */
+struct store_tally { /* the rows that a scrub has counted so far */
+    const struct store_auditor *auditor;
+    void *audit;
+    const struct store_part *part; /* has the name of the last one */
+    bool is_void;                  /* the rows have changed in a way that it could not follow */
+};
+
+/* Counts a row as LMDB has it, or with `is_gone` takes it out. */
+void store_tally_count(const struct store_tally *tally, struct cursor name, struct cursor value,
+                       bool is_gone);
+
+/* Returns LMDB's code. If `tally` is not NULL, it stays true to the rows. */
+int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
+                    const struct store_tally *tally);
+struct store_row store_row_read(MDB_val name, MDB_val value); /* borrows */
+size_t store_row_size(const struct store_row *row);           /* of its name and value */
 
 #endif

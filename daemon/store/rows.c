@@ -20,13 +20,14 @@ static struct cursor key_of(const void *rows, uint32_t number)
 }
 
 /* Under load, most rows are replaced within the same checkpoint. */
-static int put_rows(MDB_txn *txn, MDB_dbi dbi, const struct store_checkpoint *checkpoint)
+static int put_rows(const struct store_rows *r, MDB_txn *txn,
+                    const struct store_checkpoint *checkpoint)
 {
     bool *is_latest = latest_find(checkpoint->rows, checkpoint->rows_count, key_of);
     int rc = 0;
 
     for (uint32_t i = 0; rc == 0 && i < checkpoint->rows_count; i++) {
-        rc = is_latest[i] ? store_row_write(txn, dbi, &checkpoint->rows[i]) : 0;
+        rc = is_latest[i] ? store_row_write(txn, r->dbi, &checkpoint->rows[i], r->tally) : 0;
     }
     mem_free(is_latest);
     return rc;
@@ -79,7 +80,7 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
         rc = mdb_drop(txn, r->dbi, 0);
     }
     if (rc == 0) {
-        rc = put_rows(txn, r->dbi, checkpoint);
+        rc = put_rows(r, txn, checkpoint);
     }
     if (rc == 0 && checkpoint->format > STORE_FORMAT_MIN) {
         rc = raise_format(r->env, txn, checkpoint->format);
@@ -92,6 +93,19 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
         rc = put_mark(r->env, txn, &checkpoint->mark);
     }
     return store_env_end(&txn, rc);
+}
+
+/* The same, between two steps of a scrub. */
+static int write_in_turn(struct store_rows *r, const struct store_checkpoint *checkpoint)
+{
+    (void)pthread_mutex_lock(&r->turns);
+    const int rc = write_checkpoint(r, checkpoint);
+
+    if (r->tally && (rc || checkpoint->anew)) {
+        r->tally->is_void = true;
+    }
+    (void)pthread_mutex_unlock(&r->turns);
+    return rc;
 }
 
 /* The space for the rows, and for copies of the pages that they change: at worst one page per
@@ -129,7 +143,7 @@ static int run(void *arg, const void *job)
     if (!store_reserve_covers(&r->reserve, &need, &news)) {
         return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
     }
-    int rc = write_checkpoint(r, job);
+    int rc = write_in_turn(r, job);
     atomic_store(&r->bytes, store_env_used(r->env, r->dbi));
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
@@ -155,7 +169,7 @@ static uint32_t keep_space(void *arg, bool *news)
 
 int store_rows_init(struct store_rows *r, const struct store_env *env)
 {
-    *r = (struct store_rows){.env = env};
+    *r = (struct store_rows){.env = env, .turns = PTHREAD_MUTEX_INITIALIZER};
     store_reserve_init(&r->reserve, env);
     int rc = store_env_open_database(env->mdb, STORE_NAME_ROWS, MDB_CREATE, &r->dbi);
     if (rc != 0) {

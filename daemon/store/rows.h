@@ -12,6 +12,7 @@
 
 #include "store/env.h"
 #include "store/reserve.h"
+#include "store/row.h"
 #include "store/store.h"
 #include "store/worker.h"
 
@@ -23,6 +24,8 @@ struct store_rows {
     struct store_reserve *log_reserve;  /* has the free space that the node shows; may be NULL */
     struct store_checkpoint checkpoint; /* being written */
     _Atomic uint64_t bytes;             /* store_env_used(), as of the last result or later */
+    pthread_mutex_t turns;              /* held for a checkpoint, or for a step of a scrub */
+    struct store_tally *tally;          /* of the scrub under way, or NULL; guarded by `turns` */
 };
 
 /* 0; -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL after one log line; -errno. Creates the database if

@@ -9,9 +9,11 @@
 #include "store/commit.h"
 #include "store/fault.h"
 #include "store/files.h"
+#include "store/presence.h"
 #include "store/rlog.h"
 #include "store/rows.h"
 #include "store/saved_history.h"
+#include "store/scrub.h"
 #include "store/stats.h"
 
 struct store {
@@ -21,6 +23,8 @@ struct store {
     struct store_rows rows;
     struct store_reader reader;
     struct store_latency latency;
+    struct store_presence presence;
+    struct store_scrub scrub;
     struct buf history; /* for store_close() */
 };
 
@@ -130,6 +134,7 @@ void store_remove_history(const struct store *s)
 void store_close(struct store *s)
 {
     store_worker_done(&s->rows.worker);
+    store_scrub_done(&s->scrub);
     store_committer_done(&s->committer);
     if (s->history.size > 0) {
         store_saved_history_write(s->files.dir.path, &s->history);
@@ -180,6 +185,7 @@ int store_start(struct store *s)
     if (code != 0) {
         return code;
     }
+    store_presence_init(&s->presence, &s->files, s->committer.journal.fd);
     code = store_committer_start(&s->committer);
     if (code == 0) {
         code = store_worker_start(&s->rows.worker);
@@ -261,6 +267,21 @@ bool store_state_completed(struct store *s, int *code)
 struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark)
 {
     return store_snapshot_of(&s->rows, mark);
+}
+
+struct store_finding store_look(struct store *s)
+{
+    return store_presence_look(&s->presence);
+}
+
+void store_scrub_begin(struct store *s, const struct store_auditor *auditor)
+{
+    store_scrub_init(&s->scrub, &s->files, &s->rows, auditor, s->committer.shape.last);
+}
+
+bool store_scrub_step(struct store *s, struct store_finding *out)
+{
+    return store_scrub_run(&s->scrub, out);
 }
 
 uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,

@@ -17,6 +17,7 @@
 
 #include "base/buf.h"
 #include "core/raft/types.h"
+#include "store/finding.h"
 
 struct store;
 
@@ -188,6 +189,23 @@ void store_snapshot_close(struct store_snapshot *snapshot);
  * 81, and the next start decides what to do. */
 uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
                     struct raft_entry *out);
+
+/* ---- Checks while raftd runs. They wait for the disk, so each needs a thread of its own ---- */
+
+/* Are the open files still those of the data directory (presence.h)? After store_start(). */
+struct store_finding store_look(struct store *s);
+
+struct store_auditor { /* knows what rows mean. Any thread may call it, one at a time */
+    void *(*open)(void);
+    void (*count)(void *audit, const struct store_row *row); /* `deleted`: take it out again */
+    bool (*matches)(void *audit, const struct store_mark *mark);
+    void (*close)(void *audit);
+};
+
+/* Prepares a read of all files (scrub.h), on the loop thread. An earlier one must be over. */
+void store_scrub_begin(struct store *s, const struct store_auditor *auditor);
+/* Reads the next part. True: the scrub is over, and `out` has its result. */
+bool store_scrub_step(struct store *s, struct store_finding *out);
 
 /* ---- Space on the file system ---- */
 

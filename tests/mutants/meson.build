@@ -11,7 +11,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'certificates.toml', 'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml', 'removal.toml', 'successor.toml', 'placement.toml'),
+        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -29,7 +29,7 @@ executable('golden-mutants', objects: golden.extract_all_objects(recursive: fals
   dependencies: [base], build_by_default: false)
 executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
-foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/formation', 'node/handover',
+foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
     'node/copies', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',

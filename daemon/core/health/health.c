@@ -131,6 +131,8 @@ static void put_part(const char *text, struct buf *out)
     }
 }
 
+#define RESCUE_ADVICE "Restart no raftd yet: first follow the advice for the lost or damaged files."
+
 /* Adds the problem that keeps this node from using the cluster. All of these problems have one
  * onset, so a node that changes between them does not begin its delay again. */
 static void find_headline(const struct health_facts *f, enum problem_code code,
@@ -158,7 +160,7 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
         put_outside(f, &text);
     } else if (code == PROBLEM_NO_QUORUM) {
         put_reachable(f, &text);
-        draft.advice = f->quorum_advice;
+        draft.advice = f->has_bad_files ? RESCUE_ADVICE : f->quorum_advice;
     } else {
         put_part(f->reason, &text);
     }
@@ -196,6 +198,9 @@ static void find_silent(const struct health_member *m, struct problem_list *list
     const bool was_stalled = strcmp(text_of(m->disk), "stalled") == 0; /* it cannot store a term */
     struct problem_draft draft = draft_on(PROBLEM_MEMBER_SILENT, m->id, m->name);
 
+    if (m->has_bad_files) { /* that is the cause, and a start would not help */
+        return;
+    }
     draft.age_ms = is_timed ? m->silent_ms : 0;
     problem_add(list, &draft, "%s %s%s%s", human_node_text(m->id, m->name).text,
                 is_timed ? "has not answered for " : "does not answer",

@@ -112,13 +112,13 @@
       "A member's disk is so slow that elections may fail.", \
       "Take other load off the disk of NAME, or raise election_timeout on all members.") \
     X(FILES_LOST, "files_lost", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
-      "The files of a running member were deleted or replaced.", \
-      "Do not restart raftd on NAME yet. If the files were only moved or hidden, put them back. Otherwise run raftctl backup FILE there. Then rebuild NAME, or restore that backup if no majority has its files: see \"Lost or damaged files\" in man raftd-recovery.") \
+      "The files of a running member were deleted, moved, replaced or cut short.", \
+      "Do not restart raftd on NAME yet. If the files were only moved or hidden, put them back. Otherwise run raftctl backup FILE, on the leader if there is one. Then rebuild NAME, or restore that backup if no majority has its files: see \"Lost or damaged files\" in man raftd-recovery.") \
     X(FILES_DAMAGED, "files_damaged", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
-      "The log or the state of a member has a wrong checksum.", \
+      "The disk of a member has returned a wrong page or checksum for its log or its state.", \
       "Check the disk of NAME, and rebuild that member: a restart does not help. If it is the only voter, first run raftctl backup FILE, and restore that: see \"Lost or damaged files\" in man raftd-recovery.") \
     X(FILES_UNCHECKED, "files_unchecked", MEMBER, WARNING, 5, 0, \
-      "A member could not check its files in time.", \
+      "A member could not check its files, or not in time.", \
       "Check the disk of NAME, its kernel log, and the permissions of data_dir. This warning ends with the next check that succeeds.") \
     X(BACKUP_FAILED, "backup_failed", MEMBER, WARNING, 0, 0, \
       "The last raftctl backup --keep on a member has failed.", \

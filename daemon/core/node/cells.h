@@ -97,6 +97,7 @@ enum handover_motive {
     MOTIVE_DRAINED,
     MOTIVE_PRIORITY,
     MOTIVE_MAINTAIN, /* a request for the member that is in maintenance */
+    MOTIVE_DAMAGED,  /* its files */
     MOTIVES,
 };
 

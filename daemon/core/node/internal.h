@@ -73,6 +73,8 @@ struct disk_facts {               /* of our disk, as the caller reports them */
     struct node_space space;
     enum peer_disk state; /* see node_set_disk() */
     bool is_stalled;      /* see node_disk() */
+    bool is_lost;         /* see node_set_log_lost() */
+    bool holds_batch;     /* the batch under way was written while it was lost */
 };
 
 struct saving {

@@ -267,6 +267,10 @@ void node_persisted(struct node *n, uint64_t batch_seq)
     const struct raft_save *save = &n->saving.batch.save;
 
     rd_assert(n->saving.under_way && batch_seq == n->saving.batch.seq);
+    n->disk.holds_batch = n->disk.is_lost;
+    if (n->disk.holds_batch) {
+        return;
+    }
     struct raft_event event = {.type = RAFT_EV_PERSISTED,
                                .persisted = {.index = save->last, .entry_term = save->last_term}};
     n->saving.under_way = false;
@@ -290,6 +294,15 @@ void node_disk(struct node *n, bool stalled)
     hand_on(n);
 }
 
+void node_set_log_lost(struct node *n, bool is_lost)
+{
+    n->disk.is_lost = is_lost;
+    n->disk.state = is_lost ? PEER_DISK_STALLED : n->disk.state;
+    if (n->disk.holds_batch && !is_lost) {
+        node_persisted(n, n->saving.batch.seq);
+    }
+}
+
 void node_set_space(struct node *n, const struct node_space *space)
 {
     n->disk.space = *space;
@@ -304,7 +317,7 @@ void node_set_log_use(struct node *n, uint64_t used, uint64_t limit)
 
 void node_set_disk(struct node *n, enum peer_disk disk)
 {
-    n->disk.state = disk;
+    n->disk.state = n->disk.is_lost ? PEER_DISK_STALLED : disk;
 }
 
 void node_cancel(struct node *n, uint64_t token)
@@ -317,9 +330,14 @@ void node_cancel(struct node *n, uint64_t token)
 
 /* ---- End of a turn ---- */
 
+static bool can_save(const struct node *n)
+{
+    return !n->saving.under_way && !n->disk.is_lost;
+}
+
 static void take_batch(struct node *n)
 {
-    if (n->saving.under_way ||
+    if (!can_save(n) ||
         !raft_save_take(n->raft, n->config.batch_bytes_max, &n->saving.batch.save)) {
         return;
     }
@@ -481,7 +499,7 @@ static mono_ms public_deadline(const struct node *n)
 
 mono_ms node_deadline(const struct node *n)
 {
-    if (apply_is_behind(n) || (!n->saving.under_way && raft_save_wanted(n->raft))) {
+    if (apply_is_behind(n) || (can_save(n) && raft_save_wanted(n->raft))) {
         return n->now;
     }
     mono_ms deadline = raft_deadline(n->raft);

@@ -176,6 +176,7 @@ node_checkpoint_bytes(const struct node *n); /* size of the changes for the next
 /* the checkpoint is a snapshot that this node waits for */
 bool node_checkpoint_is_urgent(const struct node *n);
 /* the stored rows are as of this entry; 0: there are none */
+struct node_mark node_applied_mark(struct node *n); /* of the state in memory; the caller's */
 raft_index node_checkpointed_to(const struct node *n);
 /* The log holds much more than it should, because what was applied is not checkpointed yet or
  * because a member lags. */
@@ -309,6 +310,9 @@ struct node_space {             /* on the file system of the data directory */
  * refuses transactions with a put; the others use the reserve. Hellos report the state. */
 void node_set_space(struct node *n, const struct node_space *space);
 /* How long this leader may commit nothing: raft_set_stall_timeout(). */
+/* The next start would not find what is written to the log. Meanwhile the node counts as stalled: it
+ * gives out no batch, and the one under way does not count as durable. */
+void node_set_log_lost(struct node *n, bool is_lost);
 void node_set_stall_timeout(struct node *n, uint32_t ms);
 
 /* The state of the disk as users of all members see it. No decision depends on it. */

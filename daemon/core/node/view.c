@@ -115,6 +115,12 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
     }
 }
 
+static const char *stall_text(const struct node *n)
+{
+    return n->disk.is_lost ? "disk: its files are lost or damaged"
+                           : "disk: a log commit is overdue";
+}
+
 static void no_lease_reason(const struct node *n, const struct raft_view *view, mono_ms now,
                             char *text, size_t size)
 {
@@ -122,7 +128,7 @@ static void no_lease_reason(const struct node *n, const struct raft_view *view, 
     const char *why = "a majority has not answered lately";
 
     if (view->disk_stalled) {
-        why = "disk: a log commit is overdue";
+        why = stall_text(n);
     } else if (slowness_of_answers(n, now, slow, sizeof slow)) {
         why = slow;
     }
@@ -145,11 +151,11 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
                           char *text, size_t size)
 {
     if (view->transfer) {
-        (void)snprintf(text, size, "%shands over to node %" PRIu32 "%s",
-                       view->disk_stalled  ? "disk: a log commit is overdue, "
-                       : n->disk.space.low ? "disk: low on space, "
+        (void)snprintf(text, size, "%s%shands over to node %" PRIu32 "%s",
+                       view->disk_stalled  ? stall_text(n)
+                       : n->disk.space.low ? "disk: low on space"
                                            : "",
-                       view->transfer,
+                       view->disk_stalled || n->disk.space.low ? ", " : "", view->transfer,
                        view->phase == TRANSFER_STOP ? " when its program has stopped" : "");
     } else if (!view->leader_committed) {
         (void)snprintf(text, size,
@@ -209,11 +215,10 @@ static void reason_text(const struct node *n, const struct raft_view *view, stru
             (void)snprintf(text, size, "node %" PRIu32 " cannot reach node %" PRIu32 "; %s",
                            n->config.raft.id, p->leader, node_cut_off_text);
         } else if (p->is_behind) {
-            (void)snprintf(text, size, "%s%s",
-                           view->disk_stalled ? "disk: a log commit is overdue; " : "",
-                           node_behind_text);
+            (void)snprintf(text, size, "%s%s%s", view->disk_stalled ? stall_text(n) : "",
+                           view->disk_stalled ? "; " : "", node_behind_text);
         } else if (view->disk_stalled) {
-            (void)snprintf(text, size, "disk: a log commit is overdue");
+            (void)snprintf(text, size, "%s", stall_text(n));
         } else if (!p->leader) {
             silence_reason(n, view, now, text, size);
             size_t used = strlen(text);

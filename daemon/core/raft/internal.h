@@ -75,7 +75,8 @@ struct progress {
     raft_index session;
     char address[RAFT_ADDRESS_SIZE];
     enum progress_state state;
-    enum raft_ability disk;     /* raft_set_disk() */
+    enum raft_ability disk; /* raft_set_disk() */
+    bool is_damaged;
     struct successor_host host; /* raft_set_host() */
     raft_index match;           /* the follower has stored the entries up to here */
     raft_index next;            /* first entry to send */

@@ -398,6 +398,7 @@ bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out
  * Only a leader keeps that of others, for its term. */
 void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk);
 /* For a leader: what a voter offers to the applications. It is nothing in a new term. */
+void raft_set_damaged(struct raft *r, raft_id id, bool is_damaged); /* see struct successor */
 void raft_set_host(struct raft *r, raft_id id, struct successor_host host);
 /* For a leader: has it had an application? `grace_ms` is the longest time that a holder with a claim
  * needs to stop; 0: there is no holder that stops when it is asked. */

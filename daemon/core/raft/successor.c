@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-enum { SCORES = 16 };
+enum { SCORES = 17 };
 
 struct scores { /* the first one that differs decides, and the higher one is better */
     uint64_t of[SCORES];
@@ -18,6 +18,7 @@ static struct scores scores_of(const struct successor *v, bool had_application)
         had_application || !v->host.is_drained,
         v->host.applications,
         !v->host.is_drained,
+        !v->is_damaged,
         /* Otherwise two broken hosts would pass the leadership between them. */
         UINT32_MAX - v->host.suspicions,
         v->host.priority > 0,

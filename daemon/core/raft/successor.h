@@ -21,6 +21,7 @@ struct successor { /* a voter that answers, and can write */
     raft_id id;
     bool can_be_elected; /* it reaches a majority */
     bool has_space;
+    bool is_damaged; /* its state on disk, so it could send no snapshot */
     struct successor_host host;
     uint32_t reach;    /* the voters that it could count on */
     bool has_declined; /* it has just failed to take over, so it may be failing itself */

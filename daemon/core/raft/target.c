@@ -135,6 +135,15 @@ void raft_set_host(struct raft *r, raft_id id, struct successor_host host)
     }
 }
 
+void raft_set_damaged(struct raft *r, raft_id id, bool is_damaged)
+{
+    struct progress *p = peers_find(r, id);
+
+    if (p) {
+        p->is_damaged = is_damaged;
+    }
+}
+
 static struct successor facts_of(const struct raft *r, const struct transfer *t,
                                  const struct progress *p)
 {
@@ -143,6 +152,7 @@ static struct successor facts_of(const struct raft *r, const struct transfer *t,
     return (struct successor){.id = p->id,
                               .can_be_elected = reach_check_successor(r, p->id, &why) == 0,
                               .has_space = p->disk != RAFT_LOW,
+                              .is_damaged = p->is_damaged,
                               .host = p->host,
                               .reach = reach_of(r, p->id),
                               .has_declined = has_failed(r, p->id),

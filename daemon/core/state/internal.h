@@ -33,6 +33,9 @@ struct state {
     struct run *run;
 };
 
+/* Appends the rows of the leases, and that of the level. */
+void state_lease_rows(const struct state *s, struct state_rows *rows);
+
 struct planned {
     struct state_op op;
     struct answer_step step;

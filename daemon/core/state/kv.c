@@ -23,7 +23,7 @@ const uint8_t *kv_value(const struct kv_item *item)
     return item->key + item->key_size;
 }
 
-static uint64_t hash_of(const struct state_kv *kv)
+uint64_t kv_hash(const struct state_kv *kv)
 {
     uint64_t hash = hash64(KEY_SEED, kv->key, kv->key_size);
 
@@ -43,7 +43,7 @@ struct kv_item *kv_item_new(const struct state_kv *kv)
                              .mod_revision = kv->mod_revision,
                              .version = kv->version,
                              .lease = kv->lease,
-                             .hash = hash_of(kv),
+                             .hash = kv_hash(kv),
                              .refs = 1,
                              .value_size = kv->value_size,
                              .key_size = kv->key_size};

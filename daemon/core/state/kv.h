@@ -27,6 +27,7 @@ struct kv_item {
     uint8_t key[]; /* the value follows it */
 };
 
+uint64_t kv_hash(const struct state_kv *kv);            /* its part of the digest */
 struct kv_item *kv_item_new(const struct state_kv *kv); /* copies; one reference */
 struct kv_item *kv_ref(struct kv_item *item);           /* NULL returns NULL */
 void kv_unref(struct kv_item *item);                    /* NULL is allowed */

@@ -40,7 +40,7 @@ const struct state_lease *lease_find(const struct lease_set *set, uint64_t id)
     return lease && lease->id == id ? lease : NULL;
 }
 
-static uint64_t lease_hash(const struct state_lease *lease)
+uint64_t lease_hash(const struct state_lease *lease)
 {
     uint64_t hash = hash64_mix(hash64_mix(LEASE_SEED, lease->id), lease->ended);
 

@@ -17,6 +17,7 @@ struct lease_set { /* all zeros: empty */
     uint64_t digest; /* sum of the leases' hashes */
 };
 
+uint64_t lease_hash(const struct state_lease *lease); /* its part of the digest */
 void lease_set_done(struct lease_set *set);
 const struct state_lease *lease_find(const struct lease_set *set, uint64_t id); /* NULL: none */
 /* The first one with this id or a higher one, or NULL. */

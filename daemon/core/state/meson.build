@@ -2,7 +2,7 @@
 libbsd_headers = libbsd.partial_dependency(compile_args: true, includes: true)
 
 state_sources = files(
-  'answer.c', 'change.c', 'command.c', 'forgotten.c', 'history.c', 'kv.c', 'lease.c', 'line.c',
+  'answer.c', 'audit.c', 'change.c', 'command.c', 'forgotten.c', 'history.c', 'image.c', 'kv.c', 'lease.c', 'line.c',
   'lock_keys.c', 'notes.c', 'own.c', 'pauses.c', 'permit.c', 'plan.c', 'range.c', 'remains.c', 'rows.c',
   'run.c', 'runs.c', 'saved.c', 'span.c', 'span_index.c', 'state.c', 'stream.c', 'summary.c', 'timers.c', 'txn.c',
   'walk.c', 'watch.c', 'window.c')

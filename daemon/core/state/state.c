@@ -485,12 +485,8 @@ void state_forget_origins(struct state *s)
     window_set_done(&s->windows);
 }
 
-void state_data_rows(const struct state *s, struct state_rows *rows)
+void state_lease_rows(const struct state *s, struct state_rows *rows)
 {
-    rows_set_deleted(rows, &s->deleted, true);
-    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
-        rows_put_key(rows, item);
-    }
     for (const struct state_lease *lease = lease_from(&s->leases, 0); lease;
          lease = lease_from(&s->leases, lease->id + 1)) {
         rows_set_lease(rows, lease);
@@ -498,6 +494,15 @@ void state_data_rows(const struct state *s, struct state_rows *rows)
     if (s->level > 1) {
         rows_put_level(rows, s->level);
     }
+}
+
+void state_data_rows(const struct state *s, struct state_rows *rows)
+{
+    rows_set_deleted(rows, &s->deleted, true);
+    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
+        rows_put_key(rows, item);
+    }
+    state_lease_rows(s, rows);
 }
 
 /* ---- Rebuilding ---- */

@@ -355,7 +355,7 @@ const struct schema node_schemas[] = {
         FIELD("leader_name", STRING_OR_NULL, "The name of the member with that id, also after its removal, or null if the node does not know it.")
         FIELD("previous", INTEGER_OR_NULL, "The last leader that it knew before.")
         FIELD("previous_name", STRING_OR_NULL, "The name of that member.")
-        FIELD("motive", STRING_OR_NULL, "Why it has handed over: `links`, `drained`, `priority`, `maintain` or `lost_majority`, or an application was `absent`, `stopped` or `failed`.")
+        FIELD("motive", STRING_OR_NULL, "Why it has handed over: `links`, `drained`, `priority`, `damaged`, `maintain` or `lost_majority`, or an application was `absent`, `stopped` or `failed`.")
         FIELD("application", STRING_OR_NULL, "The name of the application for which it has handed over.")
         FIELD("cause", F_STRING, "A stable word, such as `hand_over`. raftd-http(7) lists them, under CAUSES.")
         REASON

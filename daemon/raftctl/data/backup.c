@@ -46,6 +46,19 @@ static void tell(struct taking *t)
 
 /* ---- Pieces ---- */
 
+static void warn_if_unconfirmed(const struct blob *result)
+{
+    json_t *json = json_loadb((const char *)result->data, result->size, 0, NULL);
+
+    if (json_is_true(json_object_get(json, "unconfirmed"))) {
+        (void)fputs("raftctl: warning: no leader has confirmed that this backup has the latest "
+                    "writes. Make one on each member, and restore the one with the highest "
+                    "revision\n",
+                    stderr);
+    }
+    json_decref(json);
+}
+
 /* 0; 1: this was the last piece; or a negative code. */
 static int take_reply(struct taking *t, const struct admin_reply *reply, struct ctl_error *e)
 {
@@ -59,6 +72,7 @@ static int take_reply(struct taking *t, const struct admin_reply *reply, struct 
             t->ctl->socket);
     }
     if (!reply->more) {
+        warn_if_unconfirmed(reply->json);
         return 1;
     }
     return backup_add(&t->file, reply->json->data, reply->json->size, e);

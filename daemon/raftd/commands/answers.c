@@ -63,7 +63,7 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (!slot) {
         return; /* cancelled while the answer was on its way */
     }
-    if (a->code && !slot->is_view) {
+    if (a->code && !slot->is_view && !(slot->backup && commands_backup_is_rescue(s))) {
         char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
         node_add_names(s->node, why, sizeof why);

@@ -1,7 +1,7 @@
 /* Backups. First the writes that were acknowledged before the request are applied and checkpointed.
  * Then the rows on disk are sent, one piece per turn, as fast as the client reads. So a slow
  * client costs neither memory nor heartbeats. A reader keeps old pages of the file in use, so
- * its time is limited. */
+ * its time is limited. If the files are lost or damaged, the rows come from memory. */
 #include <stdio.h>
 
 #include "base/err.h"
@@ -17,10 +17,31 @@ enum {
 static const char unreadable[] =
     "this node cannot read its state on disk (its log says why): back up from another member";
 
-/* The node has applied all writes that were acknowledged before the backup was asked for. From
- * here on commands_backups_turn() does the rest. */
+bool commands_backup_is_rescue(const struct server *s)
+{
+    return server_files_verdict(s) && state_index(node_state(s->node)) > 0;
+}
+
+/* Can the cluster write without this node? Then other members have sound files. */
+static bool has_sound_majority(const struct server *s)
+{
+    struct node_public p;
+
+    node_public_get(s->node, s->now, &p);
+    return p.leader && !node_is_unwritable(s->node, s->now);
+}
+
+/* The node has applied all writes that were acknowledged before the backup was asked for, or its
+ * memory may be the last copy. From here on commands_backups_turn() does the rest. */
 static void begin(struct server *s, struct slot *slot)
 {
+    slot->backup->is_unconfirmed = slot->node_answer->code != 0;
+    if (slot->backup->is_unconfirmed && has_sound_majority(s)) {
+        commands_reply_error(s, slot, slot->node_answer->code,
+                             "this node lacks the latest writes, and its files are lost or "
+                             "damaged: back up from another member");
+        return;
+    }
     slot->backup->wanted = state_index(node_state(s->node));
     slot->backup->checkpoint_failures = s->checkpoint_failures;
     s->checkpoint_wanted = slot->backup->wanted; /* no earlier backup wants a later entry */
@@ -165,7 +186,8 @@ static void open_rows(struct server *s, struct slot *slot)
 {
     struct backup *b = slot->backup;
 
-    b->snapshot = server_snapshot_open(s, &b->mark);
+    b->snapshot = server_files_verdict(s) ? server_snapshot_of_memory(s, &b->mark)
+                                          : server_snapshot_open(s, &b->mark);
     if (b->snapshot) {
         b->began = b->moved = s->now;
         send_beginning(s, slot);
@@ -182,7 +204,7 @@ static void finish(struct server *s, struct slot *slot)
     stream_put_tail(&s->json, b->sent);
     piece_end(s, slot);
     s->json.size = 0;
-    report_backup(&s->json, b->mark.at.index, b->mark.revision, b->sent);
+    report_backup(&s->json, b->mark.at.index, b->mark.revision, b->sent, b->is_unconfirmed);
     commands_reply(s, slot, &s->json);
 }
 
@@ -197,7 +219,9 @@ static void send_rows(struct server *s, struct slot *slot)
             s, slot, more == -RD_ENOT_READY ? -RD_ENOT_READY : -RD_EINVALID,
             more == -RD_ENOT_READY
                 ? "too much was written while the client read the backup slowly: try again"
-                : unreadable);
+            : server_files_verdict(s) ? "the state on this node's disk is damaged: run the command "
+                                        "again, and the backup comes from raftd's memory"
+                                      : unreadable);
         return;
     }
     b->moved = s->now;
@@ -218,9 +242,10 @@ static void go_on(struct server *s, struct slot *slot)
         } else {
             send_rows(s, slot);
         }
-    } else if (!b->snapshot && is_on_disk && !server_snapshots_wait(s)) {
+    } else if (!b->snapshot &&
+               (server_files_verdict(s) || (is_on_disk && !server_snapshots_wait(s)))) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
-    } else if (!is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {
+    } else if (!b->snapshot && !is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {
         commands_reply_error(
             s, slot, -RD_ENO_SPACE,
             "this node cannot write its state to disk (its log says why): back up from another "

@@ -16,6 +16,7 @@ struct backup {        /* a backup that a client receives */
     uint32_t checkpoint_failures; /* of the server, when `wanted` was set */
     uint64_t sent;                /* of the stream */
     bool all_read;
+    bool is_unconfirmed; /* no leader has said that this node has all acknowledged writes */
 };
 
 struct slot_lock {     /* a request for the state of a lock */
@@ -119,6 +120,8 @@ void commands_orders_receive(struct server *s, raft_id from, const struct blob *
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 
 /* backup.c: sends the rows on disk to a client, as fast as the client reads. */
+/* Does a backup go on after a failed read? It does if the memory may have the last copy of the data. */
+bool commands_backup_is_rescue(const struct server *s);
 void commands_backups_turn(struct server *s);
 mono_ms commands_backups_due(const struct server *s); /* UINT64_MAX: there are none */
 

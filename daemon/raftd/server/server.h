@@ -20,6 +20,7 @@
 #include "ports/dns/dns.h"
 #include "ports/monitor/monitor.h"
 #include "ports/owners/owners.h"
+#include "raftd/server/files.h"
 #include "raftd/server/holders.h"
 #include "raftd/server/shared_read.h"
 #include "raftd/server/stall.h"
@@ -28,6 +29,8 @@
 #include "store/worker.h"
 
 enum { SERVER_PIECE_BYTES = 256 << 10 }; /* of a snapshot or a backup, in one message */
+
+enum { SERVER_READ_WAIT_MS = 5000 }; /* at a stop, for a disk that may never answer */
 
 struct server_counts {         /* since the process started */
     struct call_count changes; /* of the membership or the leader */
@@ -229,6 +232,7 @@ struct server {
     bool draining;       /* stopping: no new requests are accepted, open ones are finished */
     mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
+    struct server_files files;
     struct server_health health;
     struct server_problems problems;
     mono_ms joined_at;       /* when this node last waited for its first entries */
@@ -279,11 +283,13 @@ void server_share_descriptors(struct server *s); /* the [api] port gets what sid
 /* snapshots.c: reads the rows on disk, for members and for backups; see struct node_source. */
 void server_set_source(struct server *s); /* the node gets its snapshots from here */
 void *server_snapshot_open(struct server *s, struct node_mark *mark);
+void *server_snapshot_of_memory(struct server *s, struct node_mark *mark); /* only for backups */
 bool server_snapshots_wait(const struct server *s); /* for the disk: none can be opened now */
 bool server_snapshot_is_ready(void *snapshot);      /* its next piece has been read */
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
 void server_snapshot_close(void *server, void *snapshot);
 void server_snapshots_turn(struct server *s); /* frees closed ones whose last read has ended */
-void server_snapshots_end(struct server *s);  /* waits for these, before the store is closed */
+_Noreturn void server_end_without_read(const struct server *s); /* one hangs at a stop */
+void server_snapshots_end(struct server *s); /* waits for these, before the store is closed */
 
 #endif

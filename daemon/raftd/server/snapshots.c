@@ -1,16 +1,17 @@
 /* Reads the rows on disk, as a snapshot for a member or as a backup.
  *
  * A page that is not in memory comes from the disk, which may hang. So each snapshot has an errand,
- * which opens it and stays one piece ahead. */
+ * which opens it and stays one piece ahead. If the files are lost or damaged, a backup gets the rows
+ * from memory. */
 #include "base/err.h"
 #include "base/log.h"
+#include "core/state/image.h"
 #include "core/state/stream.h"
 #include "raftd/server/errand.h"
 #include "raftd/server/server.h"
 
-enum { END_WAIT_MS = 5000 }; /* for a disk that may never answer */
-
 struct snapshot {
+    struct image *image; /* not NULL: the rows come from memory, and nothing else is used */
     struct errand *errand;
     struct snapshot *next_closed;
     /* The errand's job. It reads one row ahead, because it has to know which piece is the last. */
@@ -20,6 +21,8 @@ struct snapshot {
     struct store_row next;
     int more; /* result of store_snapshot_next() for `next` */
     struct buf piece;
+    void *audit;   /* of the rows so far */
+    bool is_wrong; /* they do not match the digest of the mark */
 };
 
 /* ---- The errand ---- */
@@ -37,7 +40,12 @@ static void read_rows(void *job)
     while (s->more > 0 && s->piece.size < SERVER_PIECE_BYTES) {
         const struct store_row *row = &s->next;
         stream_put_row(&s->piece, row->key, row->key_size, row->value, row->value_size);
+        server_auditor.count(s->audit, row);
         s->more = store_snapshot_next(s->rows, &s->next);
+    }
+    if (s->more == 0 && !server_auditor.matches(s->audit, &s->mark)) {
+        s->is_wrong = true;
+        s->more = -RD_ECORRUPT;
     }
 }
 
@@ -53,16 +61,31 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
     s->rows_readers++;
     snapshot->store = s->store;
+    snapshot->audit = server_auditor.open();
     snapshot->errand = errand_open(s->base, "raftd-rows", read_rows, snapshot);
     errand_begin(snapshot->errand);
-    if (!errand_take(snapshot->errand, server_patience_ms(s->config)) || !snapshot->rows) {
+    if (!errand_take(snapshot->errand, server_patience_ms(s->config))) {
+        server_snapshot_close(s, snapshot);
+        return NULL;
+    }
+    if (!snapshot->rows) { /* the mark cannot be read */
+        server_files_suspect(s, false);
         server_snapshot_close(s, snapshot);
         return NULL;
     }
     const struct store_mark *found = &snapshot->mark;
     *mark = (struct node_mark){found->at, found->revision, found->digest, false};
-    snapshot->mark = (struct store_mark){0}; /* the caller has its reference */
+    snapshot->mark.at = (struct raft_point){0}; /* the caller has its reference */
     errand_begin(snapshot->errand);
+    return snapshot;
+}
+
+void *server_snapshot_of_memory(struct server *s, struct node_mark *mark)
+{
+    struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
+
+    *mark = node_applied_mark(s->node);
+    snapshot->image = image_new(node_state(s->node), &mark->digest);
     return snapshot;
 }
 
@@ -75,12 +98,12 @@ bool server_snapshot_is_ready(void *snapshot)
 {
     const struct snapshot *s = snapshot;
 
-    return !errand_is_busy(s->errand) || errand_take(s->errand, 0);
+    return s->image || !errand_is_busy(s->errand) || errand_take(s->errand, 0);
 }
 
 static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
 {
-    void *snapshot = server_snapshot_open(arg, mark);
+    void *snapshot = server_files_verdict(arg) ? NULL : server_snapshot_open(arg, mark);
 
     if (snapshot) {
         log_notice("raftd",
@@ -95,8 +118,9 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
 {
     struct snapshot *s = snapshot;
 
-    (void)arg;
-    (void)bytes_max; /* it is SERVER_PIECE_BYTES */
+    if (s->image) {
+        return image_read(s->image, bytes_max, out);
+    }
     if (!server_snapshot_is_ready(s)) {
         return 1;
     }
@@ -105,6 +129,8 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
     s->piece.size = 0;
     if (more > 0) {
         errand_begin(s->errand);
+    } else if (more < 0 && more != -RD_ENOT_READY) {
+        server_files_suspect(arg, s->is_wrong);
     }
     return more;
 }
@@ -116,6 +142,7 @@ static void snapshot_free(struct server *s, struct snapshot *snapshot)
     if (snapshot->rows) {
         store_snapshot_close(snapshot->rows);
     }
+    server_auditor.close(snapshot->audit);
     raft_point_done(&snapshot->mark.at);
     buf_done(&snapshot->piece);
     mem_free(snapshot);
@@ -127,6 +154,11 @@ void server_snapshot_close(void *arg, void *snapshot)
     struct snapshot *closed = snapshot;
     struct server *s = arg;
 
+    if (closed->image) {
+        image_free(closed->image);
+        mem_free(closed);
+        return;
+    }
     if (!errand_is_busy(closed->errand)) {
         snapshot_free(s, closed);
         return;
@@ -156,14 +188,19 @@ void server_snapshots_turn(struct server *s)
 
 /* The files are valid as they are, so a disk that does not answer must not keep the process from
  * ending. */
+_Noreturn void server_end_without_read(const struct server *s)
+{
+    log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
+              LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", SERVER_READ_WAIT_MS),
+              LOG_STR("do", "check the disk and the kernel log"));
+    log_exit(RD_EXIT_IO);
+}
+
 void server_snapshots_end(struct server *s)
 {
-    free_closed(s, END_WAIT_MS);
+    free_closed(s, SERVER_READ_WAIT_MS);
     if (s->closed_snapshots) {
-        log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
-                  LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", END_WAIT_MS),
-                  LOG_STR("do", "check the disk and the kernel log"));
-        log_exit(RD_EXIT_IO);
+        server_end_without_read(s);
     }
 }
 

@@ -120,6 +120,7 @@ static void log_motive(const struct server *s, const struct node_out *out)
         [MOTIVE_MAJORITY] =
             "this leader lost the majority, so its program was stopped: handing over",
         [MOTIVE_DRAINED] = "this leader is drained: handing over to a voter that is not",
+        [MOTIVE_DAMAGED] = "the files of this leader are damaged: handing over",
         [MOTIVE_PRIORITY] = "a voter has a higher priority: handing over to it"};
 
     if (out->began.motive == MOTIVE_LINKS) {
@@ -142,8 +143,8 @@ static void log_snapshot(const struct server *s, const struct node_out *out)
                                      "nothing: the receiver continues with the log"},
         [NODE_SNAPSHOT_REFUSED] =
             {LOG_WARNING, "the receiver cannot use the snapshot",
-             "see the log of the receiver: its disk may have no space; if that log has no reason, "
-             "the state of this node may be damaged: stop this node and run raftctl check"},
+             "see the log of the receiver: its disk may have no space. This node now checks its "
+             "own files, and raftctl status says if they are damaged"},
         [NODE_SNAPSHOT_GIVEN_UP] =
             {LOG_NOTICE, "a snapshot ended before the receiver had all of it",
              "nothing: if the receiver answers and still needs a snapshot, a new one is sent"},

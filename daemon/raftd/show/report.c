@@ -594,13 +594,17 @@ void report_bootstrap(struct buf *out, const struct uuid *cluster)
     jw_object_end(&j);
 }
 
-void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes)
+void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
+                   bool is_unconfirmed)
 {
     struct jw j = jw_open(out);
 
     jw_u64(&j, "index", index);
     jw_u64(&j, "revision", revision);
     jw_u64(&j, "bytes", bytes);
+    if (is_unconfirmed) {
+        jw_bool(&j, "unconfirmed", true);
+    }
     jw_object_end(&j);
 }
 

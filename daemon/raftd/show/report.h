@@ -229,7 +229,8 @@ struct report_web { /* what /v1/leader has besides */
 };
 void report_web(struct buf *out, const struct node_public *p, const struct report_web *w);
 
-void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes);
+void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
+                   bool is_unconfirmed);
 void report_bootstrap(struct buf *out, const struct uuid *cluster);
 void report_change(struct buf *out, const struct report_asked *asked,
                    const struct peer_change_reply *done, const struct report_words *words);

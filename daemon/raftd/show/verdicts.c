@@ -13,7 +13,7 @@ static const struct {
     [VOTER_NO_RIGHTS] = {"no_rights", "the copy of # on @ is that of a user without rights"},
     [VOTER_LEARNER] = {"learner", "@ is a learner"},
     [VOTER_SILENT] = {"silent", "@ does not answer"},
-    [VOTER_UNABLE] = {"cannot_write", "@ cannot write"},
+    [VOTER_UNABLE] = {"cannot_write", "@ cannot write, or has damaged files"},
     [VOTER_DRAINED] = {"drained",
                        "@ is drained. To let the leadership move, run raftctl undrain on @"},
     [VOTER_TRANSFER] = {"transfer",

@@ -1,49 +1,15 @@
 """The commands of docs/recovery.md, on clusters that were formed by init and join, and by hand."""
-import os
 import re
 import shutil
 import subprocess
 
 import pytest
 from harness import CALM, EXIT_DATA, RAFTCTL, wait_until
-from new_hosts import SECONDS, found, grow
+from new_hosts import found, grow
 from offline import REBUILD_NODE, blank, data_of, write
-from recovery_page import ADD, INVITE, RESET, TEXT, blocks, exchanged, status_of, steps, with_ids
+from recovery_page import ADD, INVITE, RESET, TEXT, blocks, exchanged
+from recovery_steps import run
 from small_disk import disk_state, put_data_on
-
-
-def run_command(node, command, line=""):
-    """As it is written, but with the directories, ids and addresses of the test, and without systemctl and ssh."""
-    cluster = node.cluster
-    if remote := re.fullmatch(r"(?:(.*) \| )?ssh web(\d) '?(.*?)'?", command):
-        line = run_command(node, remote[1]) if remote[1] else ""
-        for part in remote[3].split(" && "):
-            run_command(cluster[int(remote[2])], part, line)
-        return ""
-    if command.startswith("systemctl "):
-        if command in ("systemctl start raftd", "systemctl enable --now raftd"):
-            node.start()
-        elif command == "systemctl stop raftd-api.socket raftd" and node.is_running():
-            node.stop(seconds=20)
-        return ""
-    command = with_ids(command, lambda number: id_of(cluster[number]))
-    command = re.sub(r"10\.0\.0\.(\d)(:7400)?", lambda m: cluster[int(m[1])].address, command)
-    command = re.sub(r"raftctl (check$|restore|recover|reset|invite|join)", rf"\g<0> --config {node.conf}", command)
-    command = command.replace("/var/lib/raftd", str(node.data)).replace("/var/backups", str(cluster.dir))
-    env = {**os.environ, "RAFTCTL_SOCKET": str(node.sock), "PATH": f"{RAFTCTL.parent}:{os.environ['PATH']}"}
-    done = subprocess.run(["bash", "-o", "pipefail", "-c", command], env=env, input=line, check=False,
-                          capture_output=True, text=True, timeout=SECONDS)
-    assert done.returncode == status_of(command), f"{command}: {done.stdout}{done.stderr}"
-    return done.stdout
-
-
-def id_of(node):
-    return re.search(r"^id = (\d+)", node.conf.read_text(), re.M)[1]
-
-
-def run(cluster, *texts):
-    """Returns the output of each command."""
-    return [run_command(cluster[number], command) for text in texts for number, command in steps(text)]
 
 
 def invited(make_cluster, size):

@@ -15,6 +15,9 @@ static struct {
     raft_index applied, checkpointed;
     bool is_read; /* the rows on disk were opened */
     bool disk_hangs;
+    enum store_verdict files;
+    bool is_from_memory, is_unconfirmed;
+    raft_id leader;
     bool is_answered;
     int code; /* of the answer */
 } fake;
@@ -107,6 +110,20 @@ uint64_t state_index(const struct state *s)
     return fake.applied;
 }
 
+void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
+{
+    (void)n;
+    (void)now;
+    *out = (struct node_public){.leader = fake.leader};
+}
+
+bool node_is_unwritable(const struct node *n, mono_ms now)
+{
+    (void)n;
+    (void)now;
+    return false;
+}
+
 const struct raft *node_raft(const struct node *n)
 {
     (void)n;
@@ -127,6 +144,20 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     (void)mark;
     fake.is_read = true;
     return &fake;
+}
+
+void *server_snapshot_of_memory(struct server *s, struct node_mark *mark)
+{
+    (void)s;
+    (void)mark;
+    fake.is_from_memory = true;
+    return &fake;
+}
+
+enum store_verdict server_files_verdict(const struct server *s)
+{
+    (void)s;
+    return fake.files;
 }
 
 bool server_snapshots_wait(const struct server *s)
@@ -174,8 +205,10 @@ void stream_put_tail(struct buf *out, uint64_t bytes)
     (void)bytes;
 }
 
-void report_backup(struct buf *out, raft_index index, uint64_t revision, uint64_t bytes)
+void report_backup(struct buf *out, raft_index index, uint64_t revision, uint64_t bytes,
+                   bool is_unconfirmed)
 {
+    fake.is_unconfirmed = is_unconfirmed;
     (void)out;
     (void)index;
     (void)revision;
@@ -198,7 +231,10 @@ static void ask(struct server *s)
 /* The leader has answered, and this node has applied the entries up to `index`. */
 static void read_ends(struct server *s, raft_index index)
 {
+    static const struct node_answer success;
+
     fake.applied = index;
+    fake.slot.node_answer = &success;
     fake.slot.answer(s, &fake.slot);
     assert_int_equal(s->checkpoint_wanted, index);
 }
@@ -285,10 +321,34 @@ static void it_waits_for_a_disk_that_hangs_until_its_deadline(void **state)
     }
 }
 
+static void with_lost_files_and_no_confirmation_it_is_only_the_last_resort(void **state)
+{
+    static const struct node_answer failure = {.code = -RD_ETIMEOUT};
+    struct server s;
+
+    (void)state;
+    for (raft_id leader = 0; leader < 2; leader++) {
+        ask(&s);
+        fake.files = STORE_LOST;
+        fake.leader = leader;
+        fake.applied = 10;
+        fake.slot.node_answer = &failure;
+        fake.slot.answer(&s, &fake.slot);
+        for (int turn = 0; turn < 3; turn++) {
+            commands_backups_turn(&s);
+        }
+        assert_true(fake.is_answered && !fake.is_read);
+        assert_int_equal(fake.code, leader ? -RD_ETIMEOUT : 0);
+        assert_int_equal(fake.is_from_memory && fake.is_unconfirmed, !leader);
+        done(&s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_begins_when_the_state_is_checkpointed),
+        cmocka_unit_test(with_lost_files_and_no_confirmation_it_is_only_the_last_resort),
         cmocka_unit_test(it_fails_with_the_checkpoint_that_it_waits_for),
         cmocka_unit_test(it_does_not_fail_with_an_earlier_checkpoint),
         cmocka_unit_test(it_waits_for_a_disk_that_hangs_until_its_deadline),

@@ -58,6 +58,7 @@ static const struct {
     [MOTIVE_MAJORITY] = {"lost_majority", "it lost the majority", NULL},
     [MOTIVE_DRAINED] = {"drained", "it was drained", NULL},
     [MOTIVE_PRIORITY] = {"priority", "its successor has a higher priority", NULL},
+    [MOTIVE_DAMAGED] = {"damaged", "its files were damaged", NULL},
     [MOTIVE_MAINTAIN] = {"maintain", "raftctl maintain asked for that", NULL},
 };
 

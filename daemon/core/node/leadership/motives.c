@@ -40,6 +40,11 @@ static bool has_space(const struct node *n, raft_id id)
     return !known_find(n, id)->hello.disk_low;
 }
 
+static bool is_damaged(const struct node *n, raft_id id)
+{
+    return node_has_finding(n, id, PROBLEM_FILES_DAMAGED);
+}
+
 /* Has that member answered this leader within an election timeout? */
 static bool answers(const struct node *n, raft_id id)
 {
@@ -102,12 +107,12 @@ static int hand_over(struct node *n, enum handover_motive motive,
     return code;
 }
 
-/* ---- Low on space ---- */
+/* ---- Low on space, or damaged ---- */
 
 /* Could that voter lead, and store what this leader cannot? */
 static bool offers_space(const struct node *n, raft_id id)
 {
-    return has_space(n, id) && can_write(n, id);
+    return has_space(n, id) && can_write(n, id) && !is_damaged(n, id);
 }
 
 /* The same, but a voter also counts if it has not answered a new leader yet. */
@@ -132,17 +137,35 @@ bool motives_find_space(const struct node *n)
            !node_is_unwritable(n, n->now);
 }
 
-/* Hands over if this leader is low on disk space. True: a voter has the space that this leader lacks, so no other motive counts. */
-static bool mind_space(struct node *n)
+/* Would the applications of this leader run as well on that voter? A drained one would hand back. */
+static bool keeps_applications(const struct node *n, raft_id id)
+{
+    const struct application_table *t = &n->hosts.table;
+
+    return !placement_lacking(t, table_place_of(t, id), true) &&
+           (!node_member_host(n, id).is_drained || n->applications.is_drained);
+}
+
+/* A damaged state harms no client, so the move away from it must not stop an application. */
+static bool offers_sound_files(const struct node *n, raft_id id)
+{
+    return offers_space(n, id) && keeps_applications(n, id);
+}
+
+/* Hands over if this leader is low on disk space, or has damaged files. True: a voter has what this
+ * leader lacks, so no other motive counts. */
+static bool mind_disk(struct node *n)
 {
     const mono_ms timeout = n->config.raft.election_timeout_ms;
-    struct raft_transfer request = {0};
+    const bool is_low = n->disk.space.low;
+    struct raft_transfer request = {.patience_ms = is_low ? 0 : NODE_GRACE_MS_MAX};
 
-    if (!n->disk.space.low || !list_voters(n, offers_space, request.among)) {
+    if ((!is_low && !is_damaged(n, n->config.raft.id)) ||
+        !list_voters(n, is_low ? offers_space : offers_sound_files, request.among)) {
         return false;
     }
     if (n->now >= n->motives.space_retry_at) {
-        const int code = hand_over(n, MOTIVE_SPACE, &request);
+        const int code = hand_over(n, is_low ? MOTIVE_SPACE : MOTIVE_DAMAGED, &request);
         const bool soon = code == -RD_ENOT_READY || code == -RD_ECHANGE_PENDING;
 
         n->motives.space_retry_at = n->now + (soon   ? n->config.raft.heartbeat_ms
@@ -222,6 +245,10 @@ static struct placement judge(const struct node *n, uint32_t member, struct plac
                 VETO(STEPPED_DOWN, is_spared) | VETO(UNHEARD, told.term != term);
     struct placement p = placement_judge(&n->hosts.table, member, &f);
 
+    if (is_damaged(n, m->id) && !motive_is_application(p.motive)) {
+        f.vetoes |= VETO(UNABLE, true); /* it would hand over again */
+        p = placement_judge(&n->hosts.table, member, &f);
+    }
     if (p.motive == MOTIVE_PRIORITY && is_linked && link_reports_gain(n, m->id).loses_one) {
         f.vetoes |= VETO(FEWER_LINKS, true); /* this fact is costly, so it is only asked for here */
         p = placement_judge(&n->hosts.table, member, &f);
@@ -385,15 +412,6 @@ void motives_handed_over(struct node *n, const struct handover_end *end)
 
 /* ---- A member without a link to this leader ---- */
 
-/* Would the applications of this leader run as well on that voter? A drained one would hand back. */
-static bool keeps_applications(const struct node *n, raft_id id)
-{
-    const struct application_table *t = &n->hosts.table;
-
-    return !placement_lacking(t, table_place_of(t, id), true) &&
-           (!node_member_host(n, id).is_drained || n->applications.is_drained);
-}
-
 /* Is this member, which the leader cannot reach, the better host for a lost application? Then the
  * way to it leads through a voter that reaches it. */
 static bool is_worth_a_detour(const struct node *n, raft_id id)
@@ -474,7 +492,7 @@ void motives_turn(struct node *n)
         n->motives.links.member = 0;
     } else {
         hosts_turn(n); /* this turn may have changed the members */
-        if (!mind_space(n) && !mind_order(n)) {
+        if (!mind_disk(n) && !mind_order(n)) {
             mind_links(n);
         }
     }

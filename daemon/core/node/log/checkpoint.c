@@ -107,10 +107,17 @@ bool node_checkpoint_wanted(const struct node *n)
     return applied != n->checkpoint.index && view.saved >= applied;
 }
 
+struct node_mark node_applied_mark(struct node *n)
+{
+    struct node_mark mark = {.revision = state_revision(n->state),
+                             .digest = state_digest(n->state)};
+
+    raft_point_get(n->raft, state_index(n->state), &mark.at);
+    return mark;
+}
+
 const struct node_checkpoint *node_checkpoint_take(struct node *n)
 {
-    raft_index applied = state_index(n->state);
-
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
     n->checkpoint.hand.summary.size = 0;
@@ -124,9 +131,7 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
     n->checkpoint.hand.level = state_level(n->state);
     n->checkpoint.hand.anew = n->checkpoint.index == 0;
     swap_rows(&n->checkpoint.hand.rows, &n->checkpoint.rows);
-    n->checkpoint.hand.mark =
-        (struct node_mark){.revision = state_revision(n->state), .digest = state_digest(n->state)};
-    raft_point_get(n->raft, applied, &n->checkpoint.hand.mark.at);
+    n->checkpoint.hand.mark = node_applied_mark(n);
     return &n->checkpoint.hand;
 }
 

@@ -3,7 +3,8 @@
 /* A low disk keeps its reserve for real batches, and is reported anyway. */
 mono_ms disk_probe_deadline(const struct node *n)
 {
-    if (n->config.probe_ms == 0 || n->saving.under_way || n->disk.space.low || !self_member(n)) {
+    if (n->config.probe_ms == 0 || n->saving.under_way || n->disk.space.low || n->disk.is_lost ||
+        !self_member(n)) {
         return UINT64_MAX;
     }
     return mono_later(n->saving.ended_at, n->started) + n->config.probe_ms;
@@ -18,6 +19,13 @@ void disk_probe_turn(struct node *n)
     }
 }
 
+/* With a lost log, a leader stays while the other voters cannot write without it. No successor could
+ * be elected then, and this leader still serves reads, and so backups. */
+static bool gives_way_for_loss(const struct node *n, const struct raft_view *view)
+{
+    return n->disk.is_lost && (view->state != RAFT_LEADER || !node_is_unwritable(n, n->now));
+}
+
 /* A leader does not give way for a probe alone. If the disks of all members hang, as on shared
  * storage, no successor could be elected, and this leader can still renew leases. */
 void disk_probe_tell_stall(struct node *n)
@@ -26,7 +34,7 @@ void disk_probe_tell_stall(struct node *n)
 
     bool is_harmless =
         view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_promises(n->raft);
-    bool stalled = n->disk.is_stalled && !is_harmless;
+    bool stalled = (n->disk.is_stalled && !is_harmless) || gives_way_for_loss(n, &view);
     if (stalled != view.disk_stalled) {
         contact_tell_disks(n);
         core_step(n, &(struct raft_event){.type = RAFT_EV_DISK, .disk = {.stalled = stalled}});

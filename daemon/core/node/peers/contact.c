@@ -122,5 +122,6 @@ void contact_tell_disks(struct node *n)
         raft_id id = m->members[i].id;
 
         raft_set_disk(n->raft, id, contact_disk_ability(contact_disk(n, id)));
+        raft_set_damaged(n->raft, id, node_has_finding(n, id, PROBLEM_FILES_DAMAGED));
     }
 }

@@ -85,7 +85,8 @@ static int check_space(const struct node *n, const struct blob *txn)
 
 bool proposals_have_room(const struct node *n, size_t size)
 {
-    return !log_is_full(n, size) && !(n->disk.space.low && is_reserve_used_up(n, size));
+    return !n->disk.is_lost && !log_is_full(n, size) &&
+           !(n->disk.space.low && is_reserve_used_up(n, size));
 }
 
 /* Under steady writes the next append soon carries the commit index, which saves each follower a
@@ -105,7 +106,7 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
     if (n->proposals.open_term != term) {
         n->proposals = (struct proposals){.open_term = term};
     }
-    if (n->proposals.open_bytes > OPEN_BYTES_MAX) {
+    if (n->proposals.open_bytes > OPEN_BYTES_MAX || n->disk.is_lost) {
         return -RD_ENOT_READY;
     }
     int code = check_space(n, txn);

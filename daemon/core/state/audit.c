@@ -1,0 +1,89 @@
+#include "core/state/audit.h"
+
+#include "base/mem.h"
+#include "core/state/internal.h"
+#include "core/state/rows.h"
+
+struct audit {
+    uint64_t keys, deleted, leases; /* the sums of their hashes */
+    /* The rows of requests and of the level. Their part of the digest is no sum, but they are few. */
+    struct kv_map others;
+    bool has_invalid_row;
+};
+
+struct audit *audit_new(void)
+{
+    struct audit *a = mem_zalloc(sizeof *a);
+
+    kv_map_init(&a->others);
+    return a;
+}
+
+void audit_free(struct audit *a)
+{
+    if (a) {
+        kv_map_done(&a->others);
+        mem_free(a);
+    }
+}
+
+static bool is_other(const void *key, size_t key_size, const void *value, size_t value_size)
+{
+    struct request_id id;
+    struct state_result result;
+    unsigned level;
+
+    return rows_parse_request(key, key_size, value, value_size, &id, &result) == 0 ||
+           rows_parse_level(key, key_size, value, value_size, &level) == 0;
+}
+
+static void count_other(struct audit *a, const struct state_kv *row, bool is_gone)
+{
+    struct kv_item *old = kv_find(&a->others, row->key, row->key_size);
+
+    if (old || !is_gone) {
+        kv_replace(&a->others, old, is_gone ? NULL : kv_item_new(row));
+        kv_unref(old);
+    }
+}
+
+void audit_count(struct audit *a, const void *key, size_t key_size, const void *value,
+                 size_t value_size, bool is_gone)
+{
+    const uint64_t sign = is_gone ? UINT64_MAX : 1;
+    struct state_lease lease;
+    struct state_kv kv;
+
+    if (rows_parse_key(key, key_size, value, value_size, &kv) == 0) {
+        a->keys += sign * kv_hash(&kv);
+    } else if (rows_parse_deleted(key, key_size, value, value_size, &kv) == 0) {
+        a->deleted += sign * kv_hash(&kv);
+    } else if (rows_parse_lease(key, key_size, value, value_size, &lease) == 0) {
+        a->leases += sign * lease_hash(&lease);
+    } else if (is_other(key, key_size, value, value_size)) {
+        kv = (struct state_kv){.key = key,
+                               .key_size = (uint16_t)key_size,
+                               .value = value,
+                               .value_size = (uint32_t)value_size};
+        count_other(a, &kv, is_gone);
+    } else {
+        a->has_invalid_row = true;
+    }
+}
+
+bool audit_matches(const struct audit *a, uint64_t revision, uint64_t digest)
+{
+    struct state *s = state_new();
+    bool is_valid = !a->has_invalid_row;
+
+    for (struct kv_item *row = kv_lower_bound(&a->others, NULL, 0); row; row = kv_next(row)) {
+        is_valid &= state_load_row(s, row->key, row->key_size, kv_value(row), row->value_size) == 0;
+    }
+    s->revision = revision;
+    s->map.digest = a->keys;
+    s->deleted.digest = a->deleted;
+    s->leases.digest = a->leases;
+    is_valid &= state_digest(s) == digest;
+    state_free(s);
+    return is_valid;
+}

@@ -1,0 +1,236 @@
+#include "raftd/server/files.h"
+
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "base/minmax.h"
+#include "core/state/audit.h"
+#include "raftd/server/errand.h"
+#include "raftd/server/server.h"
+
+/* For tests and measurements: the milliseconds before and between the scrubs. */
+#define SCRUB_VARIABLE "RAFTD_TEST_SCRUB_MS"
+
+enum {
+    LOOK_MS = 1000,
+    LATE_MS = 10000,
+    HOUR_MS = 3600 * 1000,
+    SCRUB_EVERY_MS = 24 * HOUR_MS,
+    SCRUB_FIRST_MS = HOUR_MS,      /* a start has read the files, though perhaps from the cache */
+    SCRUB_AGAIN_MS = 60000,        /* after one that could not read them */
+    SUSPECT_EVERY_MS = 10 * 60000, /* a receiver with a full disk refuses each snapshot */
+    PAUSE_TIMES = 29,              /* a pause lasts so many times as long as its step */
+    PAUSE_MS_MAX = 5000,
+};
+
+/* ---- The errands ---- */
+
+static void *open_audit(void)
+{
+    return audit_new();
+}
+
+static void count_row(void *audit, const struct store_row *row)
+{
+    audit_count(audit, row->key, row->key_size, row->value, row->value_size, row->deleted);
+}
+
+static bool matches_mark(void *audit, const struct store_mark *mark)
+{
+    return audit_matches(audit, mark->revision, mark->digest);
+}
+
+static void close_audit(void *audit)
+{
+    audit_free(audit);
+}
+
+const struct store_auditor server_auditor = {open_audit, count_row, matches_mark, close_audit};
+
+static void run_look(void *arg)
+{
+    struct files_job *job = arg;
+
+    job->found = store_look(job->store);
+}
+
+static void run_step(void *arg)
+{
+    struct files_job *job = arg;
+    const uint64_t began_us = mono_now_us();
+
+    job->is_over = store_scrub_step(job->store, &job->found);
+    job->took_us = mono_now_us() - began_us;
+}
+
+static bool is_busy(const struct files_check *c)
+{
+    return c->errand && errand_is_busy(c->errand);
+}
+
+static void run_if_due(const struct server *s, struct files_check *c)
+{
+    if (c->errand && !is_busy(c) && s->now >= c->at) {
+        c->at = s->now;
+        errand_begin(c->errand);
+    }
+}
+
+/* ---- The findings ---- */
+
+enum store_verdict server_files_verdict(const struct server *s)
+{
+    return s->files.look.found.verdict == STORE_LOST ? STORE_LOST : s->files.damage.verdict;
+}
+
+/* Returns why that check proves nothing; NULL: it does. */
+static const char *doubt_of(const struct server *s, const struct files_check *c)
+{
+    if (is_busy(c) && s->now >= c->at + LATE_MS) {
+        return "a check of the files in data_dir has had no answer from the disk for over 10s";
+    }
+    return c->found.verdict == STORE_UNCHECKED ? c->found.text : NULL;
+}
+
+static void tell_node(struct server *s)
+{
+    const struct server_files *f = &s->files;
+    const enum store_verdict verdict = server_files_verdict(s);
+    const char *doubt = doubt_of(s, &f->look) ? doubt_of(s, &f->look) : doubt_of(s, &f->scrub);
+
+    node_set_finding(s->node, PROBLEM_FILES_LOST,
+                     verdict == STORE_LOST ? f->look.found.text : NULL);
+    node_set_finding(s->node, PROBLEM_FILES_DAMAGED, f->damage.verdict ? f->damage.text : NULL);
+    node_set_finding(s->node, PROBLEM_FILES_UNCHECKED, verdict ? NULL : doubt);
+    node_set_log_lost(s->node, verdict >= STORE_LOG_DAMAGED);
+}
+
+void server_files_suspect(struct server *s, bool is_certain)
+{
+    s->files.is_suspect = true;
+    s->files.hurry_at = s->now;
+    if (is_certain) {
+        store_finding_add_rows(&s->files.damage, s->config->data_dir);
+    }
+}
+
+void server_files_note(struct server *s, const struct node_out *out)
+{
+    if (out->snapshot.how == NODE_SNAPSHOT_REFUSED) {
+        server_files_suspect(s, false);
+    }
+}
+
+/* ---- The scrub ---- */
+
+/* Before the first checkpoint, state/ may have damaged rows that the log is about to replace. */
+static bool may_scrub(const struct server *s)
+{
+    return node_checkpointed_to(s->node) && server_files_verdict(s) < STORE_LOG_DAMAGED;
+}
+
+static mono_ms scrub_due(const struct server_files *f)
+{
+    return f->is_suspect ? mono_earlier(f->suspect_at, f->scrub_at) : f->scrub_at;
+}
+
+/* A scrub hurries after an hour, because new keys could otherwise keep it from the last row. */
+static void begin_scrub(struct server *s)
+{
+    struct server_files *f = &s->files;
+
+    f->scrub_began = f->scrub.at = s->now;
+    f->hurry_at = s->now + (f->is_suspect ? 0 : HOUR_MS);
+    f->suspect_at = f->is_suspect ? s->now + SUSPECT_EVERY_MS : f->suspect_at;
+    f->is_suspect = false;
+    store_scrub_begin(s->store, &server_auditor);
+    f->scrub.errand = errand_open(s->base, "raftd-scrub", run_step, &f->scrub.job);
+}
+
+static void end_scrub(struct server *s)
+{
+    struct server_files *f = &s->files;
+    const struct store_finding *found = &f->scrub.job.found;
+    const bool has_failed = found->verdict == STORE_UNCHECKED;
+
+    (void)errand_close(f->scrub.errand, 0);
+    f->scrub.errand = NULL;
+    f->scrub.found = *found;
+    f->scrub_at = has_failed ? s->now + min_u64(SCRUB_AGAIN_MS, f->scrub_every_ms)
+                             : f->scrub_began + f->scrub_every_ms;
+    if (!has_failed && found->verdict > f->damage.verdict) {
+        f->damage = *found;
+    } else if (!found->verdict) {
+        log_info("store", "read the log and the state from the disk: they are sound",
+                 LOG_U64("took_ms", s->now - f->scrub_began));
+    }
+}
+
+static void take_step(struct server *s)
+{
+    struct server_files *f = &s->files;
+    const uint64_t pause_us = f->scrub.job.took_us * (s->now >= f->hurry_at ? 1 : PAUSE_TIMES);
+
+    f->scrub.at = s->now + min_u64(pause_us / 1000 + 1, PAUSE_MS_MAX);
+    if (f->scrub.job.is_over) {
+        end_scrub(s);
+    }
+}
+
+/* ---- The turn ---- */
+
+void server_files_turn(struct server *s)
+{
+    struct server_files *f = &s->files;
+
+    if (errand_take(f->look.errand, 0)) {
+        f->look.found = f->look.job.found;
+        f->look.at = s->now + LOOK_MS;
+    }
+    if (f->scrub.errand && errand_take(f->scrub.errand, 0)) {
+        take_step(s);
+    }
+    run_if_due(s, &f->look);
+    if (may_scrub(s)) {
+        if (!f->scrub.errand && s->now >= scrub_due(f)) {
+            begin_scrub(s);
+        }
+        run_if_due(s, &f->scrub);
+    }
+    tell_node(s);
+}
+
+/* A check that is late needs no turn of its own, because the node's timers bring many. */
+mono_ms server_files_due(const struct server *s)
+{
+    const struct server_files *f = &s->files;
+    const mono_ms look = is_busy(&f->look) ? UINT64_MAX : f->look.at;
+
+    if (!may_scrub(s) || is_busy(&f->scrub)) {
+        return look;
+    }
+    return mono_earlier(look, f->scrub.errand ? f->scrub.at : scrub_due(f));
+}
+
+void server_files_open(struct server *s)
+{
+    const char *text = getenv(SCRUB_VARIABLE); /* NOLINT(concurrency-mt-unsafe): it never changes */
+    const uint64_t test_ms = text ? strtoull(text, NULL, 10) : 0;
+    struct server_files *f = &s->files;
+
+    f->look.job.store = f->scrub.job.store = s->store;
+    f->look.errand = errand_open(s->base, "raftd-files", run_look, &f->look.job);
+    f->scrub_every_ms = test_ms ? test_ms : SCRUB_EVERY_MS;
+    f->scrub_at = s->now + (test_ms ? test_ms : SCRUB_FIRST_MS);
+}
+
+void server_files_close(struct server *s)
+{
+    struct errand *errands[] = {s->files.look.errand, s->files.scrub.errand};
+
+    for (size_t i = 0; i < sizeof errands / sizeof errands[0]; i++) {
+        if (errands[i] && !errand_close(errands[i], SERVER_READ_WAIT_MS)) {
+            server_end_without_read(s);
+        }
+    }
+}

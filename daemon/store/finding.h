@@ -1,0 +1,31 @@
+/* finding.h - what a check of the files has found while raftd runs. Threads: any. */
+#ifndef RAFTD_STORE_FINDING_H
+#define RAFTD_STORE_FINDING_H
+
+enum store_verdict { /* a later one is worse */
+                     STORE_SOUND,
+                     STORE_UNCHECKED,     /* the check itself has failed */
+                     STORE_ROWS_DAMAGED,  /* the rows do not match their digest */
+                     STORE_STATE_DAMAGED, /* a page of state/: LMDB must not write to that file */
+                     STORE_LOG_DAMAGED,
+                     STORE_LOST, /* the next start would not find a file as raftd has written it */
+};
+
+enum { STORE_FINDING_SIZE = 240 };
+
+struct store_finding {
+    enum store_verdict verdict;
+    char text[STORE_FINDING_SIZE]; /* names the file; empty if it is sound */
+};
+
+/* Keeps the worse of `f` and the new finding. The text begins with the path of the file. */
+void store_finding_add(struct store_finding *f, enum store_verdict verdict, const char *directory,
+                       const char *name, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+/* The same for a system call that has failed with the errno `error`. */
+void store_finding_add_error(struct store_finding *f, const char *directory, const char *name,
+                             int error);
+/* The same for rows that do not match their digest. */
+void store_finding_add_rows(struct store_finding *f, const char *directory);
+
+#endif

@@ -1,0 +1,35 @@
+/* presence.h - checks that the next start would find the files that raftd writes to.
+ *
+ * A deleted file takes writes and syncs as before, so nothing else notices the loss.
+ *
+ * Threads: any, one at a time. It uses no map, so a file that was cut short causes no signal. */
+#ifndef RAFTD_STORE_PRESENCE_H
+#define RAFTD_STORE_PRESENCE_H
+
+#include <sys/stat.h>
+
+#include "store/files.h"
+#include "store/finding.h"
+
+struct store_presence {
+    const char *directory; /* borrowed */
+    struct store_open_file {
+        const char *name; /* in the directory */
+        int fd;           /* borrowed; -1: there is no such file */
+        bool is_lmdb;
+        bool is_comparable;    /* its name and its descriptor showed one file at the start */
+        uint64_t size, commit; /* as last seen. raftd lowers neither */
+        const char *harm;      /* to its content, which lasts; NULL: none */
+    } files[3];
+};
+
+/* Call it when the files are open. It makes the first look. */
+void store_presence_init(struct store_presence *p, const struct store_files *files, int journal_fd);
+/* The verdict is STORE_SOUND, STORE_UNCHECKED or STORE_LOST. */
+struct store_finding store_presence_look(struct store_presence *p);
+
+/* Do both describe one file? They must be of the same moment, because overlayfs may give a file
+ * other numbers when it copies it up. */
+bool store_is_same_file(const struct stat *a, const struct stat *b);
+
+#endif

@@ -1,0 +1,42 @@
+/* scrub.h - reads all of log/ and state/ from the disk while raftd runs, in short steps.
+ *
+ * It reads with O_DIRECT, and follows the pages itself (pages.h). So it sees what the next boot
+ * would see, and no damage can end the process. A step ends at a key, and the next one continues
+ * after that key in the newest commit.
+ *
+ * A log entry has its own checksum, but the rows only have one digest. So a checkpoint that changes
+ * a row behind the scrub corrects its count (row.h), and checkpoints take turns with its steps.
+ *
+ * The journal is not read. LMDB has each of its batches after about a second.
+ *
+ * Threads: any, one at a time. */
+#ifndef RAFTD_STORE_SCRUB_H
+#define RAFTD_STORE_SCRUB_H
+
+#include "store/files.h"
+#include "store/pages.h"
+#include "store/rows.h"
+
+struct store_scrub {
+    const struct store_files *files;
+    struct store_rows *rows;
+    const struct store_auditor *auditor;
+    raft_index last; /* later entries were written after the scrub began */
+    bool is_at_state;
+    struct store_part part; /* of the current file */
+    uint32_t failures;      /* steps in a row that have met damage */
+    struct store_tally tally;
+    /* Of the current step: */
+    raft_index previous; /* the entry before; 0: none */
+    bool has_database;
+    struct store_mark mark; /* without its membership */
+};
+
+void store_scrub_init(struct store_scrub *s, const struct store_files *files,
+                      struct store_rows *rows, const struct store_auditor *auditor,
+                      raft_index last);
+/* As store_scrub_step() in store.h. */
+bool store_scrub_run(struct store_scrub *s, struct store_finding *out);
+void store_scrub_done(struct store_scrub *s); /* after the state thread has ended */
+
+#endif
