@@ -9,6 +9,7 @@ static const char *const firsts[RELEASE_ABILITIES] = {
     [RELEASE_READS_LEVEL_3] = "0.4.0", [RELEASE_REPORTS_LINKS] = "0.5.0",
     [RELEASE_DRAINS_OTHERS] = "0.5.0", [RELEASE_COMPARES_HOSTS] = "0.6.0",
     [RELEASE_TELLS_NAMES] = "0.8.0",   [RELEASE_TELLS_VERDICTS] = "0.9.0",
+    [RELEASE_TELLS_STOPS] = "0.9.0",
 };
 
 const char *release_with(enum release_ability ability)

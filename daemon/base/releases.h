@@ -15,6 +15,7 @@ enum release_ability {
     RELEASE_COMPARES_HOSTS, /* its list of locks names the hosts that differ from a holder */
     RELEASE_TELLS_NAMES,    /* of its applications */
     RELEASE_TELLS_VERDICTS,
+    RELEASE_TELLS_STOPS, /* its hello announces a clean stop */
     RELEASE_ABILITIES,
 };
 

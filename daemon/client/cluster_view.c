@@ -39,6 +39,7 @@ static struct member_view member_of(const json_t *row)
         .name = answer_text(row, "name"),
         .store = answer_text(row, "store_id"),
         .address = answer_text(row, "address"),
+        .site = answer_text(row, "site"),
         .is_voter = answer_is(row, "role", "voter"),
         .is_invited = answer_says(row, "invited"),
         .answers = answer_says(row, "answers"),
@@ -67,6 +68,16 @@ static uint32_t set_of(const struct cluster_view *v, const json_t *row, const ch
         set |= cluster_view_bit(v, (uint64_t)json_integer_value(id));
     }
     return set;
+}
+
+static bool has_problem(const json_t *status, uint32_t member, const char *code)
+{
+    ANSWER_FOREACH (problem, json_object_get(status, "problems")) {
+        if (answer_is(problem, "code", code) && answer_number(problem, "member", 0) == member) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void cluster_view_take(struct cluster_view *v, json_t *status)
@@ -100,7 +111,12 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
         v->voters += v->members[i].is_voter;
     }
     for (uint32_t i = 0; i < v->count; i++) {
-        v->members[i].lacks = set_of(v, json_array_get(rows, i), "cannot_reach");
+        struct member_view *m = &v->members[i];
+
+        m->lacks = set_of(v, json_array_get(rows, i), "cannot_reach");
+        m->is_unsteady = has_problem(status, m->id, "voter_unsteady");
+        m->has_bad_files =
+            has_problem(status, m->id, "files_lost") || has_problem(status, m->id, "files_damaged");
     }
 }
 

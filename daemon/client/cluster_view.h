@@ -17,12 +17,14 @@ enum { CLUSTER_VIEW_MEMBERS_MAX = 31, APPLICATIONS_VIEW_MAX = 64 };
 
 struct member_view {
     uint32_t id;
-    const char *name, *store, *address; /* NULL: not known */
+    const char *name, *store, *address, *site; /* NULL: not known */
     bool is_voter, is_invited;
     bool answers, is_silent; /* neither: not known */
     bool can_write;          /* true if that is not known */
     bool has_low_disk, has_exec;
     bool is_drained;
+    bool is_unsteady;       /* it has the problem voter_unsteady */
+    bool has_bad_files;     /* files_lost or files_damaged, so it would not return from a restart */
     bool has_application;   /* an exec, or a sidecar that has announced itself */
     bool reports_exec;      /* false before 0.6.0 */
     bool tells_only_counts; /* of its applications, as before 0.8.0 */

@@ -8,6 +8,7 @@
 #include "raftctl/cluster/commands.h"
 #include "raftctl/cluster/holders.h"
 #include "raftctl/cluster/lock_state.h"
+#include "raftctl/cluster/site_warning.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/cluster/watch.h"
@@ -82,7 +83,8 @@ const struct command command_table[] = {
      .examples = "  raftctl promote web4\n",
      .fill = fill_member,
      .call = changes_ask,
-     .render = render_member},
+     .render = render_member,
+     .advise = advise_of_sites},
     {.name = "demote",
      .is_order = true,
      .args = "MEMBER",

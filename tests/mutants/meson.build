@@ -30,7 +30,7 @@ executable('golden-mutants', objects: golden.extract_all_objects(recursive: fals
 executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
-    'node/copies', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement',
+    'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']
@@ -75,10 +75,10 @@ foreach name, sources : rules_test_sources
 endforeach
 unit_mutants += executable('supervisor-units-reset-mutants', '../unit/supervisor/units/test_reset.c',
   link_whole: mutated, dependencies: [supervisor, cmocka], include_directories: inc, build_by_default: false)
-foreach name : ['absence', 'departure', 'duties', 'maintenance', 'removal', 'traces']
+foreach name : ['absence', 'departure', 'duties', 'maintenance', 'quorum', 'removal', 'traces']
   unit_mutants += executable('raftctl-maintain-rules-' + name + '-mutants',
     '../unit/raftctl/maintain/rules/test_' + name + '.c',
-    woven['planned'], 'switch.c', dependencies: [base, raft, planned_traces, cmocka], include_directories: inc,
+    woven['planned'], 'switch.c', dependencies: [base, raft, client, planned_traces, cmocka], include_directories: inc,
     c_args: ['-O0', '-U_FORTIFY_SOURCE'], build_by_default: false)
 endforeach
 unit_mutants += executable('core-health-certificate-mutants', '../unit/core/health/test_certificate.c',

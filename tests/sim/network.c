@@ -215,9 +215,13 @@ static bool hello_passes(struct sim *s, struct sim_host *h, struct sim_host *fro
     if (host_is_up(from)) {
         struct peer_refusal sent = refusal;
         sent.lacks_data = false;
+        sent.caller = (struct peer_caller){0};
         refusal_post(s, from, h->id, &sent);
     }
-    struct peer_refusal own = {.code = code, .lacks_data = refusal.lacks_data};
+    struct peer_refusal own = {.code = code,
+                               .is_lost = refusal.is_lost,
+                               .lacks_data = refusal.lacks_data,
+                               .caller = refusal.caller};
     memcpy(own.why, refusal.why, sizeof own.why);
     refusal_post(s, h, hello->id, &own);
     return false;

@@ -21,18 +21,18 @@
     X(TWO_CLUSTERS, "two_clusters", CLUSTER, CRITICAL, 0, PROBLEM_DEGRADES | PROBLEM_LOCAL, \
       "The hosts form two clusters, so each service can run twice.", \
       "Stop the clients, and keep one of the two clusters: see man raftd-recovery.") \
-    X(LOST_MEMBERS_RUN, "lost_members_run", CLUSTER, WARNING, 0, 0, \
+    X(LOST_MEMBERS_RUN, "lost_members_run", CLUSTER, WARNING, 10, 0, \
       "Members that a recovery has left out are running again, without a leader.", \
-      "Run raftctl reset on those hosts, and add them again.") \
+      "Rebuild them, or they may form a second cluster: on each of those hosts, stop raftd and run raftctl reset --force. Then add them again: see man raftd-recovery.") \
     X(QUOTA_FULL, "quota_full", CLUSTER, CRITICAL, 0, PROBLEM_DEGRADES | PROBLEM_LOCAL, \
       "The data has reached storage.state_max_bytes, so new keys are refused.", \
       "Delete keys or leases, or raise storage.state_max_bytes on all members.") \
     X(SETTINGS_DIFFER, "settings_differ", CLUSTER, WARNING, 0, PROBLEM_IN_LINE, \
       "A setting that has to be the same on all members is not.", \
       "Give it the same value in each raftd.conf, and reload or restart those members.") \
-    X(SITE_HOLDS_QUORUM, "site_holds_quorum", SITE, WARNING, 0, 0, \
+    X(SITE_HOLDS_QUORUM, "site_holds_quorum", SITE, WARNING, 10, 0, \
       "The loss of one site would end the quorum.", \
-      "Put a voter at a further site, or demote one at NAME, so that the other sites have a majority.") \
+      "Move voters from NAME to a third site with raftctl replace-server, until each site has fewer than half of them. To accept the risk, remove the setting site, and reload.") \
     \
     X(APPLICATION_DOWN, "application_down", APPLICATION, CRITICAL, 10, PROBLEM_DEGRADES, \
       "An application that follows the leader runs nowhere, keeps failing, or has not passed its check since a failure.", \
@@ -88,10 +88,10 @@
       "When the work on NAME is done, run raftctl undrain there.") \
     X(VOTER_UNSTEADY, "voter_unsteady", MEMBER, WARNING, 0, 0, \
       "A voter has dropped out three times in 10 minutes.", \
-      "Repair the network or the host of NAME. This warning ends within 10 minutes after that.") \
-    X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 10, 0, \
+      "Repair the network or the host of NAME. This warning ends within 10 minutes after that. If no repair helps, replace that voter with raftctl replace-server.") \
+    X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 0, 0, \
       "A voter is down, and a learner that has caught up could replace it.", \
-      "If NAME does not return soon, remove it, and promote the learner.") \
+      "If NAME will not return soon, run raftctl remove-server NAME, and then raftctl promote with the name of the learner.") \
     X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
       "In the last minute, a member has refused clients because of a limit.", \
       "Run raftctl status on NAME, which says how to raise that limit, or stop some clients.") \

@@ -171,6 +171,8 @@ static int check_removed(const struct node *n, const struct peer_hello *hello,
     refusal->index = gone->index;
     if (uuid_equal(&hello->cluster, &view.cluster)) {
         refusal->cluster = view.cluster;
+        refusal->is_lost = lost_by_recovery(n, gone);
+        refusal->caller = (struct peer_caller){true, hello->session != 0, hello->process};
     }
     (void)snprintf(refusal->why, PEER_WHY_SIZE, "node %" PRIu32 " was removed at index %" PRIu64,
                    hello->id, gone->index);

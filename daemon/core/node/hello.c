@@ -16,7 +16,9 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .incarnation = n->config.incarnation,
         .process = n->config.process,
         .is_copy = copies_is_copy(n),
-        .session = self_member(n) ? self_member(n)->session : 0,
+        .is_stopping = n->handover.retiring,
+        .site = n->names.site,
+        .session = self_member(n) && !view.removed ? self_member(n)->session : 0,
         .membership_index = m->index,
         .protocol_min = level_protocol_min(n),
         .protocol_max = PEER_PROTOCOL_MAX,
@@ -72,10 +74,13 @@ uint64_t hello_mark(const struct node *n)
     /* the entry at this index may have been replaced */
     mark = hash64_mix(mark, raft_term_at(n->raft, m->index));
     mark = hash64_mix(mark, view.saved > 0);
+    mark = hash64_mix(mark, view.removed);
     mark = hash64_mix(mark, level_protocol_min(n));
     mark = hash64_mix(mark, n->disk.space.low);
     mark = hash64_mix(mark, n->disk.state);
     mark = hash64_mix(mark, n->names.edits);
+    mark = hash64_mix(mark, n->names.site.edition);
+    mark = hash64_mix(mark, n->handover.retiring);
     mark = hash64_mix(mark, n->tls_hash);
     mark = hash64_mix(mark, copies_is_copy(n));
     mark = hash64_mix(mark, n->config.users);

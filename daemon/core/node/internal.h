@@ -25,6 +25,7 @@
 #include "core/node/core.h"
 #include "core/node/hello.h"
 #include "core/node/leadership/applications.h"
+#include "core/node/leadership/drops.h"
 #include "core/node/leadership/handover.h"
 #include "core/node/leadership/hosts.h"
 #include "core/node/leadership/leader_report.h"
@@ -51,6 +52,7 @@
 #include "core/node/peers/lag.h"
 #include "core/node/peers/level.h"
 #include "core/node/peers/link_reports.h"
+#include "core/node/peers/lost.h"
 #include "core/node/peers/names.h"
 #include "core/node/peers/promises.h"
 #include "core/node/peers/refusals.h"
@@ -108,6 +110,7 @@ struct node {
     struct lag lag;
     struct output output;
     struct refusals refusals;
+    struct lost lost;
     struct leader_report report;
     struct link_reports link_reports;
     struct formation formation;
@@ -117,6 +120,7 @@ struct node {
     struct findings findings;
     struct applications applications;
     struct hosts hosts;
+    struct drops drops;
     struct handover handover;
     struct motives motives;
     struct change_server tasks;

@@ -46,8 +46,33 @@ void node_peer_gone(struct node *n, raft_id peer)
     core_step(n, &(struct raft_event){.type = RAFT_EV_GONE, .peer = peer});
 }
 
+/* Does a leader keep this node, although another member has proved its removal? A leader with a
+ * lease has all committed entries, and a leader reports only to its members. A follower waits until
+ * a deposed leader would have stepped down. */
+static bool is_kept_by_leader(const struct node *n, mono_ms proved_since)
+{
+    const mono_ms sure_at = proved_since + 2 * (mono_ms)known_timeouts(n).longest;
+
+    return self_member(n) && (self_known_leader(n, n->now) == n->config.raft.id ||
+                              (report_told(n, n->now) && n->report.told_at >= sure_at));
+}
+
+/* Does the refusal show that `recover` has split the cluster? Both sides find that out. */
+static bool shows_split(struct node *n, raft_id peer, const struct peer_refusal *refusal)
+{
+    if (refusal->caller.is_known) {
+        return lost_note_call(n, peer, refusal);
+    }
+    const mono_ms proved_since = trust_peer(n, peer) ? refusals_note_proof(n, refusal) : 0;
+
+    return proved_since && is_kept_by_leader(n, proved_since);
+}
+
 void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
+    if (refusal->is_survivor || shows_split(n, peer, refusal)) {
+        refusals_note_conflict(n, &n->refusals.survivor, peer);
+    }
     if (trust_peer(n, peer) && refusals_take_removal(n, peer, refusal)) {
         core_step(n, &(struct raft_event){.type = RAFT_EV_REMOVED});
         writes_removed(n, false);
@@ -55,9 +80,6 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
     }
     if (refusal->is_copy && trust_peer(n, peer)) {
         copies_refused(n);
-    }
-    if (refusal->is_survivor) {
-        refusals_note_conflict(n, &n->refusals.survivor, peer);
     }
     refusals_add(n, peer, refusal);
 }

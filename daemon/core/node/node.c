@@ -459,6 +459,8 @@ static turn_step *const steps[] = {
     reads_serve,   /* from the state of this turn */
     leases_serve,
     link_reports_turn,
+    drops_turn,
+    lost_turn,
     hosts_turn, /* again, for the views */
     report_turn,
     bootstrap_turn,

@@ -371,6 +371,7 @@ struct node_settings { /* have to be the same on all members. 0: not told */
 struct node_settings node_member_settings(const struct node *n, raft_id id);
 void node_set_tls(struct node *n, const struct peer_tls *tls);
 void node_set_drained(struct node *n, bool is_drained);
+void node_set_site(struct node *n, const char *site);      /* [node] site; "": none */
 void node_set_priority(struct node *n, uint32_t priority); /* [node] priority */
 /* This node has found a problem that only it can know of. `detail` follows the member's name in the
  * list of problems, and is cut to PEER_DETAIL_SIZE. NULL: the problem is over. Also between two turns. */
@@ -455,6 +456,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out);
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
 /* The name of a member, also after its removal. "": not known. Borrowed. */
 const char *node_member_name(const struct node *n, raft_id id);
+const char *node_member_site(const struct node *n, raft_id id);  /* "": none is known. Borrowed */
 struct human_label node_label(const struct node *n, raft_id id); /* "web3 (node 3)" */
 /* Puts the name before the first "node 3" of each member in a sentence, if all names fit into `size`.
  * Sentences are made with ids, because the consensus core has no names, and other members send
@@ -584,6 +586,12 @@ struct node_health {
 };
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out);
 const struct uuid *node_member_store(const struct node *n, raft_id id); /* NULL: no member */
+bool node_is_unsteady(const struct node *n,
+                      raft_id id); /* a voter with too many struct peer_drops */
+uint64_t node_dropped_ms_ago(const struct node *n, raft_id id); /* UINT64_MAX: not lately */
+/* The members that `recover` has removed, and that call any member without having a leader.
+ * Returns their number. The ids ascend. */
+uint32_t node_lost_members(const struct node *n, raft_id ids[RAFT_MEMBERS_MAX]);
 bool node_is_leaving(const struct node *n, raft_id id); /* it is drained for its removal */
 /* The member that has the permit, which is written to `out`. 0: there is none, or it is void. */
 raft_id node_in_maintenance(const struct node *n, struct permit *out);

@@ -85,15 +85,27 @@ static void founding_targets(const struct node *n, struct targets *t)
     }
 }
 
+/* The members that have refused this one as lost. The calls show them that its data still exists. */
+static void lost_targets(const struct node *n, struct targets *t)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (const struct raft_member *each = m->members; each < m->members + m->members_count;
+         each++) {
+        if (refusals_is_lost_to(n, each->id)) {
+            (void)add_target(n, t, each->id, address_to_dial(n, each->id, each->address));
+        }
+    }
+}
+
 uint32_t node_targets(const struct node *n, struct node_target *out)
 {
     struct targets t = {.items = out};
 
     /* a removed node keeps no links; until it knows of its removal, it has to answer the leader */
     if (node_is_removed(n)) {
-        return 0;
-    }
-    if (raft_membership(n->raft)->members_count > 0) {
+        lost_targets(n, &t);
+    } else if (raft_membership(n->raft)->members_count > 0) {
         member_targets(n, &t);
     } else {
         founding_targets(n, &t);
@@ -104,7 +116,7 @@ uint32_t node_targets(const struct node *n, struct node_target *out)
 /* Another value if the targets may have changed. Cheaper than the list. */
 static uint64_t targets_mark(const struct node *n)
 {
-    uint64_t mark = hash64_mix(hello_mark(n), node_is_removed(n));
+    uint64_t mark = hash64_mix(hello_mark(n), node_is_removed(n) ? 1 + n->refusals.count : 0);
 
     return hash64_mix(hash64_mix(mark, n->known.mark), n->addresses.mark);
 }

@@ -54,11 +54,17 @@ struct peer_memory {
     bool voted;         /* it voted for the node that remembers this */
 };
 
+struct peer_site {             /* [node] site */
+    uint32_t edition;          /* counts its changes in one process */
+    char text[PEER_NAME_SIZE]; /* "": none */
+};
+
 /* The name of a member, as another member knows it (names.h). */
 struct peer_name {
     raft_index session;        /* of the member */
     uint64_t incarnation;      /* of its store when it had this name; 0: from its invitation */
     char text[PEER_NAME_SIZE]; /* "": not known */
+    struct peer_site site;
 };
 
 struct peer_binding { /* which data directory an id belongs to */
@@ -130,6 +136,7 @@ struct peer_hello {
     /* random number of this process: tells a copied data directory from the original */
     uint64_t process;
     bool is_copy;          /* a member has refused its data directory as a copy (copies.c) */
+    bool is_stopping;      /* it was asked to stop, so its silence is no fault */
     uint16_t protocol_min; /* the versions it speaks */
     uint16_t protocol_max;
     raft_index session;          /* index of the entry that added it, in its own log; 0: none yet */
@@ -142,11 +149,12 @@ struct peer_hello {
     /* no space for new data: a leader with a low disk hands over to a voter with space */
     bool disk_low;
     enum peer_disk disk;
-    raft_id survivor; /* a node of an earlier cluster that still dials the sender; 0: none */
+    raft_id survivor; /* a node of a second cluster that the sender has contact with; 0: none */
     enum peer_trial trial;
     raft_id dialled; /* the node that the sender looks for; in a probe, the sender; 0: not told */
     struct peer_tls tls;
     char name[PEER_NAME_SIZE];
+    struct peer_site site;
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];     /* of its [api] port; "": it has none */
     char address[RAFT_ADDRESS_SIZE]; /* where others connect to it */
@@ -250,6 +258,12 @@ struct peer_signs { /* what a failed dial has shown of the other side */
     raft_id foreign;    /* the id in its certificate, if the authority is unknown; else 0 */
 };
 
+struct peer_caller { /* a removed member that has shown the cluster id */
+    bool is_known;
+    bool is_member; /* by its own hello, so it has not accepted its removal */
+    uint64_t process;
+};
+
 /* Sent before a connection is closed because the hello does not fit. */
 struct peer_refusal {
     int code; /* negative RD_E... */
@@ -258,10 +272,12 @@ struct peer_refusal {
      * shown the same cluster id. */
     struct uuid cluster;
     raft_index index; /* of the entry that removed it */
+    bool is_lost;     /* that was the entry of `recover`, and it has removed others, too */
     bool is_copy;     /* another process has run from a copy of the receiver's data directory */
     bool is_emptied;  /* the receiver lists the sender with a data directory that it has lost */
     bool lacks_data;  /* not sent: the peer lists the refusing node with another data directory */
     bool is_survivor; /* not sent: the same, and the peer is in another cluster */
+    struct peer_caller caller; /* not sent */
 };
 
 enum { PEER_LINKS_MAX = RAFT_MEMBERS_MAX - 1 };
@@ -299,6 +315,17 @@ struct peer_progress_ask {
 
 #define PEER_NO_QUESTION INT64_MAX /* the seq of a peer_progress that carries only `orders` */
 
+enum {
+    PEER_DROPS_MAX = 3,
+    PEER_DROPS_MS = 600000
+}; /* so many in this time make a voter unsteady */
+
+struct peer_drops { /* the last times at which a voter has dropped out */
+    bool is_out;    /* it is absent, and the leader has judged this absence */
+    uint32_t count;
+    uint32_t ages_ms[PEER_DROPS_MAX]; /* the newest first */
+};
+
 /* The leader's answer to it. */
 struct peer_progress {
     uint64_t seq;
@@ -321,6 +348,7 @@ struct peer_progress {
         struct peer_host host;
         struct blob *row; /* as in struct peer_progress_ask */
         struct peer_verdict verdict;
+        struct peer_drops drops;
     } members[RAFT_MEMBERS_MAX];
 };
 

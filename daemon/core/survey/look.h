@@ -64,5 +64,6 @@ void applications_put_names(const struct look *l, struct buf *out);
 void locks_find(const struct look *l);
 void locks_put_names(const struct look *l, struct buf *out);
 void jobs_find(const struct look *l);
+void quorum_find(const struct look *l);
 
 #endif

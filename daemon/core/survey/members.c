@@ -151,7 +151,7 @@ void members_find(const struct look *l)
         struct problem_draft draft = look_draft_on(l, f->code, f->member);
 
         draft.is_minor = f->code == PROBLEM_LIMIT_REACHED; /* any local user can connect */
-        if (!l->list->is_partial || f->by == l->self) {
+        if (f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self)) {
             problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);
         }
     }

@@ -4,7 +4,7 @@
 
 /* Each adds one family of problems. Among equally bad problems, the list keeps this order. */
 static void (*const families[])(const struct look *l) = {applications_find, locks_find,
-                                                         members_find, jobs_find};
+                                                         members_find, quorum_find, jobs_find};
 
 struct sentences { /* that the facts borrow */
     struct buf reason, quota, advice, services;

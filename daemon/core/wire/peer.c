@@ -123,6 +123,7 @@ static void refusal_encode(const struct peer_refusal *r, struct buf *out)
     if (r->code == -RD_EREMOVED) {
         m.cluster = field_uuid(&r->cluster);
         m.index = r->index;
+        m.is_lost = r->is_lost;
     }
     rd_assert(refusal_is_valid(&m));
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_REFUSAL, &m.base, 0, out));
@@ -143,6 +144,7 @@ static int refusal_decode(const Raftd__Peer__Refusal *m, const struct frame *fra
     if (r->code == -RD_EREMOVED) { /* with other codes they have no meaning */
         r->cluster = field_copy_uuid(&m->cluster);
         r->index = m->index;
+        r->is_lost = m->is_lost;
     }
     *out = (struct peer_msg){.type = PEER_REFUSAL, .refusal = r};
     return 0;
@@ -273,6 +275,16 @@ static bool member_progress_is_valid(const Raftd__Peer__MemberProgress *m)
            links_are_valid(m->links);
 }
 
+static struct peer_drops drops_decode(const Raftd__Peer__MemberProgress *m)
+{
+    struct peer_drops drops = {.is_out = m->is_out};
+
+    for (; drops.count < m->n_drops_ms && drops.count < PEER_DROPS_MAX; drops.count++) {
+        drops.ages_ms[drops.count] = m->drops_ms[drops.count];
+    }
+    return drops;
+}
+
 static bool progress_is_valid(const Raftd__Peer__Progress *m)
 {
     if (m->seq == 0 || !field_is_number(m->seq) || !field_is_number(m->term) ||
@@ -299,6 +311,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
     Raftd__Peer__MemberProgress *pointers[RAFT_MEMBERS_MAX];
     struct links_memory links[RAFT_MEMBERS_MAX];
     Raftd__Peer__Applications applications[RAFT_MEMBERS_MAX];
+    struct peer_drops drops[RAFT_MEMBERS_MAX];
     size_t room = ROWS_BYTES_MAX;
 
     rd_assert(p->members_count <= RAFT_MEMBERS_MAX);
@@ -319,6 +332,10 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].verdict = p->members[i].verdict.verdict;
         members[i].subject = p->members[i].verdict.subject;
         members[i].wait_ms = p->members[i].verdict.wait_ms;
+        drops[i] = p->members[i].drops;
+        members[i].drops_ms = drops[i].ages_ms;
+        members[i].n_drops_ms = drops[i].count;
+        members[i].is_out = drops[i].is_out;
         pointers[i] = &members[i];
     }
     m.seq = p->seq;
@@ -359,6 +376,7 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
         p->members[i].links = links_decode(m->members[i]->links);
         p->members[i].host = host_decode(m->members[i]->host, m->members[i]->applications);
         p->members[i].row = peer_row_decode(m->members[i]->row);
+        p->members[i].drops = drops_decode(m->members[i]);
         p->members[i].verdict = (struct peer_verdict){
             m->members[i]->verdict < VOTER_VERDICTS ? m->members[i]->verdict : VOTER_UNKNOWN,
             m->members[i]->subject, m->members[i]->wait_ms};

@@ -5,13 +5,13 @@
 
 /* A frame fits the longest hello without bindings, and the longest one without the member list.
  * If both together do not fit, the encoder omits the list, then names of other members, the URL,
- * the settings, and then the last of `found`. Each field has 3 bytes of tag and length. */
+ * the settings, the site, and then the last of `found`. Each field has 3 bytes of tag and length. */
 enum {
     HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
                      5 * 3 + (2 + 8) + 3 * (2 + 1) + (2 + 5) + 2 * (2 + 9) + HELLO_TLS_MAX +
-                     (2 + 1) + (2 + 5),
+                     2 * (2 + 1) + (2 + 5),
     HELLO_SETTINGS_MAX = (2 + 5) + (2 + 10) + (2 + 4),
     HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
     HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
@@ -28,7 +28,7 @@ _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HE
 #define HELLO_FIELDS(X) \
     X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
     X(session) X(membership_index) X(dialled) X(heartbeat_ms) X(users) X(state_max_bytes) \
-    X(is_copy) X(applications)
+    X(is_copy) X(applications) X(is_stopping)
 /* clang-format on */
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
@@ -36,7 +36,7 @@ static bool binding_is_valid(const Raftd__Peer__Binding *b)
     return b->id != 0 && field_is_uuid(&b->store) && field_is_number(b->seen_term) &&
            field_is_number(b->seen_index) && b->seen_log_term <= b->seen_term &&
            field_text_fits(&b->name, PEER_NAME_SIZE) && field_is_number(b->name_session) &&
-           field_is_number(b->name_incarnation);
+           field_is_number(b->name_incarnation) && field_text_fits(&b->site, PEER_NAME_SIZE);
 }
 
 static bool bindings_are_valid(const Raftd__Peer__Hello *m)
@@ -82,7 +82,7 @@ static bool hello_is_valid(const Raftd__Peer__Hello *m)
            field_is_number(m->session) && field_is_number(m->membership_index) &&
            m->protocol_min > 0 && m->protocol_min <= m->protocol_max &&
            m->protocol_max <= UINT16_MAX && field_text_fits(&m->name, PEER_NAME_SIZE) &&
-           field_text_fits(&m->uri, PEER_URI_SIZE) &&
+           field_text_fits(&m->site, PEER_NAME_SIZE) && field_text_fits(&m->uri, PEER_URI_SIZE) &&
            field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
            field_text_fits(&m->api_url, PEER_URL_SIZE) &&
            field_text_fits(&m->version, PEER_VERSION_SIZE) &&
@@ -106,6 +106,8 @@ static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
     to->name = field_mended(from->name.text, sizeof from->name.text);
     to->name_session = from->name.session;
     to->name_incarnation = from->name.incarnation;
+    to->site = field_mended(from->name.site.text, sizeof from->name.site.text);
+    to->site_edition = from->name.site.edition;
 }
 
 static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding *to)
@@ -120,6 +122,8 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
     field_copy_text(&from->name, to->name.text);
     to->name.session = from->name_session;
     to->name.incarnation = from->name_incarnation;
+    field_copy_text(&from->site, to->name.site.text);
+    to->name.site.edition = from->site_edition;
 }
 
 static Raftd__Peer__Tls *tls_pack(struct peer_tls *from, Raftd__Peer__Tls *to)
@@ -182,6 +186,8 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     m.trial = h->trial;
     m.tls = tls_pack(&h->tls, &tls);
     m.name = field_mended(h->name, sizeof h->name);
+    m.site = field_mended(h->site.text, sizeof h->site.text);
+    m.site_edition = h->site.edition;
     m.uri = field_mended(h->uri, sizeof h->uri);
     m.api_url = field_mended(h->api_url, sizeof h->api_url);
     m.address = field_mended(h->address, sizeof h->address);
@@ -227,6 +233,14 @@ static bool omit_settings(struct peer_hello *h)
     return had_one;
 }
 
+static bool omit_site(struct peer_hello *h)
+{
+    const bool had_one = h->site.text[0] || h->site.edition;
+
+    h->site = (struct peer_site){0};
+    return had_one;
+}
+
 static bool omit_found(struct peer_hello *h)
 {
     const bool is_full = h->found_count == PEER_FOUND_MAX;
@@ -239,7 +253,7 @@ static bool omit_found(struct peer_hello *h)
 static bool omit_next(struct peer_hello *h)
 {
     return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||
-           omit_text(h->api_url) || omit_settings(h) || omit_found(h);
+           omit_text(h->api_url) || omit_settings(h) || omit_site(h) || omit_found(h);
 }
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
@@ -270,6 +284,8 @@ int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, st
     h->trial = (enum peer_trial)m->trial;
     tls_unpack(m->tls, &h->tls);
     field_copy_text(&m->name, h->name);
+    field_copy_text(&m->site, h->site.text);
+    h->site.edition = m->site_edition;
     field_copy_text(&m->uri, h->uri);
     field_copy_text(&m->api_url, h->api_url);
     field_copy_text(&m->address, h->address);

@@ -70,6 +70,7 @@ const struct schema node_schemas[] = {
         FIELD("applications", INTEGER_OR_NULL, "The number of `raftctl exec` and announced sidecars there. Null if the member has not reported it.")
         FIELD("application_failed_ms", INTEGER_OR_NULL, "The time since one has failed there. Null after 10 minutes.")
         FIELD("priority", INTEGER_OR_NULL, "Its `priority` from raftd.conf. Null if the member has not reported it.")
+        FIELD("site", STRING_OR_NULL, "Its `site` from raftd.conf, also while it is down. Null if it has none.")
         FIELD("verdict", F_OBJECT | F_NULL, "Why the leadership goes to it, or does not. Null for the leader, and under a leader before 0.9.0.")
         FIELD("verdict.name", F_STRING, "A stable word, such as `lacks` or `no_better`. raftctl(1) lists them, under HANDING OVER.")
         FIELD("verdict.application", STRING_OR_NULL, "The label of the application that it is about.")

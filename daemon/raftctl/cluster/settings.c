@@ -10,6 +10,7 @@
 #include "client/terminal.h"
 #include "client/wait.h"
 #include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/site_warning.h"
 
 enum { HELLO_MS = 1000, LOOK_MS = 50 };
 
@@ -96,4 +97,5 @@ void advise_of_newcomer(struct ctl *ctl, const struct invocation *inv, const jso
 {
     advise_if_silent(ctl, inv, answer);
     advise_of_differences(ctl, inv, answer);
+    advise_of_sites(ctl, inv, answer);
 }

@@ -393,10 +393,22 @@ json_t *status_sort_members(const json_t *members)
     return sorted;
 }
 
+/* Returns the head of the column of sites; NULL: no member has one. */
+static const char *site_head(const json_t *members)
+{
+    ANSWER_FOREACH (m, members) {
+        if (answer_text(m, "site")) {
+            return "SITE";
+        }
+    }
+    return NULL;
+}
+
 void status_members(const json_t *status, const json_t *members, struct table *t)
 {
-    static const char *const heads[] = {"",        "NAME",    "ID",   "ROLE",    "ADDRESS", "LAG",
-                                        "CONTACT", "ANSWERS", "DISK", "VERSION", NULL};
+    const char *const site = site_head(members);
+    const char *const heads[] = {"",        "NAME",    "ID",   "ROLE",    "ADDRESS", "LAG",
+                                 "CONTACT", "ANSWERS", "DISK", "VERSION", site,      NULL};
     const json_t *node = json_object_get(status, "node");
     uint64_t self = answer_number(node, "id", 0);
     uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
@@ -416,6 +428,9 @@ void status_members(const json_t *status, const json_t *members, struct table *t
         answers_cell(t, m);
         table_cell(t, "%s", answer_or_dash(m, "disk"));
         version_cell(t, m, answer_number(json_object_get(node, "protocol"), "max", 0));
+        if (site) {
+            table_cell(t, "%s", answer_or_dash(m, "site"));
+        }
     }
 }
 

@@ -148,6 +148,8 @@ int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answ
         warn_of(&l, OBSTACLE_PERMIT, "raftctl maintain would wait until it is back");
     }
     look_warn_of_passed(&l, obstacle_if(true, look_at_heirs(&l, d->member)));
+    look_warn_of_passed(&l, quorum_risks_of_stop(&l.view.cluster) &
+                                ~obstacle_if(true, OBSTACLE_SELF_UNSTEADY));
     code = code ? code : empty(d, e);
     if (code && d->is_set) {
         (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s", e->message);

@@ -361,7 +361,7 @@ static const char *way_out(const struct run *r)
 
 static int refuse(struct run *r)
 {
-    if (r->facts.lacks_peers) {
+    if (r->facts.lacks_peers || obstacle_is_in(r->facts.risks, OBSTACLE_FILES)) {
         return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use --force",
                         buf_str(&r->reason));
     }

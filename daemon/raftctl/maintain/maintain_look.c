@@ -35,6 +35,22 @@ static enum maintenance_quorum look_at_quorum(struct look *l)
     return mono_now_ms() < l->doubt_ends ? quorum : MAINTENANCE_NEEDED;
 }
 
+enum { UNSTEADY_PROOFS = 60 }; /* 5 minutes */
+
+static uint64_t unsteady_wait_ms(void)
+{
+    return UNSTEADY_PROOFS * drain_proof_ms();
+}
+
+static void look_at_risks(struct look *l, struct maintenance_facts *f)
+{
+    f->risks = quorum_risks_of_stop(&l->view.cluster);
+    if (!l->unsteady_ends && obstacle_is_in(f->risks, OBSTACLE_UNSTEADY)) {
+        l->unsteady_ends = ctl_deadline(unsteady_wait_ms());
+    }
+    f->has_awaited_steady = l->unsteady_ends && mono_now_ms() >= l->unsteady_ends;
+}
+
 /* Only the leader knows of its hand-over, and it answers no change of the members until that has
  * ended. So this asks for a change that each raftd refuses: the promotion of no member. */
 int look_await_leader(struct look *l, struct ctl_error *e)
@@ -318,6 +334,7 @@ void look_at_cluster(struct look *l, enum maintenance_phase phase, struct mainte
     l->drain.member = v->self;
     l->drain.is_set = f->is_drained = v->is_drained;
     f->lacks_peers = v->is_voter && v->voters < 3;
+    look_at_risks(l, f);
     f->lacks_clients = false;
     f->obstacles = 0;
     if (v->status && !v->can_drain) {
@@ -425,6 +442,43 @@ static void put_few_voters(const struct look *l, struct buf *out)
     (void)l;
     buf_put_str(out, "with fewer than three voters, the cluster has no quorum while this one is "
                      "down, and the services under locks stop");
+}
+
+static void put_files(const struct look *l, struct buf *out)
+{
+    (void)l;
+    buf_put_str(out, "the files of this member are lost or damaged, so raftd might not start "
+                     "again. First rebuild it: raftctl status has the steps");
+}
+
+static void put_still_unsteady(const struct look *l, struct buf *out)
+{
+    const struct cluster_view *v = &l->view.cluster;
+    const char *separator = "the quorum would depend on ";
+
+    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->is_unsteady && m->id != l->drain.member) {
+            buf_put_str(out, separator);
+            cluster_view_put_member(v, m->id, out);
+            separator = " and ";
+        }
+    }
+    buf_put_str(out, ", which is unsteady. The next time that it drops out, writes would stop");
+}
+
+static void put_unsteady(const struct look *l, struct buf *out)
+{
+    put_still_unsteady(l, out);
+    if (l->drain.step == PLANNED_MAINTAIN && !l->drain.inv->set[OPT_FORCE]) {
+        buf_printf(out, ". This wait ends after %s", human_duration_text(unsteady_wait_ms()).text);
+    }
+}
+
+static void put_self_unsteady(const struct look *l, struct buf *out)
+{
+    (void)l;
+    buf_put_str(out, "this member is unsteady. If its network is the cause, it may be slow to "
+                     "return, and no other member can go until then");
 }
 
 void look_put_raftd(const struct look *l, struct buf *out)
@@ -539,9 +593,14 @@ void look_put_check(const struct look *l, struct buf *out)
 void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out)
 {
     static look_reason_fn *const reasons[OBSTACLES] = {[OBSTACLE_FEW_VOTERS] = put_few_voters,
+                                                       [OBSTACLE_FILES] = put_files,
                                                        [OBSTACLE_OUT_OF_TOUCH] = look_put_raftd,
                                                        [OBSTACLE_PERMIT] = put_permit,
                                                        [OBSTACLE_NEEDS_ABSENT] = put_absent,
+                                                       [OBSTACLE_UNSTEADY] = put_unsteady,
+                                                       [OBSTACLE_STILL_UNSTEADY] =
+                                                           put_still_unsteady,
+                                                       [OBSTACLE_SELF_UNSTEADY] = put_self_unsteady,
                                                        [OBSTACLE_QUORUM] = look_put_quorum,
                                                        [OBSTACLE_DRAINED] = put_drained,
                                                        [OBSTACLE_BROKEN] = put_failed,

@@ -431,6 +431,7 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
         take_out_warn_of_authority(&t);
         if (!t.machine.newcomer) {
             take_out_warn_of_applications(&t);
+            take_out_warn_of_unsteady(&t);
         }
         const enum removal_act end = run(&t);
 
@@ -440,6 +441,7 @@ static int take_out(struct drain drain, struct buf *answer, struct ctl_error *e)
         }
         if (code == 0) {
             intent_drop(&t.intent, t.drain);
+            take_out_warn_of_sites(&t); /* now the site of a newcomer is known */
         }
         *e = code ? t.error : *e;
     }

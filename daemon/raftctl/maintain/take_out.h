@@ -40,6 +40,8 @@ void take_out_tell_leftovers(struct take_out *t);         /* of a removed member
 void take_out_warn_of_authority(struct take_out *t);
 void take_out_warn_of_last_copies(struct take_out *t);
 void take_out_warn_of_applications(struct take_out *t);
+void take_out_warn_of_unsteady(struct take_out *t);
+void take_out_warn_of_sites(struct take_out *t);
 void take_out_warn_of_interruption(struct take_out *t);
 /* Sets `error` for an end that is no success. Returns its code. */
 int take_out_explain(struct take_out *t, enum removal_act end);

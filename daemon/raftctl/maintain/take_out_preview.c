@@ -87,6 +87,7 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
     take_out_warn_of_authority(t);
     take_out_tell(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
     take_out_warn_of_last_copies(t);
+    take_out_warn_of_sites(t);
     *obstacles =
         obstacles_of_quorum(t) | (t->drain->obstacles & ~obstacle_if(is_silent, OBSTACLE_STUCK));
     return 0;

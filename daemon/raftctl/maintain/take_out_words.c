@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "client/node_config.h"
 #include "client/output.h"
+#include "raftctl/cluster/site_warning.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/commands.h"
 #include "raftctl/maintain/rules/quorum.h"
@@ -107,15 +108,45 @@ void take_out_warn_of_last_copies(struct take_out *t)
     }
 }
 
+/* Frees the text, which may be empty. */
+static void warn_if_any(struct take_out *t, struct buf *text)
+{
+    if (text->size) {
+        warn(t, json_string(buf_str(text)));
+    }
+    buf_done(text);
+}
+
 void take_out_warn_of_applications(struct take_out *t)
 {
     struct buf text = BUF_INIT;
 
     look_put_obstacle(t->look, look_at_heirs(t->look, t->machine.member), &text);
-    if (text.size) {
-        warn(t, json_string(buf_str(&text)));
+    warn_if_any(t, &text);
+}
+
+/* ---- The voters that are left ---- */
+
+void take_out_warn_of_unsteady(struct take_out *t)
+{
+    struct buf text = BUF_INIT;
+
+    if (obstacle_is_in(quorum_obstacles(t->cluster, t->machine.member), OBSTACLE_UNSTEADY)) {
+        look_put_obstacle(t->look, OBSTACLE_UNSTEADY, &text);
     }
-    buf_done(&text);
+    warn_if_any(t, &text);
+}
+
+/* A dry run does not ask the newcomer, so it may know neither its id nor its site. */
+void take_out_warn_of_sites(struct take_out *t)
+{
+    const uint32_t unknown = t->req.replaces ? UINT32_MAX : 0;
+    const struct voter_change change = {t->machine.member,
+                                        t->machine.newcomer ? t->machine.newcomer : unknown};
+    struct buf text = BUF_INIT;
+
+    site_warning_put(t->cluster, change, &text);
+    warn_if_any(t, &text);
 }
 
 /* ---- Obstacles, which --force turns into warnings ---- */

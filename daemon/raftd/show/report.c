@@ -132,6 +132,7 @@ static void put_member(struct jw *j, const struct report_members *all,
     put_nonzero(j, "protocol", m->protocol);
     put_answers(j, m);
     put_host(j, m->host);
+    jw_str_or_null(j, "site", m->site);
     verdict_put(j, all, m);
     put_member_tls(j, &m->tls);
     jw_object_end(j);

@@ -31,6 +31,7 @@ struct report_member {
     bool auto_promote; /* a learner that becomes a voter when it has caught up */
     bool invited;      /* it has not joined, and has no store */
     const char *name, *address, *uri, *version; /* "": unknown or none */
+    const char *site;                           /* the same; may be NULL */
     uint16_t protocol;                          /* spoken with this member; 0: not known */
     struct uuid store;
     raft_index added_index;

@@ -98,6 +98,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .auto_promote = member->auto_promote,
                                   .added_index = member->session,
                                   .name = node_member_name(s->node, member->id),
+                                  .site = node_member_site(s->node, member->id),
                                   .address = member->address,
                                   .uri = words.uri,
                                   .version = words.version,

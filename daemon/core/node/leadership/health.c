@@ -125,22 +125,6 @@ static bool answers_leader(const struct node_health *health, raft_id id)
     return false;
 }
 
-/* Has the member `from` reported that its link to `to` is up, or with a false `is_up` that it is
- * down? */
-static bool has_told_link(const struct node *n, raft_id from, raft_id to, bool is_up)
-{
-    const struct raft_membership *m = raft_membership(n->raft);
-    const struct raft_member *member = membership_find(m, to);
-    const struct peer_links links = link_reports_of(n, from);
-    bool lacks = false;
-
-    for (uint32_t i = 0; i < links.count; i++) {
-        lacks = lacks || links.ids[i] == to;
-    }
-    return links.is_told && member->session <= links.membership && lacks != is_up &&
-           (member->role == RAFT_VOTER || membership_is_voter(m, from));
-}
-
 /* Does this silent member run, and only the leader cannot reach it? A member that is down has no
  * link from any member, and one that hangs keeps the leader's. */
 static bool is_hidden_from_leader(const struct node *n, const struct node_health *health,
@@ -149,12 +133,12 @@ static bool is_hidden_from_leader(const struct node *n, const struct node_health
     bool is_reached = false;
 
     if (row->silent_ms < raft_lag_limit(n->config.raft.election_timeout_ms) ||
-        !has_told_link(n, health->by, row->id, false)) {
+        !link_reports_say(n, health->by, row->id, false)) {
         return false;
     }
     for (uint32_t i = 0; i < health->count; i++) {
         is_reached = is_reached || (health->members[i].answers &&
-                                    has_told_link(n, health->members[i].id, row->id, true));
+                                    link_reports_say(n, health->members[i].id, row->id, true));
     }
     return is_reached;
 }

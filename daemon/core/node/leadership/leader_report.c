@@ -68,6 +68,7 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     out->members[at].links = link_reports_of(n, id);
     out->members[at].host = node_member_host(n, id);
     out->members[at].row = hosts_row(n, id);
+    out->members[at].drops = drops_of(n, id);
     out->members[at].id = id;
     out->members_count++;
 }
@@ -142,6 +143,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
         for (uint32_t i = 0; i < p->members_count; i++) {
             n->report.told.members[i].row = NULL; /* the message owns it */
             contact_told(n, p, i);
+            drops_take(n, p->members[i].id, &p->members[i].drops);
             if (p->members[i].id != n->config.raft.id) {
                 link_reports_take(n, p->members[i].id, &p->members[i].links);
                 hosts_take(n, p->members[i].id, p->members[i].host, p->members[i].row);

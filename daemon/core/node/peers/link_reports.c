@@ -56,6 +56,20 @@ void link_reports_take(struct node *n, raft_id id, const struct peer_links *link
 
 /* ---- The links of this node ---- */
 
+bool link_reports_say(const struct node *n, raft_id from, raft_id to, bool is_up)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const struct raft_member *member = membership_find(m, to);
+    const struct peer_links links = link_reports_of(n, from);
+    bool lacks = false;
+
+    for (uint32_t i = 0; i < links.count; i++) {
+        lacks = lacks || links.ids[i] == to;
+    }
+    return links.is_told && member->session <= links.membership && lacks != is_up &&
+           (member->role == RAFT_VOTER || membership_is_voter(m, from));
+}
+
 void link_reports_up(struct node *n, raft_id id)
 {
     struct link_report *row = row_of(n, id);

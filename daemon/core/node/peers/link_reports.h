@@ -28,6 +28,9 @@ struct link_gain {
 struct peer_links link_reports_own(struct node *n, const struct peer_progress *told);
 void link_reports_take(struct node *n, raft_id id, const struct peer_links *links);
 struct peer_links link_reports_of(const struct node *n, raft_id id);
+/* Has the member `from` reported that its link to `to` is up, or with a false `is_up` that it is
+ * down? */
+bool link_reports_say(const struct node *n, raft_id from, raft_id to, bool is_up);
 void link_reports_up(struct node *n, raft_id id);
 void link_reports_turn(struct node *n); /* after all changes of the membership */
 void link_reports_mesh(const struct node *n, struct mesh *out);

@@ -72,26 +72,36 @@ static void forget_earliest_removed(struct node *n)
     }
 }
 
-static void enter(struct node *n, const struct raft_member *member, uint64_t incarnation,
-                  const char *text)
+/* The name that a member has given itself, or has got with its invitation. */
+static struct peer_name own_name(uint64_t incarnation, const char *text, struct peer_site site)
+{
+    struct peer_name name = {.incarnation = incarnation, .site = site};
+
+    (void)snprintf(name.text, sizeof name.text, "%s", text);
+    return name;
+}
+
+static bool is_same_name(const struct peer_name *a, const struct peer_name *b)
+{
+    return a->incarnation == b->incarnation && strcmp(a->text, b->text) == 0 &&
+           a->site.edition == b->site.edition && strcmp(a->site.text, b->site.text) == 0;
+}
+
+static void enter(struct node *n, const struct raft_member *member, struct peer_name name)
 {
     struct names *t = &n->names;
 
-    if (text[0] && place_of(t, member) == NAMES_MAX) {
+    if (name.text[0] && place_of(t, member) == NAMES_MAX) {
         forget_earliest_removed(n);
     }
     uint32_t at = place_of(t, member);
     struct member_name *row = &t->rows[at];
 
-    if (!text[0] || at == NAMES_MAX ||
-        (at < t->count && row->name.incarnation == incarnation &&
-         strcmp(row->name.text, text) == 0)) {
+    if (!name.text[0] || at == NAMES_MAX || (at < t->count && is_same_name(&row->name, &name))) {
         return;
     }
-    *row = (struct member_name){.id = member->id,
-                                .store = member->store,
-                                .name = {.session = member->session, .incarnation = incarnation}};
-    (void)snprintf(row->name.text, sizeof row->name.text, "%s", text);
+    name.session = member->session;
+    *row = (struct member_name){.id = member->id, .store = member->store, .name = name};
     t->count += at == t->count;
     t->edits++;
 }
@@ -120,11 +130,13 @@ static const struct node_peer *peer_of(const struct node *n, const struct raft_m
     return peer && uuid_equal(&peer->hello.store, &member->store) ? peer : NULL;
 }
 
-static bool is_newer(const struct names *t, const struct raft_member *member, uint64_t incarnation)
+static bool is_newer(const struct names *t, const struct raft_member *member,
+                     const struct peer_name *name)
 {
     const struct peer_name *known = name_of(t, member);
 
-    return !known || incarnation > known->incarnation;
+    return !known || name->incarnation > known->incarnation ||
+           (name->incarnation == known->incarnation && name->site.edition > known->site.edition);
 }
 
 static void learn_from_others(struct node *n, const struct raft_member *member,
@@ -136,8 +148,8 @@ static void learn_from_others(struct node *n, const struct raft_member *member,
 
         if (b && uuid_equal(&hello->cluster, cluster) && trust_peer(n, hello->id) &&
             belongs_to(&(struct member_name){b->id, b->store, b->name}, member) &&
-            is_newer(&n->names, member, b->name.incarnation)) {
-            enter(n, member, b->name.incarnation, b->name.text);
+            is_newer(&n->names, member, &b->name)) {
+            enter(n, member, b->name);
         }
     }
 }
@@ -146,8 +158,13 @@ static void learn(struct node *n, const struct raft_member *member, const struct
 {
     const struct node_peer *peer = peer_of(n, member);
 
-    if (peer && (peer->up || is_newer(&n->names, member, peer->hello.incarnation))) {
-        enter(n, member, peer->hello.incarnation, peer->hello.name);
+    if (peer) {
+        const struct peer_hello *hello = &peer->hello;
+        const struct peer_name name = own_name(hello->incarnation, hello->name, hello->site);
+
+        if (peer->up || is_newer(&n->names, member, &name)) {
+            enter(n, member, name);
+        }
     }
     if (!peer || !peer->up) {
         learn_from_others(n, member, cluster);
@@ -180,7 +197,7 @@ void names_note_change(struct node *n, const struct peer_change *change)
 
     if (change->kind == PEER_CHANGE_INVITE && member && membership_is_invitation(&member->store) &&
         units_same_address(member->address, change->address) && !name_of(&n->names, member)) {
-        enter(n, member, 0, change->name);
+        enter(n, member, own_name(0, change->name, (struct peer_site){0}));
         n->out.hello_first = true;
     }
 }
@@ -194,7 +211,23 @@ void names_tell(const struct node *n, const struct raft_member *member, struct p
     out->is_linked = peer && peer->up;
 }
 
+void node_set_site(struct node *n, const char *site)
+{
+    struct peer_site *own = &n->names.site;
+
+    own->edition += strcmp(own->text, site) != 0;
+    (void)snprintf(own->text, sizeof own->text, "%s", site);
+}
+
 /* ---- Looking up ---- */
+
+const char *node_member_site(const struct node *n, raft_id id)
+{
+    const struct peer_name *name =
+        name_of(&n->names, membership_find(raft_membership(n->raft), id));
+
+    return id == n->config.raft.id ? n->names.site.text : name ? name->site.text : "";
+}
 
 static const char *former_name(const struct node *n, raft_id id)
 {
@@ -387,10 +420,13 @@ int names_check_change(const struct node *n, const struct peer_change *change,
     return core_may_change(n) ? -RD_EALREADY_MEMBER : -RD_ENOT_READY;
 }
 
-/* ---- Bytes: the number of rows, the rows, and a sum that includes format and cluster ---- */
+/* ---- Bytes: the number of rows, the rows, and a sum that includes format and cluster. Then the
+ * same for the sites of those rows, which a release before 0.9.0 ignores ---- */
 
 enum { FORMAT = 1, ROW_BYTES_MAX = 4 + sizeof(struct uuid) + 8 + 8 + 1 + PEER_NAME_SIZE - 1 };
-_Static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 <= NODE_NAMES_BYTES_MAX, "all rows are read");
+enum { SITE_BYTES_MAX = 4 + 1 + PEER_NAME_SIZE - 1 };
+_Static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 + 1 + 4 <= NODE_NAMES_BYTES_MAX,
+               "all rows are read");
 
 static uint32_t sum(const struct node *n, const void *data, size_t size)
 {
@@ -404,9 +440,29 @@ uint64_t node_names_edits(const struct node *n)
     return n->names.edits;
 }
 
+/* Appends the sites of as many rows as fit. The sum includes the names, which begin at `start`. */
+static void save_sites(const struct node *n, size_t start, struct buf *out)
+{
+    const size_t count_at = out->size;
+
+    buf_put_u8(out, 0);
+    for (uint32_t i = 0;
+         i < n->names.count && out->size - start + SITE_BYTES_MAX + 4 <= NODE_NAMES_BYTES_MAX;
+         i++) {
+        const struct peer_site *site = &n->names.rows[i].name.site;
+
+        buf_put_u32(out, site->edition);
+        buf_put_u8(out, (uint8_t)strlen(site->text));
+        buf_put_str(out, site->text);
+        out->data[count_at]++;
+    }
+    buf_put_u32(out, sum(n, out->data + start, out->size - start));
+}
+
 void node_save_names(const struct node *n, struct buf *out)
 {
     size_t start = out->size;
+    bool has_sites = false;
 
     buf_put_u8(out, (uint8_t)n->names.count);
     for (uint32_t i = 0; i < n->names.count; i++) {
@@ -418,8 +474,25 @@ void node_save_names(const struct node *n, struct buf *out)
         buf_put_u64(out, row->name.incarnation);
         buf_put_u8(out, (uint8_t)strlen(row->name.text));
         buf_put_str(out, row->name.text);
+        has_sites |= row->name.site.edition != 0;
     }
     buf_put_u32(out, sum(n, out->data + start, out->size - start));
+    if (has_sites) {
+        save_sites(n, start, out);
+    }
+}
+
+/* Reads a length and so many bytes into zeros. False: they are missing, or too many. */
+static bool read_text(struct cursor *c, char text[PEER_NAME_SIZE])
+{
+    const size_t size = cursor_u8(c);
+    const uint8_t *bytes = cursor_bytes(c, size);
+
+    if (c->bad || size >= PEER_NAME_SIZE) {
+        return false;
+    }
+    memcpy(text, bytes, size);
+    return true;
 }
 
 /* False also for what a hello cannot carry. */
@@ -429,14 +502,25 @@ static bool read_row(struct cursor *c, struct member_name *row)
     cursor_copy(c, &row->store, sizeof row->store);
     row->name.session = cursor_u64(c);
     row->name.incarnation = cursor_u64(c);
-    size_t size = cursor_u8(c);
-    const uint8_t *text = cursor_bytes(c, size);
+    return read_text(c, row->name.text) && row->name.incarnation <= INT64_MAX;
+}
 
-    if (c->bad || size >= sizeof row->name.text || row->name.incarnation > INT64_MAX) {
-        return false;
+/* Gives the rows their sites, unless those are missing or corrupt. `c` is a cursor over `data`. */
+static void restore_sites(struct node *n, struct cursor *c, const void *data, size_t size)
+{
+    struct peer_site sites[NAMES_MAX] = {0};
+    const uint32_t count = cursor_u8(c);
+    bool is_whole = count <= n->names.count;
+
+    for (uint32_t i = 0; is_whole && i < count; i++) {
+        sites[i].edition = cursor_u32(c);
+        is_whole = read_text(c, sites[i].text);
     }
-    memcpy(row->name.text, text, size);
-    return true;
+    const uint32_t expected = sum(n, data, size - c->left);
+    is_whole = is_whole && cursor_u32(c) == expected && !c->bad;
+    for (uint32_t i = 0; is_whole && i < count; i++) {
+        n->names.rows[i].name.site = sites[i];
+    }
 }
 
 bool node_restore_names(struct node *n, const void *data, size_t size)
@@ -453,5 +537,6 @@ bool node_restore_names(struct node *n, const void *data, size_t size)
     n->names.count = is_whole ? count : 0;
     n->names.edits += !is_whole; /* so that such bytes are replaced */
     n->names.reviewed = 0;
+    restore_sites(n, &c, data, size);
     return is_whole;
 }

@@ -8,6 +8,9 @@
  * one, and an old name cannot replace it. While our link to a member is up, only its own hello
  * counts.
  *
+ * A member's site travels with its name. A reload can change it, so within one incarnation the
+ * higher edition is the newer one.
+ *
  * The histories mention removed members. So such a row stays as long as the membership has its
  * tombstone, and no member needs its place. */
 #ifndef RAFTD_CORE_NODE_PEERS_NAMES_H
@@ -28,7 +31,8 @@ enum { NAMES_MAX = 2 * RAFT_MEMBERS_MAX }; /* the membership in force, and the c
 struct names {
     struct member_name rows[NAMES_MAX];
     uint32_t count;
-    uint64_t edits;    /* counts the changes of the rows */
+    struct peer_site site; /* of this node */
+    uint64_t edits;        /* counts the changes of the rows */
     uint64_t reviewed; /* a hash of the hellos and memberships that the rows are up to date with */
 };
 

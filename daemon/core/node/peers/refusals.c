@@ -35,9 +35,30 @@ static bool is_told_by_leader(const struct node *n, raft_id refuser)
            n->now < view.leader_contact + n->config.raft.election_timeout_ms;
 }
 
+mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal)
+{
+    struct refusals *r = &n->refusals;
+
+    if (!proves_removal(n, refusal)) {
+        return 0;
+    }
+    if (!r->last_proof || n->now >= r->last_proof + PEER_SLOW_CALL_MS) {
+        r->first_proof = n->now;
+    }
+    r->last_proof = n->now;
+    return r->first_proof;
+}
+
+/* Is this node in a cluster with a leader, from which `recover` has split some members? Then it goes
+ * on, also through an election, because the operator may have recovered the wrong side. */
+static bool is_split(const struct node *n)
+{
+    return membership_find(raft_membership(n->raft), refusals_survivor(n, n->now)) != NULL;
+}
+
 bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
-    if (!proves_removal(n, refusal) || is_told_by_leader(n, peer)) {
+    if (!proves_removal(n, refusal) || is_told_by_leader(n, peer) || is_split(n)) {
         return false;
     }
     n->refusals.removed_at = refusal->index;
@@ -64,7 +85,10 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
     if (!r) {
         r = &n->refusals.items[n->refusals.count++];
     }
-    *r = (struct node_refusal){.peer = peer, .code = code, .lacks_data = refusal->lacks_data};
+    *r = (struct node_refusal){.peer = peer,
+                               .code = code,
+                               .lacks_data = refusal->lacks_data,
+                               .is_lost = refusal->is_lost && proves_removal(n, refusal)};
     (void)snprintf(r->why, sizeof r->why, "%s", refusal->why[0] ? refusal->why : err_text(code));
 }
 
@@ -73,6 +97,13 @@ const char *refusals_why(const struct node *n, raft_id peer)
     const struct node_refusal *r = find(n, peer);
 
     return r ? r->why : NULL;
+}
+
+bool refusals_is_lost_to(const struct node *n, raft_id peer)
+{
+    const struct node_refusal *r = find(n, peer);
+
+    return r && r->is_lost;
 }
 
 raft_id refusals_witness(const struct node *n)
@@ -144,13 +175,17 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
     return true;
 }
 
-/* ---- Two clusters: nodes that lost their data have formed a new one ---- */
+/* ---- Two clusters: nodes that lost their data have formed a new one, or `recover` has ---- */
 
 /* Before 0.7.0, dials come once in an election timeout, which may differ there. */
 enum { GRACE_MS = 3000 };
 
+/* Of several nodes, the lowest id is named while it goes on, so that the report stays the same. */
 void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer)
 {
+    if (peer > c->peer && n->now + GRACE_MS < c->until) {
+        return;
+    }
     c->peer = peer;
     c->until = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
 }
@@ -204,6 +239,19 @@ static raft_id any_survivor(const struct node *n, mono_ms now)
     return survivor;
 }
 
+/* Returns what to say of the node of the second cluster. */
+static const char *survivor_text(const struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    if (membership_find(m, id)) {
+        return "is in another cluster, which raftctl recover has split from this one";
+    }
+    return membership_tombstone(m, id, NULL)
+               ? "was removed from this cluster, but runs with its old data and another leader"
+               : "is in an earlier cluster of these nodes, whose data and fences this one lacks";
+}
+
 bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
 {
     const struct conflict *estranged = &n->refusals.estranged;
@@ -214,10 +262,8 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
     if (survivor) {
         (void)snprintf(text + used, size - used,
                        "%s" PEER_TWO_CLUSTERS "node %" PRIu32
-                       " is in an earlier cluster of these nodes, "
-                       "whose data and fences this one lacks. Stop the clients, and keep one of "
-                       "the two: see " NODE_RECOVERY_PAGE,
-                       before, survivor);
+                       " %s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
+                       before, survivor, survivor_text(n, survivor));
     } else if (now < estranged->until &&
                membership_find(raft_membership(n->raft), estranged->peer)) {
         (void)snprintf(text + used, size - used,

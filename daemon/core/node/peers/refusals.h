@@ -13,6 +13,7 @@ struct node_refusal {
     raft_id peer;
     int code;
     bool lacks_data; /* as in struct peer_refusal */
+    bool is_lost;    /* the same, and the peer has proved it */
     char why[PEER_WHY_SIZE];
 };
 
@@ -30,13 +31,18 @@ struct calls_of_strangers { /* the dials of a cluster that this node is not in *
 struct refusals {
     struct node_refusal *items; /* NODE_REFUSALS_MAX, oldest first; NULL before the first refusal */
     uint32_t count;
-    raft_index removed_at;     /* a member proved that this entry removed this node; 0: none did */
-    struct conflict survivor;  /* it dials this node as a member of an earlier cluster */
+    raft_index removed_at; /* a member proved that this entry removed this node; 0: none did */
+    mono_ms first_proof, last_proof; /* of the proofs that have followed each other */
+    /* it dials this node as a member of an earlier cluster, or `recover` has split it from ours */
+    struct conflict survivor;
     struct conflict estranged; /* a member at whose address another cluster answers */
     struct calls_of_strangers calls;
 };
 
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal);
+/* Returns since when such refusals have proved that this node was removed; 0: this one does not. */
+mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal);
+bool refusals_is_lost_to(const struct node *n, raft_id peer); /* by its last refusal */
 /* If the refusal proves that this node was removed, and no leader says otherwise: remember that,
  * and return true. */
 bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal);

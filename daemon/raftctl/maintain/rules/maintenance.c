@@ -34,6 +34,15 @@ static bool rechecks(struct maintenance *m, const struct maintenance_facts *f)
     return is_due;
 }
 
+/* An unsteady voter may stay so for days, and must not hold up all maintenance. */
+static uint32_t risks_in(const struct maintenance_facts *f)
+{
+    const bool is_over = f->has_awaited_steady && obstacle_is_in(f->risks, OBSTACLE_UNSTEADY);
+
+    return (f->risks & ~obstacle_if(is_over, OBSTACLE_UNSTEADY)) |
+           obstacle_if(is_over, OBSTACLE_STILL_UNSTEADY);
+}
+
 /* Neither a doubt nor a job that may still end in time is a reason to undo a drain. */
 uint32_t maintenance_obstacles(const struct maintenance *m, const struct maintenance_facts *f)
 {
@@ -44,12 +53,12 @@ uint32_t maintenance_obstacles(const struct maintenance *m, const struct mainten
         return f->obstacles & obstacle_if(true, OBSTACLE_BUSY);
     }
     if (!f->is_current) {
-        return few | obstacle_if(true, OBSTACLE_OUT_OF_TOUCH);
+        return few | risks_in(f) | obstacle_if(true, OBSTACLE_OUT_OF_TOUCH);
     }
     const bool is_needed = f->quorum < (has_begun ? MAINTENANCE_IN_DOUBT : MAINTENANCE_SPARE);
     const bool awaits_job = has_begun && !f->is_late;
 
-    return (few ? few : obstacle_if(is_needed, OBSTACLE_QUORUM)) |
+    return (few ? few : obstacle_if(is_needed, OBSTACLE_QUORUM)) | risks_in(f) |
            obstacle_if(f->permit == MAINTENANCE_TAKEN, OBSTACLE_PERMIT) |
            obstacle_if(f->other_is_drained, OBSTACLE_DRAINED) |
            (f->obstacles & ~obstacle_if(awaits_job, OBSTACLE_JOB) &
@@ -62,8 +71,10 @@ static enum maintenance_act face_obstacles(const struct maintenance *m,
 {
     static const enum maintenance_act acts[OBSTACLES] = {
         [OBSTACLE_FEW_VOTERS] = MAINTENANCE_REFUSE,
+        [OBSTACLE_FILES] = MAINTENANCE_REFUSE,
         [OBSTACLE_OUT_OF_TOUCH] = MAINTENANCE_AWAIT_RAFTD,
         [OBSTACLE_PERMIT] = MAINTENANCE_AWAIT_PERMIT,
+        [OBSTACLE_UNSTEADY] = MAINTENANCE_AWAIT_QUORUM,
         [OBSTACLE_QUORUM] = MAINTENANCE_AWAIT_QUORUM,
         [OBSTACLE_DRAINED] = MAINTENANCE_AWAIT_UNDRAIN,
         [OBSTACLE_STUCK] = MAINTENANCE_AWAIT_STANDBY,

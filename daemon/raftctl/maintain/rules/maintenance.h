@@ -2,7 +2,7 @@
  *
  * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
  * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
- * the rules M1 to M15.
+ * the rules M1 to M17.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_MAINTENANCE_H
@@ -37,7 +37,9 @@ struct maintenance_facts {
     bool is_drained; /* false if raftd does not answer */
     bool
         is_check_old; /* seconds have passed since the standing checks, or on the way back since --check */
-    bool lacks_peers; /* it is one of fewer than three voters */
+    bool lacks_peers;        /* it is one of fewer than three voters */
+    uint32_t risks;          /* quorum_risks_of_stop() */
+    bool has_awaited_steady; /* OBSTACLE_UNSTEADY was first found 5 minutes ago */
 
     bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
     bool can_write, leads;

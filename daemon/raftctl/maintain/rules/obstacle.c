@@ -13,9 +13,13 @@ static const struct {
 } rows[OBSTACLES] = {
     /*                                          maintain drain   remove  demote */
     [OBSTACLE_FEW_VOTERS]   = {"few_voters",   {REFUSE,  NONE,   NONE,   NONE},   false},
+    [OBSTACLE_FILES]        = {"files",        {REFUSE,  WARN,   NONE,   NONE},   false},
     [OBSTACLE_OUT_OF_TOUCH] = {"out_of_touch", {WAIT,    REFUSE, WARN,   NONE},   true},
     [OBSTACLE_PERMIT]       = {"permit",       {WAIT,    WARN,   NONE,   NONE},   true},
     [OBSTACLE_NEEDS_ABSENT] = {"maintenance",  {NONE,    NONE,   REFUSE, REFUSE}, false},
+    [OBSTACLE_UNSTEADY]     = {"unsteady",     {WAIT,    WARN,   WARN,   WARN},   false},
+    [OBSTACLE_STILL_UNSTEADY] = {"still_unsteady", {WARN, NONE,  NONE,   NONE},   false},
+    [OBSTACLE_SELF_UNSTEADY]  = {"self_unsteady",  {WARN, NONE,  NONE,   NONE},   false},
     [OBSTACLE_QUORUM]       = {"quorum",       {WAIT,    WARN,   REFUSE, REFUSE}, false},
     [OBSTACLE_DRAINED]      = {"drained",      {WAIT,    NONE,   NONE,   NONE},   false},
     [OBSTACLE_STUCK]        = {"stuck",        {WAIT,    REFUSE, REFUSE, NONE},   false},

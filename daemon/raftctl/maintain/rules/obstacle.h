@@ -18,11 +18,15 @@ enum planned_step {
 enum obstacle { /* of several, the first one is reported */
                 OBSTACLE_NONE,
                 OBSTACLE_FEW_VOTERS, /* the member is one of fewer than three */
+                OBSTACLE_FILES,      /* its own are lost or damaged */
                 OBSTACLE_OUT_OF_TOUCH,
                 OBSTACLE_PERMIT, /* another member has it */
                 OBSTACLE_NEEDS_ABSENT, /* the remaining voters would need the member that has the permit */
-                OBSTACLE_QUORUM,  /* it needs this member */
-                OBSTACLE_DRAINED, /* another member has a drained contestant */
+                OBSTACLE_UNSTEADY,       /* the quorum would need a voter that drops out */
+                OBSTACLE_STILL_UNSTEADY, /* the same, after the longest wait for that */
+                OBSTACLE_SELF_UNSTEADY,  /* this member is such a voter */
+                OBSTACLE_QUORUM,         /* it needs this member */
+                OBSTACLE_DRAINED,        /* another member has a drained contestant */
                 OBSTACLE_STUCK, /* a holder has not stopped, and the end of its lease would not stop it */
                 OBSTACLE_LOCK,        /* it cannot move */
                 OBSTACLE_BROKEN,      /* like the next one, but since this command began */

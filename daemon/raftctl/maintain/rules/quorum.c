@@ -26,9 +26,10 @@ struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
 
     for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
         const bool votes = m->is_voter && m->id != c.removed;
+        const bool is_reserve = !c.stopped || !m->has_bad_files;
 
         voters += votes;
-        if (votes && m->id != c.stopped && m->can_write && m->match >= c.index &&
+        if (votes && is_reserve && m->id != c.stopped && m->can_write && m->match >= c.index &&
             left.count < RAFT_VOTERS_MAX) {
             left.ids[left.count++] = m->id;
             with_space += !m->has_low_disk;
@@ -59,6 +60,35 @@ enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64
     return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
 }
 
+/* Do the voters of that case write while all unsteady ones are present, or while all are absent? */
+static bool writes_with_unsteady(struct cluster_view v, struct quorum_case c, bool are_present)
+{
+    for (struct member_view *m = v.members; m < v.members + v.count; m++) {
+        m->can_write = m->is_unsteady ? are_present : m->can_write;
+    }
+    return quorum_in(&v, c).writes;
+}
+
+/* Would they write with the unsteady ones, but not without them? */
+static bool depends_on_unsteady(const struct cluster_view *v, struct quorum_case c)
+{
+    return writes_with_unsteady(*v, c, true) && !writes_with_unsteady(*v, c, false);
+}
+
+uint32_t quorum_risks_of_stop(const struct cluster_view *v)
+{
+    const struct member_view *self = cluster_view_find(v, v->self);
+
+    if (!self) {
+        return 0;
+    }
+    const bool needs_unsteady =
+        self->is_voter && depends_on_unsteady(v, (struct quorum_case){.stopped = v->self});
+    return obstacle_if(self->has_bad_files, OBSTACLE_FILES) |
+           obstacle_if(self->is_unsteady, OBSTACLE_SELF_UNSTEADY) |
+           obstacle_if(needs_unsteady, OBSTACLE_UNSTEADY);
+}
+
 static bool is_voter(const struct cluster_view *v, uint32_t id)
 {
     const struct member_view *m = cluster_view_find(v, id);
@@ -74,7 +104,10 @@ uint32_t quorum_obstacles(const struct cluster_view *v, uint32_t removed)
     const bool needs_absent =
         absent != removed && is_voter(v, absent) && is_voter(v, removed) &&
         !quorum_in(v, (struct quorum_case){.stopped = absent, .removed = removed}).writes;
+    const bool needs_unsteady =
+        is_voter(v, removed) && depends_on_unsteady(v, (struct quorum_case){.removed = removed});
 
     return obstacle_if(!next.writes || next.lacks_space > now.lacks_space, OBSTACLE_QUORUM) |
-           obstacle_if(needs_absent, OBSTACLE_NEEDS_ABSENT);
+           obstacle_if(needs_absent, OBSTACLE_NEEDS_ABSENT) |
+           obstacle_if(needs_unsteady, OBSTACLE_UNSTEADY);
 }

@@ -7,8 +7,9 @@
 #include "client/cluster_view.h"
 #include "raftctl/maintain/rules/maintenance.h"
 
-struct quorum_case {  /* 0: no such member or entry */
-    uint32_t stopped; /* it still counts for the size of a majority */
+struct quorum_case { /* 0: no such member or entry */
+    /* It still counts for the size of a majority. A voter with bad files is no reserve for it */
+    uint32_t stopped;
     uint32_t removed;
     /* Only voters with this entry count. One that has just failed still looks able, but stores
      * nothing. */
@@ -27,6 +28,8 @@ struct quorum {
 struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c);
 /* May the member that has answered stop? `trial` is as `index` above. */
 enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64_t trial);
+/* What the problems of the members have against that stop, as a set of obstacles. */
+uint32_t quorum_risks_of_stop(const struct cluster_view *v);
 /* Of a removal or demotion, as a set of raftctl/maintain/rules/obstacle.h. The rules are the leader's, in
  * core/raft/change.c. */
 uint32_t quorum_obstacles(const struct cluster_view *v, uint32_t removed);

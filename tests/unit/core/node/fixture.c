@@ -175,6 +175,13 @@ static bool accepts(struct rig *g, raft_id by, raft_id of, const struct peer_hel
     if (node_hello_check(g->nodes[by], hello, &refusal) == 0) {
         return true;
     }
+    if (refusal.caller.is_known) { /* as raftd tells its own node */
+        const struct peer_refusal ours = {
+            .code = refusal.code, .is_lost = refusal.is_lost, .caller = refusal.caller};
+
+        node_refused(g->nodes[by], of, &ours);
+        refusal.caller = (struct peer_caller){0};
+    }
     node_refused(g->nodes[of], by, &refusal);
     g->woken[of] = true;
     if (!g->links[of][by].up) {

@@ -55,6 +55,63 @@ static void a_name_outlasts_the_restart_of_all_others(void **state)
     rig_done(&g);
 }
 
+#define assert_site(g, at, id, site) assert_string_equal(node_member_site((g)->nodes[at], id), site)
+
+static void set_site(struct rig *g, raft_id id, const char *site)
+{
+    node_set_site(g->nodes[id], site);
+    rig_run(g, 500);
+}
+
+static void the_newest_site_is_told_and_kept_while_its_member_is_down(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    set_site(&g, 2, "west");
+    assert_site(&g, 3, 2, "west");
+    rig_cut(&g, 3, true);
+    set_site(&g, 2, "east");
+    rig_kill(&g, 2);
+    rig_cut(&g, 3, false);
+    rig_run(&g, 2000);
+    restart_with_names(&g, 1);
+    restart_with_names(&g, 3);
+    assert_site(&g, 1, 2, "east");
+    assert_site(&g, 3, 2, "east");
+    rig_restart(&g, 2); /* without a site */
+    rig_run(&g, 2000);
+    assert_site(&g, 1, 2, "");
+    rig_done(&g);
+}
+
+static void corrupt_sites_do_not_cost_the_names(void **state)
+{
+    (void)state;
+    struct buf names_only = BUF_INIT, saved = BUF_INIT;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    node_save_names(g.nodes[1], &names_only);
+    set_site(&g, 2, "west");
+    node_save_names(g.nodes[1], &saved);
+    assert_memory_equal(saved.data, names_only.data, names_only.size); /* which 0.8.0 reads */
+    rig_restart(&g, 1);
+    for (size_t i = names_only.size; i < saved.size; i++) {
+        assert_true(node_restore_names(g.nodes[1], saved.data, i));
+        assert_site(&g, 1, 2, "");
+        saved.data[i] ^= 0x81;
+        assert_true(node_restore_names(g.nodes[1], saved.data, saved.size));
+        saved.data[i] ^= 0x81;
+        assert_site(&g, 1, 2, "");
+        assert_name(&g, 1, 2, "n2");
+    }
+    buf_done(&names_only);
+    buf_done(&saved);
+    rig_done(&g);
+}
+
 static void others_tell_the_name_of_a_member_that_is_down(void **state)
 {
     (void)state;
@@ -469,6 +526,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_name_outlasts_the_restart_of_all_others),
+        cmocka_unit_test(the_newest_site_is_told_and_kept_while_its_member_is_down),
+        cmocka_unit_test(corrupt_sites_do_not_cost_the_names),
         cmocka_unit_test(others_tell_the_name_of_a_member_that_is_down),
         cmocka_unit_test(an_old_name_does_not_come_back),
         cmocka_unit_test(a_member_may_take_its_first_name_again),

@@ -104,11 +104,12 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->protocol_max = (uint16_t)prng_range(p, h->protocol_min, UINT16_MAX + 1);
     h->empty = prng_chance(p, 500000);
     h->disk_low = prng_chance(p, 500000);
-    h->is_copy = h->disk_low;
+    h->is_copy = h->is_stopping = h->disk_low;
     h->survivor = h->disk_low ? h->id : 0;
     if (h->empty) {
         h->dialled = h->heartbeat_ms = h->users = h->applications = h->id;
         h->state_max_bytes = h->session;
+        h->site = h->bindings[0].name.site = (struct peer_site){h->id, "west"};
         h->trial = h->disk_low ? PEER_TRIAL_ASK : PEER_TRIAL_ANSWER;
         h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY, 1, h->id, 3, {4, UINT64_MAX}};
     }
@@ -264,6 +265,7 @@ static void sample_refusal(struct prng *p, struct peer_refusal *out)
     out->is_emptied = !out->is_copy;
     if (prng_chance(p, 500000)) {
         out->code = -RD_EREMOVED;
+        out->is_lost = out->is_copy;
         out->index = sample_number(p);
         if (prng_chance(p, 700000)) {
             out->cluster = sample_uuid(p);
@@ -351,6 +353,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         out->members[i].links = sample_links(p);
         out->members[i].host = sample_host(p);
         out->members[i].row = sample_row(p, 2);
+        out->members[i].drops = (struct peer_drops){i % 2, i % 4, {UINT32_MAX, 0, i}};
         out->members[i].verdict =
             (struct peer_verdict){(enum voter_verdict)prng_range(p, 0, VOTER_VERDICTS),
                                   (uint32_t)sample_number(p), (uint32_t)sample_number(p)};
@@ -443,6 +446,9 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->disk_low, b->disk_low);
     assert_int_equal(a->membership_index, b->membership_index);
     assert_int_equal(a->is_copy, b->is_copy);
+    assert_int_equal(a->is_stopping, b->is_stopping);
+    assert_int_equal(a->site.edition, b->site.edition);
+    assert_string_equal(a->site.text, b->site.text);
     assert_int_equal(a->survivor, b->survivor);
     assert_int_equal(a->trial, b->trial);
     assert_int_equal(a->dialled, b->dialled);
@@ -469,6 +475,8 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
         assert_int_equal(a->bindings[i].seen.log_term, b->bindings[i].seen.log_term);
         assert_int_equal(a->bindings[i].seen.voted, b->bindings[i].seen.voted);
         assert_string_equal(a->bindings[i].name.text, b->bindings[i].name.text);
+        assert_string_equal(a->bindings[i].name.site.text, b->bindings[i].name.site.text);
+        assert_int_equal(a->bindings[i].name.site.edition, b->bindings[i].name.site.edition);
         assert_int_equal(a->bindings[i].name.session, b->bindings[i].name.session);
         assert_int_equal(a->bindings[i].name.incarnation, b->bindings[i].name.incarnation);
     }
@@ -544,6 +552,10 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
         assert_memory_equal(&a->members[i].links, &b->members[i].links, sizeof(struct peer_links));
         assert_memory_equal(&a->members[i].host, &b->members[i].host, sizeof(struct peer_host));
         assert_row_equal(a->members[i].row, b->members[i].row);
+        assert_int_equal(a->members[i].drops.is_out, b->members[i].drops.is_out);
+        assert_int_equal(a->members[i].drops.count, b->members[i].drops.count);
+        assert_memory_equal(a->members[i].drops.ages_ms, b->members[i].drops.ages_ms,
+                            a->members[i].drops.count * sizeof(uint32_t));
         assert_memory_equal(&a->members[i].verdict, &b->members[i].verdict,
                             sizeof(struct peer_verdict));
     }
@@ -619,6 +631,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_uuid_equal(&a->refusal->cluster, &b->refusal->cluster);
         assert_int_equal(a->refusal->is_copy, b->refusal->is_copy);
         assert_int_equal(a->refusal->is_emptied, b->refusal->is_emptied);
+        assert_int_equal(a->refusal->is_lost, b->refusal->is_lost);
         assert_int_equal(a->refusal->index, b->refusal->index);
         return;
     case PEER_PROGRESS_ASK:

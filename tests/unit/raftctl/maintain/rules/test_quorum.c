@@ -77,6 +77,63 @@ static void the_member_in_maintenance_counts_as_stopped(void **state)
     cluster_view_take(&v, NULL);
 }
 
+/* Node 1 answers and leads. All links are up, and `member` has the problem. */
+static struct cluster_view view_with(int voters, int member, const char *code)
+{
+    struct cluster_view v = {0};
+    json_t *members = json_array();
+
+    for (int id = 1; id <= voters; id++) {
+        (void)json_array_append_new(members, json_pack("{s:i,s:s}", "id", id, "role", "voter"));
+    }
+    cluster_view_take(&v, json_pack("{s:{s:i},s:{s:i},s:o,s:[{s:s,s:i}]}", "node", "id", 1,
+                                    "leader", "id", 1, "members", members, "problems", "code", code,
+                                    "member", member));
+    return v;
+}
+
+static void the_problems_of_members_are_risks_for_a_stop(void **state)
+{
+    static const struct {
+        int voters, member;
+        const char *code;
+        enum obstacle risk;
+        bool is_needed;
+    } cases[] = {
+        {3, 3, "voter_unsteady", OBSTACLE_UNSTEADY, false},
+        {5, 3, "voter_unsteady", OBSTACLE_NONE, false}, /* the other three are a quorum */
+        {3, 1, "voter_unsteady", OBSTACLE_SELF_UNSTEADY, false},
+        {3, 1, "files_lost", OBSTACLE_FILES, false},
+        {3, 1, "files_damaged", OBSTACLE_FILES, false},
+        {3, 3, "files_lost", OBSTACLE_NONE, true},
+        {3, 3, "files_damaged", OBSTACLE_NONE, true},
+        {5, 3, "files_damaged", OBSTACLE_NONE, false},
+        {3, 3, "files_unchecked", OBSTACLE_NONE, false},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct cluster_view v = view_with(cases[i].voters, cases[i].member, cases[i].code);
+
+        assert_int_equal(quorum_risks_of_stop(&v), obstacle_if(true, cases[i].risk));
+        assert_int_equal(quorum_without_self(&v, 0) == MAINTENANCE_NEEDED, cases[i].is_needed);
+        cluster_view_take(&v, NULL);
+    }
+}
+
+static void a_removal_only_warns_of_an_unsteady_voter_that_stays(void **state)
+{
+    struct cluster_view v = view_with(3, 3, "voter_unsteady");
+
+    (void)state;
+    assert_int_equal(quorum_obstacles(&v, 2), obstacle_if(true, OBSTACLE_UNSTEADY));
+    assert_int_equal(obstacle_first(quorum_obstacles(&v, 2), PLANNED_REMOVE, false), OBSTACLE_NONE);
+    assert_int_equal(quorum_obstacles(&v, 3), 0);
+    v.members[2].can_write = false; /* it is away just now */
+    assert_true(obstacle_is_in(quorum_risks_of_stop(&v), OBSTACLE_UNSTEADY));
+    cluster_view_take(&v, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -85,6 +142,8 @@ int main(void)
         cmocka_unit_test(a_stopped_member_counts_for_the_majority_and_a_removed_one_does_not),
         cmocka_unit_test(a_removal_can_leave_the_missing_link_or_take_it_away),
         cmocka_unit_test(the_member_in_maintenance_counts_as_stopped),
+        cmocka_unit_test(the_problems_of_members_are_risks_for_a_stop),
+        cmocka_unit_test(a_removal_only_warns_of_an_unsteady_voter_that_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,11 +23,11 @@ static const char *const act_names[MAINTENANCE_ACTS] = {
 
 static struct maintenance machine;
 
-static uint32_t obstacles_in(const char *line)
+static uint32_t obstacles_in(const char *line, enum obstacle first, enum obstacle end)
 {
     uint32_t set = 0;
 
-    for (enum obstacle o = OBSTACLE_STUCK; o < OBSTACLES; o++) {
+    for (enum obstacle o = first; o < end; o++) {
         set |= obstacle_if(has(line, obstacle_name(o)), o);
     }
     return set;
@@ -62,7 +62,9 @@ static struct maintenance_facts facts_in(const char *line)
                                       .locks = has(line, "lost")     ? MAINTENANCE_LOST
                                                : has(line, "moving") ? MAINTENANCE_MOVING
                                                                      : MAINTENANCE_CLEAR,
-                                      .obstacles = obstacles_in(line),
+                                      .obstacles = obstacles_in(line, OBSTACLE_STUCK, OBSTACLES),
+                                      .risks = obstacles_in(line, OBSTACLE_FILES, OBSTACLE_QUORUM),
+                                      .has_awaited_steady = has(line, "after-5m"),
                                       .lacks_clients = has(line, "clients-away")};
 }
 
@@ -72,6 +74,7 @@ static void begin(const char *line)
 
     machine = (struct maintenance){.has_command = has(line, "command"),
                                    .reboots = has(line, "reboot"),
+                                   .force = has(line, "force"),
                                    .has_check = has(line, "check"),
                                    .is_resumed = has(line, "again"),
                                    .was_drained = record.was_drained,

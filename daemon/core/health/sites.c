@@ -1,0 +1,42 @@
+#include "core/health/sites.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+
+void sites_add(struct sites *s, const char *site)
+{
+    rd_assert(s->count < SITES_VOTERS_MAX);
+    s->of_voters[s->count++] = site ? site : "";
+}
+
+/* Counts those of the first `end` voters that are at this site. */
+static uint32_t voters_at(const struct sites *s, const char *site, uint32_t end)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < end; i++) {
+        count += strcmp(s->of_voters[i], site) == 0;
+    }
+    return count;
+}
+
+bool sites_need(const struct sites *s, const char *site)
+{
+    const uint32_t others = s->count - voters_at(s, site, s->count);
+
+    return site[0] && others > voters_at(s, "", s->count) && others <= s->count / 2;
+}
+
+bool sites_need_first(const struct sites *s, uint32_t voter)
+{
+    return !voters_at(s, s->of_voters[voter], voter) && sites_need(s, s->of_voters[voter]);
+}
+
+void sites_put_need(const struct sites *s, const char *site, struct buf *out)
+{
+    buf_printf(
+        out, "site %s has %" PRIu32 " of the %" PRIu32 " voters, so its loss would end the quorum",
+        site, voters_at(s, site, s->count), s->count);
+}

@@ -1,0 +1,26 @@
+/* drops.h - when each voter has dropped out lately. The leader counts, and its report tells all
+ * (leader_report.h). So the count outlasts a leader. node.h has the view. */
+#ifndef RAFTD_CORE_NODE_LEADERSHIP_DROPS_H
+#define RAFTD_CORE_NODE_LEADERSHIP_DROPS_H
+
+#include "core/node/types.h"
+
+struct node;
+
+struct member_drops {
+    raft_id id;
+    raft_index session;     /* an id can be added again */
+    struct peer_drops told; /* with the ages as of `at` */
+    mono_ms at;
+};
+
+struct drops {
+    struct member_drops rows[RAFT_MEMBERS_MAX];
+    mono_ms sound_since; /* this leader has had a majority without a break; 0: it has none */
+};
+
+void drops_turn(struct node *n); /* counts the voters that have just dropped out */
+struct peer_drops drops_of(const struct node *n, raft_id id);                /* as of now */
+void drops_take(struct node *n, raft_id id, const struct peer_drops *drops); /* keeps them */
+
+#endif

@@ -1,0 +1,128 @@
+#include <inttypes.h>
+
+#include "core/node/internal.h"
+
+enum {
+    /* A member that is removed in the usual way follows our own leader for up to 10 election
+     * timeouts. A lost one may follow a deposed leader for one. */
+    REMOVED_TIMEOUTS = 12,
+    LOST_TIMEOUTS = 2,
+    ONLY_CALL_MS = 600000, /* before 0.9.0, a lost member without a leader calls once per start */
+};
+
+bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone)
+{
+    const struct raft_membership *m = raft_membership_committed(n->raft);
+    uint32_t together = 0;
+
+    for (uint32_t i = 0; i < m->tombstones_count; i++) {
+        together += m->tombstones[i].index == gone->index;
+    }
+    return together > 1;
+}
+
+/* Returns the row of that id, or else the one whose last call is the oldest. */
+static struct lost_member *row_for(struct lost *l, raft_id id)
+{
+    struct lost_member *oldest = l->rows;
+
+    for (struct lost_member *row = l->rows; row < l->rows + RAFT_MEMBERS_MAX; row++) {
+        if (row->id == id) {
+            return row;
+        }
+        oldest = row->last < oldest->last ? row : oldest;
+    }
+    return oldest;
+}
+
+bool lost_note_call(struct node *n, raft_id id, const struct peer_refusal *ours)
+{
+    struct lost_member *row = row_for(&n->lost, id);
+    const mono_ms timeouts = ours->is_lost ? LOST_TIMEOUTS : REMOVED_TIMEOUTS;
+    const mono_ms proof_ms = 2 * (mono_ms)PEER_CALL_MS + timeouts * known_timeouts(n).longest;
+    const bool goes_on = row->id == id && row->caller.process == ours->caller.process &&
+                         row->caller.is_member && ours->caller.is_member &&
+                         n->now < row->last + PEER_SLOW_CALL_MS;
+    const mono_ms first = goes_on ? row->first : n->now;
+
+    *row = (struct lost_member){.id = id,
+                                .caller = ours->caller,
+                                .is_lost = ours->is_lost,
+                                .has_leader = n->now >= first + proof_ms,
+                                .first = first,
+                                .last = n->now};
+    return row->has_leader;
+}
+
+/* Is its host a member again, under the same id or the same name? */
+static bool is_rebuilt(const struct node *n, raft_id id)
+{
+    const char *name = node_member_name(n, id);
+
+    return membership_find(raft_membership(n->raft), id) || (name[0] && node_member_named(n, name));
+}
+
+/* Does this row stand for a lost member that runs without a leader? */
+static bool is_running(const struct node *n, const struct lost_member *row)
+{
+    if (!row->is_lost || row->has_leader) {
+        return false;
+    }
+    return n->now < row->last + PEER_SLOW_CALL_MS ||
+           (row->caller.is_member && n->now < row->last + ONLY_CALL_MS && !is_rebuilt(n, row->id));
+}
+
+/* ---- A lost member may call only some members. So each one has a finding, such as " 1 3" ---- */
+
+void lost_turn(struct node *n)
+{
+    struct buf ids = BUF_INIT;
+
+    for (uint32_t i = 0; i < RAFT_MEMBERS_MAX && n->lost.rows[i].id; i++) {
+        if (is_running(n, &n->lost.rows[i]) && ids.size + sizeof " 4294967295" < PEER_DETAIL_SIZE) {
+            buf_printf(&ids, " %" PRIu32, n->lost.rows[i].id);
+        }
+    }
+    node_set_finding(n, PROBLEM_LOST_MEMBERS_RUN, ids.size ? buf_str(&ids) : NULL);
+    buf_done(&ids);
+}
+
+/* Returns the lowest id above `after` in that list, if it is below `lowest`; else `lowest`. */
+static uint64_t lowest_in(const char *list, uint64_t after, uint64_t lowest)
+{
+    while (*list) {
+        uint64_t id = 0;
+
+        for (list++; *list >= '0' && *list <= '9'; list++) {
+            id = id * 10 + (uint64_t)(*list - '0');
+        }
+        lowest = id > after && id < lowest ? id : lowest;
+    }
+    return lowest;
+}
+
+/* Returns the next id that a member tells; 0: none. The finding of a member that is down is old. */
+static raft_id next_told(const struct node *n, raft_id after)
+{
+    const struct peer_finding *f;
+    uint64_t lowest = UINT64_MAX;
+
+    for (uint32_t at = 0; (f = node_next_finding(n, &at));) {
+        const struct node_peer *by = known_find(n, f->by);
+
+        if (f->code == PROBLEM_LOST_MEMBERS_RUN && (f->by == n->config.raft.id || (by && by->up))) {
+            lowest = lowest_in(f->detail, after, lowest);
+        }
+    }
+    return lowest <= UINT32_MAX ? (raft_id)lowest : 0;
+}
+
+uint32_t node_lost_members(const struct node *n, raft_id ids[RAFT_MEMBERS_MAX])
+{
+    uint32_t count = 0;
+
+    for (raft_id id = 0; count < RAFT_MEMBERS_MAX && (id = next_told(n, id)) != 0;) {
+        ids[count++] = id;
+    }
+    return count;
+}
