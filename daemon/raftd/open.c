@@ -319,6 +319,7 @@ static int open_calls(struct server *s)
     s->owners = owners_open(s->socket);
     owners_make_room(s->owners, admin.sidecars_max, admin.descriptors);
     node_set_applications(s->node, &s->config->applications);
+    node_set_locks(s->node, &s->config->locks);
     node_set_site(s->node, s->config->site);
     node_set_priority(s->node, (uint32_t)s->config->priority);
     server_groups_take(s);

@@ -209,9 +209,7 @@ static int turn(struct server *s)
     commands_backups_turn(s);
     commands_identify_turn(s);
     show_lock_log_lines(s);
-    if (show_problems_turn(s)) {
-        show_past_turn(s);
-    }
+    show_look_turn(s);
     raftd_memos_turn(s);
     raftd_certs_turn(s);
     raftd_backup_result_turn(s);

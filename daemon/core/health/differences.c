@@ -32,6 +32,7 @@ static const struct {
     [HEALTH_STATE_MAX] = {"storage.state_max_bytes", units_size_text},
     [HEALTH_USERS] = {"api.users", file_text},
     [HEALTH_APPLICATIONS] = {"cluster.applications", list_text},
+    [HEALTH_LOCKS] = {"cluster.locks", list_text},
 };
 
 static uint32_t count_with(const struct health_settings *members, uint32_t count,

@@ -14,6 +14,7 @@ enum health_setting {
     HEALTH_STATE_MAX,        /* bytes */
     HEALTH_USERS,            /* a hash of the file of users */
     HEALTH_APPLICATIONS,     /* application_list_hash() */
+    HEALTH_LOCKS,            /* the same */
     HEALTH_SETTINGS,
 };
 

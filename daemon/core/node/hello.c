@@ -27,6 +27,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .heartbeat_ms = n->config.raft.heartbeat_ms,
         .users = n->config.users,
         .applications = n->config.applications,
+        .locks = n->config.locks,
         .state_max_bytes = n->config.state_bytes_max,
         .disk_low = n->disk.space.low,
         .disk = n->disk.state,
@@ -85,6 +86,7 @@ uint64_t hello_mark(const struct node *n)
     mark = hash64_mix(mark, copies_is_copy(n));
     mark = hash64_mix(mark, n->config.users);
     mark = hash64_mix(mark, n->config.applications);
+    mark = hash64_mix(mark, n->config.locks);
     mark = hash64_mix(mark, refusals_survivor(n, n->now));
     /* Our hello stays the same, but node_hello_check() may give another result. */
     mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
@@ -114,6 +116,11 @@ void node_set_users(struct node *n, uint32_t hash)
     n->config.users = hash;
 }
 
+void node_set_locks(struct node *n, const struct application_list *listed)
+{
+    n->config.locks = application_list_hash(listed);
+}
+
 void node_set_tls(struct node *n, const struct peer_tls *tls)
 {
     n->tls = *tls;
@@ -140,14 +147,15 @@ struct node_settings node_member_settings(const struct node *n, raft_id id)
     const struct node_config *c = &n->config;
 
     if (id == c->raft.id) {
-        return (struct node_settings){c->raft.election_timeout_ms, c->raft.heartbeat_ms, c->users,
-                                      c->applications, c->state_bytes_max};
+        return (struct node_settings){
+            c->raft.election_timeout_ms, c->raft.heartbeat_ms, c->users, c->applications, c->locks,
+            c->state_bytes_max};
     }
     if (!member || !h || !uuid_equal(&h->store, &member->store)) {
         return (struct node_settings){0};
     }
     return (struct node_settings){h->election_timeout_ms, h->heartbeat_ms, h->users,
-                                  h->applications, h->state_max_bytes};
+                                  h->applications,        h->locks,        h->state_max_bytes};
 }
 
 /* A member answers us without its cluster id until we show that we know it. What it said of its

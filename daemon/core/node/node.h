@@ -51,7 +51,7 @@ struct node_config {
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];
     uint32_t users;                  /* node_set_users() */
-    uint32_t applications;           /* the hash of node_set_applications() */
+    uint32_t applications, locks;    /* hashes: node_set_applications(), node_set_locks() */
     char address[RAFT_ADDRESS_SIZE]; /* the advertised address */
     char version[PEER_VERSION_SIZE];
     char cluster_name[PEER_NAME_SIZE];
@@ -365,7 +365,7 @@ void node_set_uri(struct node *n, const char *uri);
 void node_set_api_url(struct node *n, const char *url);
 void node_set_users(struct node *n, uint32_t hash); /* of [api] users; 0: there are none */
 struct node_settings { /* have to be the same on all members. 0: not told */
-    uint32_t election_timeout_ms, heartbeat_ms, users, applications;
+    uint32_t election_timeout_ms, heartbeat_ms, users, applications, locks;
     uint64_t state_max_bytes;
 };
 struct node_settings node_member_settings(const struct node *n, raft_id id);
@@ -393,6 +393,8 @@ void node_set_grace(struct node *n, uint32_t grace_ms);
  * member has too many names. */
 int node_application_begin(struct node *n, struct application *app);
 void node_application_end(struct node *n, struct application *app, enum application_end how);
+void node_set_locks(struct node *n,
+                    const struct application_list *listed); /* for that comparison */
 void node_set_applications(struct node *n, const struct application_list *expected);
 bool node_application_counts(const struct node *n,
                              const struct application *app); /* by that list */

@@ -126,7 +126,8 @@ static void find_differences(const struct look *l)
                                                [HEALTH_HEARTBEAT] = told.heartbeat_ms,
                                                [HEALTH_STATE_MAX] = told.state_max_bytes,
                                                [HEALTH_USERS] = told.users,
-                                               [HEALTH_APPLICATIONS] = told.applications}};
+                                               [HEALTH_APPLICATIONS] = told.applications,
+                                               [HEALTH_LOCKS] = told.locks}};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
         text.size = 0;

@@ -12,7 +12,7 @@ enum {
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
                      5 * 3 + (2 + 8) + 3 * (2 + 1) + (2 + 5) + 2 * (2 + 9) + HELLO_TLS_MAX +
                      2 * (2 + 1) + (2 + 5),
-    HELLO_SETTINGS_MAX = (2 + 5) + (2 + 10) + (2 + 4),
+    HELLO_SETTINGS_MAX = (2 + 5) + (2 + 10) + 3 * (2 + 4),
     HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
     HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
@@ -28,7 +28,7 @@ _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HE
 #define HELLO_FIELDS(X) \
     X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
     X(session) X(membership_index) X(dialled) X(heartbeat_ms) X(users) X(state_max_bytes) \
-    X(is_copy) X(applications) X(is_stopping)
+    X(is_copy) X(applications) X(locks) X(is_stopping)
 /* clang-format on */
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
@@ -227,9 +227,10 @@ static bool omit_name(struct peer_hello *h, bool is_linked)
 
 static bool omit_settings(struct peer_hello *h)
 {
-    const bool had_one = h->heartbeat_ms || h->users || h->applications || h->state_max_bytes;
+    const bool had_one =
+        h->heartbeat_ms || h->users || h->applications || h->locks || h->state_max_bytes;
 
-    h->state_max_bytes = h->heartbeat_ms = h->users = h->applications = 0;
+    h->state_max_bytes = h->heartbeat_ms = h->users = h->applications = h->locks = 0;
     return had_one;
 }
 

@@ -1,11 +1,8 @@
-/* The list of problems and the verdict: for each status, and twice a second for their times. */
+/* The list of problems and the verdict of a status. */
 #include <stdio.h>
 
 #include "raftd/show/application_list.h"
 #include "raftd/show/show.h"
-
-/* A look with many locks takes long, so it is then repeated less often. */
-enum { LOOK_STEPS_PER_MS = 8 };
 
 static void put_application(const void *status, const struct table_column *column, struct buf *out)
 {
@@ -57,39 +54,4 @@ void show_problems(struct server *s, const struct lock_survey *locks, bool shows
     note_start(s, h, &line);
     (void)snprintf(h->line, sizeof h->line, "%s", buf_str(&line));
     buf_done(&line);
-}
-
-static void put_reached(const struct report_limit *limits, uint32_t count, struct buf *out)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        if (limits[i].is_reached) {
-            buf_printf(out, "%s%s", out->size ? ", " : "it has refused clients at its limit for ",
-                       limits[i].name);
-        }
-    }
-}
-
-/* Tells the other members if this one refuses clients. */
-static void note_limits(struct server *s, const struct report_status *status)
-{
-    struct buf detail = BUF_INIT;
-
-    put_reached(status->admin_limits, status->admin_limits_count, &detail);
-    put_reached(status->limits, status->limits_count, &detail);
-    node_set_finding(s->node, PROBLEM_LIMIT_REACHED, detail.size ? buf_str(&detail) : NULL);
-    buf_done(&detail);
-}
-
-bool show_problems_turn(struct server *s)
-{
-    struct report_status status;
-
-    if (s->now < s->problems.look_at) {
-        return false;
-    }
-    show_status(s, true, &status);
-    note_limits(s, &status);
-    s->problems.list = status.problems;
-    s->problems.look_at = s->now + max_u32(SURVEY_LOOK_MS, s->problems.steps / LOOK_STEPS_PER_MS);
-    return true;
 }

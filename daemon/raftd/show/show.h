@@ -34,7 +34,9 @@ void show_certs(const struct server *s, struct report_tls *out);
 /* problems.c. Completes a status with the problems and the verdict. */
 void show_problems(struct server *s, const struct lock_survey *locks, bool shows_locks,
                    struct report_status *out);
-bool show_problems_turn(struct server *s); /* true: it has looked, and s->problems.list is new */
+
+/* look.c: after each turn. Twice a second it renews s->problems.list. */
+void show_look_turn(struct server *s);
 
 /* start.c. True until this process knows a leader and its report, or knows that there is none. */
 bool show_is_starting(struct server *s);

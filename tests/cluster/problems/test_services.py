@@ -205,6 +205,11 @@ def test_a_listed_lock_has_to_be_held(make_cluster, start):
     await_problem(nodes[1], "lock_no_standby", "app/leader")
     assert verdict(nodes[1])[0] == 0
 
+    nodes[2].options["cluster.locks"] = ""
+    nodes[2].write_conf()
+    nodes[2].ok("reload")
+    assert await_problem(nodes[0], "settings_differ")["summary"].startswith("cluster.locks has to be the same")
+
 
 @pytest.mark.problem("lock_flaps")
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftd")

@@ -107,7 +107,7 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->is_copy = h->is_stopping = h->disk_low;
     h->survivor = h->disk_low ? h->id : 0;
     if (h->empty) {
-        h->dialled = h->heartbeat_ms = h->users = h->applications = h->id;
+        h->dialled = h->heartbeat_ms = h->users = h->applications = h->locks = h->id;
         h->state_max_bytes = h->session;
         h->site = h->bindings[0].name.site = (struct peer_site){h->id, "west"};
         h->trial = h->disk_low ? PEER_TRIAL_ASK : PEER_TRIAL_ANSWER;
@@ -455,6 +455,7 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->heartbeat_ms, b->heartbeat_ms);
     assert_int_equal(a->users, b->users);
     assert_int_equal(a->applications, b->applications);
+    assert_int_equal(a->locks, b->locks);
     assert_int_equal(a->state_max_bytes, b->state_max_bytes);
     assert_memory_equal(&a->tls, &b->tls, sizeof a->tls);
     assert_int_equal(a->disk, b->disk);

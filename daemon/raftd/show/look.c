@@ -1,0 +1,41 @@
+/* Looks for problems twice a second, so that their times, their history and the log do not depend on
+ * a client that asks. */
+#include "raftd/show/show.h"
+
+/* A look with many locks takes long, so it is then repeated less often. */
+enum { LOOK_STEPS_PER_MS = 8 };
+
+static void put_reached(const struct report_limit *limits, uint32_t count, struct buf *out)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (limits[i].is_reached) {
+            buf_printf(out, "%s%s", out->size ? ", " : "it has refused clients at its limit for ",
+                       limits[i].name);
+        }
+    }
+}
+
+/* Tells the other members if this one refuses clients. */
+static void note_limits(struct server *s, const struct report_status *status)
+{
+    struct buf detail = BUF_INIT;
+
+    put_reached(status->admin_limits, status->admin_limits_count, &detail);
+    put_reached(status->limits, status->limits_count, &detail);
+    node_set_finding(s->node, PROBLEM_LIMIT_REACHED, detail.size ? buf_str(&detail) : NULL);
+    buf_done(&detail);
+}
+
+void show_look_turn(struct server *s)
+{
+    struct report_status status;
+
+    if (s->now < s->problems.look_at) {
+        return;
+    }
+    show_status(s, true, &status);
+    note_limits(s, &status);
+    s->problems.list = status.problems;
+    s->problems.look_at = s->now + max_u32(SURVEY_LOOK_MS, s->problems.steps / LOOK_STEPS_PER_MS);
+    show_past_turn(s);
+}
