@@ -17,6 +17,7 @@
 #include "raftctl/help.h"
 #include "raftctl/history/commands.h"
 #include "raftctl/keys/commands.h"
+#include "raftctl/keys/details.h"
 #include "raftctl/keys/keys.h"
 #include "raftctl/keys/leases.h"
 #include "raftctl/maintain/commands.h"
@@ -335,16 +336,7 @@ const struct command command_table[] = {
     {.name = "history",
      .options = {OPT_ALL, OPT_LOCK},
      .help = "when and why the leader, or a lock's holder, changed",
-     .details =
-         "The changes that this node has seen, oldest first, in local time. GAP is the "
-         "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
-         "--all, it also has each problem with its length, and each order, such as `step-down` or "
-         "`maintain`, with its user, its member and its result. Only users with rights see the "
-         "users.\n\nWith --lock, each row is a new holder of that lock, or none. GAP is the time "
-         "without a "
-         "holder. If it begins with <=, it is an upper limit that includes the TTL of "
-         "an expired lease, and a time without a leader. REASON says why the previous holder left. "
-         "With --json, `cause` has the word on the left:",
+     .details = history_details,
      .terms = lock_causes,
      .examples = "  raftctl history\n"
                  "  raftctl history --all\n"
@@ -599,10 +591,7 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_FIRST,
      .help = "store a value; VALUE - reads standard input",
-     .details =
-         "Keys have 1 to 4096 bytes, values at most 1 MiB. Write -- before a value that "
-         "begins with -, unless it is a number. With --ttl or --lease, the key is deleted when its "
-         "lease ends; see add-lease. A put without them makes the key permanent again.",
+     .details = put_details,
      .examples = "  raftctl put maintenance on --ttl 15m\n",
      .fill = fill_put,
      .render = render_put,
@@ -612,8 +601,7 @@ const struct command command_table[] = {
      .options = {OPT_STALE},
      .needs = NEEDS_OPERATOR,
      .help = "print a value; exit 7 if the key is absent",
-     .details = "Prints the bytes as they were stored. A terminal gets control characters as "
-                "\\xHH, and a newline at the end.",
+     .details = get_details,
      .examples = "  raftctl get app/limit\n",
      .fill = fill_with_key,
      .render = render_get},
@@ -623,9 +611,7 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_FIRST,
      .help = "delete a key; an absent one is no error",
-     .details =
-         "Prints how many keys were deleted: 1, or 0 if the key was absent. With --prefix, other "
-         "clients may see that some of the keys are deleted and others are not yet.",
+     .details = del_details,
      .examples = "  raftctl del --prefix app/old/\n",
      .fill = fill_with_key,
      .call_prefix = keys_delete,
@@ -646,12 +632,7 @@ const struct command command_table[] = {
      .options = {OPT_PREFIX, OPT_AFTER},
      .needs = NEEDS_OPERATOR,
      .help = "each change of a key, until interrupted",
-     .details = "One line for each change, with tabs between the revision, put or delete, the key "
-                "and the value. Each change is printed once and in order. If raftd restarts, the "
-                "command waits for it and continues. If this node no longer has a change that the "
-                "watch needs, the command fails with `compacted`. If --after is above the leader's "
-                "revision, it fails with `future_revision`. Then list the keys again, and watch "
-                "after the revision that list --json prints.",
+     .details = watch_key_details,
      .examples = "  raftctl watch-key --prefix workers/\n"
                  "  raftctl watch-key app/limit --after 9102 --json\n",
      .run = watch_key_run},
@@ -659,8 +640,7 @@ const struct command command_table[] = {
      .args = "[LEASE]",
      .needs = NEEDS_OPERATOR,
      .help = "leases, their remaining time and their keys",
-     .details = "Shows the first three keys of each lease. With LEASE or --json, it shows up to "
-                "1000. The exit status is 7 if LEASE does not exist.",
+     .details = leases_details,
      .examples = "  raftctl leases\n",
      .call = leases_list,
      .render = render_leases},
@@ -670,10 +650,7 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .unanswered = "Repeat the command: a lease that is not used expires by itself",
      .help = "create a lease for keys, and print its id",
-     .details =
-         "When a lease expires or is removed, its keys are deleted. It expires one TTL after its "
-         "last renewal. A change of the leader can extend it, and never ends it early. raftd "
-         "raises the TTL to whole seconds, and to at least four election timeouts: 2s by default.",
+     .details = add_lease_details,
      .examples = "  lease=$(raftctl add-lease --ttl 10s)\n"
                  "  raftctl put workers/a up --lease $lease\n"
                  "  while sleep 3; do raftctl renew-lease $lease; [ $? != 7 ] || break; done\n",
@@ -683,9 +660,7 @@ const struct command command_table[] = {
      .args = "LEASE",
      .needs = NEEDS_OPERATOR,
      .help = "give a lease its full TTL again; exit 7 if it has ended",
-     .details =
-         "If the command succeeds, the lease does not expire within one TTL from the start of the "
-         "command. Renew it after a third of the TTL. A renewal usually writes nothing to disk.",
+     .details = renew_lease_details,
      .examples = "  raftctl renew-lease 1293cde9c43e1\n",
      .fill = fill_lease,
      .render = render_renew_lease},
@@ -694,8 +669,7 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .help = "end a lease now, and delete its keys",
-     .details = "Up to 10000 keys are deleted in one revision, more in several. The exit status is "
-                "7 if the lease does not exist.",
+     .details = remove_lease_details,
      .examples = "  raftctl remove-lease 1293cde9c43e1\n",
      .fill = fill_lease,
      .render = render_del,
@@ -705,11 +679,7 @@ const struct command command_table[] = {
      .options = {OPT_LEASED},
      .needs = NEEDS_OPERATOR,
      .help = "keys and values as text to edit; see import",
-     .details =
-         "One line for each key: the key, a tab, the value. \\n, \\t, \\\\ and \\xHH stand for "
-         "bytes, and \"\" for an empty value, so any value can be imported again. The keys are "
-         "read in parts and may change meanwhile. Keys with a lease, such as those of locks, are "
-         "left out, and a note says how many. Use backup for a consistent copy with leases.",
+     .details = export_details,
      .examples = "  raftctl export app/ > keys.txt\n"
                  "  raftctl import keys.txt\n",
      .run = export_run},
@@ -807,14 +777,7 @@ const struct command command_table[] = {
      .args = "[FILE]",
      .options = {OPT_UNIT, OPT_CONFIG},
      .help = "write one file for a bug report",
-     .details =
-         "Writes this host's views, its history, its settings and a day of its journals into a new "
-         "file with the mode 0600, and prints the file's name. Run it as root. If raftd is down or "
-         "hangs, or the host has no journal, it writes the rest, and says what is missing. The "
-         "exit "
-         "status is then still 0.\n\nIt hides `uri`, and the values of keys and locks. The "
-         "journals "
-         "have what your scripts have printed, so read the file before you send it.",
+     .details = report_details,
      .examples = "  raftctl report\n"
                  "  raftctl report --unit billing\n",
      .run = report_run},

@@ -392,6 +392,11 @@ static void follow_ties(struct call *call)
 }
 
 /* The next step may run in a later turn. A read is still linearizable then. */
+const struct call *calls_find(const struct calls *calls, uint64_t token)
+{
+    return calls->slots[token >> 32U].call;
+}
+
 void calls_answer(struct calls *calls, struct node_answer *answer)
 {
     struct call *call = calls->slots[answer->token >> 32U].call;

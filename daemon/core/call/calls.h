@@ -36,7 +36,8 @@ void calls_replace_users(struct calls *calls,
 void calls_begin(struct calls *calls, mono_ms now);
 void calls_start(struct call *call); /* runs its first step, which may end it */
 void calls_ask(struct calls *calls);
-bool calls_own(uint64_t token);                                     /* of an answer or a watch */
+bool calls_own(uint64_t token); /* of an answer or a watch */
+const struct call *calls_find(const struct calls *calls, uint64_t token); /* of an answer */
 void calls_answer(struct calls *calls, struct node_answer *answer); /* takes `found` and `leases` */
 void calls_wake(struct calls *calls, uint64_t token);               /* for each ready watch */
 void calls_run(struct calls *calls);

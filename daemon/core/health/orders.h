@@ -14,6 +14,8 @@ enum {
     ORDERS_BYTES_MAX = 32 << 10, /* of their encoding */
 };
 
+#define ORDER_NO_UID UINT32_MAX /* the client is not local */
+
 struct order {
     uint64_t id;     /* random */
     uint64_t number; /* above those of all orders that its member knew. The lowest one is dropped */

@@ -8,5 +8,6 @@
 fill_fn timeline_fill; /* these two are for `history`, with and without --all */
 render_fn timeline_render;
 run_fn report_run;
+extern const char history_details[], report_details[];
 
 #endif

@@ -289,7 +289,8 @@ static struct part journal(const char *title)
     return p;
 }
 
-/* With --unit, journalctl adds systemd's lines about a unit, and those about its core dumps. */
+/* With --unit, journalctl adds systemd's lines about a unit, and those about its core dumps. It
+ * fails if the journal has no such unit, as when raftd runs in a unit with another name. */
 static void write_units(struct report *r)
 {
     struct part p = journal("the journal of raftd's units, and of --unit");
@@ -298,7 +299,11 @@ static void write_units(struct report *r)
     for (uint32_t i = 0; i < r->inv->units.count; i++) {
         add_words(&p, WORDS("--unit", r->inv->units.text[i]));
     }
-    (void)write_part(r, &p);
+    if (!write_part(r, &p)) {
+        p = journal("the journal of raftd's process");
+        add_word(&p, "_COMM=raftd");
+        (void)write_part(r, &p);
+    }
 }
 
 /* raftctl logs a failed check in the unit of its application, which may have ended since. What an
@@ -386,7 +391,7 @@ static int print_result(const struct report *r, const char *path, struct ctl_err
 
 static void name_file(const struct utsname *host, char *out, size_t size)
 {
-    const time_t now = time(NULL);
+    const time_t now = (time_t)(mono_wall_ms() / 1000);
     char stamp[sizeof "20270104-223000"] = "";
     struct tm local;
 

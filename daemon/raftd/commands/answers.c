@@ -78,6 +78,7 @@ void commands_answer(struct server *s, struct node_answer *answers, uint32_t ans
 {
     for (uint32_t i = 0; i < answers_count; i++) {
         if (calls_own(answers[i].token)) {
+            commands_order_of_call(s, &answers[i]);
             calls_answer(&s->calls, &answers[i]);
         } else {
             answer_one(s, &answers[i]);

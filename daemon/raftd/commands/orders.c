@@ -27,8 +27,9 @@ static void log_order(void *server, const struct order *o)
                : has_failed  ? "an order has failed"
                              : "an order has succeeded",
                LOG_STR("command", o->command), LOG_STR("arguments", o->arguments),
-               LOG_STR("user", o->user), LOG_U64("uid", o->uid), LOG_U64("member", o->member),
-               LOG_STR("name", o->member_name),
+               LOG_STR("user", o->user),
+               o->uid == ORDER_NO_UID ? LOG_STR("uid", NULL) : LOG_U64("uid", o->uid),
+               LOG_U64("member", o->member), LOG_STR("name", o->member_name),
                LOG_STR("took", o->has_ended ? human_duration_text(o->took_ms).text : NULL),
                has_failed ? LOG_U64("status", o->status) : LOG_STR("status", NULL),
                LOG_STR("code", o->error),
@@ -94,16 +95,19 @@ static void copy_text(char *to, size_t size, const void *from, size_t from_size)
     to[taken] = '\0';
 }
 
-static struct order order_of(const struct server *s, const struct admin_call *call,
-                             const char *command)
+/* `who` is NULL for a client of the [api] port. `member`: 0, or the one that the order names. */
+static struct order order_of(const struct server *s, const struct credentials *who,
+                             const char *command, raft_id member)
 {
-    const struct credentials *who = admin_call_credentials(call);
     struct order o = {.at_ms = mono_wall_ms(),
                       .member = s->config->node_id,
-                      .uid = who->uid,
-                      .pid = (uint32_t)who->pid};
+                      .uid = who ? who->uid : ORDER_NO_UID,
+                      .pid = who ? (uint32_t)who->pid : 0};
 
+    entropy_fill(&o.id, sizeof o.id);
     (void)snprintf(o.member_name, sizeof o.member_name, "%s", node_member_name(s->node, o.member));
+    (void)snprintf(o.arguments, sizeof o.arguments, "%s",
+                   member ? node_label(s->node, member).text : "");
     copy_text(o.command, sizeof o.command, command, strlen(command));
     return o;
 }
@@ -119,15 +123,11 @@ static void set_end(struct order *o, uint64_t took_ms, int status, int code)
 void commands_order_begin(struct server *s, struct slot *slot, const struct admin_request *r,
                           raft_id member)
 {
-    struct order o = order_of(s, slot->call, r->command);
+    const struct order o = order_of(s, admin_call_credentials(slot->call), r->command, member);
 
     if (orders_is_under_way(&s->orders, o.member, o.pid)) {
         return; /* a step of that order */
     }
-    if (member) {
-        (void)snprintf(o.arguments, sizeof o.arguments, "%s", node_label(s->node, member).text);
-    }
-    entropy_fill(&o.id, sizeof o.id);
     slot->order = o.id;
     slot->ordered_at = s->now;
     note(s, &o);
@@ -139,6 +139,22 @@ void commands_order_end(struct server *s, const struct slot *slot, int code)
 
     if (slot->order && orders_find(&s->orders, o.id)) {
         set_end(&o, s->now - slot->ordered_at, code ? err_exit_ctl(code) : 0, code);
+        note(s, &o);
+    }
+}
+
+/* etcd's MoveLeader is the only call that changes the leader or the members. */
+void commands_order_of_call(struct server *s, const struct node_answer *a)
+{
+    const struct call *call = calls_find(&s->calls, a->token);
+
+    if (call->ask == ASK_TRANSFER && !a->more) {
+        struct order o = order_of(s, NULL, "move-leader", call->successor);
+
+        (void)snprintf(o.user, sizeof o.user, "%.50s at [api]",
+                       call->user ? call->user->name : "a client");
+        set_end(&o, s->now - call->began, a->code ? err_exit_ctl(a->code) : 0, a->code);
+        o.at_ms -= o.took_ms;
         note(s, &o);
     }
 }
@@ -157,7 +173,7 @@ static const char *check_order(const struct admin_request *r)
  * command itself. */
 static void run_order(void *server, struct admin_call *call, struct admin_request *r)
 {
-    struct order o = order_of(server, call, r->text);
+    struct order o = order_of(server, admin_call_credentials(call), r->text, 0);
     const uint64_t elapsed_ms = min_u64(r->run.elapsed_ms, o.at_ms);
 
     o.id = r->run.id;

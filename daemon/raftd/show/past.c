@@ -81,7 +81,7 @@ void show_past_problems(const struct server *s, bool has_rights, uint32_t most, 
             shown[count++] = p;
         }
     }
-    qsort((void *)shown, count, sizeof *shown, by_beginning);
+    qsort((void *)shown, count, sizeof(const struct past_problem *), by_beginning);
     jw_array(&j, "past_problems");
     for (uint32_t i = 0; i < count; i++) {
         put_problem(&j, shown[i], has_rights || s->config->http_show_locks);
@@ -102,7 +102,7 @@ static void put_order(struct jw *j, const struct server *s, const struct order *
     jw_str_or_null(j, "member_name", o->member_name);
     jw_bool(j, "member_left", !membership_find(raft_membership(node_raft(s->node)), o->member));
     jw_str_or_null(j, "user", has_rights ? o->user : NULL);
-    jw_u64_or_null(j, "uid", has_rights, o->uid);
+    jw_u64_or_null(j, "uid", has_rights && o->uid != ORDER_NO_UID, o->uid);
     jw_str(j, "result", !o->has_ended ? NULL : o->status ? "failed" : "succeeded");
     jw_u64_or_null(j, "status", o->has_ended, o->status);
     jw_str_or_null(j, "error", o->error);

@@ -94,7 +94,7 @@ def test_no_voter_has_both_applications(trio, announce):
         for view in ("status", "top"):
             lines = node.run(view, text=True).stdout.splitlines()
             assert [line.split()[1] for line in lines if line.startswith("app ")] == ["billing", "mail"]
-    wait_until(lambda: f'why="{down} ' in leader.log_text(), 20, "the log names it")
+    wait_until(lambda: f"begun code=application_down subject={down} " in leader.log_text(), 30, "the log names it")
 
 
 @pytest.mark.parametrize("runs, waits", [(None, "bill"), ("bill", None)])

@@ -6,9 +6,11 @@ import re
 
 import pytest
 from admin_socket import AdminSocket, relayed
+from gateway import Client
 from harness import BUILD, CALM, as_nobody, wait_until
 from viewing import SERVICE, noted
 from maintenance import maintain
+from new_hosts import found, grow
 from releases import change_to, each_version, make_old
 
 USER = pwd.getpwuid(os.geteuid()).pw_name
@@ -21,10 +23,10 @@ def orders(node, **options):
 
 def await_orders(node, *expected):
     """Each is a command and its result."""
-    def found():
+    def matching():
         now = orders(node)
         return now if [(order["command"], order["result"]) for order in now] == list(expected) else None
-    return wait_until(found, 30, f"n{node.id} has the orders {expected}")
+    return wait_until(matching, 30, f"n{node.id} has the orders {expected}")
 
 
 @pytest.mark.smoke
@@ -90,8 +92,23 @@ def test_a_request_of_another_client_is_an_order_too(trio):
         for request in (("drain", {}), ("undrain", {}), ("promote", {"member_id": 9})):
             admin.send(request)
             admin.reply()
-    found = await_orders(trio[2], ("drain", "succeeded"), ("undrain", "succeeded"), ("promote", "failed"))
-    assert (found[2]["arguments"], found[2]["user"], found[2]["uid"]) == ("node 9", None, os.geteuid())
+    *_, last = await_orders(trio[2], ("drain", "succeeded"), ("undrain", "succeeded"), ("promote", "failed"))
+    assert (last["arguments"], last["user"], last["uid"]) == ("node 9", None, os.geteuid())
+
+
+def test_a_move_by_a_client_of_etcd_is_an_order(api_trio):
+    target, other = api_trio.others(api_trio.leader())
+    api_trio.linked()
+    Client(other.api).ok("maintenance/transfer-leadership", {"targetID": target.id})
+    order, = await_orders(target, ("move-leader", "succeeded"))
+    assert (order["user"], order["uid"], order["member"]) == ("a client at [api]", None, other.id)
+    assert order["arguments"] == f"n{target.id} (node {target.id})"
+
+
+def test_a_new_member_knows_who_invited_it(make_cluster):
+    new = grow(found(make_cluster(0)))
+    order, = await_orders(new, ("invite", "succeeded"))
+    assert order["arguments"] == f"{new.name} {new.address}" and order["user"].endswith(USER)
 
 
 def test_a_report_of_an_order_is_checked(single):

@@ -114,7 +114,12 @@ def test_a_report_without_systemd_says_so(node):
     (node.dir / "bin/journalctl").unlink()
     done, sections = report(node, "--json", path="/nonexistent")
     missing = json.loads(done.stdout)["missing"]
-    assert len(missing) == 3 and all("journalctl" in line for line in missing) and "n1" in sections["raftctl status"]
+    assert len(missing) == 4 and all("journalctl" in line for line in missing) and "n1" in sections["raftctl status"]
+
+
+def test_a_raftd_outside_its_unit_has_its_log_in_the_report(node):
+    set_journalctl(node, '#!/bin/sh\ncase "$*" in *--unit*) exit 1;; *_COMM=raftd) echo found;; esac\n')
+    assert section(report(node)[1], "raftd's process") == "found"
 
 
 def test_a_slow_journal_shows_progress_and_a_long_one_is_cut(node):
