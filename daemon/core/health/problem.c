@@ -61,9 +61,10 @@ uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t mem
 
 struct problem_name problem_name(struct cursor subject)
 {
+    enum { CHARACTER_MAX = 4 }; /* bytes */
     struct problem_name name = {""};
 
-    for (size_t used = 0; subject.left && used + sizeof "%XXX" <= sizeof name.text;) {
+    for (size_t used = 0; subject.left && used + CHARACTER_MAX < sizeof name.text;) {
         const uint8_t *next = subject.data;
         const size_t size = *next < 0x80 ? 1 : utf8_sequence(next, subject.left);
         const bool is_plain = size && *next != '%' && !utf8_is_control(utf8_decode(next, size));
@@ -93,10 +94,12 @@ static void set_advice(struct problem *p, const char *advice)
     static const char mark[] = "NAME";
     struct buf text = BUF_INIT;
 
-    for (const char *at; p->subject[0] && (at = strstr(advice, mark)); advice = at + strlen(mark)) {
-        buf_printf(&text, "%.*s%s", (int)(at - advice), advice, p->subject);
+    while (*advice) {
+        const bool is_mark = p->subject[0] && strncmp(advice, mark, strlen(mark)) == 0;
+
+        buf_put(&text, is_mark ? p->subject : advice, is_mark ? strlen(p->subject) : 1);
+        advice += is_mark ? strlen(mark) : 1;
     }
-    buf_put_str(&text, advice);
     copy_text(p->advice, sizeof p->advice, &text);
     buf_done(&text);
 }

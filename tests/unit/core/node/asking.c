@@ -128,3 +128,33 @@ struct blob *rig_put(const char *key, const char *value)
     mem_free(txn);
     return bytes;
 }
+
+/* ---- Declared in fixture.h ---- */
+
+const struct raft_member *rig_member(const struct rig *g, raft_id at, raft_id id)
+{
+    return membership_find(raft_membership(node_raft(g->nodes[at])), id);
+}
+
+struct node_public rig_public(const struct rig *g, raft_id id)
+{
+    struct node_public p;
+
+    node_public_get(g->nodes[id], g->now, &p);
+    return p;
+}
+
+struct raft_view rig_view(const struct rig *g, raft_id id)
+{
+    struct raft_view v;
+
+    raft_view_get(node_raft(g->nodes[id]), &v);
+    return v;
+}
+
+void rig_retire(struct rig *g, raft_id id, mono_ms timeout)
+{
+    node_begin(g->nodes[id], g->now, 0);
+    node_retire(g->nodes[id], g->now + timeout);
+    rig_run(g, 1);
+}

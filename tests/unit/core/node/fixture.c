@@ -775,33 +775,3 @@ void rig_grow_at_level_1(struct rig *g, uint32_t count, uint32_t voters)
     g->configure = NULL;
     grow(g, voters);
 }
-
-/* ---- Reads and writes ---- */
-
-const struct raft_member *rig_member(const struct rig *g, raft_id at, raft_id id)
-{
-    return membership_find(raft_membership(node_raft(g->nodes[at])), id);
-}
-
-struct node_public rig_public(const struct rig *g, raft_id id)
-{
-    struct node_public p;
-
-    node_public_get(g->nodes[id], g->now, &p);
-    return p;
-}
-
-struct raft_view rig_view(const struct rig *g, raft_id id)
-{
-    struct raft_view v;
-
-    raft_view_get(node_raft(g->nodes[id]), &v);
-    return v;
-}
-
-void rig_retire(struct rig *g, raft_id id, mono_ms timeout)
-{
-    node_begin(g->nodes[id], g->now, 0);
-    node_retire(g->nodes[id], g->now + timeout);
-    rig_run(g, 1);
-}

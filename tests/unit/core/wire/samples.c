@@ -320,21 +320,6 @@ static void sample_change_reply(struct prng *p, struct peer_change_reply *out)
     sample_text(p, out->why, sizeof out->why);
 }
 
-static struct peer_links sample_links(struct prng *p)
-{
-    struct peer_links links = {.is_told = prng_chance(p, 700000)};
-
-    if (links.is_told) {
-        links.membership = sample_number(p);
-        links.count = (uint16_t)prng_range(p, 0, PEER_LINKS_MAX + 1);
-        links.lasting = (1U << links.count) - (1U << prng_range(p, 0, links.count + 1U));
-    }
-    for (uint32_t i = 0; i < links.count; i++) {
-        links.ids[i] = (raft_id)prng_range(p, 1, UINT32_MAX);
-    }
-    return links;
-}
-
 static void sample_progress(struct prng *p, struct peer_progress *out)
 {
     *out = (struct peer_progress){
