@@ -14,10 +14,10 @@
       "Start the voters that are missing, or repair the network. If they are lost for good, see man raftd-recovery.") \
     X(NO_LEADER, "no_leader", CLUSTER, CRITICAL, 10, PROBLEM_HEADLINE, \
       "Enough voters answer, but they elect no leader.", \
-      "Run raftctl status on each voter, and repair the disk or the link that it names. If the hosts are slow, raise election_timeout.") \
+      "Run raftctl status on each voter, and repair the disk or the link that it names. If the hosts are slow, raise election_timeout on all members, and restart them.") \
     X(NO_CLAIM, "no_claim", MEMBER, CRITICAL, 10, PROBLEM_DEGRADES, \
       "The leader may not act, because the other voters do not answer in time.", \
-      "Repair the disks and the links of the voters. If the hosts are slow, raise election_timeout.") \
+      "Repair the disks and the links of the voters. If the hosts or the links are slow, raise election_timeout on all members, and restart them.") \
     X(TWO_CLUSTERS, "two_clusters", CLUSTER, CRITICAL, 0, PROBLEM_DEGRADES | PROBLEM_LOCAL, \
       "The hosts form two clusters, so each service can run twice.", \
       "Stop the clients, and keep one of the two clusters: see man raftd-recovery.") \
@@ -26,7 +26,7 @@
       "Rebuild them, or they may form a second cluster: on each of those hosts, stop raftd and run raftctl reset --force. Then add them again: see man raftd-recovery.") \
     X(QUOTA_FULL, "quota_full", CLUSTER, CRITICAL, 0, PROBLEM_DEGRADES | PROBLEM_LOCAL, \
       "The data has reached storage.state_max_bytes, so new keys are refused.", \
-      "Delete keys or leases, or raise storage.state_max_bytes on all members.") \
+      "Delete keys or leases, or raise storage.state_max_bytes on all members and restart them.") \
     X(SETTINGS_DIFFER, "settings_differ", CLUSTER, WARNING, 0, PROBLEM_IN_LINE, \
       "A setting that has to be the same on all members is not.", \
       "Give it the same value in each raftd.conf, and reload or restart those members.") \
@@ -70,7 +70,7 @@
     \
     X(NOT_MEMBER, "not_member", MEMBER, WARNING, 10, PROBLEM_HEADLINE, \
       "This node is in no cluster: not yet, or no longer.", \
-      "Form a cluster, or add this node to one. If the node was removed, run raftctl reset on it.") \
+      "Form a cluster with raftctl init, or add this node to one with raftctl invite or add-server. If the node was removed, stop raftd, and run raftctl reset there.") \
     X(MEMBER_CUT_OFF, "member_cut_off", MEMBER, CRITICAL, 10, PROBLEM_HEADLINE, \
       "This member cannot reach the leader or the voters, so it cannot serve its clients.", \
       "Let the firewall pass the connections from NAME to the other members.") \
@@ -110,7 +110,7 @@
       "Free space on the file system of data_dir on NAME.") \
     X(DISK_SLOW, "disk_slow", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
       "A member's disk is so slow that elections may fail.", \
-      "Take other load off the disk of NAME, or raise election_timeout on all members.") \
+      "Take other load off the disk of NAME, or raise election_timeout on all members and restart them. This warning ends 10 s after the last slow write.") \
     X(FILES_LOST, "files_lost", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
       "The files of a running member were deleted, moved, replaced or cut short.", \
       "Do not restart raftd on NAME yet. If the files were only moved or hidden, put them back. Otherwise run raftctl backup FILE, on the leader if there is one. Then rebuild NAME, or restore that backup if no majority has its files: see \"Lost or damaged files\" in man raftd-recovery.") \

@@ -143,7 +143,16 @@ static void find_differences(const struct look *l)
     buf_done(&all);
 }
 
-/* Without a leader's report, the findings of the other members may be outdated. */
+/* Without a leader's report, the findings of the other members may be outdated. So is the missing
+ * lease of a member that no longer leads. That leader itself lists no_leader. */
+static bool is_listed(const struct look *l, const struct peer_finding *f)
+{
+    if (f->code == PROBLEM_NO_CLAIM) {
+        return f->member == l->public.leader;
+    }
+    return f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self);
+}
+
 void members_find(const struct look *l)
 {
     const struct peer_finding *f;
@@ -152,7 +161,7 @@ void members_find(const struct look *l)
         struct problem_draft draft = look_draft_on(l, f->code, f->member);
 
         draft.is_minor = f->code == PROBLEM_LIMIT_REACHED; /* any local user can connect */
-        if (f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self)) {
+        if (is_listed(l, f)) {
             problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);
         }
     }

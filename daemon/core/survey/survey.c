@@ -53,6 +53,20 @@ static void judge(const struct look *l, struct buf *line)
     buf_done(&sentences.services);
 }
 
+/* Tells the followers that their leader has had no lease for a while. They hear that leader, so they
+ * would find nothing wrong. */
+static void note_lease(struct survey *survey, struct node *node, const struct look *l)
+{
+    enum { PATIENCE_MS = 3000 }; /* a new leader needs a commit first */
+    const bool lacks = l->public.state == NODE_LEADER && !l->public.leader;
+
+    if (!lacks || !survey->unleased_since) {
+        survey->unleased_since = lacks ? l->in->now : 0;
+    }
+    const bool has_lasted = lacks && l->in->now >= survey->unleased_since + PATIENCE_MS;
+    node_set_finding(node, PROBLEM_NO_CLAIM, has_lasted ? l->public.reason : NULL);
+}
+
 void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
                  struct survey_result *out, struct buf *line)
 {
@@ -66,6 +80,7 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
 
     node_public_get(node, in->now, &l.public);
     node_health_get(node, in->now, &out->members);
+    note_lease(survey, node, &l);
     out->applications_down = 0;
     l.list->count = l.list->left_out = 0;
     l.list->degrades = false;

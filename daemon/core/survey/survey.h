@@ -14,7 +14,8 @@
 enum { SURVEY_LOOK_MS = 500 }; /* the caller looks at least this often */
 
 struct survey {
-    raft_term term; /* at the last look with a leader's report */
+    raft_term term;         /* at the last look with a leader's report */
+    mono_ms unleased_since; /* this node has led without a lease since then; 0: it does not */
 };
 
 struct survey_input {

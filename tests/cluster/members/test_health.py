@@ -6,6 +6,7 @@ import subprocess
 import pytest
 from api_users import line as user_line
 from harness import CALM, ELECTION_TIMEOUT_S, wait_until
+from problems import await_end, await_problem
 from views import all_agree, all_say, healthy, verdict
 
 T = ELECTION_TIMEOUT_S
@@ -52,6 +53,7 @@ def test_every_node_reports_a_frozen_member(brisk, role):
     assert not logged(frozen, "code=member_silent"), "its own pause is not the silence of another member"
 
 
+@pytest.mark.problem("no_quorum")
 def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
     leader = brisk.leader()
     missing = brisk.others(leader)
@@ -68,8 +70,10 @@ def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
     lost = wait_until(lambda: logged(leader, "begun code=no_quorum"), 15, "the loss is logged")
     assert re.search(r" error +raftd: ", lost[0]) and "man raftd-recovery" in lost[0]
     assert all(logged(leader, f"begun code=member_silent subject=n{n.id} ") for n in missing)
+    assert "Start the voters that are missing" in await_problem(leader, "no_quorum", severity="critical")["advice"]
     for node in missing:
         node.resume()
+    await_end(leader, "no_quorum")
     healthy(brisk)
     back = wait_until(lambda: logged(leader, "ended code=no_quorum"), 10, "the end of the loss is logged")
     assert re.search(r" notice +raftd: .* lasted=\d", back[0])

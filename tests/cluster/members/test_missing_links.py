@@ -3,6 +3,7 @@ import pytest
 from exec_jobs import Exec
 from harness import wait_until
 from lock_jobs import holding
+from problems import await_end, await_problem
 from proxy import behind_proxies
 from views import leader_of, metrics
 
@@ -21,12 +22,14 @@ def walled(make_cluster):
 
 
 @pytest.mark.smoke
+@pytest.mark.problem("link_missing")
 def test_each_view_names_the_pair(walled):
     leader, first, second, proxies = walled
     proxy = proxies[second.id]
     proxy.cut(first.id)
     for node in (leader, first, second):
         wait_until(lambda: b"cannot reach" in node.run("health").stdout, 30, "the link is missed")
+        assert "firewall" in await_problem(node, "link_missing", f"n{first.id}", "warning")["advice"]
         status = node.ok("status")
         assert (status["health"]["status"], status["health"]["tolerates"]) == ("degraded", 0)
         assert status["quorum"]["failure_tolerance"] == 0
@@ -41,6 +44,7 @@ def test_each_view_names_the_pair(walled):
     assert refusal.returncode
     assert f"n{first.id} (node {first.id}) cannot reach n{second.id} (node {second.id})" in str(refusal)
     proxy.cut_from = None
+    await_end(second, "link_missing")
     wait_until(lambda: second.run("health").returncode == 0, 30, "the cluster is healthy again")
 
 
@@ -66,6 +70,7 @@ def test_health_waits_for_a_link_that_has_just_gone_down(walled):
     assert leader.run("health").returncode == 1
 
 
+@pytest.mark.problem("member_cut_off")
 def test_a_follower_that_cannot_reach_its_leader_is_not_ready(walled):
     leader, first, _, proxies = walled
     proxies[leader.id].cut(first.id)
@@ -73,5 +78,7 @@ def test_a_follower_that_cannot_reach_its_leader_is_not_ready(walled):
     wait_until(lambda: words in first.run("health", text=True).stdout, 30, "the link is missed")
     assert first.run("health", "--tolerates", "0").returncode == 1
     assert first.get("/readyz").status == 503
+    assert "firewall" in await_problem(first, "member_cut_off", f"n{first.id}")["advice"]
     proxies[leader.id].cut_from = None
+    await_end(first, "member_cut_off")
     wait_until(lambda: first.get("/readyz").status == 200, 30, "the node is ready again")

@@ -5,6 +5,7 @@ from exec_jobs import FAILED, LOST
 from gateway import Client, b64
 from harness import CALM
 from lock_jobs import finish, holding, run, waiting
+from problems import await_end, await_problem
 from releases import later_versions, make_old
 from views import all_say
 
@@ -70,6 +71,7 @@ def test_leases_stop_no_lock_and_locks_end_at_the_reserve(make_cluster):
     assert status == FAILED and "more than storage.state_max_bytes" in out
 
 
+@pytest.mark.problem("quota_full", "settings_differ")
 def test_each_member_reports_the_quota_of_the_leader(make_cluster):
     cluster = make_cluster(3, options=SMALL).formed()
     leader = cluster.leader()
@@ -86,8 +88,14 @@ def test_each_member_reports_the_quota_of_the_leader(make_cluster):
             "or raise storage.state_max_bytes on all nodes")
         assert 'raftd_health{status="degraded"} 1' in node.get("/metrics").text
         assert node.get("/readyz").status == 200
+        assert "Delete keys" in await_problem(node, "quota_full", severity="critical")["advice"]
     leader.ok("del", "fill15")
     all_say(cluster, 0, differs, 30)
+    await_end(larger, "quota_full")
+    assert "the same value" in await_problem(leader, "settings_differ", severity="warning")["advice"]
+    del larger.options["storage.state_max_bytes"]
+    larger.restart()
+    await_end(leader, "settings_differ")
 
 
 @later_versions

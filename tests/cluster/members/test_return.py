@@ -7,6 +7,7 @@ import pytest
 from certs import Certs
 from harness import CALM, EXIT_CONFIG, RAFTD, wait_until
 from maintenance import add_check, is_untouched, maintain
+from problems import await_end, await_problem
 from timers import clock_at
 
 AT_ONCE = ("--wait-timeout", "0")
@@ -33,6 +34,7 @@ def set_clock(node, offset):
 
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftd")
+@pytest.mark.problem("tls_refused")
 def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
     cluster, certs = make_cluster(3, options=CALM), Certs(tmp_path / "certs", ids="1,2")
     certs.make("3", "--days", "400")
@@ -49,6 +51,9 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
         set_clock(three, offset)
         assert health_says(one, f"n3 (node 3) cannot make a new connection: {words}") == 1
     stays(one, "cannot connect again to n3 (node 3)")
+    assert "Correct the clock of n3" in await_problem(one, "tls_refused", "n3")["advice"]
+    set_clock(three, "+0")
+    await_end(one, "tls_refused")
 
     for node in cluster:
         set_clock(node, "+500d")

@@ -11,6 +11,7 @@ from inject import Attached
 from key_watches import KeyWatch
 from needs import needs_strace
 from offline import write
+from problems import await_end, await_problem
 
 
 def health(node):
@@ -31,6 +32,7 @@ def has_said(raftctl, words):
 @pytest.mark.smoke
 @pytest.mark.slow
 @needs_strace
+@pytest.mark.problem("member_behind", "disk_stalled")
 def test_a_follower_whose_disk_hangs(make_cluster):
     cluster = make_cluster(3, api=True, options={"raft.shutdown_transfer_timeout": "500ms"}).formed()
     leader = cluster.leader()
@@ -54,6 +56,8 @@ def test_a_follower_whose_disk_hangs(make_cluster):
             verdict = sick.ctl("health", "--tolerates", 0)
             assert verdict.code == 1 and "cannot apply" in sick.status()["health"]["summary"]
             assert Client(sick.api).ok("maintenance/status")["errors"]
+            for node, code in ((sick, "member_behind"), (leader, "disk_stalled")):
+                assert "repair" in await_problem(node, code, f"n{sick.id}")["advice"].lower()
 
             assert waiters[1].receive().obj["fence"] == held["fence"] + 2
             with pytest.raises(ConnectionError):
@@ -66,4 +70,6 @@ def test_a_follower_whose_disk_hangs(make_cluster):
             assert failure(Client(sick.api).call("kv/range", {"key": b64("k")})) == (503, "request timed out")
         assert raftctls[0].take(1) == [("put", "last")]
         wait_until(lambda: health(sick) == {200}, 30, "the node is healthy again")
+        await_end(sick, "member_behind")
+        await_end(leader, "disk_stalled")
         assert contestants(sick) == 1

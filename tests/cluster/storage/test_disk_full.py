@@ -6,6 +6,7 @@ import pytest
 from harness import CALM, wait_until
 from inject import Attached
 from needs import needs_strace
+from problems import await_end, await_problem
 from small_disk import disk_state, put_data_on
 
 VALUE = "v" * 100_000
@@ -103,6 +104,7 @@ def test_deletes_still_work_if_the_leader_has_the_slowest_of_the_full_disks(smal
     assert leader.ok("del", acked[0])["deleted"] == 1
 
 
+@pytest.mark.problem("disk_low")
 def test_the_log_says_what_status_says_before_a_write_needs_the_space(small_disks, make_cluster):
     disk = small_disks(1)[0]
     cluster = make_cluster(1, options=CALM)
@@ -111,8 +113,10 @@ def test_the_log_says_what_status_says_before_a_write_needs_the_space(small_disk
     disk.fill()
     wait_until(lambda: disk_state(node) == "low", 20, "status says low")
     assert "the disk is low: only raftd's reserve is left" in node.log_text() and "free_bytes=" in node.log_text()
+    assert "Free space" in await_problem(node, "disk_low", "n1", "warning")["advice"]
     disk.empty()
     wait_until(lambda: disk_state(node) == "ok", 20, "status says ok")
+    await_end(node, "disk_low")
     assert "the disk has space again" in node.log_text() and "puts are refused" not in node.log_text()
 
 
