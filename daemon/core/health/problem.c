@@ -89,16 +89,17 @@ static void copy_text(char *to, size_t size, struct buf *from)
     to[used] = 0;
 }
 
-static void set_advice(struct problem *p, const char *advice)
+/* Copies the table's pattern, with the subject in place of each NAME. */
+static void set_advice(struct problem *p, const char *pattern)
 {
     static const char mark[] = "NAME";
     struct buf text = BUF_INIT;
 
-    while (*advice) {
-        const bool is_mark = p->subject[0] && strncmp(advice, mark, strlen(mark)) == 0;
+    while (*pattern) {
+        const bool is_mark = p->subject[0] && strncmp(pattern, mark, strlen(mark)) == 0;
 
-        buf_put(&text, is_mark ? p->subject : advice, is_mark ? strlen(p->subject) : 1);
-        advice += is_mark ? strlen(mark) : 1;
+        buf_put(&text, is_mark ? p->subject : pattern, is_mark ? strlen(p->subject) : 1);
+        pattern += is_mark ? strlen(mark) : 1;
     }
     copy_text(p->advice, sizeof p->advice, &text);
     buf_done(&text);
