@@ -104,6 +104,21 @@ def test_the_old_side_can_be_kept(make_cluster, tmp_path):
         await_end(node, "two_clusters")
 
 
+def test_a_recovery_beside_the_running_old_side_stops_no_member(make_cluster, tmp_path):
+    """Node 5 follows the old leader again, before node 4 has told it of the recovery."""
+    cluster, lost, left = five(make_cluster, tmp_path)
+    for node in left:
+        node.stop()
+    assert recover(left[0], 4, 5).code == 0
+    leader = cluster.leader(lost)
+    left[1].start()
+    cluster.leader([*lost, left[1]])
+    left[0].start()
+    await_two_clusters(cluster)
+    wait_until(lambda: silent_ms(leader, left[0]) > 12000 * ELECTION_TIMEOUT_S, 20, "a hand-over would be due")
+    assert cluster.leader(lost) is leader and all(node.is_running() for node in cluster)
+
+
 @with_each(VERSIONS[-1:])
 def test_the_recovered_side_finds_a_cluster_of_an_earlier_release(make_cluster, tmp_path, old):
     cluster, lost, left = five(make_cluster, tmp_path, old=old)

@@ -425,7 +425,7 @@ static bool is_worth_a_detour(const struct node *n, raft_id id)
 }
 
 /* Lists the voters that would give the most members a leader. Returns one of those members; 0:
- * there is none. */
+ * there is none. A voter that also reaches a second cluster must not lead, because the logs differ. */
 static raft_id list_better_linked(const struct node *n, raft_id *out)
 {
     raft_id voters[RAFT_VOTERS_MAX];
@@ -433,7 +433,7 @@ static raft_id list_better_linked(const struct node *n, raft_id *out)
     struct link_gain best = {0};
     uint32_t listed = 0;
 
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count && !refusals_survivor(n, n->now); i++) {
         const struct link_gain gain = link_reports_gain(n, voters[i]);
 
         if (!keeps_applications(n, voters[i]) && !is_worth_a_detour(n, gain.member)) {

@@ -126,6 +126,36 @@ static void the_old_side_keeps_its_writes_and_outlasts_an_election(void **state)
     rig_done(&g);
 }
 
+static bool refused_by_node_4(raft_id from, const char *address)
+{
+    const raft_id to = (raft_id)(address[1] - '0');
+
+    return (from != 4 && to != 4) || from == 5 || to == 5;
+}
+
+/* Node 5 has not learned of the recovery, and has links to both sides. As their leader, it would join
+ * two logs that differ. */
+static void the_old_leader_does_not_hand_over_to_a_member_of_both_sides(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 5, 5);
+    g.reaches = refused_by_node_4;
+    for (raft_id id = 1; id <= 3; id++) {
+        rig_close_link(&g, id, 4);
+        rig_close_link(&g, 4, id);
+    }
+    for (int dial = 0; dial < 30; dial++) {
+        node_refused(
+            g.nodes[1], 4,
+            &(struct peer_refusal){.code = -RD_EREMOVED, .cluster = rig_view(&g, 1).cluster});
+        rig_run(&g, PEER_DIAL_MS);
+    }
+    assert_true(rig_public(&g, 1).is_leader && rig_public(&g, 1).has_two_clusters);
+    rig_done(&g);
+}
+
 static void without_a_leader_they_are_listed_while_they_run(void **state)
 {
     (void)state;
@@ -202,6 +232,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_members_of_both_sides_report_until_one_side_stops),
         cmocka_unit_test(the_old_side_keeps_its_writes_and_outlasts_an_election),
+        cmocka_unit_test(the_old_leader_does_not_hand_over_to_a_member_of_both_sides),
         cmocka_unit_test(without_a_leader_they_are_listed_while_they_run),
         cmocka_unit_test(one_call_for_each_start_shows_no_leader_and_is_remembered),
         cmocka_unit_test(a_member_that_is_slow_to_learn_of_its_removal_is_no_cluster),
