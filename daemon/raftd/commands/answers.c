@@ -54,6 +54,12 @@ static void run_answer(struct server *s, struct slot *slot, const struct node_an
     slot->answer(s, slot);
 }
 
+/* Does a backup go on after a failed read? It does if the memory may have the last copy of the data. */
+static bool is_rescue(const struct server *s)
+{
+    return server_files_verdict(s) && state_index(node_state(s->node)) > 0;
+}
+
 /* ---- Requests that the node has finished ---- */
 
 static void answer_one(struct server *s, const struct node_answer *a)
@@ -63,7 +69,7 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (!slot) {
         return; /* cancelled while the answer was on its way */
     }
-    if (a->code && !slot->is_view && !(slot->backup && commands_backup_is_rescue(s))) {
+    if (a->code && !slot->is_view && !(slot->backup && is_rescue(s))) {
         char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
         node_add_names(s->node, why, sizeof why);

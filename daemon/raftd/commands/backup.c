@@ -17,11 +17,6 @@ enum {
 static const char unreadable[] =
     "this node cannot read its state on disk (its log says why): back up from another member";
 
-bool commands_backup_is_rescue(const struct server *s)
-{
-    return server_files_verdict(s) && state_index(node_state(s->node)) > 0;
-}
-
 /* Can the cluster write without this node? Then other members have sound files. */
 static bool has_sound_majority(const struct server *s)
 {

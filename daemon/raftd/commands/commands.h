@@ -121,8 +121,6 @@ void commands_orders_receive(struct server *s, raft_id from, const struct blob *
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 
 /* backup.c: sends the rows on disk to a client, as fast as the client reads. */
-/* Does a backup go on after a failed read? It does if the memory may have the last copy of the data. */
-bool commands_backup_is_rescue(const struct server *s);
 void commands_backups_turn(struct server *s);
 mono_ms commands_backups_due(const struct server *s); /* UINT64_MAX: there are none */
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/err.h"
 #include "base/log.h"
 #include "base/minmax.h"
 #include "core/state/audit.h"
@@ -222,6 +223,16 @@ void server_files_open(struct server *s)
     f->look.errand = errand_open(s->base, "raftd-files", run_look, &f->look.job);
     f->scrub_every_ms = test_ms ? test_ms : SCRUB_EVERY_MS;
     f->scrub_at = s->now + (test_ms ? test_ms : SCRUB_FIRST_MS);
+}
+
+/* The files are valid as they are, so a disk that does not answer must not keep the process from
+ * ending. */
+_Noreturn void server_end_without_read(const struct server *s)
+{
+    log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
+              LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", SERVER_READ_WAIT_MS),
+              LOG_STR("do", "check the disk and the kernel log"));
+    log_exit(RD_EXIT_IO);
 }
 
 void server_files_close(struct server *s)

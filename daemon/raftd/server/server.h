@@ -289,7 +289,6 @@ bool server_snapshot_is_ready(void *snapshot);      /* its next piece has been r
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
 void server_snapshot_close(void *server, void *snapshot);
 void server_snapshots_turn(struct server *s); /* frees closed ones whose last read has ended */
-_Noreturn void server_end_without_read(const struct server *s); /* one hangs at a stop */
-void server_snapshots_end(struct server *s); /* waits for these, before the store is closed */
+void server_snapshots_end(struct server *s);  /* waits for these, before the store is closed */
 
 #endif

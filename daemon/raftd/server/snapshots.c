@@ -186,16 +186,6 @@ void server_snapshots_turn(struct server *s)
     free_closed(s, 0);
 }
 
-/* The files are valid as they are, so a disk that does not answer must not keep the process from
- * ending. */
-_Noreturn void server_end_without_read(const struct server *s)
-{
-    log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
-              LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", SERVER_READ_WAIT_MS),
-              LOG_STR("do", "check the disk and the kernel log"));
-    log_exit(RD_EXIT_IO);
-}
-
 void server_snapshots_end(struct server *s)
 {
     free_closed(s, SERVER_READ_WAIT_MS);
