@@ -452,3 +452,124 @@ tests:
             exp_annotations:
               summary: "A lock changes its holder often"
               description: "In the last 10 minutes, 5 holders have failed, or the lock has got a new holder 60 times. raftctl history --lock NAME shows the reasons."
+
+  - name: a renamed host dies, and its last name outlasts its metrics; c is of 0.8.0, and tells no name
+    interval: 1m
+    input_series:
+      - {series: 'up{job="raftd",instance="a"}', values: '1x30'}
+      - {series: 'up{job="raftd",instance="b"}', values: '1x4 0x26'}
+      - {series: 'up{job="raftd",instance="c"}', values: '1x4 0x26'}
+      - {series: 'raftd_node_info{job="raftd",instance="b",id="512950",member="former"}', values: '1x2 stale'}
+      - {series: 'raftd_node_info{job="raftd",instance="b",id="512950",member="web2"}', values: '_x3 1 1 stale'}
+      - {series: 'raftd_member_info{job="raftd",instance="a",id="512950",member="web2"}', values: '1x30'}
+      - {series: 'raftd_member_answers{job="raftd",instance="a",id="512950"}', values: '1x4 0x26'}
+      - {series: 'raftd_member_answers{job="raftd",instance="a",id="7"}', values: '1x4 0x26'}
+      - {series: 'raftd_membership_pending{job="raftd",instance="a"}', values: '1x30'}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: RaftdDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: raftd, instance: b}
+            exp_annotations:
+              summary: "raftd on web2 at b does not answer"
+              description: &down "The cluster works while a majority runs. See systemctl status raftd on that host."
+          - exp_labels: {severity: warning, job: raftd, instance: c}
+            exp_annotations: {summary: "raftd on c does not answer", description: *down}
+      - eval_time: 25m
+        alertname: RaftdMemberSilent
+        exp_alerts:
+          - exp_labels: {severity: warning, id: "512950"}
+            exp_annotations:
+              summary: "raftd member web2 does not answer"
+              description: &silent "raftctl status on any node shows for how long. The member may be stopped, frozen, or cut off."
+          - exp_labels: {severity: warning, id: "7"}
+            exp_annotations: {summary: "raftd member 7 does not answer", description: *silent}
+      - eval_time: 25m
+        alertname: RaftdMembershipPending
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "A change of the raftd membership is not committed: no answer from web2"
+              description: "The change needs a majority of the voters. raftctl status shows the members that do not answer."
+
+  - name: the names of a leader without a claim, of a member in maintenance, and of the ends of a link
+    interval: 1m
+    input_series:
+      - {series: 'raftd_has_leader{job="raftd",instance="a"}', values: '1x5'}
+      - {series: 'raftd_is_leader{job="raftd",instance="a"}', values: '0x5'}
+      - {series: 'raftd_leader_id{job="raftd",instance="a"}', values: '1018291370x5'}
+      - {series: 'raftd_member_info{job="raftd",instance="a",id="1018291370",member="web1"}', values: '1x5'}
+      - {series: 'raftd_member_info{job="raftd",instance="a",id="2",member="web2"}', values: '1x5'}
+      - {series: 'raftd_member_link_missing{job="raftd",instance="a",id="2",to="1018291370"}', values: '1x5'}
+      - {series: 'raftd_maintenance_seconds{job="raftd",instance="a"}', values: '4000x5'}
+      - {series: 'raftd_maintenance_info{job="raftd",instance="a",id="2",member="web2"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RaftdNobodyClaims
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "raftd has the leader web1, but no node may act as leader"
+              description: "Perhaps Prometheus cannot reach the leader: see raftd_leader_id. Otherwise raftctl status on the leader shows why it may not act."
+      - eval_time: 3m
+        alertname: RaftdLinkMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, id: "2", to: "1018291370"}
+            exp_annotations:
+              summary: "raftd's web2 cannot reach web1"
+              description: "The two nodes need that link when one of them leads. Run raftctl status on the first of them: it says why the link is down."
+      - eval_time: 3m
+        alertname: RaftdMaintenanceUnfinished
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "web2 has been in maintenance for more than an hour"
+              description: "Until that ends, no other member can begin a maintenance. raftctl status names the member. Repair that host and run raftctl undrain there. If it will not return soon, run raftctl maintain --release MEMBER."
+
+  - name: one alert for each critical problem; the lost quorum of c counts only when a and b have stopped, too
+    interval: 1m
+    input_series:
+      - {series: 'raftd_health{job="raftd",instance="a",status="degraded"}', values: '1x4 stale'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="lock_down",subject="db",severity="critical"}', values: '1x4 stale'}
+      - {series: 'raftd_problem{job="raftd",instance="b",code="lock_down",subject="db",severity="critical"}', values: '1x4 stale'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="member_silent",subject="c",severity="warning"}', values: '1x4 stale'}
+      - {series: 'raftd_problem{job="raftd",instance="c",code="no_quorum",severity="critical"}', values: '1x10'}
+    alert_rule_test:
+      - eval_time: 15s
+        alertname: RaftdCriticalProblem
+        exp_alerts:
+          - exp_labels: {severity: critical, code: lock_down, subject: db}
+            exp_annotations:
+              summary: "raftd has the critical problem lock_down: db"
+              description: &critical "Clients suffer now, or data is in danger. raftctl status shows the cause, and what to do."
+      - eval_time: 6m
+        alertname: RaftdCriticalProblem
+        exp_alerts:
+          - exp_labels: {severity: critical, code: no_quorum}
+            exp_annotations: {summary: "raftd has the critical problem no_quorum", description: *critical}
+
+  - name: a warning has one alert, which is the earlier one if there is any
+    interval: 1m
+    input_series:
+      - {series: 'raftd_has_leader{job="raftd",instance="a"}', values: '1x20'}
+      - {series: 'raftd_lock_no_standby{job="raftd",instance="a",lock="db"}', values: '1x20'}
+      - {series: 'raftd_lock_abandoned{job="raftd",instance="a",lock="mail"}', values: '1x20'}
+      - {series: 'raftd_state{job="raftd",instance="c",state="removed"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="lock_no_standby",subject="db",severity="warning"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="lock_no_standby",subject="vip",severity="warning"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="lock_stopped",subject="mail",severity="warning"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="member_silent",subject="web3",severity="warning"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="a",code="backup_failed",subject="web1",severity="warning"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="b",code="backup_failed",subject="web1",severity="warning"}', values: '1x20'}
+      - {series: 'raftd_problem{job="raftd",instance="c",code="not_member",subject="web4",severity="warning"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RaftdWarning}
+      - eval_time: 11m
+        alertname: RaftdWarning
+        exp_alerts:
+          - exp_labels: {severity: warning, code: backup_failed, subject: web1}
+            exp_annotations:
+              summary: "raftd has the warning backup_failed: web1"
+              description: &warning "raftctl status shows the cause, and what to do."
+          - exp_labels: {severity: warning, code: lock_no_standby, subject: vip}
+            exp_annotations: {summary: "raftd has the warning lock_no_standby: vip", description: *warning}

@@ -13,13 +13,19 @@
 groups:
   - name: raftd
     rules:
+      # The name of the node at each target, also after that node has died. The value is when it was last seen.
+      # The texts below look up their names, so that the labels of an alert do not depend on them. A member
+      # of 0.8.0 tells no names, and the texts then have its address or its id.
+      - record: instance:raftd_node_info:last
+        expr: topk by (instance) (1, timestamp(raftd_node_info{job="raftd"}) or on (instance) last_over_time(instance:raftd_node_info:last{job="raftd"}[1d])) and on (instance) up{job="raftd"}
+
       - alert: RaftdDown
         expr: up{job="raftd"} == 0
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "raftd on {{ $labels.instance }} does not answer"
+          summary: 'raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} does not answer'
           description: "The cluster works while a majority runs. See systemctl status raftd on that host."
 
       - alert: RaftdAllDown
@@ -47,7 +53,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "raftd has lost its quorum"
+          summary: 'raftd has lost its quorum{{ range $i, $p := query `count by (member) (raftd_member_info{job="raftd"} and on (id) max by (id) (raftd_member_answers{job="raftd"}) == 0)` | sortByLabel "member" }}{{ if $i }},{{ else }}: no answer from{{ end }} {{ .Labels.member }}{{ end }}'
           description: "Start the nodes that are down, or repair the network. If they are lost for good, read man raftd-recovery."
 
       - alert: RaftdDegraded
@@ -56,7 +62,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "raftd works, but it has a problem"
+          summary: 'raftd works, but it has a problem{{ range $i, $p := query `topk(5, count by (subject) (raftd_problem{job="raftd",subject!="",code=~"no_claim|member_silent|member_lags|link_missing|disk_.*|files_lost|files_damaged|tls_refused|application_down|lock_down"} and on (instance) raftd_has_leader{job="raftd"} == 1))` | sortByLabel "subject" }}{{ if $i }},{{ else }} with{{ end }} {{ .Labels.subject }}{{ end }}'
           description: "A member does not answer, a link is missing, a disk has a problem, or the quota is full. raftctl health on any node says which."
 
       - alert: RaftdLinkMissing
@@ -65,7 +71,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "raftd's node {{ $labels.id }} cannot reach node {{ $labels.to }}"
+          summary: 'raftd''s {{ with printf `raftd_member_info{job="raftd",id=%q}` $labels.id | query }}{{ first . | label "member" }}{{ else }}node {{ $labels.id }}{{ end }} cannot reach {{ with printf `raftd_member_info{job="raftd",id=%q}` $labels.to | query }}{{ first . | label "member" }}{{ else }}node {{ $labels.to }}{{ end }}'
           description: "The two nodes need that link when one of them leads. Run raftctl status on the first of them: it says why the link is down."
 
       # With one or two voters, this is always true.
@@ -75,7 +81,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "raftd loses its quorum if one more voter fails"
+          summary: 'raftd loses its quorum if one more voter fails{{ range $i, $p := query `topk(5, count by (subject) (raftd_problem{job="raftd",subject!="",code=~"member_silent|member_lags|link_missing|disk_low|disk_stalled|files_lost|tls_refused"} and on (instance) raftd_has_leader{job="raftd"} == 1))` | sortByLabel "subject" }}{{ if $i }},{{ else }}, because of{{ end }} {{ .Labels.subject }}{{ end }}'
           description: "A voter is down or cannot write, or a link is missing. raftctl health on any node says which. Repair that before you restart another member."
 
       - alert: RaftdNobodyClaims
@@ -84,7 +90,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "raftd has a leader, but no node may act as leader"
+          summary: 'raftd has {{ with query `raftd_member_info{job="raftd"} and on (id) count_values("id", raftd_leader_id{job="raftd"})` }}the leader {{ first . | label "member" }}{{ else }}a leader{{ end }}, but no node may act as leader'
           description: "Perhaps Prometheus cannot reach the leader: see raftd_leader_id. Otherwise raftctl status on the leader shows why it may not act."
 
       - alert: RaftdLeaderChangesOften
@@ -201,7 +207,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has been drained for more than 4 hours"
+          summary: '{{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} has been drained for more than 4 hours'
           description: "It takes no locks and runs no jobs. If its maintenance is over, run raftctl undrain on that host."
 
       # Each node reports the permit. One without a leader may not know that it was returned.
@@ -210,7 +216,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A member has been in maintenance for more than an hour"
+          summary: '{{ with query `raftd_maintenance_info{job="raftd"}` }}{{ first . | label "member" }}{{ else }}A member{{ end }} has been in maintenance for more than an hour'
           description: "Until that ends, no other member can begin a maintenance. raftctl status names the member. Repair that host and run raftctl undrain there. If it will not return soon, run raftctl maintain --release MEMBER."
 
       # The host is no label of this alert, so that it stays one alert if the job fails on each host in turn.
@@ -228,7 +234,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A hand-over of {{ $labels.instance }} has failed"
+          summary: 'A hand-over of {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} has failed'
           description: "This node tried to pass the leadership to another voter, which did not take over. See raftctl history and the log of raftd on that host."
 
       - alert: RaftdMemberLags
@@ -237,7 +243,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "raftd member {{ $labels.id }} lags {{ $value | humanize }} entries behind"
+          summary: 'raftd member {{ with printf `raftd_member_info{job="raftd",id=%q}` $labels.id | query }}{{ first . | label "member" }}{{ else }}{{ $labels.id }}{{ end }} lags {{ $value | humanize }} entries behind'
           description: "The member lacks that many entries of the leader's log. It may be down, or its disk or its link may be slow. raftctl status shows its lag and its disk."
 
       - alert: RaftdMemberSilent
@@ -246,7 +252,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "raftd member {{ $labels.id }} does not answer"
+          summary: 'raftd member {{ with printf `raftd_member_info{job="raftd",id=%q}` $labels.id | query }}{{ first . | label "member" }}{{ else }}{{ $labels.id }}{{ end }} does not answer'
           description: "raftctl status on any node shows for how long. The member may be stopped, frozen, or cut off."
 
       - alert: RaftdMembershipPending
@@ -255,7 +261,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A change of the raftd membership is not committed"
+          summary: 'A change of the raftd membership is not committed{{ range $i, $p := query `count by (member) (raftd_member_info{job="raftd"} and on (id) max by (id) (raftd_member_answers{job="raftd"}) == 0)` | sortByLabel "member" }}{{ if $i }},{{ else }}: no answer from{{ end }} {{ .Labels.member }}{{ end }}'
           description: "The change needs a majority of the voters. raftctl status shows the members that do not answer."
 
       - alert: RaftdRemovedNodeRuns
@@ -264,7 +270,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} was removed from its cluster and still runs"
+          summary: '{{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} was removed from its cluster and still runs'
           description: "The node is no longer a member. To stop it and delete its data, run there: raftctl reset"
 
       - alert: RaftdDiskStalled
@@ -272,7 +278,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of raftd on {{ $labels.instance }} hangs, or has hung in the last 15 minutes"
+          summary: 'The disk of raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} hangs, or has hung in the last 15 minutes'
           description: "A write took longer than storage.stall_timeout. While its disk hangs, this member cannot store writes. Look for disk errors in the kernel's log on that host."
 
       - alert: RaftdDiskLow
@@ -281,7 +287,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The file system of raftd on {{ $labels.instance }} is full"
+          summary: 'The file system of raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} is full'
           description: "raftd now writes into the disk space that it has reserved. When half of that reserve is used, puts are refused with no_space, unless another voter has space. Free some space on the disk, and raftd continues by itself."
 
       - alert: RaftdStateNearQuota
@@ -290,7 +296,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The state of raftd fills {{ $value | humanizePercentage }} of storage.state_max_bytes of its leader {{ $labels.instance }}"
+          summary: 'The state of raftd fills {{ $value | humanizePercentage }} of storage.state_max_bytes of its leader {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }}'
           description: "When the quota is full, new keys are refused with no_space. The room above it is kept for locks and leases. Delete keys or leases, or raise the quota on every node."
 
       - alert: RaftdSlowDisk
@@ -299,7 +305,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Log commits on {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)"
+          summary: 'Log commits on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)'
           description: "A write waits for the disks of a majority. With three voters, writes become slow if a second disk is slow."
 
       - alert: RaftdRefusesHTTP
@@ -307,7 +313,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has refused HTTP clients because of a limit"
+          summary: '{{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} has refused HTTP clients because of a limit'
           description: "There were more watchers than [http] max_watchers allows, or one connection sent more than it may."
 
       - alert: RaftdCertificateExpires
@@ -315,7 +321,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of raftd on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: 'The certificate of raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           description: "When it has expired, the members refuse this node. Renew it with raftctl invite NAME --renew and raftctl join. If you make certificates yourself, replace [tls] cert and key, and run raftctl reload."
 
       - alert: RaftdAuthorityExpires
@@ -323,5 +329,33 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "An authority that raftd on {{ $labels.instance }} trusts expires in {{ $value | humanizeDuration }}"
+          summary: 'An authority that raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} trusts expires in {{ $value | humanizeDuration }}'
           description: "tls.md in raftd's documentation explains how to replace the authority while the cluster works. If the authority is no longer used, remove it from [tls] ca."
+
+      # raftd has already waited for the delay of the problem. A node that is cut off has problems that the
+      # cluster does not have, so those count only if no node works.
+      - alert: RaftdCriticalProblem
+        expr: >-
+          max by (code, subject) (raftd_problem{job="raftd",severity="critical"})
+          unless on (code) (raftd_problem{job="raftd",code=~"no_quorum|no_leader|member_cut_off|member_behind"} and on () raftd_health{job="raftd",status=~"healthy|fragile|degraded"} == 1)
+        for: 10s
+        labels:
+          severity: critical
+        annotations:
+          summary: "raftd has the critical problem {{ $labels.code }}{{ with $labels.subject }}: {{ . }}{{ end }}"
+          description: "Clients suffer now, or data is in danger. raftctl status shows the cause, and what to do."
+
+      # The warnings that no alert above covers. The time outlasts the reboot of a standby.
+      - alert: RaftdWarning
+        expr: >-
+          max by (code, subject) (
+            raftd_problem{job="raftd",severity="warning",code!~"no_quorum|no_leader|no_claim|member_silent|member_lags|member_behind|member_cut_off|member_drained|link_missing|disk_.*|quota_full|tls_refused|certificate_expires|authority_expires|application_down|lock_paused|lock_flaps|job_failed"}
+            unless on (instance) raftd_state{job="raftd",state="removed"} == 1)
+          unless on (code, subject) label_replace(label_replace(ALERTS{alertname="RaftdLockWithoutStandby"}, "code", "lock_no_standby", "", ""), "subject", "$1", "lock", "(.*)")
+          unless on (code, subject) label_replace(label_replace(ALERTS{alertname="RaftdLockWithoutHolder"}, "code", "lock_stopped", "", ""), "subject", "$1", "lock", "(.*)")
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "raftd has the warning {{ $labels.code }}{{ with $labels.subject }}: {{ . }}{{ end }}"
+          description: "raftctl status shows the cause, and what to do."

@@ -183,6 +183,8 @@ const struct option ctl_options[OPT_COUNT] = {
                      "only take the permit from a member that will not return soon"},
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
                        "exit 0 if the cluster works and tolerates N more failures"},
+    [OPT_PLUGIN] = {"plugin", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                    "act as a check of Nagios, Icinga or Checkmk: exit 0 to 3"},
     [OPT_EVERY] = {"every", 0, OPTION_DURATION, "D", ADMIN_EVERY_MS_MIN, ADMIN_EVERY_MS_MAX, NULL,
                    "the length of a period, as in 15m, 24h, 7d or month"},
     [OPT_RETRY] = {"retry", 0, OPTION_FLAG, NULL, 0, 0, NULL,

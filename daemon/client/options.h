@@ -80,6 +80,7 @@ enum option_id {
     OPT_REBOOT,
     OPT_RELEASE,
     OPT_TOLERATES,
+    OPT_PLUGIN,
     OPT_EVERY,
     OPT_RETRY,
     OPT_FORGET,

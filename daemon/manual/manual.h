@@ -52,6 +52,10 @@ int operations_put_paths(const char *word, struct buf *out);
 int operations_put_answers(const char *word, struct buf *out);
 int operations_put_errors(const char *word, struct buf *out);
 
+/* problems.c: the table of core/health/problem_codes.h, for a manual page and for docs/symptoms.md. */
+int problems_put_roff(const char *word, struct buf *out);
+int problems_put_markdown(const char *word, struct buf *out);
+
 /* markdown.c: the sections, paragraphs and fenced commands of a page of docs/, without its title.
  * So the manual has the commands that the tests run. 0, or -1: the file cannot be read. */
 int markdown_put(const char *path, struct buf *out);

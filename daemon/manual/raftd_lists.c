@@ -1,4 +1,4 @@
-/* raftd-lists: the options of raftd.conf, the paths of HTTP and the metrics, for the manual. */
+/* raftd-lists: the options of raftd.conf, the paths of HTTP, the metrics and the problems. */
 #include <string.h>
 
 #include "config/config.h"
@@ -75,6 +75,8 @@ int main(int argc, char **argv)
     static const struct template_list lists[] = {{"options", put_options},
                                                  {"metrics", put_metrics},
                                                  {"methods", put_methods},
+                                                 {"problems", problems_put_roff},
+                                                 {"problem-table", problems_put_markdown},
                                                  {"paths", operations_put_paths},
                                                  {"answers", operations_put_answers},
                                                  {"errors", operations_put_errors},

@@ -295,27 +295,12 @@ const struct command command_table[] = {
      .render = render_level},
     {.name = "health",
      .heading = "The cluster's state",
-     .options = {OPT_TOLERATES},
+     .options = {OPT_TOLERATES, OPT_PLUGIN},
      .help = "is the cluster healthy: one line, exit 0 or 1",
-     .details =
-         "Healthy means: there is a leader, all members answer it and reach each other, their "
-         "disks "
-         "work, the quota is not full, no application is down, and the "
-         "cluster tolerates the failure of any one voter. If a link has just gone down, the "
-         "command "
-         "waits about 2s for it. It also waits if raftd has just started or joined. After an "
-         "application "
-         "has failed, it waits until the new copy has run for 10s or has failed, too. That adds "
-         "10s to the default timeout, and --tolerates does not wait for it. A setting that differs "
-         "between the members is named, but is no fault. A cluster of one or two voters "
-         "tolerates no failure, so it is not healthy: use --tolerates 0 for it. Each member "
-         "reports the verdict of the leader, or its own if there is no leader or it cannot apply "
-         "the leader's changes. The exit status "
-         "is 0 if the cluster is healthy. It is 1 if not, or if raftd cannot be reached or does "
-         "not answer within --timeout; the line says why. On a terminal the line is wrapped, "
-         "and has colour unless NO_COLOR is set.",
+     .details = health_details,
      .examples = "  raftctl health || mail -s \"raftd: $(raftctl health)\" root\n"
-                 "  raftctl health --tolerates 0 --timeout 2s\n",
+                 "  raftctl health --tolerates 0 --timeout 2s\n"
+                 "  raftctl health --plugin\n",
      .run = health_run},
     {.name = "top",
      .help = "the cluster live: members, locks, leases, changes of leader",

@@ -18,6 +18,7 @@
 #include "config/config.h"
 #include "net/modules.h"
 #include "net/tls.h"
+#include "raftctl/cluster/plugin.h"
 #include "raftctl/commands.h"
 #include "raftctl/data/commands.h"
 #include "raftctl/help.h"
@@ -37,10 +38,14 @@ static const char *socket_path(const struct invocation *inv)
 static int fail(const struct ctl *ctl, const struct command *command, char **argv,
                 struct ctl_error *e)
 {
+    const bool is_check = plugin_is_meant(command, argv);
     struct buf usage = BUF_INIT;
 
     for (; *argv && (e->code == -RD_EUSAGE || e->code == -RD_EINVALID); argv++) {
         typed_hide(e->message, *argv);
+    }
+    if (is_check) {
+        return plugin_fail(e);
     }
     int status = ctl_report(ctl, command ? command->name : NULL, e);
 

@@ -8,6 +8,7 @@ import pytest
 from certs import Certs
 from exec_jobs import Exec
 from harness import CALM, ROOT, wait_until
+from problems import await_problem
 from proxy import behind_proxies
 from small_disk import disk_state, put_data_on
 from viewing import SERVICE, STARTS, STUCK, noted
@@ -165,7 +166,7 @@ def test_services(make_cluster, tmp_path):
                "all have a note")
     assert firing(tmp_path, before, scrape([node])) == {
         "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockLeftover", "RaftdLockWithoutHolder",
-        "RaftdLockNotReady"}
+        "RaftdLockNotReady", "RaftdCriticalProblem"}
 
 
 def test_a_member_that_stays_drained(make_cluster, tmp_path):
@@ -253,6 +254,24 @@ def test_one_metric_fires_one_alert(make_cluster, tmp_path):
         assert firing(tmp_path, healthy, {**healthy, **changed}) == {alert}
     gone = {series: "0" for series in healthy if series.startswith("up{")}
     assert firing(tmp_path, healthy, gone) == {"RaftdDown", "RaftdAllDown"}
+
+
+def test_a_problem_without_an_earlier_alert(make_cluster, tmp_path):
+    """Two hidden locks that are down have one series, and so one alert."""
+    cluster = make_cluster(3, options={**CALM, "http.show_locks": "no"})
+    cluster[1].options["storage.state_max_bytes"] = "100M"
+    cluster.formed()
+    await_problem(cluster[1], "settings_differ")
+    warned = scrape(cluster)
+    assert firing(tmp_path, warned, warned) == {"RaftdWarning"}
+    for name in ("db", "mail"):
+        noted(cluster[1], name, SERVICE, "no carrier", outside=True)
+    for name in ("db", "mail"):
+        await_problem(cluster[1], "lock_down", name, "critical")
+    assert re.findall(r"^raftd_problem{.*critical.*", cluster[1].get("/metrics").text, re.M) == [
+        'raftd_problem{code="lock_down",subject="",severity="critical"} 1']
+    assert firing(tmp_path, warned, scrape(cluster)) == {
+        "RaftdWarning", "RaftdCriticalProblem", "RaftdLockWithoutHolder"}
 
 
 def test_each_alert_has_a_test():

@@ -142,6 +142,16 @@ def test_every_option_of_a_program(name, program):
     assert not missing
 
 
+def test_every_problem():
+    codes = set(re.findall(r'X\(\w+, "(\w+)"', (ROOT / "daemon/core/health/problem_codes.h").read_text()))
+    assert len(codes) > 30 and heads(page("raftd-http.7")) >= codes
+    done = run(ROOT / "scripts/symptoms", "--check")
+    assert done.returncode == 0, done.stderr
+    for choices in re.findall(r'code(?:=~|!~|", )"(.*?)"', (ROOT / "conf/prometheus/raftd.rules.yml").read_text()):
+        for pattern in choices.split("|"):
+            assert any(re.fullmatch(pattern, code) for code in codes), f"an alert has the unknown code {pattern}"
+
+
 def test_every_metric_and_path(single):
     node = single[1]
     entries = heads(page("raftd-http.7"))

@@ -115,7 +115,7 @@ def test_the_rules_of_the_manual_pass_the_check(tmp_path):
                        re.M | re.S)
     own = tmp_path / "own.yml"
     own.write_text("groups:\n- name: own\n  rules:\n" + textwrap.indent("".join(rules), "  "))
-    assert "SUCCESS: 2 rules found" in promtool("check", "rules", own)
+    assert "SUCCESS: 1 rules found" in promtool("check", "rules", own)
 
 
 def test_rules_and_dashboard_name_metrics_that_exist(make_cluster):
@@ -123,7 +123,7 @@ def test_rules_and_dashboard_name_metrics_that_exist(make_cluster):
     rules = (PROMETHEUS / "raftd.rules.yml").read_text()
     board = json.loads((ROOT / "conf/grafana/raftd.json").read_text())
     asked = [t["expr"] for p in board["panels"] for t in p["targets"]]
-    for expression in [*re.findall(r"expr: (.*)", rules), *asked]:
+    for expression in [rules, *asked]:  # the texts of the alerts have queries, too
         names = set(NAME.findall(expression))
-        assert names <= served | {"raftd"}, f"{names - served} in {expression}"
+        assert names <= served | {"raftd"}, f"{names - served} in {expression[:200]}"
     assert len(asked) > 20

@@ -2,6 +2,7 @@
 import contextlib
 import socket
 import subprocess
+import time
 
 import pytest
 from browser import Browser
@@ -42,8 +43,12 @@ def test_it_follows_the_cluster(browser, brisk):
         brisk[2].kill()
         browser.shows("#members tr:nth-child(2)", "silent for")
         browser.shows("#quorum", "2 of 3")
+        browser.shows("#problems .warn", r"Warning\s+n2 \(node 2\) has not answered[\s\S]*Start raftd on n2")
+        assert browser.text("#health").count("has not answered") == 1
         brisk[3].kill()
         browser.shows("#verdict", "No quorum")
+        browser.shows("#problems", "The cluster has no quorum")
+        assert browser.text("#health").count("voters reachable") == 1
         browser.shows("#changes", "reached no majority")
         browser.shows("#locks", r"held\?")
         assert browser.run("return document.querySelectorAll('#lanes .bad').length")
@@ -114,7 +119,7 @@ def test_locks_in_trouble_come_first(browser, single):
     leases = [node.ok("add-lease", "--ttl", "10m")["lease"] for _ in range(2)]
     with browser.visit(f"http://{node.http}/"):
         browser.shows("#locks-more", "Show 2 more")
-        assert browser.text("#troubles") == ""
+        assert browser.text("#problems") == ""
         for lease in leases:
             node.ok("put", "--lease", lease, f"web/{lease}", "host-b")
         browser.shows("#locks-more", "Show 3 more")
@@ -125,10 +130,10 @@ def test_locks_in_trouble_come_first(browser, single):
         node.ok("remove-lease", leases[0])
         node.ok("evict", "web", "--no-wait")
         node.ok("remove-lease", leases[1])
-        browser.shows("#troubles", "Lock “web” has no holder")
+        browser.shows("#problems", "lock web")
         browser.shows("#locks tr", r"web\s+no holder[\s\S]*evicted")
         assert browser.run("return [document.activeElement.textContent, lock.checkVisibility()]") == ["job1", True]
-        assert "no holder" in browser.driver.title
+        assert "lock web" in browser.driver.title
 
 
 def test_a_failed_job_is_named_with_its_host(browser, single):
@@ -139,7 +144,7 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
         assert browser.text("#job-list") == ""
         run("a" * 400, "\udcff<img src=x>", "true")
         run("report", "db2", "false")
-        browser.shows("#troubles", "Job “report” failed on db2")
+        browser.shows("#problems", "The job report has failed on db2")
         browser.shows("#jobs tr", r"report\s+failed: exit 1\s+db2[\s\S]*none known")
         browser.shows("#jobs tr:last-child", r"succeeded\s+\ufffd<img src=x>")
         assert "failed" in browser.driver.title
@@ -148,28 +153,29 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
             assert browser.run("const e = document.documentElement; return e.scrollWidth <= e.clientWidth"), width
         run("report", "db1", "true")
         browser.shows("#jobs tr:last-child", r"report\s+succeeded\s+db1")
-        assert browser.text("#troubles") == ""
+        browser.shows("#problems", "^$")
 
 
 def test_the_hosts_of_a_service(browser, trio):
     with browser.visit(f"http://{trio[1].http}/"):
         browser.shows("#verdict", "Healthy")
         trio[1].ok("drain")
-        browser.shows("#troubles.warn", "^This member is drained.$")
+        browser.shows("#problems .warn", r"n1 \(node 1\) is drained")
         trio[1].ok("undrain")
         maintain(trio[2]).ends()
-        browser.shows("#troubles.warn", r"^Member n2 is in maintenance, for \d.*s\.$")
+        browser.shows("#permit", r"^n2 is in maintenance, for \d.*s\.$")
         Command(trio[2], "undrain").ends()
         noted(trio[2], "db", SERVICE, 'not <b>ready</b>: exit status 1, "secret"', outside=True)
-        browser.shows("#verdict.bad", "Lock without a holder")
-        browser.shows("#troubles.bad", "^Lock “db” has no holder.$")
+        browser.shows("#verdict.bad", "^1 critical problem$")
+        browser.shows("#problems .bad", "lock db is down")
+        assert "secret" not in browser.text("body")
         browser.shows("#locks", r"db\s+no holder[\s\S]*n2 is out: not <b>ready</b>: exit status 1\s*$")
         browser.run("locks.querySelector('td > button').click()")
         browser.shows("#lock-state", "outside the queue")
         noted(trio[1], "db", SERVICE | STARTS, "it restarts", units="a.mount <b>.service")
         browser.shows("#locks", r"db\s+no standby, starting[\s\S]*n1 is starting: it restarts")
         browser.shows("#lock-facts", "Units: a.mount, <b>.service")
-        browser.shows("#verdict.warn", "Service without a standby")
+        browser.shows("#problems .bad", "lock db is down: its holder on n1 .* has not passed its check")
         noted(trio[3], "files", STUCK, "it does not stop")
         browser.shows("#locks tr", r"files\s+stuck[\s\S]*n3 is stuck: it does not stop")
         noted(trio[2], "mail", STOPPING, "it has failed")
@@ -181,9 +187,10 @@ def test_a_paused_lock(browser, trio):
     node = trio[1]
     noted(node, "db", SERVICE, outside=True)
     with browser.visit(f"http://{node.http}/"):
-        browser.shows("#verdict.bad", "Lock without a holder")
+        browser.shows("#verdict.bad", "critical problem")
         node.ok("pause", "db", "--stop")
-        browser.shows("#verdict.warn", "Paused lock")
+        browser.shows("#verdict.good", "Healthy")
+        browser.shows("#problems .warn", "lock db is paused")
         browser.shows("#locks", r"db\s+paused[\s\S]*Paused and stopped.*raftctl resume db ends that")
 
 
@@ -195,6 +202,53 @@ def test_a_paused_service_that_is_down(browser, trio):
         browser.shows("#locks", r"db\s+paused, down[\s\S]*The service is down: a.service has stopped")
         node.ok("remove-lease", lease)
         browser.shows("#locks", r"db\s+paused, down[\s\S]*The service is down: the lock has no holder")
+
+
+def test_a_lock_is_not_painted_as_held_while_its_host_is_off(browser, brisk):
+    one, two, _ = brisk
+    bars = "return [...locks.querySelectorAll('.track i')].map(bar => bar.className + ' ' + bar.dataset.text)"
+    with Exec(two, "sleep", "1d", lock="mail", options=["--ttl", "8s"]) as holder, browser.visit(f"http://{one.http}/"):
+        holder.running(1, 30)
+        with Exec(one, "sleep", "1d", lock="mail"):
+            browser.shows("#locks", r"mail\s+held\s+n2[\s\S]*n1")
+            wait_until(lambda: one.get("/v1/overview").obj["locks"][0]["since_ms"] + 9000 < 1000 * time.time(), 30,
+                       "the holder has renewed its lease")
+            two.kill()
+            browser.shows("#locks", r"mail\s+held\?\s+n2")
+            assert browser.run(bars)[:2] == ["lead n2", "lost n2"]
+            browser.shows("#locks", r"mail\s+held\s+n1")
+            assert browser.run(bars)[:3] == ["lead n2", "lost n2", "lead n1"]
+
+
+def test_the_morning_after(browser, single):
+    node = single[1]
+    lease = noted(node, "db", SERVICE, "no carrier", outside=True)
+
+    def ends():
+        return [past["until_ms"] for past in node.get("/v1/overview").obj["past_problems"]]
+
+    wait_until(ends, 40, "the outage is recorded")
+    noted(node, "db", SERVICE)
+    node.ok("remove-lease", lease)
+    wait_until(lambda: all(ends()), 30, "its end is recorded")
+    node.restart()
+    with browser.visit(f"http://{node.http}/"):
+        browser.shows("#lately", r"^1 critical problem in the last 24 hours: db, for \d+s from")
+        browser.shows("#past", r"critical\s+The service of the lock db is down.*\s\d+s\s")
+        assert browser.text("#problems") == ""
+        assert browser.run("return locks.querySelectorAll('.track [data-text=down]').length") == 1
+
+
+def test_a_long_list_of_problems(browser, single):
+    node = single[1]
+    for i in range(40):
+        node.run("once", f"job{i}", "--every", "1h", "--", "false")
+    with browser.visit(f"http://{node.http}/"):
+        browser.shows("#problems-rest", r"leaves out \d+ more problems")
+        status = node.status()
+        assert browser.run("return problems.children.length") == 5
+        browser.run("document.getElementById('problems-more').click()")
+        assert browser.run("return problems.children.length") == 40 - status["problems_left_out"]
 
 
 def test_keyboard_selection_and_a_long_history(browser, make_cluster):

@@ -124,11 +124,15 @@ static void put_outside(const struct health_facts *f, struct buf *out)
     put_state(f->state, text_of(f->reason)[0] ? f->reason : outside_text(f->state), out);
 }
 
-static void put_part(const char *text, struct buf *out)
+/* Returns the size of what it has appended. */
+static size_t put_part(const char *text, struct buf *out)
 {
+    const size_t begin = out->size;
+
     if (text_of(text)[0]) {
         buf_printf(out, "; %s", text);
     }
+    return out->size - begin;
 }
 
 #define RESCUE_ADVICE "Restart no raftd yet: first follow the advice for the lost or damaged files."
@@ -162,7 +166,7 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
         put_reachable(f, &text);
         draft.advice = f->has_bad_files ? RESCUE_ADVICE : f->quorum_advice;
     } else {
-        put_part(f->reason, &text);
+        (void)put_part(f->reason, &text);
     }
     if (!draft.member && text_of(f->services)[0]) {
         buf_printf(&text, ". That stops %s", f->services);
@@ -375,8 +379,7 @@ static void put_problems(const struct problem_list *list, struct buf *out)
     uint32_t more = list->left_out;
     bool has_other = false, has_application = false;
 
-    PROBLEM_EACH(p, list)
-    {
+    PROBLEM_EACH (p, list) {
         const unsigned flags = problem_table[p->code].flags;
         const bool is_other = !p->degrades && !(flags & PROBLEM_IN_LINE);
 
@@ -396,8 +399,7 @@ static void put_problems(const struct problem_list *list, struct buf *out)
 /* Is the cluster degraded for another reason than an application? */
 static bool is_degraded_itself(const struct problem_list *list)
 {
-    PROBLEM_EACH(p, list)
-    {
+    PROBLEM_EACH (p, list) {
         if (p->degrades && p->code != PROBLEM_APPLICATION_DOWN) {
             return true;
         }
@@ -427,7 +429,7 @@ static struct health judge_led(const struct health_facts *f, const struct proble
     put_counts(f, h.tolerates, line);
     h.headline_size = line->size;
     put_problems(list, line);
-    put_part(f->moves && !reason_of_disk(f) ? f->reason : NULL, line);
+    h.remark_size = put_part(f->moves && !reason_of_disk(f) ? f->reason : NULL, line);
     return h;
 }
 
@@ -452,13 +454,16 @@ struct health health_judge(const struct health_facts *f, const struct problem_li
         return h;
     }
     buf_put_str(line, words[headline]);
-    put_reachable(f, line);
     h.headline_size = line->size;
+    put_reachable(f, line);
+    if (headline != PROBLEM_NO_QUORUM) { /* that problem has the numbers itself */
+        h.headline_size = line->size;
+    }
     if (f->is_cut_off) {
         buf_printf(line, ": %s", text_of(f->reason));
     } else {
         put_problems(list, line);
-        put_part(reason_of_disk(f) ? NULL : f->reason, line);
+        (void)put_part(reason_of_disk(f) ? NULL : f->reason, line);
     }
     return h;
 }

@@ -67,6 +67,7 @@ struct health {
     enum health_status status;
     uint64_t tolerates;   /* of voters */
     size_t headline_size; /* of the line, up to the sentences of the problems */
+    size_t remark_size;   /* of its end, if that says why the leadership moves */
     uint32_t proving_ms;  /* as in the facts, if only that copy decides whether it is healthy */
 };
 

@@ -107,10 +107,10 @@ const struct schema node_schemas[] = {
         FIELD("age_ms", F_INTEGER, "The time since then."))},
 
     {"Problem", "Something that is wrong.", FIELDS(
-        FIELD("code", F_STRING, "A stable word, such as `member_silent`.")
+        FIELD("code", F_STRING, "A stable word, such as `member_silent`. raftd-http(7) lists them, under PROBLEMS.")
         FIELD("severity", F_STRING, "`critical` if clients suffer now or data is in danger, else `warning`.")
         FIELD("kind", F_STRING, "Of the subject: `cluster`, `member`, `application`, `lock`, `job` or `site`.")
-        FIELD("subject", STRING_OR_NULL, "Its name. Null for the cluster, and for a lock or job that show_locks hides.")
+        FIELD("subject", STRING_OR_NULL, "Its name, in which %XX stands for %, a control character or a byte that is not UTF-8. Null for the cluster, and for a lock or job that show_locks hides.")
         FIELD("member", INTEGER_OR_NULL, "The id of the subject, if that is a member.")
         FIELD("since_ms", F_INTEGER, "When the problem began, in milliseconds since 1970.")
         FIELD("age_ms", F_INTEGER, "The time since then.")
@@ -150,7 +150,7 @@ const struct schema node_schemas[] = {
         FIELD("health", F_OBJECT, "The verdict of `raftctl health`.")
         FIELD("health.status", F_STRING, "`healthy`, `fragile`, `degraded`, `no_leader`, `no_quorum` or `not_member`.")
         FIELD("health.summary", F_STRING, "The verdict as a line for people.")
-        FIELD("health.headline", F_STRING, "The beginning of that line, without the sentences of the problems.")
+        FIELD("health.headline", F_STRING, "That line without the sentences of the problems.")
         FIELD("health.tolerates", F_INTEGER, "How many more voters may fail, whichever they are.")
         FLAG("health.unsettled", "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.")
         FLAG("health.starting", "if the verdict may be bad only because this node has just started or is joining. It then still waits for a dial, a leader, its first entries or a report.")
@@ -375,7 +375,9 @@ const struct schema node_schemas[] = {
         FIELD("at_ms", F_INTEGER, "Its time on the leader's wall clock.")
         FIELD("held", F_BOOLEAN, "False if the lock had no holder from then on.")
         FIELD("member", INTEGER_OR_NULL, "The member of the holder from then on.")
-        FIELD("cause", F_STRING, "Why the previous holder left: a stable word, such as `expired`. raftd-http(7) lists them, under CAUSES."))},
+        FIELD("cause", F_STRING, "Why the previous holder left: a stable word, such as `expired`. raftd-http(7) lists them, under CAUSES.")
+        FIELD("lost_ms", INTEGER_OR_NULL | F_ABSENT, "Only if the previous holder may have been gone before at_ms, for example because its host "
+              "was off: for how long at most, or null if that is unknown."))},
     {"LockChange", "A change of a lock's holder.", FIELDS(
         ALL_OF("BriefLockChange", 0)
         REASON

@@ -10,6 +10,7 @@
 #include "client/terminal.h"
 #include "raftctl/cluster/holders.h"
 #include "raftctl/cluster/lock_state.h"
+#include "raftctl/cluster/problems.h"
 #include "raftctl/cluster/verdict.h"
 
 #define NONE UINT64_MAX
@@ -23,10 +24,10 @@ static bool leads_itself(const json_t *status, const json_t *leader)
 static void put_health(const json_t *status, struct buf *out)
 {
     struct buf line = BUF_INIT;
-    struct health verdict = verdict_of(status, &line);
+    struct health verdict = verdict_headline(status, &line);
 
     buf_put_str(out, "health    ");
-    verdict_put(&verdict, buf_str(&line), out);
+    verdict_put(verdict_tone(status, &verdict), buf_str(&line), out);
     buf_put_u8(out, '\n');
     buf_done(&line);
 }
@@ -84,7 +85,8 @@ void status_put_node(const json_t *status, struct buf *out)
     }
     put_bound(node, out);
     buf_put_u8(out, '\n');
-    if (json_is_true(json_object_get(node, "drained"))) {
+    if (answer_says(node, "drained") &&
+        !problems_name(status, PROBLEM_MEMBER_DRAINED, answer_or_dash(node, "name"))) {
         buf_put_str(
             out, "drained   this member takes no locks and runs no jobs until raftctl undrain\n");
     }
@@ -112,7 +114,8 @@ void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
-/* A raftd of 0.7.0 has only the summary. */
+/* The problem of an application that is down has its summary already. A raftd of 0.7.0 has only one
+ * summary for all. */
 void status_put_applications(const json_t *status, size_t most, struct buf *out)
 {
     const json_t *rows = json_object_get(status, "applications");
@@ -122,9 +125,11 @@ void status_put_applications(const json_t *status, size_t most, struct buf *out)
     for (size_t i = 0; i < count && i < most; i++) {
         const json_t *row = json_array_get(rows, i);
         const char *label = answer_text(row, count > 1 ? "label" : "name");
+        const bool is_listed =
+            problems_name(status, PROBLEM_APPLICATION_DOWN, answer_or_dash(row, "label"));
 
         terminal_printf(out, "app       %s%s%s\n", label ? label : "", label ? " " : "",
-                        answer_or_dash(row, "summary"));
+                        is_listed ? "is down: see its problem" : answer_or_dash(row, "summary"));
     }
     if (count > most) {
         buf_printf(out, "app       %zu more: see raftctl status\n", count - most);
@@ -234,14 +239,13 @@ static void put_days(const json_t *tls, const char *key, const char *what, struc
     }
 }
 
-/* For a raftd that sends no problems. A new certificate helps only if the authority lasts longer. */
+/* For a raftd that sends no list of problems. A new certificate helps only if the authority lasts longer. */
 static void put_renewal(const json_t *status, const json_t *tls, struct buf *out)
 {
     enum { SOON_S = 14 * 86400 }; /* raftd warns as early */
     const json_t *left = json_object_get(tls, "cert_expires_in_s");
 
-    if (!json_object_get(status, "problems") && json_is_integer(left) &&
-        json_integer_value(left) < SOON_S &&
+    if (!problems_of(status) && json_is_integer(left) && json_integer_value(left) < SOON_S &&
         json_integer_value(json_object_get(tls, "ca_expires_in_s")) >= SOON_S) {
         buf_printf(out,
                    "          renew it: raftctl invite %" PRIu64
@@ -453,27 +457,6 @@ void status_put_troubles(const json_t *members, struct buf *out)
     }
 }
 
-/* The verdict on the cluster does not include them. */
-static void put_lock_troubles(const json_t *status, struct buf *out)
-{
-    static const char *const troubles[][2] = {{"abandoned_locks", "without a holder"},
-                                              {"stuck_locks", "stuck"},
-                                              {"leftover_locks", "with a leftover"},
-                                              {"flapping_locks", "flapping"},
-                                              {"paused_locks", "paused"},
-                                              {"no_standby_locks", "without a standby"}};
-    size_t begin = out->size;
-
-    for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
-        uint64_t count = answer_number(status, troubles[i][0], 0);
-        if (count) {
-            buf_printf(out, "%s%" PRIu64 " %s", out->size > begin ? ", " : "locks     ", count,
-                       troubles[i][1]);
-        }
-    }
-    buf_put_str(out, out->size > begin ? ": see raftctl locks\n" : "");
-}
-
 /* With two members, each link is one of the leader. */
 static void put_unreported_links(const json_t *members, struct buf *out)
 {
@@ -563,8 +546,8 @@ void render_status(const struct result *r, struct buf *out)
 
     put_cluster(r->answer, out);
     put_health(r->answer, out);
+    problems_put(r->answer, out);
     put_unreported_links(members, out);
-    put_lock_troubles(r->answer, out);
     status_put_node(r->answer, out);
     put_config(json_object_get(r->answer, "config"), out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,

@@ -13,6 +13,8 @@
 #include "client/wait.h"
 #include "core/node/types.h"
 #include "core/raft/mesh.h"
+#include "raftctl/cluster/plugin.h"
+#include "raftctl/cluster/problems.h"
 
 enum {
     MEMBERS_MAX = 31,
@@ -174,26 +176,37 @@ struct health verdict_of(const json_t *status, struct buf *line)
     return judge(status, line);
 }
 
-static const char red[] = "\x1b[31m";
-static const char yellow[] = "\x1b[33m";
-
-static void put_coloured(const char *colour, const char *text, struct buf *out)
+struct health verdict_headline(const json_t *status, struct buf *line)
 {
-    bool coloured = colour && terminal_has_colour();
+    const char *headline = answer_text(json_object_get(status, "health"), "headline");
+    const size_t begin = line->size;
+    const struct health h = verdict_of(status, line);
 
-    buf_put_str(out, coloured ? colour : "");
-    terminal_safe(out, text);
-    buf_put_str(out, coloured ? "\x1b[0m" : "");
+    if (headline) {
+        line->size = begin;
+        buf_put_str(line, headline);
+    }
+    return h;
 }
 
-void verdict_put(const struct health *h, const char *line, struct buf *out)
+enum tone verdict_tone(const json_t *status, const struct health *h)
 {
-    static const char *const colours[HEALTH_STATUS_COUNT] = {[HEALTH_FRAGILE] = yellow,
-                                                             [HEALTH_DEGRADED] = yellow,
-                                                             [HEALTH_NO_LEADER] = red,
-                                                             [HEALTH_NO_QUORUM] = red};
+    static const enum tone tones[HEALTH_STATUS_COUNT] = {
+        [HEALTH_HEALTHY] = TONE_GOOD,      [HEALTH_FRAGILE] = TONE_DOUBTFUL,
+        [HEALTH_DEGRADED] = TONE_DOUBTFUL, [HEALTH_NO_LEADER] = TONE_BAD,
+        [HEALTH_NO_QUORUM] = TONE_BAD,     [HEALTH_NOT_MEMBER] = TONE_DOUBTFUL};
 
-    put_coloured(colours[h->status], line, out);
+    return problems_count_critical(status) ? TONE_BAD : tones[h->status];
+}
+
+void verdict_put(enum tone tone, const char *text, struct buf *out)
+{
+    static const char *const colours[] = {[TONE_DOUBTFUL] = "\x1b[33m", [TONE_BAD] = "\x1b[31m"};
+    const bool is_coloured = colours[tone] && terminal_has_colour();
+
+    buf_put_str(out, is_coloured ? colours[tone] : "");
+    terminal_safe(out, text);
+    buf_put_str(out, is_coloured ? "\x1b[0m" : "");
 }
 
 /* ---- Right after a start ---- */
@@ -262,6 +275,28 @@ int verdict_ask_started(struct ctl *ctl, const struct invocation *inv, struct bu
 
 /* ---- health ---- */
 
+const char health_details[] =
+    "Healthy means: there is a leader, all members answer it and reach each other, their disks and "
+    "files work, the quota is not full, no application and no lock of [cluster] locks is down, and "
+    "the cluster tolerates the failure of any one voter. The line also names the worst other "
+    "problem, such as a setting that differs between the members, but that changes neither the "
+    "word nor the exit status. A cluster of one or two voters tolerates no failure, so it is not "
+    "healthy: use --tolerates 0 for it. Each member reports the verdict of the leader, or its own "
+    "if there is no leader or it cannot apply the leader's changes.\n\n"
+    "If a link has just gone down, the command waits about 2s for it. It also waits if raftd has "
+    "just started or joined. After an application has failed, it waits until the new copy has run "
+    "for 10s or has failed, too. That adds 10s to the default timeout, and --tolerates does not "
+    "wait for it.\n\n"
+    "The exit status is 0 if the cluster is healthy. It is 1 if not, or if raftd cannot be reached "
+    "or does not answer within --timeout; the line says why. On a terminal the line is wrapped, "
+    "and has colour unless NO_COLOR is set. With --json, the answer has all problems.\n\n"
+    "With --plugin, the first line has the worst problem and performance data, and a line for each "
+    "problem follows. The exit status is 0 without a problem. It is 1 for a warning, or if the "
+    "cluster tolerates fewer failures than --tolerates. It is 2 for a critical problem, without a "
+    "quorum, or if raftd does not answer. It is 3 if the command line is wrong, or if this user "
+    "may not connect. The default of --timeout is then 5s, and the command waits only for a raftd "
+    "that has just started.";
+
 /* Frees `out`. */
 static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
 {
@@ -292,6 +327,18 @@ static void put_own_json(const char *name, const char *summary, uint64_t tolerat
                      out);
 }
 
+static void put_told_json(const json_t *status, struct buf *out)
+{
+    json_t *told = json_copy(json_object_get(status, "health"));
+
+    if (problems_of(status)) {
+        (void)json_object_set(told, "problems", json_object_get(status, "problems"));
+        (void)json_object_set(told, "problems_left_out",
+                              json_object_get(status, "problems_left_out"));
+    }
+    ctl_put_new_json(told, out);
+}
+
 static int print(const struct ctl *ctl, const struct invocation *inv, const json_t *status,
                  struct ctl_error *e)
 {
@@ -301,11 +348,11 @@ static int print(const struct ctl *ctl, const struct invocation *inv, const json
     const json_t *told = json_object_get(status, "health");
 
     if (ctl->json && json_is_object(told) && !uncounted_links(status)) {
-        ctl_put_json(told, &out);
+        put_told_json(status, &out);
     } else if (ctl->json) {
         put_own_json(health_status_name(h.status), buf_str(&line), h.tolerates, &out);
     } else {
-        verdict_put(&h, buf_str(&line), &out);
+        verdict_put(verdict_tone(status, &h), buf_str(&line), &out);
     }
     int code = write_wrapped(ctl, &out, e);
     buf_done(&line);
@@ -321,7 +368,7 @@ static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, 
     if (ctl->json) {
         put_own_json(name, why->message, 0, &out);
     } else {
-        put_coloured(red, name, &out);
+        verdict_put(TONE_BAD, name, &out);
         terminal_printf(&out, ": %s", why->message);
     }
     int code = write_wrapped(ctl, &out, e);
@@ -392,6 +439,9 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     struct proof proof = {.until = until + (inv->set[OPT_TIMEOUT] ? 0 : APPLICATION_LASTS_MS)};
     struct ctl_error why = {0};
 
+    if (inv->set[OPT_PLUGIN]) {
+        return plugin_run(ctl, inv, e);
+    }
     for (;; (void)wait_again(proof.until, LOOK_MS)) {
         struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
         struct buf answer = BUF_INIT;

@@ -10,10 +10,17 @@
  * verdict: then it is made here from the other fields. */
 struct health verdict_of(const json_t *status, struct buf *line);
 
-/* Append the sentence of a verdict, in colour if the terminal has colours. */
-void verdict_put(const struct health *h, const char *line, struct buf *out);
+/* The same for a line above the list of problems, which does not repeat them. */
+struct health verdict_headline(const json_t *status, struct buf *line);
+
+enum tone { TONE_GOOD, TONE_DOUBTFUL, TONE_BAD };
+/* A critical problem makes it bad, also if the word is "healthy". */
+enum tone verdict_tone(const json_t *status, const struct health *h);
+/* Append a text, in the colour of its tone if the terminal has colours. */
+void verdict_put(enum tone tone, const char *text, struct buf *out);
 
 run_fn health_run;
+extern const char health_details[]; /* for its help */
 
 /* Does the raftd of this status still wait for its first dials, a leader or the leader's report? */
 bool verdict_is_early(const json_t *status);

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "client/answer.h"
 #include "client/cluster_view.h"
+#include "raftctl/cluster/problems.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/top/details.h"
@@ -110,28 +111,48 @@ static void add_trouble(struct picture *p, const struct scene *scene)
 
 static void add_verdict(struct picture *p, const struct scene *scene)
 {
-    static const enum style styles[HEALTH_STATUS_COUNT] = {
-        [HEALTH_HEALTHY] = STYLE_GOOD,     [HEALTH_FRAGILE] = STYLE_WARNING,
-        [HEALTH_DEGRADED] = STYLE_WARNING, [HEALTH_NO_LEADER] = STYLE_ALARM,
-        [HEALTH_NO_QUORUM] = STYLE_ALARM,  [HEALTH_NOT_MEMBER] = STYLE_WARNING};
+    static const enum style styles[] = {
+        [TONE_GOOD] = STYLE_GOOD, [TONE_DOUBTFUL] = STYLE_WARNING, [TONE_BAD] = STYLE_ALARM};
+    const json_t *status = json_object_get(scene->overview, "status");
     struct buf sentence = BUF_INIT;
     struct buf text = BUF_INIT;
-    struct health verdict = verdict_of(json_object_get(scene->overview, "status"), &sentence);
+    struct health verdict = verdict_headline(status, &sentence);
 
     buf_put_str(&text, "health    ");
     terminal_safe(&text, buf_str(&sentence));
-    add_message(p, scene, styles[verdict.status], &text);
+    add_message(p, scene, styles[verdict_tone(status, &verdict)], &text);
     buf_done(&sentence);
 }
 
-/* The verdict is about raftd alone, and the list of locks may be out of sight. */
+/* In a window, no further problem begins after a third of the rows, so the members stay in sight. */
+static void add_problems(struct picture *p, const struct scene *scene)
+{
+    const json_t *status = json_object_get(scene->overview, "status");
+    const json_t *rows = problems_of(status);
+    const uint32_t end = scene->rows ? scene->rows / 3 : UINT32_MAX;
+    struct buf text = BUF_INIT;
+    size_t i = 0;
+
+    for (; i < json_array_size(rows) && (i == 0 || p->count < end); i++) {
+        const json_t *problem = json_array_get(rows, i);
+
+        problems_put_one(problem, true, &text);
+        add_message(p, scene, problems_is_critical(problem) ? STYLE_FAULTY : STYLE_DOUBTFUL, &text);
+        problems_put_advice(rows, i, &text);
+        add_message(p, scene, STYLE_PLAIN, &text);
+    }
+    problems_put_rest(status, i, &text);
+    picture_take(p, STYLE_PLAIN, &text);
+}
+
+/* For a raftd that sends no list of problems. */
 static void add_lock_troubles(struct picture *p, const struct scene *scene)
 {
     struct buf text = BUF_INIT;
 
     buf_put_str(&text, "locks     ");
     locks_put_troubles(scene->overview, &text);
-    if (text.size > STATUS_INDENT) {
+    if (text.size > STATUS_INDENT && !problems_of(json_object_get(scene->overview, "status"))) {
         add_message(p, scene, STYLE_ALARM, &text);
     }
     buf_done(&text);
@@ -449,6 +470,7 @@ struct picture layout(const struct scene *scene, struct view *view)
         add_trouble(&p, scene);
     } else if (scene->overview) {
         add_verdict(&p, scene);
+        add_problems(&p, scene);
         add_lock_troubles(&p, scene);
     } else {
         picture_add(&p, STYLE_PLAIN, "waiting for raftd");

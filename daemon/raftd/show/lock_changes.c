@@ -70,17 +70,23 @@ static void put_flaps(struct jw *j, const struct lock_record *r, uint64_t now_ms
     }
 }
 
-static void open_change(struct jw *j, const struct lock_change *c)
+static void open_change(struct jw *j, const struct lock_log *log, const struct lock_change *c,
+                        const struct leader_history *leaders)
 {
+    const uint64_t lost_ms = lock_verdict_lost(log, c, leaders);
+
     jw_object(j, NULL);
     jw_u64(j, "at_ms", c->at_ms);
     jw_bool(j, "held", c->fence != 0);
     lock_changes_put_member(j, "member", c->member);
     jw_str(j, "cause", lock_verdict_word(c));
+    if (lost_ms) {
+        jw_u64_or_null(j, "lost_ms", lost_ms != LOCK_HISTORY_NO_GAP, lost_ms);
+    }
 }
 
 void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,
-                             uint64_t now_ms)
+                             const struct leader_history *leaders, uint64_t now_ms)
 {
     struct lock_change memory;
     const struct lock_log log = log_of(r, &memory);
@@ -92,20 +98,21 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
     }
     jw_array(j, "changes");
     for (uint32_t i = first; i < log.count; i++) {
-        open_change(j, &log.changes[i]);
+        open_change(j, &log, &log.changes[i], leaders);
         jw_object_end(j);
     }
     jw_array_end(j);
     jw_flag(j, "changes_cut", log.is_cut || first > 0);
 }
 
-static void put_change(struct jw *j, const struct node *node, const struct lock_change *c,
-                       uint64_t gap_max_ms)
+static void put_change(struct jw *j, const struct node *node, const struct lock_log *log,
+                       const struct lock_change *c, const struct leader_history *leaders)
 {
+    const uint64_t gap_max_ms = lock_verdict_gap_max(log, c, leaders);
     bool has_gap = gap_max_ms != LOCK_HISTORY_NO_GAP;
     struct buf reason = BUF_INIT;
 
-    open_change(j, c);
+    open_change(j, log, c, leaders);
     if (c->fence) {
         jw_strn(j, "value", c->value, c->value_size);
     } else {
@@ -148,7 +155,7 @@ void lock_changes_report(struct buf *out, const struct node *node,
     lock_changes_put_names(&j, node);
     jw_array(&j, "changes");
     for (uint32_t i = 0; i < log.count; i++) {
-        put_change(&j, node, &log.changes[i], lock_verdict_gap_max(&log, &log.changes[i], leaders));
+        put_change(&j, node, &log, &log.changes[i], leaders);
     }
     jw_array_end(&j);
     jw_flag(&j, "changes_cut", log.is_cut);

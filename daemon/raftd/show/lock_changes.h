@@ -15,7 +15,7 @@ void lock_changes_put_former_names(struct jw *j, const struct node_formers *form
 /* Fields for a row of a list: whether the lock flaps, and the last `most` changes in short. `r` may
  * be NULL. */
 void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,
-                             uint64_t now_ms);
+                             const struct leader_history *leaders, uint64_t now_ms);
 void lock_changes_report(struct buf *out, const struct node *node,
                          const struct leader_history *leaders, struct cursor name, uint64_t now_ms);
 

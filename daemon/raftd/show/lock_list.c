@@ -157,7 +157,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     }
     put_waiting(j, node_state(v->node), line);
     uint32_t steps = put_hosts(j, v, name);
-    lock_changes_put_recent(j, record, changes, v->now_ms);
+    lock_changes_put_recent(j, record, changes, v->leaders, v->now_ms);
     jw_object_end(j);
     return 1 + steps;
 }
@@ -176,7 +176,7 @@ static void put_free_lock(struct jw *j, const struct lock_view *v, const struct 
     jw_bool(j, "abandoned", f->is_abandoned);
     jw_flag(j, "all_out", f->is_blocked);
     (void)put_hosts(j, v, f->name);
-    lock_changes_put_recent(j, r, changes, v->now_ms);
+    lock_changes_put_recent(j, r, changes, v->leaders, v->now_ms);
     jw_object_end(j);
 }
 

@@ -5,6 +5,7 @@
 #define RAFTD_RAFTD_SHOW_LOCK_LIST_H
 
 #include "base/jw.h"
+#include "core/node/leadership/leader_history.h"
 #include "core/node/node.h"
 
 enum {
@@ -32,6 +33,7 @@ struct lock_view {
     enum lock_list_access access;
     uint64_t now_ms; /* wall clock */
     mono_ms now;
+    const struct leader_history *leaders;
 };
 
 /* Appends fields of an object, without braces. Returns the number of steps that it took. */

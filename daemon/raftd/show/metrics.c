@@ -143,6 +143,56 @@ static void put_delays(struct buf *out, const struct metric *m, const struct met
     buf_printf(out, "%s_count %" PRIu64 "\n", m->name, v->delays.count);
 }
 
+/* ---- Names ---- */
+
+/* A label has to be UTF-8. Other bytes, control characters and % become %XX, so that two names
+ * never get the same label. */
+static void put_label(struct buf *out, const uint8_t *name, size_t left)
+{
+    while (left > 0) {
+        size_t size = name[0] < 0x80 ? 1 : utf8_sequence(name, left);
+
+        if (size == 0 || name[0] == '%' || utf8_is_control(utf8_decode(name, size))) {
+            buf_printf(out, "%%%02X", name[0]);
+            size = 1;
+        } else {
+            buf_put_str(out, name[0] == '"' || name[0] == '\\' ? "\\" : "");
+            buf_put(out, name, size);
+        }
+        name += size;
+        left -= size;
+    }
+}
+
+/* A member without a name has no series, so that an alert falls back to its id. */
+static void put_name(struct buf *out, const struct metric *m, raft_id id, const char *name)
+{
+    if (name && name[0]) {
+        buf_printf(out, "%s{id=\"%" PRIu32 "\",member=\"", m->name, id);
+        put_label(out, (const uint8_t *)name, strlen(name));
+        buf_put_str(out, "\"} 1\n");
+    }
+}
+
+static void put_own_name(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    put_name(out, m, v->status.id, v->status.name);
+}
+
+static void put_names(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    for (uint32_t i = 0; i < v->status.members.count; i++) {
+        put_name(out, m, v->status.members.rows[i].id, v->status.members.rows[i].name);
+    }
+}
+
+static void put_maintained(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    if (v->status.maintenance.member) {
+        put_name(out, m, v->status.maintenance.member, v->status.maintenance.name);
+    }
+}
+
 /* ---- One series for each member; only the leader knows their progress ---- */
 
 static void put_members(struct buf *out, const struct metric *m, const struct metrics_view *v)
@@ -202,26 +252,38 @@ static void put_cpu(struct buf *out, const struct metric *m, const struct metric
     buf_printf(out, "%s %.6f\n", m->name, v->cpu_s);
 }
 
-/* ---- One series for each lock of the survey ---- */
+/* ---- One series for each problem ---- */
 
-/* A label has to be UTF-8. Other bytes, control characters and % become %XX, so that two names
- * never get the same label. */
-static void put_label(struct buf *out, const uint8_t *name, size_t left)
+/* Hidden subjects are equal, and a member may lack several links. A series must not come twice. */
+static bool is_repeated(const struct problem_list *list, const struct problem *p)
 {
-    while (left > 0) {
-        size_t size = name[0] < 0x80 ? 1 : utf8_sequence(name, left);
-
-        if (size == 0 || name[0] == '%' || utf8_is_control(utf8_decode(name, size))) {
-            buf_printf(out, "%%%02X", name[0]);
-            size = 1;
-        } else {
-            buf_put_str(out, name[0] == '"' || name[0] == '\\' ? "\\" : "");
-            buf_put(out, name, size);
+    for (const struct problem *q = list->items; q < p; q++) {
+        if (q->code == p->code && q->severity == p->severity && !strcmp(q->subject, p->subject)) {
+            return true;
         }
-        name += size;
-        left -= size;
+    }
+    return false;
+}
+
+static void put_problems(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    PROBLEM_EACH (p, &v->status.problems) {
+        if (!is_repeated(&v->status.problems, p)) {
+            buf_printf(out, "%s{code=\"%s\",subject=\"", m->name, problem_table[p->code].word);
+            for (const char *c = p->subject; *c; c++) { /* it has the %XX of put_label() already */
+                buf_printf(out, "%s%c", *c == '"' || *c == '\\' ? "\\" : "", *c);
+            }
+            buf_printf(out, "\",severity=\"%s\"} 1\n", problem_severity_word(p->severity));
+        }
     }
 }
+
+static void put_problems_left(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    buf_printf(out, "%s %" PRIu32 "\n", m->name, v->status.problems.left_out);
+}
+
+/* ---- One series for each lock of the survey ---- */
 
 static void put_locks(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
@@ -310,6 +372,7 @@ static void put_jobs(struct buf *out, const struct metric *m, const struct metri
 /* clang-format off */
 static const struct metric metrics[] = {
     {"raftd_build_info", GAUGE, "Version of this raftd, as a label; always 1.", BY(put_build)},
+    {"raftd_node_info", GAUGE, "Id and name of this node, as labels; always 1. None without a name.", BY(put_own_name)},
     {"raftd_state", GAUGE, "1 for the state of this node (status: state), 0 for the others.", BY(put_state)},
     {"raftd_is_leader", GAUGE, "1 while this node may claim to lead.", NUMBER(status.public.is_leader)},
     {"raftd_lease_remaining_seconds", GAUGE, "How long the claim to lead is still valid; 0 without a claim.", SECONDS(status.public.lease_remaining_ms, MS)},
@@ -323,6 +386,8 @@ static const struct metric metrics[] = {
     {"raftd_handovers_total", COUNTER, "Hand-overs of this leader to another voter.", NUMBER(counts.handovers)},
     {"raftd_handovers_failed_total", COUNTER, "Hand-overs of this leader that failed.", NUMBER(counts.handovers_failed)},
     {"raftd_health", GAUGE, "1 for the health of the cluster (status: health), 0 for the others; the same on every member that keeps up with the leader.", BY(put_health)},
+    {"raftd_problem", GAUGE, "1 for each problem (status: problems). The subject is empty for the cluster, and for a lock or a job if [http] show_locks is no.", BY(put_problems)},
+    {"raftd_problems_left_out", GAUGE, "Problems that have no series, because the list is full.", BY(put_problems_left)},
     {"raftd_health_age_seconds", GAUGE, "Time since the leader's last report on the members; none without a report.", SECONDS(status.health.age_ms, MS)},
     {"raftd_failures_tolerated", GAUGE, "Voters that may fail, whichever they are, before the quorum is lost.", NUMBER(status.health.verdict.tolerates)},
     {"raftd_voters", GAUGE, "Voters in the membership in force.", NUMBER(status.voters)},
@@ -365,6 +430,7 @@ static const struct metric metrics[] = {
     {"raftd_application_failure_age_seconds", GAUGE, "Time since an application has failed on a member; none when that is forgotten.", COPIES(COPY_FAILED, MS)},
     {"raftd_drained", GAUGE, "1 from raftctl drain until raftctl undrain: this member takes no locks and runs no jobs.", NUMBER(status.drained)},
     {"raftd_maintenance_seconds", GAUGE, "For how long a member of the cluster has had the permit of raftctl maintain. 0 if none has it.", SECONDS(status.maintenance.age_ms, MS)},
+    {"raftd_maintenance_info", GAUGE, "Id and name of that member, as labels; always 1.", BY(put_maintained)},
     {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},
     {"raftd_cgroup_revocations_total", COUNTER, "Key leases that this node has revoked because the control group of their client was empty.", NUMBER(group_revocations)},
     {"raftd_jobs", GAUGE, "Jobs of raftctl once that have a record.", NUMBER(jobs.all)},
@@ -378,6 +444,7 @@ static const struct metric metrics[] = {
     {"raftd_history_oldest_revision", GAUGE, "The first revision that can be watched on this node; 0 if there is none.", NUMBER(status.history.oldest)},
     {"raftd_history_bytes", GAUGE, "Memory of the history of changes.", NUMBER(status.history.bytes)},
     {"raftd_history_max_bytes", GAUGE, "storage.history_bytes of this node.", NUMBER(status.history_max_bytes)},
+    {"raftd_member_info", GAUGE, "Id and name of each member that has a name, as labels; always 1.", BY(put_names)},
     {"raftd_member_connected", GAUGE, "1 while the link of this node to a member is up.", MEMBERS(connected, 1)},
     {"raftd_member_invited", GAUGE, "1 while a member is invited and has not joined.", MEMBERS(invited, 1)},
     {"raftd_member_answers", GAUGE, "1 while a member answers the leader; without a leader, while this node can reach it.", BY(put_answers)},

@@ -11,7 +11,7 @@ enum { LOCK_LIST_AGE_MS = 500 }; /* its verdicts also change with the time */
 
 static struct lock_view view_of(const struct server *s, enum lock_list_access access)
 {
-    return (struct lock_view){s->node, access, mono_wall_ms(), s->now};
+    return (struct lock_view){s->node, access, mono_wall_ms(), s->now, &s->leaders};
 }
 
 static const struct buf *lock_list(struct server *s, enum lock_list_access access)

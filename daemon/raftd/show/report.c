@@ -227,12 +227,25 @@ static void put_progress(struct jw *j, const struct report_status *s)
     jw_object_end(j);
 }
 
+/* A line that was cut has lost its remark. */
+static void put_headline(struct jw *j, const struct report_health *h)
+{
+    const size_t size = strlen(h->line);
+    const size_t remark = size + 1 < sizeof h->line ? h->verdict.remark_size : 0;
+    struct buf text = BUF_INIT;
+
+    buf_put(&text, h->line, min_u64(h->verdict.headline_size, size));
+    buf_put_str(&text, h->line + size - remark);
+    jw_str(j, "headline", buf_str(&text));
+    buf_done(&text);
+}
+
 static void put_health(struct jw *j, const struct report_health *h)
 {
     jw_object(j, "health");
     jw_str(j, "status", health_status_name(h->verdict.status));
     jw_str(j, "summary", h->line);
-    jw_strn(j, "headline", h->line, min_u64(h->verdict.headline_size, strlen(h->line)));
+    put_headline(j, h);
     jw_u64(j, "tolerates", h->verdict.tolerates);
     jw_flag(j, "unsettled", h->is_unsettled);
     jw_flag(j, "starting", h->is_starting);
@@ -254,8 +267,7 @@ static void put_health(struct jw *j, const struct report_health *h)
 static void put_problems(struct jw *j, const struct report_status *s)
 {
     jw_array(j, "problems");
-    PROBLEM_EACH(p, &s->problems)
-    {
+    PROBLEM_EACH (p, &s->problems) {
         jw_object(j, NULL);
         jw_str(j, "code", problem_table[p->code].word);
         jw_str(j, "severity", problem_severity_word(p->severity));

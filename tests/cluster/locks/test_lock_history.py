@@ -126,6 +126,7 @@ def test_a_power_cut(make_cluster):
     changes = history(node)["changes"]
     assert changes[-1]["gap_ms"] is None and "gap_max_ms" not in changes[-1]
     assert [change["value"] for change in changes] == ["holder", None, "next"]
+    assert [change.get("lost_ms", 0) for change in changes] == [0, None, 0], "the host was off for an unknown time"
 
 
 def test_a_restored_cluster_knows_only_a_bound(node):

@@ -199,7 +199,7 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
              f"It waits on n{waiting.id} (node {waiting.id})")
     all_say(trio, 1, f"degraded: 3 voters, tolerates 1 failure; the application {words}")
     for node in trio:
-        assert f"app       {words}" in node.run("status", text=True).stdout
+        assert node.run("status", text=True).stdout.count(words) == 1
         assert node.get("/v1/overview").obj["status"]["application"]["state"] == "nowhere"
         assert metrics(node)["raftd_application_down"] == 1
         assert metrics(node)["raftd_applications"] == (node is waiting)

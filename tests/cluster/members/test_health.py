@@ -102,7 +102,7 @@ def test_one_voter_is_reported_as_fragile(single):
     answer = node.ctl("health")
     assert answer.code == 1 and answer.obj == {
         "status": "fragile", "summary": "1 voter, tolerates no failure", "tolerates": 0, "told_by": 1, "age_ms": 0,
-        "headline": "1 voter, tolerates no failure", "differences": []}
+        "headline": "1 voter, tolerates no failure", "differences": [], "problems": [], "problems_left_out": 0}
 
 
 def test_a_raftd_that_does_not_answer_is_unhealthy(single):

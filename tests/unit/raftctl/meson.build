@@ -1,4 +1,4 @@
-foreach name : ['render', 'bench/histogram', 'data/backup_file', 'follow/hook', 'keys/key_json',
+foreach name : ['render', 'bench/histogram', 'cluster/problems', 'data/backup_file', 'follow/hook', 'keys/key_json',
     'keys/key_text', 'keys/words', 'setup/invitation', 'setup/setup', 'top/top']
   exe = executable('test_raftctl_' + fs.name(name), fs.parent(name) / 'test_' + fs.name(name) + '.c',
     dependencies: [raftctl, cmocka], kwargs: unit_build)

@@ -114,10 +114,34 @@ static void test_the_table_follows_the_conventions(void **state)
     assert_true(count > 40);
 }
 
+static void test_a_problem_has_one_series(void **state)
+{
+    static const struct problem problems[] = {
+        {.code = PROBLEM_LOCK_DOWN, .severity = SEVERITY_CRITICAL},
+        {.code = PROBLEM_JOB_FAILED, .subject = "a\"\\%25"},
+        {.code = PROBLEM_LOCK_DOWN, .severity = SEVERITY_CRITICAL}};
+    struct metrics_view view;
+    struct buf out = BUF_INIT;
+
+    (void)state;
+    fill(&view);
+    view.status.members.rows[1].name = "web2";
+    view.status.problems.count = sizeof problems / sizeof *problems;
+    memcpy(view.status.problems.items, problems, sizeof problems);
+    metrics_put(&out, &view);
+    assert_line(
+        &out,
+        "gauge\nraftd_problem{code=\"lock_down\",subject=\"\",severity=\"critical\"} 1\n"
+        "raftd_problem{code=\"job_failed\",subject=\"a\\\"\\\\%25\",severity=\"warning\"} 1\n#");
+    assert_line(&out, "gauge\nraftd_member_info{id=\"2\",member=\"web2\"} 1\n#");
+    buf_done(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_base_units_and_labels),
+        cmocka_unit_test(test_a_problem_has_one_series),
         cmocka_unit_test(test_what_is_not_known_has_no_sample),
         cmocka_unit_test(test_the_table_follows_the_conventions),
     };

@@ -121,6 +121,15 @@ static uint64_t lost_before(const struct lock_change *end, const struct lock_cha
     return max_u64(min_u64(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms)), end->ttl_ms);
 }
 
+uint64_t lock_verdict_lost(const struct lock_log *log, const struct lock_change *change,
+                           const struct leader_history *leaders)
+{
+    const bool ends_holder =
+        lock_cause_is_end(change->cause) && change > log->changes && change[-1].fence;
+
+    return ends_holder ? lost_before(change, begin_of(log, change), leaders) : 0;
+}
+
 /* May its last renewal be from the time when it waited, as after a power cut of all hosts? */
 static bool may_not_have_run(const struct lock_change *end, const struct lock_change *begin,
                              const struct leader_history *leaders)

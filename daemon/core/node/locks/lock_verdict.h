@@ -37,6 +37,10 @@ struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_m
  * LOCK_HISTORY_NO_GAP if that is not known. */
 uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
                               const struct leader_history *leaders);
+/* For how long before this change the previous holder may have been gone, for example because its
+ * host was off. LOCK_HISTORY_NO_GAP if that is not known. */
+uint64_t lock_verdict_lost(const struct lock_log *log, const struct lock_change *change,
+                           const struct leader_history *leaders);
 
 const char *lock_verdict_word(const struct lock_change *change); /* the cause, for programs */
 /* `name`: of the member `previous`, or "". */

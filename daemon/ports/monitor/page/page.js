@@ -12,6 +12,7 @@ const RECENT = 20;            // changes in an overview
 const CHANGES_MAX = 256;
 const CHANGES_SHOWN = 6;
 const LOCKS_SHOWN = 8;
+const PROBLEMS_SHOWN = 5;
 const SHORT_NAME = 20;        // a row may cut a longer name
 const USUAL_RANGE_MS = 6 * 3600e3;
 const RANGES = {"1m": 60e3, "15m": 900e3, "1h": 3600e3, "6h": USUAL_RANGE_MS, "24h": 86400e3, "All": 0};
@@ -43,16 +44,6 @@ const LOCK_STATES = [
   ["name", "free", "dot muted"],
 ];
 const PHASES = ["evicted", "stopping", "down", "starting"];  // a trouble of the lock does not hide them
-// [flag, headline, tone, the verb for one lock, and for several]
-const LOCK_TROUBLES = [
-  ["abandoned", "Lock without a holder", "bad", "has no holder", "have no holder"],
-  ["stuck", "Stuck holder", "bad", "is stuck", "are stuck"],
-  ["leftover", "Unit without its lock", "bad", "has a leftover", "have leftovers"],
-  ["flapping", "Flapping lock", "warn", "is flapping", "are flapping"],
-  ["paused", "Paused lock", "warn", "is paused", "are paused"],
-  ["no_standby", "Service without a standby", "warn", "has no standby", "have no standby"],
-  ["all_out", "Lock without a holder", "warn", "has no host that is ready", "have no host that is ready"],
-];
 // The other causes are words already.
 const LOCK_CAUSES = {check_failed: "check failed", address_taken: "address taken", attach_timeout: "attach timeout",
   unseen: "not seen here"};
@@ -158,26 +149,66 @@ function drawTab(text, tone) {
 
 // ---- The cluster now ----
 
+const isCritical = problem => problem.severity === "critical";
+const toneOf = problem => isCritical(problem) ? "bad" : "warn";
+const sentence = text => capital(printable(text));
+const firstAndRest = text => sentence(text).match(/^(.*?)(?:\. (.*))?$/s).slice(1);
+
+// A service can be down while the word of the cluster is "healthy". So a critical problem replaces each good word.
 function drawHead({status}) {
-  const [verdict, tone] = VERDICTS[status.health.status] ?? [status.health.status, "warn"];
+  const {health, problems = [], maintenance: permit} = status;
+  const [word, tone] = VERDICTS[health.status] ?? [health.status, "warn"];
+  const line = health.headline ?? health.summary;
+  const critical = tone !== "bad" && problems.filter(isCritical).length;
   put($("cluster"), status.cluster.name ?? "");
   put($("self"), `as seen by ${label(status.node.id, status.node.name)}`);
-  const worst = tone === "good" && LOCK_TROUBLES.find(([flag]) => countOf(flag));
-  put($("verdict"), worst ? worst[1] : verdict, worst ? `alarm ${worst[2]}` : `dot ${tone}`);
-  put($("summary"), worst ? `The cluster itself is ${status.health.summary}`
-                          : capital(status.health.summary.replace(new RegExp(`^${verdict}: `, "i"), "")));
+  put($("verdict"), critical ? plural(critical, "critical problem") : word, critical ? "alarm bad" : `dot ${tone}`);
+  put($("summary"), critical && tone === "good" ? `The cluster itself is ${line}`
+                    : capital(critical ? line : line.replace(new RegExp(`^${word}(: |$)`, "i"), "")));
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
-  const drained = status.node.drained && "This member is drained.";
-  const permit = status.maintenance;
-  const maintained = permit && `Member ${permit.member_name ?? permit.member} is in maintenance, for ${duration(permit.age_ms)}.`;
-  const down = status.applications?.filter(app => app.down) ?? [];
-  const outages = down.map(app => `Application “${short(app.label)}” ${applicationState(app)[0]}.`);
-  const troubles = [...outages, lockTroubles(), jobTroubles(overview), maintained, drained].filter(Boolean).join(" ");
-  const isGrave = down.length || overview.jobs_failed ||
-                  LOCK_TROUBLES.some(([flag, , color]) => color === "bad" && countOf(flag));
-  put($("troubles"), troubles, isGrave ? "bad" : "warn");
-  drawTab(...tone !== "bad" && troubles ? [troubles, $("troubles").className] : [verdict, tone]);
+  put($("permit"), permit ? `${memberName(permit.member)} is in maintenance, for ${duration(permit.age_ms)}.` : "");
+  const worst = tone !== "bad" && problems[0];
+  drawTab(...worst ? [short(firstAndRest(worst.summary)[0]), toneOf(worst)] : [word, tone]);
+}
+
+// Neighbours with the same advice share it. The ages are in no live region, because they change each second.
+function drawProblems({status: {problems = [], problems_left_out: leftOut}} = overview) {
+  const shown = problems.slice(0, isExpanded("problems-more") ? undefined : PROBLEMS_SHOWN);
+  list($("problems"), "li", shown, (row, problem, i) => {
+    const summary = problem.code === "not_member" ? "this node is in no cluster" : problem.summary;  // as in raftctl
+    const [first, rest] = firstAndRest(summary);
+    const parts = [[capital(problem.severity), "severity"], [first, "what"],
+                   [`for ${duration(problem.age_ms)}`, "age note"], [rest ? `${rest}.` : "", "detail"],
+                   [shown[i + 1]?.advice === problem.advice ? "" : printable(problem.advice), "advice"]];
+    list(row, "p", parts, (part, [text, classes]) => put(part, text, classes));
+    Object.assign(row, {className: toneOf(problem), title: `${problem.code}, since ${clock(problem.since_ms)}`});
+  }, ({code, subject}) => `${code} ${subject}`);
+  $("problems-more").hidden = problems.length <= PROBLEMS_SHOWN;
+  put($("problems-more"), isExpanded("problems-more") ? "Show fewer" : `Show ${problems.length - shown.length} more`);
+  put($("problems-rest"), leftOut ? `The list is full, and leaves out ${plural(leftOut, "more problem")}` : "");
+}
+
+// Those that have ended. The short list prefers the critical ones, which are the outages.
+function drawPast({past_problems: all = [], now_ms: now} = overview) {
+  const ended = all.filter(problem => problem.until_ms !== null);
+  const outages = ended.filter(isCritical);
+  const shown = isExpanded("past-more") ? [...ended] : (outages.length ? outages : ended).slice(-CHANGES_SHOWN);
+  const lasted = problem => (problem.end_unseen ? "at least " : "") + duration(problem.length_ms);
+  $("past-list").hidden = !ended.length;
+  table("past", shown.reverse(), problem => [problem.since_ms, problem.code, problem.subject].join(), problem => [
+    [clock(problem.since_ms), "muted"],
+    [problem.severity, `${isCritical(problem) ? "alarm" : "dot"} ${toneOf(problem)}`],
+    [firstAndRest(problem.summary)[0], "long", sentence(problem.summary)], [lasted(problem), "strong"],
+    [problem.end_unseen ? "not seen here" : clock(problem.until_ms), "muted"],
+  ]);
+  $("past-more").hidden = !isExpanded("past-more") && shown.length === ended.length;
+  put($("past-more"), isExpanded("past-more") ? "Show fewer" : `Show all ${ended.length} problems`);
+  const recent = outages.filter(problem => now - problem.until_ms < RANGES["24h"]);
+  const [longest] = recent.sort((a, b) => b.length_ms - a.length_ms);
+  put($("lately"), longest ? `${plural(recent.length, "critical problem")} in the last 24 hours: ` +
+    `${recent.length > 1 ? "the longest was " : ""}${short(printable(longest.subject ?? "the cluster"))}, ` +
+    `for ${lasted(longest)} from ${clock(longest.since_ms)}.` : "");
 }
 
 function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
@@ -202,6 +233,7 @@ function memberState(member) {
 function drawMembers({status: {members, leader, health, membership}}) {
   const source = health.told_by ? `Reported by ${label(health.told_by)}` : "By this node's own connections";
   put($("members-note"), members.length ? source + (membership.pending ? "; a change is pending" : "") : "None yet");
+  $("members").parentNode.classList.toggle("no-sites", !members.some(member => member.site));
   table("members", [...members].sort((a, b) => byMember(a.id, b.id)), member => member.id, member => [
     [member.name ?? "–", "strong long"],
     memberState(member),
@@ -210,6 +242,7 @@ function drawMembers({status: {members, leader, health, membership}}) {
     [member.id === leader?.id ? "" : duration(member.contact_ms), "", "Since its last reported answer to the leader"],
     [member.disk, member.disk === "ok" ? "" : "warn strong"],
     [member.version],
+    [member.site],
     [member.address, "muted long"],
     [String(member.id), "muted"],
   ]);
@@ -396,19 +429,6 @@ function allLocks() {
     .map(lock => ({...lock, changes: lock.changes?.length ? lock.changes : unseen(lock)}));
 }
 
-// raftd's verdict is about raftd alone. It counts the troubles of all locks, but may send only some locks.
-const locksWith = flag => allLocks().filter(lock => lock[flag] && !(flag === "all_out" && lock.abandoned));
-const countOf = flag => overview.status[`${flag}_locks`] ?? locksWith(flag).length;
-
-function lockTroubles() {
-  return LOCK_TROUBLES.filter(([flag]) => countOf(flag)).map(([flag, , , one, many]) => {
-    const count = countOf(flag);
-    const only = count === 1 && locksWith(flag)[0];
-    const subject = only ? `Lock “${short(lockName(only))}”` : plural(count, "lock");
-    return `${subject} ${count === 1 ? one : many}.`;
-  }).join(" ");
-}
-
 function pauseText(lock) {
   const {member, since_ms} = lock.paused;
   const age = overview.now_ms >= since_ms + 1e3 ? ` for ${duration(overview.now_ms - since_ms)}` : "";
@@ -458,8 +478,31 @@ function lockSteps(lock, all) {
     const [key, text, tone] = change.held ? [...holder, lock.flapping ? "warn" : "lead"]
                                           : ["none", "no holder", isFault ? "bad" : "free"];
     return {...change, key, text, tone, reason: change.reason ?? causeText(all, i),
-            doubt: all[i + 1]?.cause === "unseen" && "until an unknown time"};
+            doubt: (all[i + 1]?.cause === "unseen" || all[i + 1]?.lost_ms === null) && "until an unknown time"};
   });
+}
+
+// For how long this node has had no sign of the holder: it knows no leader, or the holder's member is silent.
+function silenceMs(member) {
+  const {leader, members} = overview.status;
+  if (leader) return members.find(each => each.id === member)?.silent_ms;
+  return overview.now_ms - (changes[changes.findLastIndex(change => change.leader) + 1]?.at_ms ?? overview.now_ms);
+}
+
+// A holder whose host is off keeps the lock until its lease expires. That time must not look as if the service ran.
+function lockSpans(lock, steps, range) {
+  const split = steps.flatMap((step, i) => {
+    const ms = step.held && (steps[i + 1] ? steps[i + 1].lost_ms : silenceMs(step.member));
+    const at_ms = Math.max(step.at_ms, (steps[i + 1]?.at_ms ?? overview.now_ms) - ms);
+    const lost = {...step, at_ms, tone: "lost", reason: "no sign of this holder, so the service may have been down"};
+    return !ms ? [step] : at_ms > step.at_ms ? [step, lost] : [lost];
+  });
+  const isOutage = ({code, subject}) => code === "lock_down" && subject === lock.name?.replaceAll("%", "%25");
+  const outages = overview.past_problems?.filter(isOutage) ?? [];
+  return [...spansOf(split, range), ...outages.flatMap(({since_ms, until_ms, summary}) => {
+    const down = {at_ms: since_ms, key: "down", text: "down", tone: "bad", reason: summary};
+    return spansOf([down, {at_ms: until_ms ?? overview.now_ms}], range).filter(span => span.key);
+  })];
 }
 
 function toggleLock(key) {
@@ -473,8 +516,8 @@ function lockCells(lock, range) {
   const phase = PHASES.find(each => lock[each]);
   const hasBoth = phase && phase !== flag && (flag !== "stuck" || phase === "evicted");
   const known = [hasBoth ? `${word}, ${phase}` : word, ...looks];
-  const isDoubtful = flag === "fence" && !overview.status.leader;
-  const state = isDoubtful ? ["held?", "dot muted", "This node knows no leader, so the holder may be gone."] : known;
+  const doubt = overview.status.leader ? silenceMs(lock.member) && "Its member is silent" : "This node knows no leader";
+  const state = flag === "fence" && doubt ? ["held?", "dot muted", `${doubt}, so the holder may be gone.`] : known;
   const fillName = cell => {
     const onclick = () => toggleLock(lockKey(lock));
     const button = cell.firstChild ?? cell.appendChild(make("button", {type: "button", onclick}));
@@ -489,7 +532,7 @@ function lockCells(lock, range) {
           whole(lock.fence ? memberName(lock.member) : ""), whole(valueText(lock)),
           [since, "", since && `${since}: ${age}`], whole(waitingText(lock)),
           whole(causeText(lock.changes, lock.changes.length - 1)), [cell => fillHosts(cell, lock)],
-          [cell => drawTrack(cell, spansOf([...older, ...lockSteps(lock, lock.changes)], range))]];
+          [cell => drawTrack(cell, lockSpans(lock, [...older, ...lockSteps(lock, lock.changes)], range))]];
 }
 
 // Asks again only after a change. One request is open at a time.
@@ -523,7 +566,7 @@ function drawDetails(row, lock) {
   const applies = ([flag]) => lock[flag] && !(flag === "starting" && lock.down);
   put($("lock-state"), LOCK_STATES.filter(applies).map(state => state[3] ?? "").join(" ").trim());
   put($("lock-facts"), facts.filter(Boolean).join(" · "));
-  drawLanes("lock-lanes", [["none", "no holder"]], spansOf(steps, range));
+  drawLanes("lock-lanes", [["none", "no holder"]], lockSpans(lock, steps, range));
   drawAxis("lock-axis", range);
   changesTable("lock-changes", "lock-more", known, change => [change.at_ms, change.fence].join(), change => [
     [clock(change.at_ms), "muted"],
@@ -574,11 +617,6 @@ function drawLocks() {
 
 const hostOf = job => lockName({name: job.host, name_base64: job.host_base64}) || memberName(job.member);
 
-function jobTroubles({jobs: [job] = [], jobs_failed: count}) {
-  if (count !== 1 || !job?.failures) return count ? `${plural(count, "job")} failed.` : "";
-  return `Job “${short(lockName(job))}” failed${job.state === "running" ? "" : ` on ${short(hostOf(job))}`}.`;
-}
-
 function jobState({state, status, failures}) {
   if (!failures) return [state, state === "running" ? "dot lead" : "dot good"];
   if (state === "running") return [`running after ${plural(failures, "failure")}`, "dot warn"];
@@ -617,8 +655,8 @@ async function get(path) {
 function show(next) {
   overview = next;
   Object.assign(link, {heard: performance.now(), shown: Date.now(), trouble: ""});
-  for (const step of [takeChanges, takeRates, drawHead, drawLeader, drawRates, drawMembers,
-                      drawApplications, drawLeadership, drawLocks, drawJobs]) {
+  for (const step of [takeChanges, takeRates, drawHead, drawProblems, drawPast, drawLeader, drawRates,
+                      drawMembers, drawApplications, drawLeadership, drawLocks, drawJobs]) {
     step(overview);
   }
   put($("link"), link.streamWorks ? "live" : "polling", "dot good");
@@ -705,7 +743,8 @@ function followVisibility() {
 for (const anchor of document.querySelectorAll("nav a")) anchor.href = base + anchor.getAttribute("href");
 addRanges("ranges", drawLeadership);
 addRanges("lock-ranges", drawLocks);
-for (const [id, draw] of [["more", drawLeadership], ["locks-more", drawLocks], ["lock-more", drawLocks]]) {
+for (const [id, draw] of [["more", drawLeadership], ["locks-more", drawLocks], ["lock-more", drawLocks],
+                          ["problems-more", drawProblems], ["past-more", drawPast]]) {
   $(id).addEventListener("click", () => {
     $(id).setAttribute("aria-expanded", !isExpanded(id));
     draw();

@@ -304,6 +304,37 @@ static void nine_services_fit_the_usual_window(void **state)
     expect("jjj\n", "\nwaiting   2: db2!, ?\nhost      db2 is unfit\nhost      db3 is out: ");
 }
 
+static void add_problem(const char *severity, int number)
+{
+    json_array_append_new(part("problems"),
+                          json_pack("{ss so so si}", "severity", severity, "summary",
+                                    json_sprintf("job%d is in trouble", number), "advice",
+                                    json_sprintf("Repair job%d.", number), "age_ms", 12000));
+}
+
+static void the_list_of_problems_replaces_the_line_about_locks(void **state)
+{
+    (void)state;
+    make(3, 2, "db");
+    add(json_array_get(part("locks"), 0), "{\"stuck\":true}");
+    add(part("status"), "{\"problems\":[]}");
+    add_problem("warning", 1);
+    expect("",
+           "all is well\nwarning   for 12.0s: job1 is in trouble\n          Repair job1.\nleader ");
+    assert_int_equal(style_of(1), STYLE_GOOD);
+
+    json_array_clear(part("problems"));
+    for (int i = 1; i <= 30; i++) {
+        add_problem("critical", i);
+    }
+    add(part("status"), "{\"problems_left_out\":5}");
+    expect("", "Repair job3.\nmore      32 problems: see raftctl status\n");
+    expect("", "\n   db3 ");
+    assert_int_equal(style_of(1), STYLE_ALARM);
+    scene.rows = 0;
+    expect("", "Repair job30.\nmore      5 problems did not fit into the list\n");
+}
+
 static void a_holder_says_why_it_does_not_work(void **state)
 {
     (void)state;
@@ -452,6 +483,7 @@ int main(void)
         cmocka_unit_test(the_cursor_stays_on_its_lock),
         cmocka_unit_test(locks_in_trouble_come_first),
         cmocka_unit_test(nine_services_fit_the_usual_window),
+        cmocka_unit_test(the_list_of_problems_replaces_the_line_about_locks),
         cmocka_unit_test(a_holder_says_why_it_does_not_work),
         cmocka_unit_test(the_table_has_the_first_unit_and_the_details_all),
         cmocka_unit_test(old_locks_without_a_holder_leave_room),

@@ -1,0 +1,179 @@
+#include "raftctl/cluster/plugin.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "client/wait.h"
+#include "raftctl/cluster/problems.h"
+#include "raftctl/cluster/verdict.h"
+
+enum { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN }; /* the exit statuses */
+
+enum {
+    TIMEOUT_MS = 5000, /* NRPE gives a check 10 s */
+    LOOK_MS = 50,
+    FIRST_COLUMNS = 200, /* so the performance data is within the 1024 bytes that NRPE passes on */
+};
+
+/* ---- The output ---- */
+
+/* Replaces each '|' from `begin` on, because it would begin the performance data. */
+static void hide_bars(struct buf *out, size_t begin)
+{
+    for (size_t i = begin; i < out->size; i++) {
+        out->data[i] = out->data[i] == '|' ? '?' : out->data[i];
+    }
+}
+
+static void put_first(int check, const char *text, size_t columns, struct buf *out)
+{
+    static const char *const words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+    const size_t begin = out->size;
+
+    buf_printf(out, "RAFTD %s - ", words[check]);
+    terminal_cut(out, text, columns);
+    hide_bars(out, begin);
+}
+
+static void put_number(const char *label, const json_t *object, const char *key, struct buf *out)
+{
+    if (json_is_integer(json_object_get(object, key))) {
+        buf_printf(out, " %s=%" PRIu64, label, answer_number(object, key, 0));
+    }
+}
+
+static void put_performance(const json_t *status, const struct health *h, struct buf *out)
+{
+    const size_t critical = problems_count_critical(status);
+
+    buf_printf(out, " | tolerates=%" PRIu64, h->tolerates);
+    put_number("voters", json_object_get(status, "quorum"), "voters", out);
+    put_number("reachable", json_object_get(status, "quorum"), "reachable", out);
+    if (problems_of(status)) {
+        buf_printf(out, " critical=%zu warnings=%zu", critical,
+                   json_array_size(problems_of(status)) - critical);
+    }
+    buf_put_u8(out, '\n');
+}
+
+static void put_problems(const json_t *status, struct buf *out)
+{
+    const size_t begin = out->size;
+
+    ANSWER_FOREACH (problem, problems_of(status)) {
+        problems_put_one(problem, false, out);
+        terminal_printf(out, ". %s\n", answer_or_dash(problem, "advice"));
+    }
+    problems_put_rest(status, json_array_size(problems_of(status)), out);
+    hide_bars(out, begin);
+}
+
+/* Judges by the list. A message to a phone may have only the first words, so they are the worst
+ * problem. */
+static int judge_list(const json_t *status, const char *headline, struct buf *text)
+{
+    const json_t *worst = json_array_get(problems_of(status), 0);
+    const uint64_t count =
+        json_array_size(problems_of(status)) + answer_number(status, "problems_left_out", 0);
+
+    terminal_safe(text, worst ? answer_or_dash(worst, "summary") : headline);
+    if (count > 1) {
+        buf_printf(text, " (and %" PRIu64 " more)", count - 1);
+    }
+    return problems_is_critical(worst) ? CHECK_CRITICAL : worst ? CHECK_WARNING : CHECK_OK;
+}
+
+/* Judges a raftd that sends no list, by what its alerts count as critical. */
+static int judge_older(const json_t *status, const struct health *h, const char *line,
+                       struct buf *text)
+{
+    struct buf locks = BUF_INIT;
+    bool is_critical = problems_put_lock_counts(status, &locks) || h->status > HEALTH_DEGRADED;
+    const bool has_warning = locks.size > 0;
+
+    ANSWER_FOREACH (row, json_object_get(status, "applications")) {
+        is_critical |= answer_says(row, "down");
+    }
+    terminal_printf(text, "%s%s%s", line, locks.size ? "; locks: " : "", buf_str(&locks));
+    buf_done(&locks);
+    return is_critical ? CHECK_CRITICAL : has_warning ? CHECK_WARNING : CHECK_OK;
+}
+
+int plugin_put(const json_t *status, uint64_t tolerates, struct buf *out)
+{
+    /* The least for each word. An election is a warning until the list says otherwise. */
+    static const int least[HEALTH_STATUS_COUNT] = {[HEALTH_DEGRADED] = CHECK_WARNING,
+                                                   [HEALTH_NO_LEADER] = CHECK_WARNING,
+                                                   [HEALTH_NO_QUORUM] = CHECK_CRITICAL,
+                                                   [HEALTH_NOT_MEMBER] = CHECK_WARNING};
+    struct buf line = BUF_INIT, text = BUF_INIT;
+    const struct health h = verdict_headline(status, &line);
+    int check = problems_of(status) ? judge_list(status, buf_str(&line), &text)
+                                    : judge_older(status, &h, buf_str(&line), &text);
+
+    check = check > least[h.status] ? check : least[h.status];
+    if (check == CHECK_OK && h.tolerates < tolerates) {
+        buf_printf(&text, ", but --tolerates asks for %" PRIu64, tolerates);
+        check = CHECK_WARNING;
+    }
+    put_first(check, buf_str(&text), FIRST_COLUMNS, out);
+    put_performance(status, &h, out);
+    put_problems(status, out);
+    buf_done(&line);
+    buf_done(&text);
+    return check;
+}
+
+/* ---- The command ---- */
+
+bool plugin_is_meant(const struct command *command, char *const *argv)
+{
+    while (*argv && strcmp(*argv, "--plugin") != 0) {
+        argv++;
+    }
+    return *argv && command && command_takes(command, OPT_PLUGIN);
+}
+
+/* A raftd that does not answer is down for the clients of this host. Any other error is one of the
+ * check, and says nothing about raftd. */
+int plugin_fail(const struct ctl_error *why)
+{
+    const int check = ctl_may_pass(why->code) ? CHECK_CRITICAL : CHECK_UNKNOWN;
+    struct buf out = BUF_INIT;
+    struct ctl_error ignored;
+
+    put_first(check, why->message, SIZE_MAX, &out);
+    (void)ctl_print_line(&out, &ignored);
+    return check;
+}
+
+/* It waits only for a raftd that has just started. The monitoring system repeats a check by itself,
+ * so the other waits of `health` would only use up its time limit. */
+int plugin_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const mono_ms until = ctl_deadline(options_number(inv, OPT_TIMEOUT, TIMEOUT_MS));
+    struct buf out = BUF_INIT;
+    json_t *status = NULL;
+
+    if (ctl->json) {
+        return ctl_fail(e, -RD_EUSAGE, "--plugin and --json are two forms of output: give one");
+    }
+    do {
+        const uint32_t left_ms = (uint32_t)max_u64(mono_left(mono_now_ms(), until), LOOK_MS);
+
+        json_decref(status);
+        status = command_query(ctl, "status", (struct admin_request){.timeout_ms = left_ms}, e);
+    } while (verdict_is_early(status) && wait_again(until, LOOK_MS));
+    if (!status) {
+        return e->code;
+    }
+    const int check = plugin_put(status, options_number(inv, OPT_TOLERATES, 0), &out);
+    const int code = ctl_print(&out, e);
+    json_decref(status);
+    return code ? code : check;
+}

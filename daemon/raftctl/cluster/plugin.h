@@ -1,0 +1,21 @@
+/* plugin.h - `health --plugin`: the list of problems as a check of Nagios, Icinga or Checkmk.
+ *
+ * Such a check writes one line with performance data after a '|', then further lines. Its exit
+ * status is 0 for OK, 1 for WARNING, 2 for CRITICAL and 3 for UNKNOWN. Threads: one. */
+#ifndef RAFTD_RAFTCTL_CLUSTER_PLUGIN_H
+#define RAFTD_RAFTCTL_CLUSTER_PLUGIN_H
+
+#include "client/command.h"
+
+run_fn plugin_run;
+
+/* Appends the output for an answer to `status`, and returns the exit status. It is at least WARNING
+ * if the cluster tolerates fewer failures than `tolerates`. */
+int plugin_put(const json_t *status, uint64_t tolerates, struct buf *out);
+
+/* Is this the command line of a check? It may have mistakes. */
+bool plugin_is_meant(const struct command *command /* or NULL */, char *const *argv);
+/* Prints why a check has got no answer, and returns the exit status. */
+int plugin_fail(const struct ctl_error *why);
+
+#endif

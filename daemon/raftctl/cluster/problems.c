@@ -1,0 +1,128 @@
+#include "raftctl/cluster/problems.h"
+
+#include <inttypes.h>
+
+#include "base/human.h"
+#include "client/answer.h"
+#include "client/terminal.h"
+#include "raftctl/cluster/status.h"
+#include "raftctl/cluster/verdict.h"
+
+const json_t *problems_of(const json_t *status)
+{
+    const json_t *rows = json_object_get(status, "problems");
+
+    return json_is_array(rows) ? rows : NULL;
+}
+
+bool problems_is_critical(const json_t *problem)
+{
+    return answer_is(problem, "severity", "critical");
+}
+
+size_t problems_count_critical(const json_t *status)
+{
+    size_t count = 0;
+
+    ANSWER_FOREACH (problem, problems_of(status)) {
+        count += problems_is_critical(problem);
+    }
+    return count;
+}
+
+static bool has_code(const json_t *problem, enum problem_code code)
+{
+    return answer_is(problem, "code", problem_table[code].word);
+}
+
+bool problems_name(const json_t *status, enum problem_code code, const char *subject)
+{
+    ANSWER_FOREACH (problem, problems_of(status)) {
+        if (has_code(problem, code) && answer_is(problem, "subject", subject)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Capitals stand out also without colours. The sentence about a silent member has its age. */
+void problems_put_one(const json_t *problem, bool has_headline, struct buf *out)
+{
+    const char *summary = answer_or_dash(problem, "summary");
+    const bool is_said = has_headline && has_code(problem, PROBLEM_NOT_MEMBER);
+
+    buf_printf(out, "%-*s", STATUS_INDENT, problems_is_critical(problem) ? "CRITICAL" : "warning");
+    if (!has_code(problem, PROBLEM_MEMBER_SILENT)) {
+        buf_printf(out, "for %s: ", human_duration_text(answer_number(problem, "age_ms", 0)).text);
+    }
+    terminal_safe(out, is_said ? "this node is in no cluster" : summary);
+}
+
+void problems_put_advice(const json_t *rows, size_t i, struct buf *out)
+{
+    const char *advice = answer_text(json_array_get(rows, i), "advice");
+
+    if (advice && !answer_is(json_array_get(rows, i + 1), "advice", advice)) {
+        terminal_printf(out, "%*s%s\n", STATUS_INDENT, "", advice);
+    }
+}
+
+void problems_put_rest(const json_t *status, size_t shown, struct buf *out)
+{
+    const size_t listed = json_array_size(problems_of(status));
+    const uint64_t rest = listed - shown + answer_number(status, "problems_left_out", 0);
+
+    if (rest) {
+        buf_printf(out, "%-*s%" PRIu64 " problem%s%s\n", STATUS_INDENT, "more", rest,
+                   rest == 1 ? "" : "s",
+                   shown < listed ? ": see raftctl status" : " did not fit into the list");
+    }
+}
+
+bool problems_put_lock_counts(const json_t *status, struct buf *out)
+{
+    static const struct {
+        const char *field, *words;
+        bool is_critical;
+    } troubles[] = {{"abandoned_locks", "without a holder", true},
+                    {"stuck_locks", "stuck", true},
+                    {"leftover_locks", "with a leftover", true},
+                    {"flapping_locks", "flapping", false},
+                    {"paused_locks", "paused", false},
+                    {"no_standby_locks", "without a standby", false}};
+    const size_t begin = out->size;
+    bool is_critical = false;
+
+    for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        const uint64_t count = answer_number(status, troubles[i].field, 0);
+
+        if (count) {
+            buf_printf(out, "%s%" PRIu64 " %s", out->size > begin ? ", " : "", count,
+                       troubles[i].words);
+            is_critical |= troubles[i].is_critical;
+        }
+    }
+    return is_critical;
+}
+
+void problems_put(const json_t *status, struct buf *out)
+{
+    const json_t *rows = problems_of(status);
+    struct buf line = BUF_INIT;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *problem = json_array_get(rows, i);
+
+        line.size = 0;
+        problems_put_one(problem, true, &line);
+        verdict_put(problems_is_critical(problem) ? TONE_BAD : TONE_DOUBTFUL, buf_str(&line), out);
+        buf_put_u8(out, '\n');
+        problems_put_advice(rows, i, out);
+    }
+    problems_put_rest(status, json_array_size(rows), out);
+    if (!rows) {
+        (void)problems_put_lock_counts(status, &line);
+        buf_printf(out, line.size ? "locks     %s: see raftctl locks\n" : "%s", buf_str(&line));
+    }
+    buf_done(&line);
+}

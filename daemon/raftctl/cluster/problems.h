@@ -1,0 +1,33 @@
+/* problems.h - the list of problems in an answer to `status`, as text. Threads: any. */
+#ifndef RAFTD_RAFTCTL_CLUSTER_PROBLEMS_H
+#define RAFTD_RAFTCTL_CLUSTER_PROBLEMS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "core/health/problem.h"
+
+/* The list, the worst first. NULL: this raftd is too old to send one. */
+const json_t *problems_of(const json_t *status);
+bool problems_is_critical(const json_t *problem);
+size_t problems_count_critical(const json_t *status);
+/* Has the list this problem? */
+bool problems_name(const json_t *status, enum problem_code code, const char *subject);
+
+/* Appends the severity in a column of STATUS_INDENT, the age and the sentence, without a newline.
+ * Below a headline, it does not repeat why this node is in no cluster. */
+void problems_put_one(const json_t *problem, bool has_headline, struct buf *out);
+/* Appends a line with the advice of row `i`, unless the next row has the same. */
+void problems_put_advice(const json_t *rows, size_t i, struct buf *out);
+/* Appends a line about all problems but the first `shown`, if there are any. */
+void problems_put_rest(const json_t *status, size_t shown, struct buf *out);
+
+/* Appends the lines for `status`. */
+void problems_put(const json_t *status, struct buf *out);
+
+/* For a raftd that sends no list: appends "1 stuck, 2 paused" about its locks. True: one of these
+ * troubles is critical. */
+bool problems_put_lock_counts(const json_t *status, struct buf *out);
+
+#endif
