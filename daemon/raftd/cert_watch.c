@@ -137,7 +137,7 @@ static void put_end(const char *what, int64_t until, int64_t now, struct buf *ou
                show_date(until).text);
 }
 
-void raftd_certs_judge(struct server *s)
+static void judge_expiry(struct server *s)
 {
     const struct certificate_facts f = facts_of(s);
     const struct certificate_verdict v = certificate_judge(&f);
@@ -161,13 +161,22 @@ void raftd_certs_judge(struct server *s)
     buf_done(&authority);
 }
 
+void raftd_cert_watch_turn(struct server *s)
+{
+    if (s->now >= raftd_certs_due(s)) {
+        raftd_certs_tell(s);
+        judge_expiry(s);
+    }
+}
+
 /* ---- Looks, on the loop thread ---- */
 
-void raftd_cert_files_note(struct server *s)
+int raftd_cert_watch_open(struct server *s)
 {
     struct config *c = s->config;
 
     s->cert_files.stamp = stamp_of((char *const[]){c->tls_cert, c->tls_key, c->tls_ca});
+    return 0;
 }
 
 mono_ms raftd_cert_look_due(const struct server *s)
@@ -231,6 +240,7 @@ void raftd_cert_look_take(struct server *s, struct cert_look *l)
         take_comparison(s, l);
     }
     raftd_certs_tell(s);
+    judge_expiry(s);
 }
 
 void raftd_cert_look_free(struct cert_look *l)

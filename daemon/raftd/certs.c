@@ -129,9 +129,8 @@ void raftd_certs_advise(const struct config *config, const char *path, struct bu
 int raftd_certs_open(struct server *s)
 {
     struct buf errors = BUF_INIT;
-
-    raftd_cert_files_note(s);
     int code = raftd_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
+
     if (code) { /* they were correct when the configuration was checked */
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
     } else if (s->certs &&
@@ -244,17 +243,9 @@ void raftd_certs_tell(struct server *s)
         if (!told.fault && refuses_by_clock(s, now)) {
             told.fault = PEER_TLS_WRONG_CLOCK;
         }
-        raftd_certs_judge(s);
     }
     node_set_tls(s->node, &told);
     s->certs_tell_at = s->now + CERTS_TELL_MS;
-}
-
-void raftd_certs_turn(struct server *s)
-{
-    if (s->now >= raftd_certs_due(s)) {
-        raftd_certs_tell(s);
-    }
 }
 
 mono_ms raftd_certs_due(const struct server *s)

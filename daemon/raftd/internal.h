@@ -157,14 +157,13 @@ int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *er
 /* Puts new certificates in force. False: they are the same as before. Takes `x`, which may
  * be NULL. */
 bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh);
-void raftd_certs_tell(struct server *s);         /* brings the hello and the findings up to date */
-void raftd_certs_turn(struct server *s);         /* does that each second */
-mono_ms raftd_certs_due(const struct server *s); /* UINT64_MAX: never */
+void raftd_certs_tell(struct server *s);         /* brings the hello up to date */
+mono_ms raftd_certs_due(const struct server *s); /* for that; UINT64_MAX: never */
 
 /* cert_watch.c: the problems of the certificates, and the looks at their files */
 struct cert_look;
-void raftd_certs_judge(struct server *s);            /* sets the findings about their expiry */
-void raftd_cert_files_note(struct server *s);        /* at the start, before the files are read */
+int raftd_cert_watch_open(struct server *s);  /* before raftd_certs_open() reads the files. 0 */
+void raftd_cert_watch_turn(struct server *s); /* keeps the hello and the findings up to date */
 mono_ms raftd_cert_look_due(const struct server *s); /* UINT64_MAX: never */
 struct cert_look *raftd_cert_look_begin(struct server *s);
 void raftd_cert_look_run(struct cert_look *l);

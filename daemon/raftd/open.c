@@ -458,9 +458,16 @@ static void log_started(const struct server *s)
 
 static int open_parts(struct server *s)
 {
-    static int (*const parts[])(struct server *) = {raftd_certs_open, open_data, open_calls,
-                                                    open_memos,       open_net,  open_admin,
-                                                    open_monitor,     open_dns,  raftd_api_open};
+    static int (*const parts[])(struct server *) = {raftd_cert_watch_open,
+                                                    raftd_certs_open,
+                                                    open_data,
+                                                    open_calls,
+                                                    open_memos,
+                                                    open_net,
+                                                    open_admin,
+                                                    open_monitor,
+                                                    open_dns,
+                                                    raftd_api_open};
     int code = 0;
 
     for (size_t i = 0; code == 0 && i < sizeof parts / sizeof *parts; i++) {

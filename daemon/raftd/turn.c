@@ -211,7 +211,7 @@ static int turn(struct server *s)
     show_lock_log_lines(s);
     show_look_turn(s);
     raftd_memos_turn(s);
-    raftd_certs_turn(s);
+    raftd_cert_watch_turn(s);
     raftd_backup_result_turn(s);
     server_address_turn(s);
     server_health_turn(s);

@@ -296,7 +296,7 @@ def test_health_names_the_name_server(make_cluster, damage):
             wait_until(lambda: "repair the name server" in cluster[1].status()["health"]["summary"], 20, "the advice")
             said = cluster[1].run("health", text=True).stdout + cluster[1].ctl("put", "k", "v", timeout="1s").message
             assert said.count("repair the name server") == 2 and "recovery" not in said
-            wait_until(lambda: 'do="host names of voters' in cluster[1].log_text(), 30, "the log has the advice")
+            wait_until(lambda: 'do="Host names of voters' in cluster[1].log_text(), 30, "the log has the advice")
         with serving(Server(RIGHT), FIRST):
             works(cluster)
 
