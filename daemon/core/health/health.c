@@ -349,6 +349,10 @@ void health_find(const struct health_facts *f, struct problem_list *list)
     if (headline == PROBLEM_NOT_MEMBER) {
         return;
     }
+    if (headline == PROBLEM_CODE_COUNT && !is_counted(f)) {
+        add_on(list, PROBLEM_NO_REPORT, &(struct health_member){.id = f->self, .name = f->name},
+               " has no report from the leader", "");
+    }
     find_of_members(f, list);
     if (headline == PROBLEM_CODE_COUNT && !f->moves && text_of(f->reason)[0] &&
         !reason_of_disk(f)) {
@@ -418,7 +422,7 @@ static struct health judge_led(const struct health_facts *f, const struct proble
     if (!is_degraded_itself(list) && h.tolerates && f->reachable == f->voters) {
         h.proving_ms = f->proving_ms;
     }
-    if (list->degrades || !is_counted(f) || f->reachable < f->voters) {
+    if (list->degrades || f->reachable < f->voters) {
         h.status = HEALTH_DEGRADED;
     } else if (h.tolerates == 0) {
         h.status = HEALTH_FRAGILE;

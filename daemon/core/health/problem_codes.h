@@ -77,6 +77,9 @@
     X(MEMBER_BEHIND, "member_behind", MEMBER, CRITICAL, 10, PROBLEM_HEADLINE, \
       "This member hears the leader, but does not apply its changes in time.", \
       "Repair the disk of NAME, or wait until that member has received its snapshot.") \
+    X(NO_REPORT, "no_report", MEMBER, WARNING, 10, PROBLEM_HEADLINE, \
+      "This member knows a leader, but has no report from it. So this member cannot judge the other members and the services.", \
+      "Ask the leader for the list. Repair the link between NAME and the leader if its round trip takes over half a second.") \
     X(MEMBER_SILENT, "member_silent", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
       "A member does not answer.", \
       "Start raftd on NAME, or repair the network. If that host is lost for good, run raftctl remove-server NAME.") \

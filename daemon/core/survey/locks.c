@@ -106,8 +106,7 @@ static struct outage_facts outage_of(const struct look *l, const struct lock *k)
     const struct lock_facts *f = k->facts;
     const bool has_failed = k->end && lock_verdict_is_failure(k->end);
     const uint64_t ended_ms = k->end ? age_of(l, k->end->at_ms) + k->end->ttl_ms : 0;
-    const bool is_new =
-        has_failed && age_of(l, k->end->at_ms) < 2 * SURVEY_LOOK_MS; /* the holder */
+    const bool is_new = has_failed && k->held_ms < 2 * SURVEY_LOOK_MS; /* the holder */
 
     if (!f->is_held) {
         const bool is_failing = k->is_listed || has_faulty_host(l, k);

@@ -166,6 +166,22 @@ def test_only_a_voter_with_an_old_log_reaches_a_majority(make_cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.problem("no_report")
+def test_a_report_that_comes_too_late(make_cluster):
+    cluster = make_cluster(3, options={"raft.election_timeout": "3s", "raft.shutdown_transfer_timeout": "500ms"})
+    delays = behind_delays(cluster, 0)
+    leader = cluster.formed().leader()
+    follower = cluster.others(leader)[0]
+    for delay in delays.values():
+        delay.delay_s = 0.3
+    await_problem(follower, "no_report", f"n{follower.id}")
+    assert not listed(leader, "no_report")
+    for delay in delays.values():
+        delay.delay_s = 0
+    all_is_well(cluster)
+
+
+@pytest.mark.slow
 @pytest.mark.problem("no_claim")
 def test_answers_that_come_too_late_for_a_claim(make_cluster):
     """The followers hear their leader, but no member may act."""
