@@ -8,6 +8,7 @@
 #include "raftctl/cluster/commands.h"
 #include "raftctl/cluster/holders.h"
 #include "raftctl/cluster/lock_state.h"
+#include "raftctl/cluster/plugin.h"
 #include "raftctl/cluster/site_warning.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/verdict.h"
@@ -301,7 +302,7 @@ const struct command command_table[] = {
      .examples = "  raftctl health || mail -s \"raftd: $(raftctl health)\" root\n"
                  "  raftctl health --tolerates 0 --timeout 2s\n"
                  "  raftctl health --plugin\n",
-     .run = health_run},
+     .run = plugin_or_health_run},
     {.name = "top",
      .help = "the cluster live: members, locks, leases, changes of leader",
      .details =

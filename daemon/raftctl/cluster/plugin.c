@@ -154,7 +154,7 @@ int plugin_fail(const struct ctl_error *why)
 
 /* It waits only for a raftd that has just started. The monitoring system repeats a check by itself,
  * so the other waits of `health` would only use up its time limit. */
-int plugin_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const mono_ms until = ctl_deadline(options_number(inv, OPT_TIMEOUT, TIMEOUT_MS));
     struct buf out = BUF_INIT;
@@ -176,4 +176,9 @@ int plugin_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     const int code = ctl_print(&out, e);
     json_decref(status);
     return code ? code : check;
+}
+
+int plugin_or_health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    return inv->set[OPT_PLUGIN] ? run(ctl, inv, e) : health_run(ctl, inv, e);
 }

@@ -7,7 +7,7 @@
 
 #include "client/command.h"
 
-run_fn plugin_run;
+run_fn plugin_or_health_run;
 
 /* Appends the output for an answer to `status`, and returns the exit status. It is at least WARNING
  * if the cluster tolerates fewer failures than `tolerates`. */

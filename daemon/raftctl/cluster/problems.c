@@ -6,7 +6,6 @@
 #include "client/answer.h"
 #include "client/terminal.h"
 #include "raftctl/cluster/status.h"
-#include "raftctl/cluster/verdict.h"
 
 const json_t *problems_of(const json_t *status)
 {
@@ -103,26 +102,4 @@ bool problems_put_lock_counts(const json_t *status, struct buf *out)
         }
     }
     return is_critical;
-}
-
-void problems_put(const json_t *status, struct buf *out)
-{
-    const json_t *rows = problems_of(status);
-    struct buf line = BUF_INIT;
-
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *problem = json_array_get(rows, i);
-
-        line.size = 0;
-        problems_put_one(problem, true, &line);
-        verdict_put(problems_is_critical(problem) ? TONE_BAD : TONE_DOUBTFUL, buf_str(&line), out);
-        buf_put_u8(out, '\n');
-        problems_put_advice(rows, i, out);
-    }
-    problems_put_rest(status, json_array_size(rows), out);
-    if (!rows) {
-        (void)problems_put_lock_counts(status, &line);
-        buf_printf(out, line.size ? "locks     %s: see raftctl locks\n" : "%s", buf_str(&line));
-    }
-    buf_done(&line);
 }

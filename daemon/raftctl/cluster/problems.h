@@ -23,9 +23,6 @@ void problems_put_advice(const json_t *rows, size_t i, struct buf *out);
 /* Appends a line about all problems but the first `shown`, if there are any. */
 void problems_put_rest(const json_t *status, size_t shown, struct buf *out);
 
-/* Appends the lines for `status`. */
-void problems_put(const json_t *status, struct buf *out);
-
 /* For a raftd that sends no list: appends "1 stuck, 2 paused" about its locks. True: one of these
  * troubles is critical. */
 bool problems_put_lock_counts(const json_t *status, struct buf *out);

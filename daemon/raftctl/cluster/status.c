@@ -32,6 +32,28 @@ static void put_health(const json_t *status, struct buf *out)
     buf_done(&line);
 }
 
+static void put_problems(const json_t *status, struct buf *out)
+{
+    const json_t *rows = problems_of(status);
+    struct buf line = BUF_INIT;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *problem = json_array_get(rows, i);
+
+        line.size = 0;
+        problems_put_one(problem, true, &line);
+        verdict_put(problems_is_critical(problem) ? TONE_BAD : TONE_DOUBTFUL, buf_str(&line), out);
+        buf_put_u8(out, '\n');
+        problems_put_advice(rows, i, out);
+    }
+    problems_put_rest(status, json_array_size(rows), out);
+    if (!rows) {
+        (void)problems_put_lock_counts(status, &line);
+        buf_printf(out, line.size ? "locks     %s: see raftctl locks\n" : "%s", buf_str(&line));
+    }
+    buf_done(&line);
+}
+
 /* ---- Status ---- */
 
 static void put_cluster(const json_t *status, struct buf *out)
@@ -546,7 +568,7 @@ void render_status(const struct result *r, struct buf *out)
 
     put_cluster(r->answer, out);
     put_health(r->answer, out);
-    problems_put(r->answer, out);
+    put_problems(r->answer, out);
     put_unreported_links(members, out);
     status_put_node(r->answer, out);
     put_config(json_object_get(r->answer, "config"), out);

@@ -13,7 +13,6 @@
 #include "client/wait.h"
 #include "core/node/types.h"
 #include "core/raft/mesh.h"
-#include "raftctl/cluster/plugin.h"
 #include "raftctl/cluster/problems.h"
 
 enum {
@@ -439,9 +438,6 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     struct proof proof = {.until = until + (inv->set[OPT_TIMEOUT] ? 0 : APPLICATION_LASTS_MS)};
     struct ctl_error why = {0};
 
-    if (inv->set[OPT_PLUGIN]) {
-        return plugin_run(ctl, inv, e);
-    }
     for (;; (void)wait_again(proof.until, LOOK_MS)) {
         struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
         struct buf answer = BUF_INIT;

@@ -124,12 +124,12 @@ static void add_verdict(struct picture *p, const struct scene *scene)
     buf_done(&sentence);
 }
 
-/* In a window, no further problem begins after a third of the rows, so the members stay in sight. */
+/* In a window, no further problem begins after a quarter of the rows, so the lists stay in sight. */
 static void add_problems(struct picture *p, const struct scene *scene)
 {
     const json_t *status = json_object_get(scene->overview, "status");
     const json_t *rows = problems_of(status);
-    const uint32_t end = scene->rows ? scene->rows / 3 : UINT32_MAX;
+    const uint32_t end = scene->rows ? scene->rows / 4 : UINT32_MAX;
     struct buf text = BUF_INIT;
     size_t i = 0;
 

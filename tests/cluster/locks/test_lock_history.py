@@ -47,7 +47,8 @@ def test_all_members_agree_on_a_service_that_loses_its_holders(make_cluster, sta
         assert len(lines(node)) == 4 and 'why="the holder died on n1"' in lines(node)[1]
     node = cluster[1]
     assert node.get("/v1/overview").obj["free_locks"][0]["abandoned"] and node.ok("locks")["locks"] == []
-    assert b"1 without a holder" in subprocess.check_output(node.command("status", as_json=False))
+    wait_until(lambda: "the lock m was stopped on all hosts" in node.run("status", text=True).stdout, 40,
+               "status lists it", poll_s=0.2)
     node.ok("health")
     assert run(node, "true")[0] == 0
     wait_until(lambda: sample(node, "abandoned") == 0, 10, "a plain release ends the alert")

@@ -72,7 +72,8 @@ def test_a_hand_over_and_a_loss_of_quorum(brisk, terminal, size):
     brisk[2].kill()
     terminal.shows("^health +degraded", r" n2 .* NO, for ")
     brisk[3].kill()
-    terminal.shows("^health +NO QUORUM: 1 of 3", "^leader +none", "^mailer ", r":\d\d +\d+ +none ")
+    terminal.shows("^health +NO QUORUM", "the cluster has no quorum: 1 of 3", "^leader +none", "^mailer ",
+                   r":\d\d +\d+ +none ")
     assert "may be out of date" in node.run("locks", text=True).stderr
     brisk[2].start()
     brisk[3].start()

@@ -328,7 +328,7 @@ static void the_list_of_problems_replaces_the_line_about_locks(void **state)
         add_problem("critical", i);
     }
     add(part("status"), "{\"problems_left_out\":5}");
-    expect("", "Repair job3.\nmore      32 problems: see raftctl status\n");
+    expect("", "Repair job2.\nmore      33 problems: see raftctl status\n");
     expect("", "\n   db3 ");
     assert_int_equal(style_of(1), STYLE_ALARM);
     scene.rows = 0;
