@@ -275,7 +275,9 @@ static void fill_note(struct uplink *l, const struct query *q, struct admin_requ
     r->note_flags = l->lock.note_flags | (q->is_doubtful ? NOTE_DOUBTFUL : 0U) |
                     (q->is_proven ? NOTE_PROVEN : 0U) | (q->is_stuck ? NOTE_STUCK : 0U) |
                     (q->stops ? NOTE_STOPPING : 0U) | (q->has_paused ? NOTE_PAUSED : 0U) |
-                    (q->is_tried ? NOTE_TRIED : 0U) | (q->is_failing ? NOTE_FAILING : 0U);
+                    (q->is_tried ? NOTE_TRIED : 0U) | (q->is_failing ? NOTE_FAILING : 0U) |
+                    (q->has_failed ? NOTE_FAILED : 0U) |
+                    (q->has_failed_check ? NOTE_CHECK_FAILED : 0U);
     r->units = units ? blob_copy(units, strlen(units)) : NULL;
     uplink_fill_setup(&l->lock, r);
     r->confirms = q->confirms;
@@ -316,12 +318,22 @@ static void fill_renewal(struct uplink *l, const struct query *q, struct admin_r
     }
 }
 
+static uint32_t failing_ms(const struct uplink *l)
+{
+    const struct invocation *inv = l->context->inv;
+    const struct check_rules rules = {
+        .interval_ms = options_number(inv, OPT_CHECK_INTERVAL, check_rules_default.interval_ms),
+        .failures = options_number(inv, OPT_CHECK_FAILURES, check_rules_default.failures)};
+
+    return (uint32_t)min_u64(check_rules_failing_ms(&rules), UINT32_MAX);
+}
+
 /* A grace of 0 would be no promise to stop. */
 static void fill_hold(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     const struct supervisor_settings *settings = &l->context->supervisor->settings;
 
-    (void)q;
+    r->failing_ms = q->has_failed_check ? failing_ms(l) : 0;
     r->grace_ms = is_being_stopped(l)
                       ? UINT32_MAX
                       : (uint32_t)min_u64(max_u64(settings->grace_ms, 1), UINT32_MAX);
@@ -350,6 +362,7 @@ static void fill_reason(struct uplink *l, const struct query *q, struct admin_re
 static void fill_release(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     fill_reason(l, q, r);
+    r->failing_ms = q->ending == ENDING_CHECK_FAILED ? failing_ms(l) : 0;
     if (q->ending == ENDING_RELEASED && !l->context->supervisor->tenure.stopped_at &&
         l->exec.name && !l->told_ignored && !l->context->inv->set[OPT_WAIT_TIMEOUT]) {
         ctl_warn("exec", "the program has exited with 0. With --name, that counts as a loss of the "

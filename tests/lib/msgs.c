@@ -181,6 +181,12 @@ void msgs_copy_raft(const struct raft_msg *from, struct raft_msg *to)
     }
 }
 
+static void share_problems(const struct peer_problems *p)
+{
+    (void)blob_ref(p->findings);
+    (void)blob_ref(p->onsets);
+}
+
 void msgs_copy(const struct peer_msg *from, struct peer_msg *to)
 {
     *to = *from;
@@ -202,9 +208,11 @@ void msgs_copy(const struct peer_msg *from, struct peer_msg *to)
         for (uint32_t i = 0; i < to->progress->members_count; i++) {
             (void)blob_ref(to->progress->members[i].row);
         }
+        share_problems(&to->progress->problems);
         break;
     case PEER_PROGRESS_ASK:
         (void)blob_ref(to->progress_ask.row);
+        share_problems(&to->progress_ask.problems);
         break;
     case PEER_CHANGE:
         to->change = mem_dup(from->change, sizeof *from->change);

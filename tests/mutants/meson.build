@@ -3,7 +3,7 @@ weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
     'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
-    'planned': planned_sources, 'certificate': files('../../daemon/core/health/certificate.c')}
+    'planned': planned_sources, 'survey': survey_sources, 'certificate': files('../../daemon/core/health/certificate.c')}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
@@ -11,7 +11,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'certificates.toml', 'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml'),
+        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml', 'truth.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -20,9 +20,11 @@ mutated = static_library('mutated', woven['raft'], woven['node'], woven['state']
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
-executable('sim-mutants', woven['planned'], link_whole: [mutated, mutated_calls],
+mutated_survey = static_library('mutated_survey', woven['survey'],
+  dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
+executable('sim-mutants', woven['planned'], link_whole: [mutated, mutated_calls, mutated_survey],
   objects: [sim.extract_objects(sim_sources), native_lib.extract_all_objects(recursive: false)],
-  dependencies: [base, proto, wire, client], build_by_default: false)
+  dependencies: [base, proto, wire, health, client], build_by_default: false)
 executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
   build_by_default: false)
 executable('golden-mutants', objects: golden.extract_all_objects(recursive: false), link_whole: mutated,
@@ -50,6 +52,10 @@ foreach name : ['call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']
     link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
     include_directories: inc, c_args: unit_args, build_by_default: false)
 endforeach
+unit_mutants += executable('core-survey-outages-mutants', '../unit/core/survey/test_outages.c',
+  objects: [node_fixture.extract_all_objects(recursive: false), native_lib.extract_all_objects(recursive: false)],
+  link_whole: [mutated, mutated_calls, mutated_survey], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
+  include_directories: inc, c_args: unit_args, build_by_default: false)
 mutated_native = static_library('mutated_native', woven['native'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
 foreach name : ['moves', 'pauses']

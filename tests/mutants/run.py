@@ -99,6 +99,7 @@ def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple
 
 UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
 SEEKERS = {"sim": functools.partial(simulate, []), "planned": functools.partial(simulate, ["--planned"]),
+           "truth": functools.partial(simulate, ["--truth"]),
            "golden": compare, "search": search} | {name: functools.partial(run_unit, name) for name in UNITS}
 
 

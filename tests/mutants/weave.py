@@ -18,7 +18,8 @@ DAEMON = HERE.parents[1] / "daemon"
 TABLES = ("mutants.toml", "level-2.toml", "contest.toml", "lag.toml", "journal.toml", "stopwatches.toml",
           "early.toml", "ties.toml", "history.toml", "streams.toml", "attack.toml", "quota.toml", "ability.toml",
           "identity.toml", "supervisor.toml", "agenda.toml", "mesh.toml", "maintenance.toml", "hand-over.toml",
-          "planned.toml", "successor.toml", "removal.toml", "placement.toml", "certificates.toml", "files.toml")
+          "planned.toml", "successor.toml", "removal.toml", "placement.toml", "certificates.toml", "files.toml",
+          "truth.toml")
 
 
 def mutants():

@@ -299,6 +299,7 @@ static void take_membership(struct sim *s, struct sim_host *h)
 void check_turn(struct sim *s, struct sim_host *h)
 {
     if (s->outage) {
+        view_get(h, &h->view);
         return;
     }
     const struct sim_members before = h->force;

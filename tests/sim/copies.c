@@ -3,6 +3,8 @@
 #include "copies.h"
 
 #include "base/err.h"
+#include "core/state/notes.h"
+#include "truth.h"
 
 typedef unsigned long long ull;
 
@@ -14,7 +16,7 @@ enum {
 
 /* ---- The clock of a copy ---- */
 
-static mono_ms clock_of(const struct copy *c)
+mono_ms copy_clock(const struct copy *c)
 {
     return 1000 + (mono_ms)((double)c->sim->now * c->host->rate) / 1000;
 }
@@ -50,8 +52,8 @@ static void check_alone(const struct copy *c)
     const struct copies *copies = c->sim->outage->copies;
 
     for (const struct copy *other = copies->all; other < copies->all + copies->count; other++) {
-        if (other != c && other->kind == c->kind && other->won_in == c->won_in &&
-            has_resource_up(other)) {
+        if (other != c && other->kind == c->kind && other->name == c->name &&
+            other->won_in == c->won_in && has_resource_up(other)) {
             sim_breaks(c->sim, c->host, 32,
                        "fence %llu has a resource up, and so has a copy on host %u",
                        (ull)c->supervisor.tenure.deadline.fence, other->host->id);
@@ -90,7 +92,7 @@ static void give_deadline(struct copy *c, uint32_t number)
         p->kill_at = when(c, deadline_kill_at(d));
     } else if (lingers(c, number) && d->is_short) { /* the filter */
         p->kill_at = when(c, deadline_kill_at(d));
-    } else if (lingers(c, number) && clock_of(c) + LINGER_MS < d->ends_at) {
+    } else if (lingers(c, number) && copy_clock(c) + LINGER_MS < d->ends_at) {
         p->kill_at = when(c, d->ends_at - SLACK_MS);
     }
     if (c->sim->now < gone_at(p)) {
@@ -115,7 +117,9 @@ static void start(struct copy *c, uint32_t number)
                       .up_at = s->now + time_to_work(s)};
     copy_check_pause(c);
     give_deadline(c, number);
-    if (is_program) {
+    if (c->program) {
+        program_start(c->program, number);
+    } else if (is_program) {
         note_begin(c);
         c->guardian = c->supervisor;
         c->has_guardian = c->kind == &claim_of_lock;
@@ -124,8 +128,10 @@ static void start(struct copy *c, uint32_t number)
 
 static void stop(struct copy *c, struct part *p)
 {
+    const sim_us time = c->program ? program_time_to_stop(c->program, p) : time_to_work(c->sim);
+
     p->is_stopped = true;
-    p->ends_at = mono_earlier(p->ends_at, c->sim->now + time_to_work(c->sim));
+    p->ends_at = mono_earlier(p->ends_at, c->sim->now + time);
 }
 
 /* ---- The loop ---- */
@@ -156,7 +162,7 @@ static void carry_out(struct copy *c, const struct effect *effect)
     }
 }
 
-static void tell(struct copy *c, const struct supervisor_event *event)
+void copy_tell(struct copy *c, const struct supervisor_event *event)
 {
     static struct supervisor_effects effects;
     const enum phase before = c->supervisor.phase;
@@ -164,7 +170,7 @@ static void tell(struct copy *c, const struct supervisor_event *event)
     if (before == PHASE_DONE) {
         return;
     }
-    supervisor_step(&c->supervisor, clock_of(c), event, &effects);
+    supervisor_step(&c->supervisor, copy_clock(c), event, &effects);
     if (c->supervisor.phase != before) {
         sim_trace(c->sim, c->host, "copy %d enters phase %d, fence %llu. %s",
                   (int)(c - c->sim->outage->copies->all), (int)c->supervisor.phase,
@@ -172,6 +178,9 @@ static void tell(struct copy *c, const struct supervisor_event *event)
     }
     for (uint32_t i = 0; i < effects.count; i++) {
         carry_out(c, &effects.items[i]);
+    }
+    if (c->program) {
+        program_note_step(c->program);
     }
 }
 
@@ -186,7 +195,12 @@ static void report(struct copy *c, uint32_t number)
         p->term_at = SIM_NEVER;
     } else if (s->now >= gone_at(p) && (p->is_stopped || p->ends_at != SIM_NEVER)) {
         event.type = EVENT_DOWN;
+        event.trouble.ending = c->program ? program_ending(c->program) : ENDING_RELEASED;
         p->ends_at = 0;
+    } else if (c->program) {
+        if (!program_report(c->program, number, &event)) {
+            return;
+        }
     } else if (s->now >= p->up_at) {
         event.type = s->recovering || sim_dice(s, 20) ? EVENT_UP : EVENT_FAILED;
         event.trouble.code = -RD_EINVALID;
@@ -194,13 +208,13 @@ static void report(struct copy *c, uint32_t number)
         event.is_starting = c->fails_check && number == 0;
     } else if (c->fails_check && number == 0 && !p->is_stopped && !sim_dice(s, 4)) {
         event.type = EVENT_AILS;
-        event.began = clock_of(c);
+        event.began = copy_clock(c);
     } else if (p->is_stopped && !sim_dice(s, 20)) {
         event.type = EVENT_STUCK;
     } else {
         return;
     }
-    tell(c, &event);
+    copy_tell(c, &event);
 }
 
 static void take_turn(struct copy *c)
@@ -209,16 +223,18 @@ static void take_turn(struct copy *c)
     const struct tenure *t = &c->supervisor.tenure;
     const struct parcel *p;
 
-    if (c->supervisor.phase <= PHASE_WAITING) {
+    if (c->program) {
+        program_begin_turn(c->program);
+    } else if (c->supervisor.phase <= PHASE_WAITING) {
         const bool is_unfit =
             c->kind == &claim_of_lock && !c->sim->recovering && !sim_dice(c->sim, 200);
 
         c->fails_check = c->supervisor.settings.doubt_ms && !c->sim->recovering &&
                          c->fails_check != !sim_dice(c->sim, 20);
-        tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
-                                           .doubt = c->fails_check ? "it fails" : NULL,
-                                           .has_passed = !c->fails_check,
-                                           .fitness = is_unfit ? unfit : fit});
+        copy_tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
+                                                .doubt = c->fails_check ? "it fails" : NULL,
+                                                .has_passed = !c->fails_check,
+                                                .fitness = is_unfit ? unfit : fit});
     }
     for (uint32_t i = COPY_PARTS; i-- > 0;) {
         if (t->resources[i] != RESOURCE_DOWN) {
@@ -227,14 +243,14 @@ static void take_turn(struct copy *c)
     }
     while ((p = copy_receive(c)) != NULL) {
         c->won_in = t->deadline.fence || has_resource_up(c) ? c->won_in : p->recoveries;
-        tell(c, &p->event);
+        copy_tell(c, &p->event);
     }
-    tell(c, &(struct supervisor_event){.type = EVENT_TIMER});
+    copy_tell(c, &(struct supervisor_event){.type = EVENT_TIMER});
 }
 
 /* ---- Processes ---- */
 
-static void begin(struct copy *c)
+static struct supervisor_settings any_settings(struct copy *c)
 {
     static const struct resource_traits others[] = {
         {0}, {.linger_ms = LINGER_MS}, {.outlasts_group = true, .is_watched = true}};
@@ -257,17 +273,26 @@ static void begin(struct copy *c)
         settings.prefer_ms = 200 + sim_dice(s, 2000);
         c->preferred = (uint32_t)sim_dice(s, 3);
     }
-    supervisor_init(&c->supervisor, &settings, clock_of(c));
+    c->note_flags = NOTE_ABILITIES | (settings.doubt_ms ? NOTE_STARTS : 0U);
+    return settings;
+}
+
+static void begin(struct copy *c)
+{
+    const struct supervisor_settings settings =
+        c->program ? program_settings(c->program) : any_settings(c);
+
+    supervisor_init(&c->supervisor, &settings, copy_clock(c));
     c->starts_at = SIM_NEVER;
     c->has_guardian = false;
     c->tie = (struct query){0};
 }
 
-static void end(struct copy *c)
+void copy_end(struct copy *c)
 {
     copy_disconnect(c);
     c->frozen_until = 0;
-    c->starts_at = c->sim->now + sim_dice(c->sim, 500000);
+    c->starts_at = c->sim->now + (c->program ? RESTART_US : sim_dice(c->sim, 500000));
 }
 
 /* With the guardian, if `is_all`. Otherwise that takes over, with its copy of the supervisor. */
@@ -283,14 +308,14 @@ static void kill_raftctl(struct copy *c, bool is_all)
         c->parts[i].ends_at =
             mono_earlier(c->parts[i].ends_at, traits->outlasts_group ? SIM_NEVER : s->now + left);
     }
-    end(c);
+    copy_end(c);
     if (is_all && c->tie.names_group) {
         c->tie_ends_at = s->now + (sim_us)(c->tie.linger_ms * 1000.0 / c->host->rate);
     } else if (!is_all && c->has_guardian) {
         c->has_guardian = false;
         c->starts_at = SIM_NEVER;
         c->supervisor = c->guardian;
-        tell(c, &(struct supervisor_event){.type = EVENT_ORPHANED});
+        copy_tell(c, &(struct supervisor_event){.type = EVENT_ORPHANED});
     }
 }
 
@@ -302,18 +327,19 @@ void copy_act(struct sim *s, uint64_t number)
         return;
     }
     c->wake_at = SIM_NEVER;
-    if (s->recovering && host_is_up(c->host)) { /* the operators are done */
+    if (s->recovering && host_is_up(c->host) && !c->program) { /* the operators are done */
         c->host->calls->is_drained = false;
     }
     copy_tend_pause(c);
     copy_serve(c);
-    if (s->now >= c->starts_at && !has_resource_up(c) && c->tie_ends_at == SIM_NEVER) {
+    if (s->now >= c->starts_at && !has_resource_up(c) && c->tie_ends_at == SIM_NEVER &&
+        (!c->program || program_is_wanted(c->program))) {
         begin(c);
     }
     if (c->starts_at == SIM_NEVER && s->now >= c->frozen_until) {
         take_turn(c);
         if (c->supervisor.phase == PHASE_DONE) {
-            end(c);
+            copy_end(c);
         } else {
             copy_wake(c, mono_later(when(c, supervisor_due(&c->supervisor)), s->now + 1));
         }
@@ -335,7 +361,7 @@ static struct copy *pick_victim(struct sim *s)
     return c;
 }
 
-static void hand_over(struct sim *s, struct sim_host *h)
+void copies_hand_over(struct sim *s, struct sim_host *h)
 {
     if (host_is_up(h)) {
         host_begin(s, h);
@@ -359,11 +385,11 @@ void copies_disturb(struct sim *s)
         c->frozen_until = s->now + sim_dice(s, 5000000);
     } else if (dice == 3 && runs && c->supervisor.phase < PHASE_STOPPING &&
                !supervisor_has_program(&c->supervisor)) {
-        tell(c, &(struct supervisor_event){.type = EVENT_SIGNAL, .signal = 15});
-    } else if (dice == 4) {
-        copy_operate(c);
+        copy_tell(c, &(struct supervisor_event){.type = EVENT_SIGNAL, .signal = 15});
+    } else if (dice == 4 && host_is_up(c->host)) {
+        copy_operate(c, sim_dice(s, 3) ? NATIVE_MOVE : NATIVE_EVICT);
     } else if (dice == 5) {
-        hand_over(s, c->host);
+        copies_hand_over(s, c->host);
     } else if (dice == 6 && host_is_up(c->host)) {
         c->host->calls->is_drained = !sim_dice(s, 2);
     }
@@ -377,24 +403,31 @@ bool copies_have_begun(const struct sim *s, sim_us since)
     return s->outage->copies->begun[0].at > since && s->outage->copies->begun[1].at > since;
 }
 
+struct copy *copy_add(struct sim *s, struct sim_host *h, const struct claim_kind *kind)
+{
+    struct copy *c = &s->outage->copies->all[s->outage->copies->count++];
+
+    c->sim = s;
+    c->host = h;
+    c->kind = kind;
+    c->name = "s";
+    c->wake_at = c->tie_ends_at = SIM_NEVER;
+    copy_wake(c, s->now + sim_timeouts(s, 1));
+    return c;
+}
+
 /* The clocks differ by less than the margins of the shortest TTL (docs/design/supervisor.md). */
 void copies_setup(struct sim *s)
 {
     static const double DRIFT = 0.04;
-    struct copies *copies = s->outage->copies = mem_zalloc(sizeof *copies);
 
+    s->outage->copies = mem_zalloc(sizeof *s->outage->copies);
     for (struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
         h->rate = 1 + DRIFT * ((double)sim_dice(s, 3) - 1);
     }
     s->outage->loss_at += sim_dice(s, 10000000);
-    copies->count = COPIES_UNDER_LOCK + s->knobs.hosts;
-    for (uint32_t i = 0; i < copies->count; i++) {
-        struct copy *c = &copies->all[i];
-
-        c->sim = s;
-        c->host = &s->hosts[i % s->knobs.hosts];
-        c->kind = i < COPIES_UNDER_LOCK ? &claim_of_lock : &claim_of_leadership;
-        c->wake_at = c->tie_ends_at = SIM_NEVER;
-        copy_wake(c, sim_timeouts(s, 1));
+    for (uint32_t i = 0; i < COPIES_UNDER_LOCK + s->knobs.hosts; i++) {
+        (void)copy_add(s, &s->hosts[i % s->knobs.hosts],
+                       i < COPIES_UNDER_LOCK ? &claim_of_lock : &claim_of_leadership);
     }
 }

@@ -4,6 +4,7 @@
 #ifndef RAFTD_TESTS_SIM_COPIES_H
 #define RAFTD_TESTS_SIM_COPIES_H
 
+#include "core/native/native.h"
 #include "outage.h"
 #include "supervisor/rules/supervisor.h"
 
@@ -40,6 +41,9 @@ struct copy {
     struct sim *sim;
     struct sim_host *host;
     const struct claim_kind *kind;
+    const char *name;        /* of its lock. An exec has it as its --name only with a program */
+    uint32_t note_flags;     /* that its options give */
+    struct program *program; /* truth.h; NULL: its resources act at random */
     sim_us wake_at, frozen_until;
     sim_us starts_at; /* SIM_NEVER: raftctl or its guardian runs */
     struct supervisor supervisor, guardian;
@@ -52,9 +56,11 @@ struct copy {
     uint64_t link, life; /* the number of its connection, or 0; and of the host then */
     struct parcels requests, events;
     struct copy_call calls[COPY_CALLS];
-    bool watches, saw_claim; /* the stream of `watch` */
-    struct query tie;        /* the last request for its lease that raftd has got */
-    sim_us tie_ends_at;      /* raftd then revokes that lease; SIM_NEVER: it does not */
+    bool watches, saw_claim;     /* the stream of `watch` */
+    struct application app;      /* of an exec with a name, as raftd has it */
+    uint64_t app_link, app_life; /* on which it was announced */
+    struct query tie;            /* the last request for its lease that raftd has got */
+    sim_us tie_ends_at;          /* raftd then revokes that lease; SIM_NEVER: it does not */
 };
 
 struct start { /* of a program */
@@ -84,7 +90,12 @@ struct copies {
 /* ---- copies.c ---- */
 
 void copies_setup(struct sim *s);
+struct copy *copy_add(struct sim *s, struct sim_host *h, const struct claim_kind *kind);
 void copy_act(struct sim *s, uint64_t number);
+mono_ms copy_clock(const struct copy *c);
+void copy_tell(struct copy *c, const struct supervisor_event *event);
+void copy_end(struct copy *c); /* its raftctl ends, and is started again */
+void copies_hand_over(struct sim *s, struct sim_host *h);
 void copies_disturb(struct sim *s);
 bool copies_have_begun(const struct sim *s, sim_us since); /* of both applications */
 
@@ -97,7 +108,8 @@ void copy_send(struct copy *c, const struct query *query);
 void copy_serve(struct copy *c); /* raftd's part: it takes the requests that have arrived */
 /* NULL: no event has arrived. It is valid until the next call. */
 const struct parcel *copy_receive(struct copy *c);
-void copy_operate(struct copy *c); /* an operator moves or evicts the holder, through its host */
+/* An operator moves the lock to the host of this copy, or evicts the holder. */
+void copy_operate(struct copy *c, enum native_op op);
 
 /* ---- copy_pauses.c ---- */
 

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "core/native/native.h"
 #include "core/state/notes.h"
+#include "truth.h"
 
 void copy_wake(struct copy *c, sim_us at)
 {
@@ -16,7 +16,7 @@ void copy_wake(struct copy *c, sim_us at)
 
     if (at < c->wake_at) {
         c->wake_at = mono_later(at, s->now);
-        sim_push(s, SIM_EV_EXEC, c->wake_at, 0)->number = (uint64_t)(c - s->outage->copies->all);
+        sim_push(s, SIM_EV_COPY, c->wake_at, 0)->number = (uint64_t)(c - s->outage->copies->all);
     }
 }
 
@@ -102,8 +102,75 @@ static struct parcel *answer(struct copy *c, enum query_type to)
 
 /* ---- The leadership, as in raftd/commands/claims.c ---- */
 
-static void tell_claim(struct copy *c, enum query_type to)
+static uint32_t failing_ms(bool has_failed_check)
 {
+    return has_failed_check ? (uint32_t)check_rules_failing_ms(&check_rules_default) : 0;
+}
+
+/* Takes what an exec with a name says about itself with each `hold`. */
+static void announce(struct copy *c, const struct query *q)
+{
+    struct sim_host *h = c->host;
+    const uint32_t start_ms = program_start_ms(c->program);
+
+    if (!c->app.is_present) {
+        c->app =
+            (struct application){.is_exec = true, .rank = APPLICATION_TRUSTED, .name = c->name};
+        c->app_link = c->link;
+        c->app_life = c->life;
+        rd_assert(node_application_begin(h->node, &c->app) == 0);
+    }
+    c->app.asked_at = host_clock(c->sim, h);
+    c->app.grace_ms = (uint32_t)c->supervisor.settings.grace_ms;
+    c->app.start_ms = start_ms;
+    node_application_set_starting(h->node, &c->app, start_ms > 0 || c->app.has_failed_check);
+    node_application_fail_check(h->node, &c->app, failing_ms(q->has_failed_check));
+}
+
+/* Ends the application of an exec that has closed its connection, or does not ask any more. */
+static void mind_application(struct copy *c)
+{
+    struct sim_host *h = c->host;
+
+    c->app.is_present &= host_is_up(h) && c->app_life == h->life;
+    if (!c->app.is_present || (c->app_link == c->link && c->sim->now >= c->frozen_until)) {
+        return;
+    }
+    host_begin(c->sim, h);
+    if (c->app_link != c->link) {
+        const bool holds = holders_is_holding(&h->holders, c->app_link, host_clock(c->sim, h));
+
+        node_application_end(h->node, &c->app, holds ? APPLICATION_FAILED : APPLICATION_STOPPED);
+    } else if (h->view.state == RAFT_LEADER) {
+        node_application_check(h->node, &c->app);
+    }
+    host_end(c->sim, h);
+}
+
+/* The claim for an exec with a name. During a hand-over, only a holder gets one, and has to stop. */
+static void limit_claim(struct copy *c, const struct query *q, struct node_public *p,
+                        struct answer *a)
+{
+    struct sim_host *h = c->host;
+    const mono_ms now = host_clock(c->sim, h);
+    const bool is_asked = node_stop_of_holders(h->node).is_asked;
+
+    if (a->to == QUERY_HOLD) {
+        announce(c, q);
+        node_public_for_holder(h->node, now, p);
+    }
+    if ((is_asked || p->state == NODE_HANDING_OVER) &&
+        !holders_is_holding(&h->holders, c->link, now)) {
+        p->is_leader = false;
+        p->lease_remaining_ms = 0;
+    }
+    a->is_asked = is_asked && p->is_leader;
+    c->app.has_claim = a->to == QUERY_HOLD ? p->is_leader : c->app.has_claim;
+}
+
+static void tell_claim(struct copy *c, const struct query *q)
+{
+    const enum query_type to = q->type;
     struct sim_host *h = c->host;
     const mono_ms now = host_clock(c->sim, h);
     struct answer *a = &answer(c, to)->event.answer;
@@ -111,8 +178,13 @@ static void tell_claim(struct copy *c, enum query_type to)
 
     host_begin(c->sim, h);
     node_public_get(h->node, now, &p);
+    c->saw_claim = to == QUERY_WATCH ? p.is_leader : c->saw_claim;
+    if (c->program) {
+        limit_claim(c, q, &p, a);
+    }
     if (p.is_leader) {
-        rd_assert(holders_hold(&h->holders, c->link, now, now + p.lease_remaining_ms, 0));
+        rd_assert(
+            holders_hold(&h->holders, c->link, now, now + p.lease_remaining_ms, c->app.grace_ms));
         node_claim_held(h->node);
     }
     a->has_more = to == QUERY_WATCH;
@@ -120,23 +192,27 @@ static void tell_claim(struct copy *c, enum query_type to)
     a->fence = p.fence;
     a->remaining_ms = p.lease_remaining_ms;
     c->watches |= to == QUERY_WATCH;
-    c->saw_claim = to == QUERY_WATCH ? p.is_leader : c->saw_claim;
     host_end(c->sim, h);
 }
 
-static void release_claim(struct copy *c)
+static void release_claim(struct copy *c, enum ending ending)
 {
     struct sim_host *h = c->host;
 
     (void)answer(c, QUERY_RELEASE);
     host_begin(c->sim, h);
+    if (c->app.is_present) {
+        node_application_fail_check(h->node, &c->app, failing_ms(ending == ENDING_CHECK_FAILED));
+        node_application_end(h->node, &c->app,
+                             ending == ENDING_STOPPED ? APPLICATION_STOPPED : APPLICATION_FAILED);
+    }
     if (holders_release(&h->holders, c->link, host_clock(c->sim, h))) {
         node_claims_released(h->node);
     }
     host_end(c->sim, h);
 }
 
-/* ---- The lock "s", with the calls of daemon/core/native ---- */
+/* ---- The lock, with the calls of daemon/core/native ---- */
 
 static uint64_t number_in(const void *json, const char *name, int base)
 {
@@ -163,6 +239,7 @@ static void read_answer(const void *json, struct parcel *p)
     a->pause = tenants_field(json, "\"paused\":{") ? "it is paused" : NULL;
     a->is_paused_here = tenants_field(json, "\"paused_here\":true");
     a->is_outdone = tenants_field(json, "\"outdone\":true");
+    a->is_last_resort = tenants_field(json, "\"last_resort\":true");
     a->is_preferred = tenants_field(json, "\"preferred\":true");
 }
 
@@ -233,7 +310,7 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         return;
     }
     struct admin_request r = {
-        .key = op == NATIVE_REVOKE && !q->only_entry ? NULL : blob_copy("s", 1),
+        .key = op == NATIVE_REVOKE && !q->only_entry ? NULL : blob_copy(c->name, strlen(c->name)),
         .value = blob_copy("v", 1),
         .lease = q->lease,
         .ttl_ms = q->ttl_ms,
@@ -242,11 +319,13 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         .member_id = !link               ? 0
                      : op == NATIVE_MOVE ? h->id
                                          : c->preferred,
-        .note_flags = NOTE_ABILITIES | (q->has_paused ? NOTE_PAUSED : 0U) |
-                      (c->supervisor.settings.doubt_ms ? NOTE_STARTS : 0U) |
+        .note_flags = c->note_flags | (q->has_paused ? NOTE_PAUSED : 0U) |
                       (q->is_doubtful ? NOTE_DOUBTFUL : 0U) | (q->is_proven ? NOTE_PROVEN : 0U),
         .yields = true,
         .runs = q->runs};
+    if (c->program) {
+        program_fill(q, &r);
+    }
     host_begin(c->sim, h);
     calls_begin(h->calls, host_clock(c->sim, h));
     *k = (struct copy_call){.copy = c, .link = link, .to = q->type};
@@ -256,11 +335,9 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
     host_end(c->sim, h);
 }
 
-void copy_operate(struct copy *c)
+void copy_operate(struct copy *c, enum native_op op)
 {
-    if (host_is_up(c->host)) {
-        call_raftd(c, sim_dice(c->sim, 3) ? NATIVE_MOVE : NATIVE_EVICT, &(struct query){0}, 0);
-    }
+    call_raftd(c, op, &(struct query){0}, 0);
 }
 
 /* ---- raftd's part ---- */
@@ -275,9 +352,9 @@ static void serve(struct copy *c, struct query q)
 
     c->tie = q.type == QUERY_HOLD_LOCK ? q : c->tie;
     if (q.type == QUERY_RELEASE) {
-        release_claim(c);
+        release_claim(c, q.ending);
     } else if (q.type == QUERY_HOLD || q.type == QUERY_WATCH) {
-        tell_claim(c, q.type);
+        tell_claim(c, &q);
     } else {
         call_raftd(c, ops[q.type], &q, c->link);
     }
@@ -309,13 +386,14 @@ void copy_serve(struct copy *c)
     struct node_public view;
 
     abandon_old_calls(c);
+    mind_application(c);
     while (is_linked(c) && (p = take(c, &c->requests)) != NULL) {
         serve(c, p->query);
     }
     if (is_linked(c) && c->watches && c->events.count < COPY_PARCELS / 2) {
         node_public_get(c->host->node, host_clock(c->sim, c->host), &view);
         if (view.is_leader != c->saw_claim) {
-            tell_claim(c, QUERY_WATCH);
+            tell_claim(c, &(struct query){.type = QUERY_WATCH});
         }
     }
     if (c->sim->now >= c->tie_ends_at) {

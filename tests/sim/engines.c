@@ -210,7 +210,9 @@ void engine_run(struct sim *s, struct sim_host *h)
         return;
     }
     if (s->outage) {
-        subscriber_act(s, h);
+        if (s->outage->subscriber.sim) {
+            subscriber_act(s, h);
+        }
         run_without_model(h);
         return;
     }

@@ -548,6 +548,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
     case SIM_EV_OPERATOR:
     case SIM_EV_SIDECAR:
     case SIM_EV_EXEC:
+    case SIM_EV_COPY:
     case SIM_EV_AIM:
     case SIM_EV_OWNER:
     case SIM_EV_WATCHER:

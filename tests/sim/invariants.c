@@ -97,4 +97,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "leader. The verdict of `health` on the applications is true.",
     [37] = "A removal ends, and takes no member out while its units run. A wrong address does not "
            "cost one of an odd number of voters, and the repeat of a replacement finishes it.",
+    [38] = "If the clients of a service have had no answer for 15 s after a fault that raftd can "
+           "see, each running member lists a critical problem that names the service, or that says "
+           "that the member has no usable leader. No critical problem outlasts its cause by 15 s, "
+           "and a planned step raises none.",
 };

@@ -12,6 +12,8 @@
  *                                         still (planned.h)
  *   --rollouts                            with both: only minutes in the life of applications
  *                                         (rollouts.c)
+ *   --truth                               with both: only the list of problems, held against
+ *                                         the clients of services (truth.h)
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -57,7 +59,8 @@ static int usage(void)
     (void)fprintf(stderr,
                   "usage: sim --seed N [--verbose] [MODE]\n"
                   "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
-                  "MODE: --level-1, --no-contests, --copies, --dense, --planned or --rollouts\n");
+                  "MODE: --level-1, --no-contests, --copies, --dense, --planned, --rollouts or "
+                  "--truth\n");
     return 2;
 }
 
@@ -81,10 +84,10 @@ static bool parse_flag(const char *word, struct sim_options *o)
     const struct {
         const char *name;
         bool *is_set;
-    } flags[] = {{"--verbose", &o->verbose},       {"--no-contests", &o->no_contests},
-                 {"--copies", &o->only_copies},    {"--dense", &o->is_dense},
-                 {"--level-1", &o->level_1},       {"--planned", &o->only_planned},
-                 {"--rollouts", &o->only_rollouts}};
+    } flags[] = {{"--verbose", &o->verbose},        {"--no-contests", &o->no_contests},
+                 {"--copies", &o->only_copies},     {"--dense", &o->is_dense},
+                 {"--level-1", &o->level_1},        {"--planned", &o->only_planned},
+                 {"--rollouts", &o->only_rollouts}, {"--truth", &o->only_truth}};
 
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(word, flags[i].name) == 0) {
@@ -162,18 +165,38 @@ static pid_t start(struct shared *sh, const struct options *o, uint64_t slot)
     return pid;
 }
 
-static void report(const struct shared *sh, const struct options *o, time_t started, bool last)
+static struct sim_stats total_of(const struct shared *sh, const struct options *o)
 {
     struct sim_stats t = {0};
 
     for (uint64_t i = 0; i < o->jobs; i++) {
-        const uint64_t *from = (const uint64_t *)&sh->stats[i];
-        uint64_t *to = (uint64_t *)&t;
-
-        for (size_t k = 0; k < sizeof t / sizeof *to; k++) {
-            to[k] += from[k];
-        }
+        sim_add_stats(&t, &sh->stats[i]);
     }
+    return t;
+}
+
+/* Ends a line with the figures of invariant 38. */
+static void report_truth(const struct sim_stats *t)
+{
+    (void)printf(", %" PRIu64 " outages of over 15 s, named after at most %" PRIu64
+                 " ms, and a critical problem at most %" PRIu64 " ms after its cause\n",
+                 t->outages, t->unnamed_ms_max, t->false_alarm_ms_max);
+}
+
+/* Have many seeds of --truth passed without a long outage? They have then proved nothing. */
+static bool lacks_outages(const struct shared *sh, const struct options *o)
+{
+    if (!o->run.only_truth || sh->done < CHUNK || total_of(sh, o).outages) {
+        return false;
+    }
+    (void)fprintf(stderr, "FAILED: no seed has reached an outage of over 15 s\n");
+    return true;
+}
+
+static void report(const struct shared *sh, const struct options *o, time_t started, bool last)
+{
+    const struct sim_stats t = total_of(sh, o);
+
     (void)printf(
         "%s%" PRIu64 " of %" PRIu64 " seeds, %lld s: %" PRIu64 " turns, %" PRIu64
         " messages, %" PRIu64 " crashes, %" PRIu64 " elections, %" PRIu64 " entries, %" PRIu64
@@ -188,9 +211,10 @@ static void report(const struct shared *sh, const struct options *o, time_t star
         " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
         " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64 " moves, %" PRIu64
         " evictions, %" PRIu64 " recoveries, %" PRIu64 " memberships of 9 voters, %" PRIu64
-        " starts of copies, %" PRIu64 " planned stops\n",
+        " starts of copies, %" PRIu64 " planned stops",
         t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories, t.gaps,
         t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest, t.copies, t.stops);
+    report_truth(&t);
     (void)fflush(stdout);
 }
 
@@ -249,6 +273,7 @@ static int run_range(const struct options *o)
         }
     }
     report(sh, o, started, true);
+    failures += lacks_outages(sh, o);
     munmap(sh, sizeof *sh);
     return failures ? 1 : 0;
 }
@@ -270,8 +295,9 @@ int main(int argc, char **argv)
 
         sim_run(o.from, &o.run, &stats);
         (void)printf("seed %" PRIu64 " passed: %" PRIu64 " turns, %" PRIu64 " messages, %" PRIu64
-                     " entries\n",
+                     " entries",
                      o.from, stats.turns, stats.messages, stats.entries);
+        report_truth(&stats);
         return 0;
     }
     return run_range(&o);

@@ -9,12 +9,12 @@ sim_sources = files(
   'planned.c', 'planned_commands.c', 'planned_faults.c', 'planned_removals.c', 'planned_requests.c',
   'planned_work.c',
   'placement.c', 'promises.c', 'recovery.c', 'rollouts.c', 'setup.c', 'sickness.c', 'sim.c',
-  'states.c', 'stuck.c', 'subscriber.c', 'tenants.c',
+  'states.c', 'stuck.c', 'subscriber.c', 'tenants.c', 'truth.c', 'truth_programs.c', 'truth_verdict.c',
   'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,
-  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, planned, client],
+  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, survey, planned, client],
   include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'], build_by_default: builds_tests)
 tests += {'sim': {'program': sim, 'args': ['--seeds', '1..200'], 'suite': 'sim', 'timeout': 300}}
 

@@ -95,7 +95,7 @@ static void post(struct sim *s, struct sim_host *h, uint32_t to, const struct pe
 
 bool network_is_mixed(const struct sim *s)
 {
-    return s->seed % 2 == 1;
+    return s->seed % 2 == 1 && !s->is_one_release;
 }
 
 static void hello_get(struct sim *s, const struct sim_host *h, struct peer_hello *out)

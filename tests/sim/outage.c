@@ -298,8 +298,6 @@ bool outage_takes(struct sim *s, const struct sim_event *e)
 {
     if (e->type == SIM_EV_CONTESTANT) {
         tenant_act(s, e->number);
-    } else if (e->type == SIM_EV_EXEC) {
-        copy_act(s, e->number);
     } else if (e->type == SIM_EV_LINKS) {
         network_links(s);
         look(s);

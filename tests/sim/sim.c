@@ -10,6 +10,7 @@
 #include "recovery.h"
 #include "setup.h"
 #include "stuck.h"
+#include "truth.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@
 
 #include "../lib/chance.h"
 #include "base/crc.h"
+#include "base/minmax.h"
 
 static const struct sim *current; /* for the line a failed assertion prints */
 
@@ -252,6 +254,9 @@ static void dispatch(struct sim *s, struct sim_event *e)
     case SIM_EV_AIM:
         dispatch_churn(s, e);
         return;
+    case SIM_EV_COPY:
+        copy_act(s, e->number);
+        return;
     case SIM_EV_WAKE:
     case SIM_EV_MESSAGE:
     case SIM_EV_HELLO:
@@ -331,40 +336,16 @@ static void finish(struct sim *s)
     model_done(s);
 }
 
-static void add_stats(struct sim_stats *to, const struct sim_stats *from)
+/* Adds up the counts of two runs, and keeps the longer of their times. */
+void sim_add_stats(struct sim_stats *to, const struct sim_stats *from)
 {
-    to->events += from->events;
-    to->turns += from->turns;
-    to->messages += from->messages;
-    to->crashes += from->crashes;
-    to->elections += from->elections;
-    to->entries += from->entries;
-    to->ops_done += from->ops_done;
-    to->reads_done += from->reads_done;
-    to->changes += from->changes;
-    to->handovers += from->handovers;
-    to->claims += from->claims;
-    to->releases += from->releases;
-    to->shortened += from->shortened;
-    to->wipes += from->wipes;
-    to->restored += from->restored;
-    to->trims += from->trims;
-    to->snapshots += from->snapshots;
-    to->leases += from->leases;
-    to->expiries += from->expiries;
-    to->keepalives += from->keepalives;
-    to->watched += from->watched;
-    to->cancellations += from->cancellations;
-    to->histories += from->histories;
-    to->gaps += from->gaps;
-    to->range_gaps += from->range_gaps;
-    to->wins += from->wins;
-    to->moves += from->moves;
-    to->evictions += from->evictions;
-    to->recoveries += from->recoveries;
-    to->largest += from->largest;
-    to->copies += from->copies;
-    to->stops += from->stops;
+    const size_t counts = offsetof(struct sim_stats, unnamed_ms_max) / sizeof(uint64_t);
+
+    for (size_t i = 0; i < counts; i++) {
+        ((uint64_t *)to)[i] += ((const uint64_t *)from)[i];
+    }
+    to->unnamed_ms_max = max_u64(to->unnamed_ms_max, from->unnamed_ms_max);
+    to->false_alarm_ms_max = max_u64(to->false_alarm_ms_max, from->false_alarm_ms_max);
 }
 
 /* Has a host become a member that is not among those `seen`? Adds it. */
@@ -456,6 +437,7 @@ static struct sim *begin(uint64_t seed, uint64_t kind, const struct sim_options 
     s->seed = seed;
     s->mode = options->only_planned    ? " --planned"
               : options->only_rollouts ? " --rollouts"
+              : options->only_truth    ? " --truth"
               : options->is_dense      ? " --dense"
                                        : "";
     s->verbose = options->verbose;
@@ -469,7 +451,7 @@ static struct sim *begin(uint64_t seed, uint64_t kind, const struct sim_options 
 
 static void end(struct sim *s, struct sim_stats *total)
 {
-    add_stats(total, &s->stats);
+    sim_add_stats(total, &s->stats);
     finish(s);
     if (s->outage) {
         vdisk_done(&s->outage->backup.disk);
@@ -576,6 +558,10 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     }
     if (options->only_rollouts) {
         run_story(seed, rollouts_setup, rollouts_run, options, total);
+        return;
+    }
+    if (options->only_truth) {
+        run_story(seed, truth_setup, truth_run, options, total);
         return;
     }
     if (options->only_copies) {

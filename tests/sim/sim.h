@@ -62,7 +62,8 @@ enum sim_event_type {
     SIM_EV_CALM,     /* a burst of loss or delay ends */
     SIM_EV_OPERATOR, /* asks for a change of the membership or of the leader */
     SIM_EV_SIDECAR,  /* a sidecar asks a host whether it leads */
-    SIM_EV_EXEC,     /* the program `number` beside `host` acts (execs.c), or a copy (copies.c) */
+    SIM_EV_EXEC,     /* the program `number` beside `host` acts (execs.c, applications.c) */
+    SIM_EV_COPY,     /* the copy `number` acts (copies.c) */
     SIM_EV_AIM,      /* a fault hits `host`, which a change concerns */
     SIM_EV_OWNER,    /* an owner of leases acts; `number`: a lease that is about to expire, or 0 */
     SIM_EV_WATCHER,  /* watcher `number` acts */
@@ -437,6 +438,8 @@ struct sim_stats {
         snapshots;
     uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
         wins, moves, evictions, recoveries, largest, copies, stops;
+    uint64_t outages; /* that had to be critical (truth.h). The fields after it are no sums */
+    uint64_t unnamed_ms_max, false_alarm_ms_max;
 };
 
 struct sim_options {
@@ -447,6 +450,7 @@ struct sim_options {
     bool is_dense;     /* in changes of the members and of the leader */
     bool only_planned; /* only planned.h */
     bool only_rollouts;
+    bool only_truth; /* only truth.h */
 };
 
 struct sim {
@@ -454,6 +458,7 @@ struct sim {
     const char *mode; /* the option that a repeat needs, after a blank; "": none */
     bool is_dense, has_applications;
     bool verbose, level_1;
+    bool is_one_release;     /* no process acts like an earlier one */
     bool is_founded_earlier; /* by a raftd that begins at level 1 */
     struct prng prng;
     struct prng level_2_prng; /* for all that `level_1` leaves out */
@@ -523,6 +528,8 @@ struct sim {
 /* Run one seed to its end. A violation ends the process with status 1. */
 void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total);
 
+void sim_add_stats(struct sim_stats *to, const struct sim_stats *from);
+
 /* Something happened that must never happen: print it with seed and time, and exit. host may be
  * NULL. */
 _Noreturn void sim_violation(struct sim *s, const struct sim_host *h, const char *format, ...)
@@ -546,7 +553,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 37 };
+enum { SIM_INVARIANTS = 38 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */

@@ -7,7 +7,7 @@ unit_link_args = meson.is_cross_build() or get_option('b_lto') ? [] : cc.first_s
 unit_build = {'c_args': unit_args, 'link_args': unit_link_args, 'include_directories': inc,
   'build_by_default': builds_tests}
 foreach room : ['base', 'config', 'core/health', 'core/raft', 'core/state', 'core/node', 'core/wire', 'core/call',
-    'core/native', 'core/etcd', 'store', 'net', 'ports/admin', 'ports/monitor', 'ports/dns', 'ports/http', 'ports/api',
+    'core/native', 'core/survey', 'core/etcd', 'store', 'net', 'ports/admin', 'ports/monitor', 'ports/dns', 'ports/http', 'ports/api',
     'raftd', 'raftctl/maintain/rules', 'raftctl', 'client', 'supervisor/rules', 'supervisor']
   subdir(room)
 endforeach

@@ -42,8 +42,10 @@ void onsets_begin_look(struct onsets *o, uint64_t now)
 
 uint64_t onsets_note(struct onsets *o, uint64_t key, uint64_t age_ms, bool is_local)
 {
-    struct onset *onset = find_or_add(o, key, (int64_t)o->now - (int64_t)age_ms);
+    const int64_t since = (int64_t)o->now - (int64_t)age_ms;
+    struct onset *onset = find_or_add(o, key, since);
 
+    onset->since = o->has_new_leader && since < onset->since ? since : onset->since;
     onset->look = o->look;
     onset->is_local = is_local;
     return age_of(onset, o->now);
@@ -98,7 +100,7 @@ void onsets_take(struct onsets *o, const struct blob *told, uint64_t now, bool i
         }
         struct onset *onset = find_or_add(o, t->key, since);
         if (since + JITTER_MS < onset->since ||
-            (is_of_leader && since - JITTER_MS > onset->since)) {
+            (is_of_leader && !o->has_new_leader && since - JITTER_MS > onset->since)) {
             onset->since = since;
         }
     }

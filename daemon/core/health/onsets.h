@@ -31,12 +31,15 @@ struct onsets {
     uint64_t now;      /* of this look */
     uint64_t whole_at; /* the last look with a leader's report; 0: there was none */
     uint64_t first_at; /* the first such look */
+    bool
+        has_new_leader; /* the caller sets it. That leader may have yet to learn the earlier times */
 };
 
 void onsets_done(struct onsets *o);
 
 void onsets_begin_look(struct onsets *o, uint64_t now);
-/* Notes that a condition holds, and returns its age. A new condition begins with `age_ms`. */
+/* Notes that a condition holds, and returns its age. A new condition begins with `age_ms`. So does
+ * one of which a new leader has told a later time. */
 uint64_t onsets_note(struct onsets *o, uint64_t key, uint64_t age_ms, bool is_local);
 bool onsets_find(const struct onsets *o, uint64_t key, uint64_t *age_ms); /* did it hold lately? */
 /* Forgets the conditions that this look has not found. Without a leader's report, a look says
@@ -44,7 +47,7 @@ bool onsets_find(const struct onsets *o, uint64_t key, uint64_t *age_ms); /* did
 void onsets_end_look(struct onsets *o, bool is_whole);
 
 struct blob *onsets_tell(const struct onsets *o, uint64_t now); /* one reference; NULL: none */
-/* Takes the times of the leader. From a follower, it takes only those from before this node's first
+/* Takes the times of the leader, and of a new one only those that are earlier. From a follower, it takes only those from before this node's first
  * whole look, which this node cannot have seen. `told` may be NULL. */
 void onsets_take(struct onsets *o, const struct blob *told, uint64_t now, bool is_of_leader);
 

@@ -94,7 +94,8 @@ bool application_list_counts(const struct application_list *list, const struct a
 const struct application_cell application_cell_empty = {.since_ms = APPLICATION_NEVER,
                                                         .gone_ms = APPLICATION_NEVER,
                                                         .lost_ms = APPLICATION_NEVER,
-                                                        .failed_ms = APPLICATION_NEVER};
+                                                        .failed_ms = APPLICATION_NEVER,
+                                                        .ailed_ms = APPLICATION_NEVER};
 
 static uint32_t aged(uint32_t age_ms, mono_ms ms)
 {
@@ -108,6 +109,7 @@ void application_cell_age(struct application_cell *c, mono_ms ms)
     c->gone_ms = aged(c->gone_ms, ms);
     c->lost_ms = aged(c->lost_ms, ms);
     c->failed_ms = aged(c->failed_ms, ms);
+    c->ailed_ms = aged(c->ailed_ms, ms);
     c->suspect_ms -= (uint32_t)min_u64(c->suspect_ms, ms);
     c->failures = c->suspect_ms ? c->failures : 0;
     c->crashes = c->suspect_ms || c->lost_ms < APPLICATION_MEMORY_MS ? c->crashes : 0;

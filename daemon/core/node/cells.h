@@ -56,6 +56,7 @@ struct application { /* a copy on this host */
     uint32_t command;  /* of an exec: a hash of its words; 0: not told */
     bool is_present;
     bool is_starting; /* node_application_set_starting() */
+    bool has_failed_check;
     uint32_t record;
     uint64_t serial; /* grows with each copy of this process */
     mono_ms since;
@@ -186,6 +187,7 @@ struct application_cell {
     uint32_t since_ms; /* it is connected. On the leader: and that has led */
     uint32_t gone_ms;  /* the end of the last copy that cell_works() */
     uint32_t lost_ms, failed_ms;
+    uint32_t ailed_ms; /* the first of the failed checks that end its present or last copy */
 
     uint32_t suspect_ms; /* left, after a failure or a second loss */
     uint32_t failures;   /* the terms with one of those, while it is suspect */

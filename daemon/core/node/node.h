@@ -400,6 +400,9 @@ bool node_application_counts(const struct node *n,
                              const struct application *app); /* by that list */
 /* A copy that is present says whether its program has yet to pass its check for the first time. */
 void node_application_set_starting(struct node *n, struct application *app, bool is_starting);
+/* A copy says that it stops, because its check has failed for so long. It counts as starting until
+ * it has stopped. With 0, it says nothing. */
+void node_application_fail_check(struct node *n, struct application *app, uint32_t failing_ms);
 /* Ends an exec that hangs: it has not asked for a claim that it could have had. After node_end(). */
 void node_application_check(struct node *n, struct application *app);
 /* A client received the claim that node_public_get() shows now, and may act on it until the
@@ -562,6 +565,9 @@ void node_public_for_holder(const struct node *n, mono_ms now, struct node_publi
 
 /* Tells the history what the last turn has shown of the leadership. After each node_end(). */
 void node_witness(const struct node *n, struct leader_history *c);
+
+/* Was this lease granted or renewed under the present leader? True if that is not known. */
+bool node_lease_is_renewed(const struct node *n, const struct state_lease *lease);
 
 /* The node notes the changes of locks in it (lock_history.h). The caller may load it before the
  * first turn, and takes the news from it. */

@@ -25,9 +25,11 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                  NOTE_CONSULTS = 4096, /* it confirms a choice only after a new test of its host */
                  NOTE_TRIED = 8192,    /* its check has failed while it held the lock */
                  NOTE_FAILING = 16384, /* a tried holder keeps the lock as the last resort */
+                 NOTE_FAILED = 32768,  /* a holder stops because its work has failed, */
+                 NOTE_CHECK_FAILED = 65536,                   /* and its check has found that */
                  NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE, /* these alone make no note */
                  NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS |
-                                  NOTE_TRIED | NOTE_FAILING,
+                                  NOTE_TRIED | NOTE_FAILING | NOTE_FAILED | NOTE_CHECK_FAILED,
 };
 
 enum { NOTE_WHY_MAX = 240, NOTE_UNITS_MAX = 1000 }; /* bytes */

@@ -4,8 +4,8 @@
 #define CELL_EACH(c, a, t)                                                                         \
     for (const struct application_cell *(c) = (a)->on; (c) < (a)->on + (t)->members_count; (c)++)
 
-/* Any local user can start a program with a name. Such an application is only down while the table
- * says so, and raises no warning of its own. */
+/* Any local user can start a program with a name. Only the table, or a time without a leader,
+ * begins an outage of such an application. It raises no warning of its own. */
 static bool is_minor(const struct table_column *a)
 {
     return a->rank != APPLICATION_TRUSTED && !a->is_expected;
@@ -17,30 +17,48 @@ static bool is_on_probation(const struct application_table *t, const struct tabl
     const uint64_t row_ms = (uint64_t)a->on[t->leader].since_ms + 3 * OUTAGE_PROOF_MS;
     uint32_t crashes = 0;
 
-    CELL_EACH(c, a, t)
-    {
+    CELL_EACH (c, a, t) {
         crashes += c->lost_ms < row_ms ? c->crashes : 0;
     }
     return a->proving_ms && crashes > 1;
 }
 
-static bool is_up(const struct application_table *t, const struct table_column *a)
+/* Has the table nothing to say of this application? That is so for a moment after a restart of the
+ * leader. */
+static bool is_untold(const struct application_table *t, const struct table_column *a)
 {
-    return a->state == APPLICATION_DONE ||
-           (a->state == APPLICATION_RUNS && !a->on[t->leader].is_starting &&
-            !is_on_probation(t, a));
+    return a->state == APPLICATION_NONE || !t->members[t->leader].tells_names;
 }
 
-/* Returns the age of the last crash on any member; UINT64_MAX: there was none. */
-static uint64_t failed_ms(const struct application_table *t, const struct table_column *a)
+/* Has the leader's copy only just begun? Without a check, it may not even have its claim yet. */
+static bool is_settling(const struct application_cell *own)
 {
-    uint64_t age_ms = UINT64_MAX;
+    return !own->is_starting && !own->start_ms && own->since_ms < OUTAGE_SETTLE_MS;
+}
 
-    CELL_EACH(c, a, t)
-    {
-        age_ms = c->crashes ? min_u64(age_ms, c->lost_ms) : age_ms;
+static bool is_up(const struct application_table *t, const struct table_column *a)
+{
+    const struct application_cell *own = &a->on[t->leader];
+
+    return a->state == APPLICATION_DONE || (a->state == APPLICATION_RUNS && !own->is_starting &&
+                                            !is_settling(own) && !is_on_probation(t, a));
+}
+
+/* Finds the last crash or failed check on any member. If a copy stops for its check, or has just done
+ * so, the application has been down since that check began to fail. */
+static void find_failure(const struct application_table *t, const struct table_column *a,
+                         struct outage_facts *out)
+{
+    out->failed_ms = UINT64_MAX;
+    CELL_EACH (c, a, t) {
+        const bool stops = cell_is_connected(c) && c->is_starting && c->ailed_ms <= c->since_ms;
+
+        if (c->ailed_ms != APPLICATION_NEVER && (stops || c->lost_ms < OUTAGE_SLACK_MS)) {
+            out->down_ms = max_u64(out->down_ms, c->ailed_ms);
+            out->is_failing = true;
+        }
+        out->failed_ms = c->crashes ? min_u64(out->failed_ms, c->lost_ms) : out->failed_ms;
     }
-    return age_ms;
 }
 
 /* Has the leader's copy had all its time to pass its check? */
@@ -70,23 +88,25 @@ static void find_outage(const struct look *l, const struct application_table *t,
 {
     const struct application_cell *own = &a->on[t->leader];
     const bool is_down = a->is_down && application_is_down(node_application_state(l->node));
-    const bool is_stopped = a->state == APPLICATION_NOWHERE && !a->is_down;
-    const struct outage_facts facts = {.failed_ms = failed_ms(t, a),
-                                       .is_failing =
-                                           is_down || is_overdue(own) || l->follows_election,
-                                       .is_stopped = is_stopped};
+    struct outage_facts facts = {
+        .is_failing = is_overdue(own) || l->follows_election,
+        .is_absent = is_down && !cell_is_connected(own),
+        .is_starting = own->is_starting,
+        .is_stopped = (a->state == APPLICATION_NOWHERE && !a->is_down) || is_untold(t, a),
+        .running_ms = cell_is_connected(own) && !own->is_starting ? own->since_ms : 0};
 
-    if (draft.is_minor && !is_down) {
+    if (draft.is_minor && !is_down && !facts.is_stopped && !outage_is_open(l, &draft) &&
+        !outage_doubt_ms(l, &draft)) {
         return;
     }
-    const bool has_failed = outage_note(l, facts, &draft);
-    draft.proving_ms =
-        cell_is_connected(own) && !own->is_starting && a->proving_ms ? own->since_ms : 0;
-    if (is_stopped && a->key.kind == KIND_NAMED) {
+    find_failure(t, a, &facts);
+    const enum outage outage = outage_note(l, facts, &draft);
+    draft.proving_ms = a->proving_ms ? (uint32_t)facts.running_ms : 0;
+    if (outage == OUTAGE_STOPPED && a->key.kind == KIND_NAMED && !draft.is_minor) {
         draft.code = PROBLEM_APPLICATION_STOPPED;
         draft.lasted_ms = draft.age_ms;
         problem_add(l->list, &draft, "the application %s was stopped on all hosts", a->key.name);
-    } else if (is_down || (has_failed && draft.lasted_ms >= problem_table[draft.code].delay_ms)) {
+    } else if (is_down || draft.lasted_ms >= problem_table[draft.code].delay_ms) {
         l->out->applications_down |= UINT64_C(1) << (a - t->columns);
         add_down(l, a, &draft);
     }
@@ -142,7 +162,7 @@ void applications_find(const struct look *l)
 
         if (l->list->is_partial || !state || t->leader == t->members_count) {
             outage_recall(l, draft);
-        } else if (a->state == APPLICATION_NONE || !t->members[t->leader].tells_names) {
+        } else if (is_untold(t, a) && !outage_is_open(l, &draft)) {
             continue;
         } else if (!is_up(t, a)) {
             find_outage(l, t, a, draft);

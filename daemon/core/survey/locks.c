@@ -2,10 +2,15 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "core/native/lock.h"
 #include "core/native/once.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/survey/look.h"
+
+/* By default, a check has failed for about so long before raftctl gives up. The clients have waited for
+ * that time, so it is a part of the delay. The state does not have the settings of a lock's check. */
+enum { CHECKS_MS = 5000 };
 
 struct lock { /* all that the rules need to know of one lock */
     const struct lock_facts *facts;
@@ -15,6 +20,13 @@ struct lock { /* all that the rules need to know of one lock */
     bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
     uint64_t silent_ms; /* of that holder's member; 0: it answers */
     uint64_t held_ms;   /* since the last change */
+    uint64_t ttl_ms;    /* of the holder's lease */
+    bool
+        is_member_silent; /* that of any holder. Another client than raftctl may use other members */
+    uint32_t flags;       /* of the holder's note */
+    uint64_t doubt_ms;    /* outage_doubt_ms() */
+    bool is_doubted;      /* the present holder has not ended that doubt */
+    bool has_lapsed;      /* for longer than its TTL, so it has stopped */
     const struct lock_change *end; /* of the last holder; NULL: none is known */
 };
 
@@ -47,22 +59,49 @@ static const struct lock_change *end_before(const struct lock_log *log,
     return NULL;
 }
 
+/* Finds whether the holder may have stopped while the cluster had no leader. A new leader gives each
+ * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
+ * waited for that leader, and their client may have given up meanwhile. */
+static void find_lapse(const struct look *l, const struct state_lease *lease, struct lock *k)
+{
+    const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
+    const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
+
+    k->is_doubted =
+        !is_renewed || (l->leader_ms < OUTAGE_NEW_LEADER_MS && k->held_ms > l->leader_ms);
+    if (k->is_doubted) {
+        outage_note_doubt(l, &draft);
+    }
+    k->doubt_ms = outage_doubt_ms(l, &draft);
+    k->is_doubted &= k->doubt_ms > 0;
+    k->has_lapsed = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
+}
+
 static struct lock lock_of(const struct look *l, const struct lock_facts *f)
 {
     const struct state *state = node_state(l->node);
     const uint64_t lease = state_line(state, f->name.data, f->name.left).first.lease;
     const struct note note = notes_find(state, f->name, lease);
+    const struct state_lease *held = state_lease(state, lease);
     const struct lock_record *r = f->record;
     struct lock k = {.facts = f,
                      .holder = lock_marks_of(state, f->name, lease),
                      .name = problem_name(f->name),
                      .is_listed = is_listed(l, f->name),
                      .is_supervised = note.flags & (NOTE_SERVICE | NOTE_STARTS) || note.setup,
-                     .held_ms = r ? age_of(l, r->since_ms) : UINT64_MAX,
+                     .flags = note.flags,
+                     .held_ms =
+                         r ? age_of(l, min_u64(r->since_ms, r->seen_ms ? r->seen_ms : UINT64_MAX))
+                           : UINT64_MAX,
                      .end = r ? end_before(r->log, r->log->changes + r->log->count) : NULL};
     const struct node_member_health *member = look_member(l, k.holder.member);
 
     k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
+    k.is_member_silent = member && member->silent_ms;
+    k.ttl_ms = held ? 1000 * held->ttl_s : 0;
+    if (!l->list->is_partial) {
+        find_lapse(l, held, &k);
+    }
     return k;
 }
 
@@ -80,10 +119,20 @@ static bool is_on_probation(const struct lock *k)
            k->end->at_ms < before->at_ms + 3 * OUTAGE_PROOF_MS;
 }
 
+/* Does all that is known say that the holder works? */
+static bool runs(const struct lock *k)
+{
+    return k->facts->is_held && !k->facts->is_moving && !k->silent_ms && !k->is_doubted &&
+           !k->holder.is_down;
+}
+
+/* A holder that does not report its start may not even know yet that it holds the lock. If its member
+ * is silent, it may have died while it waited, and only its TTL tells. */
 static bool is_up(const struct lock *k)
 {
-    return k->facts->is_held && !k->facts->is_moving && !k->silent_ms && !k->holder.is_down &&
-           !is_on_probation(k);
+    const uint64_t settle_ms = OUTAGE_SETTLE_MS + (k->is_member_silent ? k->ttl_ms : 0);
+
+    return runs(k) && !is_on_probation(k) && (k->flags & NOTE_STARTS || k->held_ms >= settle_ms);
 }
 
 /* Is a host outside the queue for another reason than a drain? */
@@ -100,27 +149,68 @@ static bool has_faulty_host(const struct look *l, const struct lock *k)
     return false;
 }
 
-/* A holder whose lease has expired was last known to run one TTL before that. */
+/* Returns for how long the holder that this change has ended has not run. A holder whose lease has
+ * expired was last known to run one TTL before that. */
+static uint64_t gone_ms(const struct look *l, const struct lock_change *end)
+{
+    return end ? age_of(l, end->at_ms) + end->ttl_ms : 0;
+}
+
+/* Returns the end of the last holder that has been up. Several may fail between two looks. */
+static const struct lock_change *first_end(const struct lock *k)
+{
+    const struct lock_change *end = k->end, *before;
+
+    while (end && lock_verdict_is_failure(end) &&
+           (before = end_before(k->facts->record->log, end)) && lock_verdict_is_failure(before) &&
+           (lock_change_follows_idle(end) ||
+            end->at_ms < before->at_ms + end->ttl_ms + OUTAGE_SETTLE_MS)) {
+        end = before;
+    }
+    return end;
+}
+
 static struct outage_facts outage_of(const struct look *l, const struct lock *k)
 {
     const struct lock_facts *f = k->facts;
     const bool has_failed = k->end && lock_verdict_is_failure(k->end);
-    const uint64_t ended_ms = k->end ? age_of(l, k->end->at_ms) + k->end->ttl_ms : 0;
-    const bool is_new = has_failed && k->held_ms < 2 * SURVEY_LOOK_MS; /* the holder */
+    const bool is_new = has_failed && k->held_ms < OUTAGE_SLACK_MS; /* the holder */
+    const uint64_t ended_ms = gone_ms(l, first_end(k));
+    /* A holder that gives up for lack of a leader releases the lock as after a stop. */
+    struct outage_facts facts = {
+        .is_failing = k->held_ms < k->doubt_ms && k->doubt_ms > l->leader_ms + OUTAGE_SETTLE_MS,
+        .failed_ms = has_failed ? gone_ms(l, k->end) : UINT64_MAX,
+        .checks_ms = has_failed && k->end->cause == LOCK_END_CHECK_FAILED ? CHECKS_MS : 0};
 
     if (!f->is_held) {
-        const bool is_failing = k->is_listed || has_faulty_host(l, k);
-
-        return (struct outage_facts){.down_ms = ended_ms,
-                                     .failed_ms = has_failed ? ended_ms : UINT64_MAX,
-                                     .is_failing = is_failing,
-                                     .is_stopped = !is_failing && !has_failed};
+        facts.down_ms = ended_ms;
+        facts.is_absent = k->is_listed || has_faulty_host(l, k);
+        facts.is_stopped = !facts.is_absent && !has_failed;
+        return facts;
     }
-    return (struct outage_facts){
-        .down_ms = is_new ? ended_ms : k->silent_ms,
-        .failed_ms = has_failed ? ended_ms : UINT64_MAX,
-        .is_failing = k->silent_ms || k->holder.is_failing || k->holder.is_down || f->is_stuck ||
-                      (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS)};
+    if (k->holder.is_failing || k->flags & NOTE_FAILED) { /* the present holder has failed */
+        facts.failed_ms = 0;
+        facts.checks_ms = k->holder.is_failing || k->flags & NOTE_CHECK_FAILED ? CHECKS_MS : 0;
+    }
+    facts.down_ms = max_u64(is_new ? ended_ms : k->silent_ms, k->doubt_ms);
+    facts.is_failing |= k->silent_ms || k->has_lapsed || k->holder.is_down || f->is_stuck ||
+                        (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS);
+    facts.is_starting = f->is_starting;
+    facts.running_ms = runs(k) ? k->held_ms : 0;
+    return facts;
+}
+
+/* Says why a holder does not count as up. */
+static const char *holder_text(const struct lock *k)
+{
+    return k->silent_ms             ? "does not answer, and keeps the lock until its lease expires"
+           : k->is_doubted          ? "has not renewed its lease since the cluster had no leader"
+           : k->holder.is_failing   ? "fails its check, and no other host is better"
+           : k->flags & NOTE_FAILED ? "has failed, and is still stopping"
+           : k->facts->is_starting  ? "has not passed its check yet"
+           : k->facts->is_moving    ? "is stopping"
+           : is_on_probation(k)     ? "has not run for 10s yet"
+                                    : "has only just begun";
 }
 
 /* Appends the state of a lock that is down, and how its last holder has left. */
@@ -136,12 +226,7 @@ static void put_why(const struct look *l, const struct lock *k, struct buf *out)
                    f->is_blocked ? "each of its hosts is out" : "no host waits for it");
     } else {
         buf_printf(out, "its holder%s%s %s", holder ? " on " : "",
-                   holder ? node_label(l->node, holder).text : "",
-                   k->silent_ms ? "does not answer, and keeps the lock until its lease expires"
-                   : k->holder.is_failing ? "fails its check, and no other host is better"
-                   : f->is_starting       ? "has not passed its check yet"
-                   : f->is_moving         ? "is stopping"
-                                          : "has not run for 10s yet");
+                   holder ? node_label(l->node, holder).text : "", holder_text(k));
     }
     if (k->end && !k->silent_ms) {
         buf_printf(out, ". The last change was %s ago: ",
@@ -156,18 +241,16 @@ static void find_outage(const struct look *l, const struct lock *k)
     struct problem_draft draft = {
         .code = PROBLEM_LOCK_DOWN, .subject = k->facts->name, .degrades = k->is_listed};
     const struct outage_facts facts = outage_of(l, k);
-    const bool has_failed = outage_note(l, facts, &draft);
+    const enum outage outage = outage_note(l, facts, &draft);
     struct buf why = BUF_INIT;
 
-    if (facts.is_stopped) {
+    if (outage == OUTAGE_STOPPED) {
         draft.code = PROBLEM_LOCK_STOPPED;
         draft.lasted_ms = draft.age_ms;
         problem_add(l->list, &draft, "the service of the lock %s was %s on all hosts", k->name.text,
                     k->facts->is_blocked ? "stopped or drained" : "stopped");
-    } else if (has_failed && (!k->facts->is_stuck || k->is_listed)) {
-        draft.proving_ms = k->facts->is_held && !k->facts->is_moving && is_on_probation(k)
-                               ? (uint32_t)k->held_ms
-                               : 0;
+    } else if (outage == OUTAGE_COUNTS && (!k->facts->is_stuck || k->is_listed)) {
+        draft.proving_ms = is_on_probation(k) ? (uint32_t)facts.running_ms : 0;
         draft.advice = k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
                        : k->is_listed ? "Run raftctl locks and raftctl history --lock NAME to find "
                                         "the cause. Repair a host, or "

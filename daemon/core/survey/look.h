@@ -12,8 +12,11 @@ struct look {
     struct node_public public;
     const struct node_health *members;
     const struct lock_survey *locks;
-    bool
-        follows_election; /* since the last whole look, a leader was replaced without a hand-over */
+    uint64_t leader_ms; /* the age of this leadership */
+    bool is_first;      /* of the looks with a leader's report, and that leader is new */
+    /* Since the last whole look: */
+    bool follows_election; /* a leader was replaced without a hand-over */
+    uint64_t blind_ms;     /* there may have been no leader for so long */
     struct problem_list *list;
     struct survey_result *out;
 };
@@ -39,18 +42,46 @@ static inline struct problem_draft look_draft_on(const struct look *l, enum prob
 
 /* ---- outage.c: the times of a service, which are the same for applications and locks ---- */
 
-enum { OUTAGE_PROOF_MS = APPLICATION_LASTS_MS, OUTAGE_START_MS = 600000 };
-
-struct outage_facts {   /* of a service that is not up */
-    uint64_t down_ms;   /* it is known to have been down for so long */
-    uint64_t failed_ms; /* the age of its last failure; UINT64_MAX: there was none */
-    bool is_failing;    /* no planned step and no first start explains why it is not up now */
-    bool is_stopped;    /* on all hosts. That ends the time of a failure */
+enum {
+    OUTAGE_PROOF_MS = APPLICATION_LASTS_MS,
+    OUTAGE_SETTLE_MS = 2000,     /* a copy without a check is up when it has run for so long */
+    OUTAGE_NEW_LEADER_MS = 3000, /* each member has had a look at its report by then */
+    OUTAGE_SLACK_MS =
+        2 * SURVEY_LOOK_MS, /* a failure may come so long before the look that finds it */
+    OUTAGE_START_MS = 600000,
 };
 
-/* Notes that the subject of the draft is not up, and sets the draft's times. False: the service has
- * not failed since it was last up, so it is only starting, moving or stopped. */
-bool outage_note(const struct look *l, struct outage_facts facts, struct problem_draft *draft);
+struct outage_facts {    /* of a service that is not up */
+    uint64_t down_ms;    /* it is known to have been down for so long */
+    uint64_t failed_ms;  /* the age of its last failure; UINT64_MAX: there was none */
+    uint64_t checks_ms;  /* so much of the delay was probably over before that failure */
+    bool is_failing;     /* no planned step and no first start explains why it is not up now */
+    bool is_absent;      /* no copy runs, although one should. That may be a restart */
+    bool is_starting;    /* a copy has not passed its check yet */
+    bool is_stopped;     /* on all hosts. That ends the time of a failure */
+    uint64_t running_ms; /* of a copy that only has to last. That time is no outage */
+};
+
+enum outage {
+    OUTAGE_EXCUSED, /* the service is only starting or moving */
+    OUTAGE_STOPPED,
+    OUTAGE_COUNTS, /* towards the critical problem */
+};
+
+/* Fills in what the look says of the leader. `last_term` is that of the last whole look, or 0. */
+void outage_begin_look(struct look *l, raft_term last_term);
+/* Returns for how long this member had lacked a usable leader, if it did so at the last look. */
+uint64_t outage_unled_ms(const struct look *l);
+/* Notes that the subject of the draft has given no sign of life under this leader. That is a *doubt*
+ * if there may have been no leader for some time before. */
+void outage_note_doubt(const struct look *l, const struct problem_draft *draft);
+/* Returns the age of that doubt, also in the look that ends it; 0: there is none. */
+uint64_t outage_doubt_ms(const struct look *l, const struct problem_draft *draft);
+/* Notes that the subject of the draft is not up, and sets the draft's times. */
+enum outage outage_note(const struct look *l, struct outage_facts facts,
+                        struct problem_draft *draft);
+/* Has the service had no excuse at the last look? */
+bool outage_is_open(const struct look *l, const struct problem_draft *draft);
 /* Without a leader's report: adds the problem if the service was down when there was one. */
 void outage_recall(const struct look *l, struct problem_draft draft);
 /* Adds the warning that a service has no standby, if the service is listed or has had one. */

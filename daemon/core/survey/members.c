@@ -67,6 +67,9 @@ void members_facts(const struct look *l, struct health_member *members, struct h
     const struct node_health *now = l->members;
     const struct node_public *p = &l->public;
     const bool untold = p->leader && now->by == 0; /* the leader's report is missing */
+    /* A long time without a leader ends only when something is known of the services again. */
+    const bool is_unled =
+        l->list->is_partial && outage_unled_ms(l) >= problem_table[PROBLEM_NO_QUORUM].delay_ms;
     struct node_links links;
 
     node_links_get(l->node, now, &links);
@@ -77,10 +80,10 @@ void members_facts(const struct look *l, struct health_member *members, struct h
     *out = (struct health_facts){.self = l->self,
                                  .name = node_member_name(l->node, l->self),
                                  .state = node_state_text(p->state),
-                                 .leader_known = p->leader != 0,
+                                 .leader_known = p->leader && !is_unled,
                                  .is_behind = p->is_behind,
                                  .is_cut_off = p->is_cut_off,
-                                 .moves = leadership_moves(l),
+                                 .moves = leadership_moves(l) && !is_unled,
                                  .voters = now->voters,
                                  .need = now->need,
                                  .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,

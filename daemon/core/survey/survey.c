@@ -88,9 +88,8 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
     l.list->hides_locks = in->hides_locks;
     l.list->is_partial =
         !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
-    l.follows_election =
-        survey->term && survey->term != l.public.term && !node_was_handed_over(node);
     onsets_begin_look(l.list->onsets, in->now);
+    outage_begin_look(&l, survey->term);
     judge(&l, line);
     onsets_end_look(l.list->onsets, !l.list->is_partial);
     survey->term = l.list->is_partial ? survey->term : l.public.term;

@@ -167,6 +167,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.timed = r->timed;
     m.starting = r->starting;
     m.start_ms = r->start_ms;
+    m.failing_ms = r->failing_ms;
     m.will_force = r->will_force;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
@@ -230,6 +231,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .timed = m->timed != 0,
         .starting = m->starting != 0,
         .start_ms = m->start_ms,
+        .failing_ms = m->failing_ms,
         .will_force = m->will_force != 0,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,

@@ -79,14 +79,15 @@ struct admin_request {
     bool yields, runs, unfit; /* of a contestant */
     uint32_t note_flags;      /* these four go into its note (core/state/notes.h) */
     uint64_t setup, confirms;
-    struct blob *units; /* names with blanks between; NULL: none */
-    struct blob *parts; /* of `setup`, in the same form */
-    uint32_t reason;    /* remove-lease, release: enum lock_end */
-    uint32_t grace_ms;  /* hold: it stops within this time. A change: it allows for such a stop */
-    bool timed;         /* hold: its wait has a limit */
-    bool starting;      /* hold: its program has not passed its check yet */
-    uint32_t start_ms;  /* hold: the program has so long for that */
-    uint64_t after;     /* watch-key: a revision. leases: an id */
+    struct blob *units;  /* names with blanks between; NULL: none */
+    struct blob *parts;  /* of `setup`, in the same form */
+    uint32_t reason;     /* remove-lease, release: enum lock_end */
+    uint32_t grace_ms;   /* hold: it stops within this time. A change: it allows for such a stop */
+    bool timed;          /* hold: its wait has a limit */
+    bool starting;       /* hold: its program has not passed its check yet */
+    uint32_t start_ms;   /* hold: the program has so long for that */
+    uint32_t failing_ms; /* hold, release: its check has failed for so long, so it stops */
+    uint64_t after;      /* watch-key: a revision. leases: an id */
     struct admin_run run;
 };
 void admin_request_done(struct admin_request *r);

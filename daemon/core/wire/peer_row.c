@@ -18,6 +18,7 @@ static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
     m->gone = e->cell.gone_ms + 1;
     m->lost = e->cell.lost_ms + 1;
     m->failed = e->cell.failed_ms + 1;
+    m->ailed = e->cell.ailed_ms + 1;
     m->suspect_ms = e->cell.suspect_ms;
     m->failures = e->cell.failures;
     m->crashes = e->cell.crashes;
@@ -70,6 +71,7 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .gone_ms = m->gone - 1,
                                             .lost_ms = m->lost - 1,
                                             .failed_ms = m->failed - 1,
+                                            .ailed_ms = m->ailed - 1,
                                             .suspect_ms = m->suspect_ms,
                                             .failures = m->failures,
                                             .crashes = m->crashes,

@@ -146,7 +146,8 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
     app->asked_at = s->now;
     app->grace_ms = r->grace_ms;
     app->start_ms = r->start_ms;
-    node_application_set_starting(s->node, app, r->starting);
+    node_application_set_starting(s->node, app, r->starting || app->has_failed_check);
+    node_application_fail_check(s->node, app, r->failing_ms);
     commands_query(server, call, r);
 }
 
@@ -164,6 +165,7 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
 {
     struct server *s = server;
 
+    node_application_fail_check(s->node, admin_call_application(call), r->failing_ms);
     node_application_end(s->node, admin_call_application(call), end_of(r->reason));
     if (holders_release(&s->holders, admin_call_client(call), s->now)) {
         node_claims_released(s->node);

@@ -8,6 +8,12 @@ enum { PAUSE_MS_MIN = 10 };
 const struct check_rules check_rules_default = {
     .interval_ms = 2000, .timeout_ms = 2000, .start_ms = 60000, .failures = 3};
 
+/* It may have broken at any time between the last success and the first failure. */
+uint64_t check_rules_failing_ms(const struct check_rules *rules)
+{
+    return rules->failures * rules->interval_ms - rules->interval_ms / 2;
+}
+
 void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now)
 {
     *p = (struct check_plan){.rules = *rules, .began = now, .last_at = now};

@@ -32,6 +32,9 @@ enum check_verdict {
     CHECK_FAILED,
 };
 
+/* Returns for about how long a program has not worked when its check has failed often enough. */
+uint64_t check_rules_failing_ms(const struct check_rules *rules);
+
 void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now);
 uint64_t check_plan_next_at(const struct check_plan *p);
 /* A check starts. Returns when it has to be killed. */

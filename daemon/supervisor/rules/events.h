@@ -45,6 +45,7 @@ struct query {
     bool has_paused;     /* a holder has left its units and its check to the operator */
     bool stops;          /* a holder ends them */
     bool is_failing;     /* a holder keeps the lock as the last resort */
+    bool has_failed, has_failed_check; /* a holder stops for that reason */
     enum ending ending;
     uint64_t fence;                                  /* of the holder that is to be moved */
     bool is_doubtful, is_proven, is_tried, is_stuck; /* for raftd's note of the contestant */

@@ -13,7 +13,8 @@ enum {
 /* `hold` comes first. Then raftd also treats claims in the stream as held until `release`. */
 static void ask(const struct step *x)
 {
-    step_send(x, (struct query){.type = QUERY_HOLD});
+    step_send(x, (struct query){.type = QUERY_HOLD,
+                                .has_failed_check = x->t->ending == ENDING_CHECK_FAILED});
     if (!x->s->has_stream) {
         step_send(x, (struct query){.type = QUERY_WATCH});
         x->s->has_stream = true;

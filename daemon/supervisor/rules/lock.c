@@ -38,6 +38,8 @@ static struct query next_question(const struct step *x)
                       .confirms = x->t->confirmed,
                       .is_stuck = x->t->stuck[0] != 0};
 
+    q.has_failed = q.stops && x->t->ending != ENDING_RELEASED && x->t->ending != ENDING_STOPPED;
+    q.has_failed_check = q.stops && x->t->ending == ENDING_CHECK_FAILED;
     q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;
     q.why = q.is_stuck ? x->t->stuck : q.is_doubtful ? x->s->doubt : x->t->ailment;
     if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {

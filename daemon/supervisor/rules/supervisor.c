@@ -10,7 +10,10 @@
 #include "supervisor/rules/standing.h"
 #include "supervisor/rules/words.h"
 
-enum { PREPARE_MS = 250 }; /* for a resource that needs its linger time of the claim to start */
+enum {
+    PREPARE_MS = 250, /* for a resource that needs its linger time of the claim to start */
+    SLOW_STOP_MS = 250,
+};
 
 #define BIT(number) (1U << (unsigned)(number))
 
@@ -396,7 +399,8 @@ static void on_up(const struct step *x)
     }
 }
 
-/* The renewals continue, so the program has its whole grace. */
+/* The renewals continue, so the program has its whole grace. If its stop takes time, raftd learns of
+ * the failure meanwhile. */
 static void on_failed(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;
@@ -415,6 +419,7 @@ static void on_failed(const struct step *x)
         o->is_routine = trouble->is_routine;
     }
     x->t->ending = trouble->ending ? trouble->ending : x->t->ending;
+    deadline_ask_by(&x->t->deadline, x->now + SLOW_STOP_MS);
 }
 
 /* The holder is no longer ready, and asks raftd for a better host. With --ready it leaves once in

@@ -91,7 +91,7 @@ def test_a_slow_start_after_the_death_of_the_leader_is_an_outage(make_cluster, s
     for node in nodes:
         unit(stack, node, "billing", options=("--check", f"test -e {database} -a $RAFTD_NODE_ID = {nodes[0].id}",
                                               "--check-interval", "100ms"))
-    until_it_runs(nodes[0], 2)
+        until_it_runs(nodes[0], nodes.index(node))  # or the leadership may go to a copy that is there first
     nodes[0].kill()
     for node in nodes[1:]:
         await_problem(node, "application_down", "billing", "critical")

@@ -11,7 +11,7 @@ import units
 from hosts import Host, Hosts, expect, on_each, wait_until
 from planned import steps, troubles
 from planned.cluster import Cluster
-from planned.rounds import Round, Story
+from planned.rounds import Round, Story, Trial
 from planned.steps import ASKED, OF_THE_LEADER, STEPS, Step
 from planned.terminal import Act, Interruption
 
@@ -25,7 +25,7 @@ SIGNALS = (signal.SIGINT, signal.SIGHUP, signal.SIGKILL)
 class Case(NamedTuple):
     row: str
     column: str
-    prepare: Callable[[Cluster], Round | Story]
+    prepare: Callable[[Cluster], Round | Story | Trial]
 
 
 def is_chosen(row: str, patterns: list[str]) -> bool:

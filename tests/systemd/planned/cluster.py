@@ -14,10 +14,11 @@ import package_tests
 from harness import ROOT
 from hosts import Host, Hosts, expect, on_each, sh, wait_until
 from planned import clients
+from planned.alarms import Alarms
 from planned.kinds import SECRET, Job, Kind, write
 
 TICK_S = 0.1
-USERS = {"patroni": "/service/", "lavinmq": "lavinmq/"}
+USERS = {"patroni": "/service/", "lavinmq": "lavinmq/", "queue": "queue"}
 RAFTD = "raftd-api.socket raftd"
 
 
@@ -53,6 +54,7 @@ class Cluster:
         self.shared = hosts[0].shared
         self.boots = dict.fromkeys(hosts, 0)  # that are complete
         self.off: set[Host] = set()           # the firmware leaves these alone
+        self.alarms = Alarms()
         self.ends = threading.Event()
         self.crashes: list[BaseException] = []  # of the threads
 
@@ -104,6 +106,7 @@ class Cluster:
         self.set_up()
         works = [client for kind in self.kinds.values() for client in kind.clients()]
         works += [clients.scraper(self.hosts), clients.api_user(self.members), *map(self.firmware, self.hosts)]
+        works += self.alarms.clients(self.hosts)
         network = f"/run/netns/{self.hosts[0].namespace}"
         threads = [threading.Thread(target=self.repeat, args=(work, network), daemon=True) for work in works]
         for thread in threads:
@@ -122,13 +125,22 @@ class Cluster:
         expect(not self.crashes, f"a thread of the test has failed: {self.crashes!r}")
         return [name for name, kind in self.kinds.items() if kind.record.sent < since]
 
-    def await_service(self) -> None:
+    def await_service(self, seconds: float = 40) -> None:
         """Each application confirms a new request."""
         since = time.monotonic()
         try:
-            wait_until(lambda: not self.silent(since), 40, "all applications answer")
+            wait_until(lambda: not self.silent(since), seconds, "all applications answer")
         except AssertionError as error:
             raise AssertionError(f"no answer from {self.silent(since)}") from error
+
+    def await_no_alarm(self) -> None:
+        """No member lists a critical problem."""
+        since = time.monotonic()
+        try:
+            wait_until(lambda: self.alarms.are_over(self.members, since), 15, "nothing is critical")
+        except AssertionError as error:
+            left = {host: [x.summary for x in look.critical] for host, look in self.alarms.last.items()}
+            raise AssertionError(f"critical problems are left: {left}") from error
 
     def await_standbys(self) -> None:
         self.await_service()
@@ -182,3 +194,4 @@ class Cluster:
         on_each([x for x in self.members if self.units(x)],
                 lambda host: host.shell(f"raftctl undrain || true; systemctl start {self.units(host)}"))
         self.await_standbys()
+        self.await_no_alarm()

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import members
 from hosts import Host
 from planned import troubles, verdict
+from planned.alarms import Look
 from planned.cluster import Cluster
 from planned.terminal import Act, Outcome, perform
 
@@ -33,11 +34,21 @@ class Story(NamedTuple):
         return self.title
 
 
+class Trial(NamedTuple):
+    """Trouble that the list of problems has to show."""
+    title: str
+    observe: Callable[[Cluster, "Result"], None]
+
+    def __str__(self) -> str:
+        return self.title
+
+
 @dataclasses.dataclass
 class Result:
     violations: list[tuple[int, str]] = dataclasses.field(default_factory=list)  # each with the number of its rule
     outcomes: list[Outcome] = dataclasses.field(default_factory=list)
     moves: list[str] = dataclasses.field(default_factory=list)
+    details: list[str] = dataclasses.field(default_factory=list)  # a line for each service, in place of the moves
     is_restored: bool = False
     seconds: float = 0
 
@@ -60,7 +71,9 @@ class Result:
     def __str__(self) -> str:
         statuses = ",".join(str(outcome.status) for outcome in self.outcomes)
         exits = f"exit {statuses}; " if statuses else ""
-        return "\n".join([f"{self.seconds:4.0f} s  {self.mark}  {exits}{', '.join(self.moves) or 'no move'}",
+        moves = "" if self.details else ", ".join(self.moves) or "no move"
+        return "\n".join([f"{self.seconds:4.0f} s  {self.mark}  {exits}{moves}".rstrip(),
+                          *(f"      {line}" for line in self.details),
                           *(f"      said: {outcome}" for outcome in self.outcomes if outcome.status != 0),
                           *(f"      rule {rule}: {text}" for rule, text in self.violations)])
 
@@ -108,8 +121,12 @@ def disturb(cluster: Cluster, round_: Round, result: Result) -> None:
 
 
 def play_round(cluster: Cluster, round_: Round, result: Result) -> None:
-    with result.under(2):
+    looks: list[Look] = []
+    with cluster.alarms.passed_to(looks.append), result.under(2):
         disturb(cluster, round_, result)
+    has_fault = round_.trouble.is_fault or any(act.step.is_fault for act in round_.acts)
+    if not has_fault and all(outcome.status == 0 for outcome in result.outcomes):
+        result.add(4, verdict.false_alarms(looks))
     with result.under(4):
         cluster.restore()
         result.is_restored = True
@@ -132,10 +149,21 @@ def play_story(cluster: Cluster, story: Story, result: Result) -> None:
     result.moves = moves_of(cluster)
 
 
-def play(cluster: Cluster, round_: Round | Story) -> Result:
+def play_trial(cluster: Cluster, trial: Trial, result: Result) -> None:
+    for kind in cluster.kinds.values():
+        kind.record.begin()
+    with result.under(4):
+        trial.observe(cluster, result)
+        cluster.restore()
+        result.is_restored = True
+
+
+def play(cluster: Cluster, round_: Round | Story | Trial) -> Result:
     result, began = Result(), time.monotonic()
     if isinstance(round_, Story):
         play_story(cluster, round_, result)
+    elif isinstance(round_, Trial):
+        play_trial(cluster, round_, result)
     else:
         play_round(cluster, round_, result)
     result.add(1, verdict.safety(cluster))

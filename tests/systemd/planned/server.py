@@ -13,6 +13,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable
+from typing import Any
 
 SLOW_START_S = 8
 SLOW_STOP_S = 1.5
@@ -41,12 +42,18 @@ def store() -> Work:
     return append
 
 
-def sidecar() -> Work:
+def announce() -> Any:
+    """Starts the example of a sidecar, and returns it."""
     sys.path.append("/usr/share/doc/raftd/examples")
     from sidecar import Sidecar
     name = os.environ.get("RAFTD_APPLICATION")
     claim = Sidecar(name=name) if name else Sidecar()
     claim.start()
+    return claim
+
+
+def sidecar() -> Work:
+    claim = announce()
     return lambda _: claim.fence()
 
 

@@ -29,6 +29,7 @@ class Step(NamedTuple):
     reboots: bool = False
     stops: bool = False       # the quorum cannot count on this member, for a while or for good
     is_blind: bool = False    # it stops the member, and does not ask whether the cluster can spare it
+    is_fault: bool = False    # so it may raise a critical problem
 
     @property
     def needs_spare(self) -> bool:
@@ -84,19 +85,19 @@ def stop(*names: str) -> Step:
 def signal_to(name: str, signal: str) -> Step:
     """To the main process of the unit, which is raftctl unless the application is a sidecar."""
     line = f"systemctl kill --kill-who=main --signal={signal} {SERVERS[name].unit}"
-    return Step(f"SIG{signal} to {name}", (line,), companions_of(name))
+    return Step(f"SIG{signal} to {name}", (line,), companions_of(name), is_fault=True)
 
 
 def breakage(name: str) -> Step:
     """Beside the sidecar, `exec` first starts once more on the same host, which its clients see as a move."""
     moves = companions_of(name) + (name,) * (name == "exec")
-    return Step(f"break {name}", (f"touch /run/broken-{name}",), moves, clears=(name,))
+    return Step(f"break {name}", (f"touch /run/broken-{name}",), moves, clears=(name,), is_fault=True)
 
 
 def broken_upgrade(name: str) -> Step:
     line = f"{MAINTAIN} -- sh -c 'touch /run/broken-{name}; systemctl restart {SERVERS[name].unit}'"
-    return Step(f"upgrade {name}", (line,), ASKED, stops=True)
+    return Step(f"upgrade {name}", (line,), ASKED, stops=True, is_fault=True)
 
 
-CRASH = Step("SIGKILL to raftd", ("systemctl kill --signal=KILL raftd",), OF_THE_LEADER)
+CRASH = Step("SIGKILL to raftd", ("systemctl kill --signal=KILL raftd",), OF_THE_LEADER, is_fault=True)
 IDLE = Step("no step", (f"sleep {12 * SLOWDOWN:g}",))  # a leader gives way for a broken link after a few seconds

@@ -26,6 +26,7 @@ class Trouble(NamedTuple):
     restless: tuple[str, ...] = ()  # the trouble itself moves these applications
     is_in_the_way: bool = False     # so a command may fail
     acts: Callable[[Cluster, Hosts], list[Act]] = lambda _cluster, _idle: []  # what it does counts like these steps
+    is_fault: bool = False          # so it may raise a critical problem
 
 
 @contextlib.contextmanager
@@ -205,10 +206,10 @@ def broken_everywhere(name: str) -> Trouble:
 
 NONE = Trouble("", nothing)
 SLOW_STOP = Trouble("a slow stop", slow_stop)
-BROKEN_LINK = Trouble("a broken link", broken_link, acts=ends_of_the_link)
+BROKEN_LINK = Trouble("a broken link", broken_link, acts=ends_of_the_link, is_fault=True)
 SLOW_UNIT = Trouble("a slow unit", slow_unit)
 SLOW_START = Trouble("a slow start", slow_start, is_in_the_way=True)
-BUSY_MOUNT = Trouble("a busy mount", busy_mount, is_in_the_way=True)
-DEAD_VOTER = Trouble("a dead voter", dead_voter, is_in_the_way=True)
+BUSY_MOUNT = Trouble("a busy mount", busy_mount, is_in_the_way=True, is_fault=True)
+DEAD_VOTER = Trouble("a dead voter", dead_voter, is_in_the_way=True, is_fault=True)
 BY_HAND = Trouble("a maintenance by hand", maintenance_by_hand, is_in_the_way=True, acts=freeze_after_maintenance)
 BESIDE_STEPS = [SLOW_START, BUSY_MOUNT, DEAD_VOTER, BY_HAND]

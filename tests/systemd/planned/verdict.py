@@ -2,6 +2,7 @@
 from collections.abc import Iterator
 
 from hosts import Host, wait_until
+from planned.alarms import Look
 from planned.cluster import Cluster
 from planned.kinds import Kind
 from planned.terminal import Act, Outcome
@@ -79,8 +80,16 @@ def views(cluster: Cluster) -> Iterator[str]:
             yield from disagreements(cluster, host)
 
 
+def false_alarms(looks: list[Look]) -> Iterator[str]:
+    """A part of rule 4: a planned step that succeeds raises nothing critical. A spare host is rightly no member."""
+    found = {(look.host, x.code, x.subject): x.summary for look in looks for x in look.critical
+             if x.code != "not_member"}
+    yield from (f"{host} has listed the critical problem {code}: {summary}"
+                for (host, code, _), summary in found.items())
+
+
 def sockets(cluster: Cluster) -> Iterator[str]:
-    """The second half of rule 4: raftd-api.socket holds the port again, for the next restart."""
+    """Another part of rule 4: raftd-api.socket holds the port again, for the next restart."""
     for host in cluster.members:
         if (state := host.show("ActiveState", "raftd-api.socket")) != "active":
             yield f"raftd-api.socket is {state} on {host}"

@@ -363,6 +363,18 @@ void node_application_set_starting(struct node *n, struct application *app, bool
 
 /* ---- Going ---- */
 
+void node_application_fail_check(struct node *n, struct application *app, uint32_t failing_ms)
+{
+    struct applications *a = &n->applications;
+
+    if (failing_ms && is_counted(a, app) && !app->has_failed_check) {
+        node_application_set_starting(n, app, true);
+        app->has_failed_check = true;
+        a->records[app->record].told.cell.ailed_ms = min_u32(failing_ms, APPLICATION_LONG_AGO);
+        a->changes++;
+    }
+}
+
 /* Makes this member suspect for an application. Each term counts as one failure, so that the count
  * grows with the moves that did not help. */
 static void suspect(struct node *n, struct application_record *r, bool has_failed)
@@ -432,6 +444,7 @@ static void lose(struct node *n, struct application_record *r, struct ending e)
     c->has_crashed = e.how != APPLICATION_STOPPED;
     c->crashes += c->has_crashed || (!e.app->is_exec && e.worked_ms < APPLICATION_LASTS_MS);
     c->lost_ms = 0;
+    c->ailed_ms = e.app->has_failed_check ? c->ailed_ms : APPLICATION_NEVER;
     r->lost_command = e.app->command;
     c->cause = e.how == APPLICATION_FAILED ? MOTIVE_FAILED : MOTIVE_STOPPED;
     r->repair_ms = APPLICATION_NEVER;

@@ -225,3 +225,8 @@ void stopwatches_clear(struct node *n)
     free_restored(w);
     *w = (struct stopwatches){.clock = w->clock};
 }
+
+bool node_lease_is_renewed(const struct node *n, const struct state_lease *lease)
+{
+    return !stopwatch_of(n, lease);
+}

@@ -518,7 +518,7 @@ static void checkpoint_end(struct rig *g, raft_id id)
 static void turn(struct rig *g, raft_id id)
 {
     g->woken[id] = false;
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
     deliver(g, id);
     if (g->batches[id] && !g->disk_held[id]) {
         const struct node_batch *batch = g->batches[id];
@@ -634,14 +634,14 @@ raft_id rig_leader(struct rig *g)
 void rig_write(struct rig *g, raft_id id, uint64_t token, const char *key, const char *value,
                mono_ms timeout)
 {
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
     node_write(g->nodes[id], token, rig_put(key, value), g->now + timeout);
     end_turn(g, id);
 }
 
 void rig_read(struct rig *g, raft_id id, uint64_t token, mono_ms timeout)
 {
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
     node_read(g->nodes[id], token, g->now + timeout);
     end_turn(g, id);
 }
@@ -672,7 +672,7 @@ struct peer_change rig_add(raft_id id)
 void rig_change(struct rig *g, raft_id via, uint64_t token, const struct peer_change *change,
                 mono_ms timeout)
 {
-    node_begin(g->nodes[via], g->now, 0);
+    node_begin(g->nodes[via], g->now, rig_wall_ms(g));
     node_change(g->nodes[via], token, change, g->now + timeout);
     end_turn(g, via);
 }
@@ -735,7 +735,7 @@ const struct node_answer *rig_do(struct rig *g, raft_id via, const struct peer_c
 
 static void grow(struct rig *g, uint32_t voters)
 {
-    node_begin(g->nodes[1], g->now, 0);
+    node_begin(g->nodes[1], g->now, rig_wall_ms(g));
     node_bootstrap(g->nodes[1], 999999, g->now + 1000);
     assert_code(rig_wait(g, 999999), 0);
     for (raft_id id = 2; id <= voters; id++) {

@@ -35,6 +35,7 @@ struct rig_link { /* a connection from one node to another */
 struct rig {
     uint32_t count;
     mono_ms now;
+    uint64_t epoch_ms; /* the wall clock when `now` was 0; 0: there is no wall clock */
     struct node *nodes[RIG_NODES_MAX + 1]; /* by id, from 1 */
     uint64_t lives[RIG_NODES_MAX + 1];     /* number of process starts */
     uint8_t stores[RIG_NODES_MAX + 1];     /* number of data directories so far */
@@ -82,6 +83,11 @@ struct rig {
         raft_id id,
         struct node_config *c); /* changes of the configuration, from the next start on */
 };
+
+static inline uint64_t rig_wall_ms(const struct rig *g)
+{
+    return g->epoch_ms ? g->epoch_ms + g->now : 0;
+}
 
 /* founders: the first `founders` nodes list each other; 0: no node has a list. */
 void rig_init(struct rig *g, uint32_t count, uint32_t founders);

@@ -92,7 +92,7 @@ struct blob *put_of(const char *key, uint64_t lease)
 
 static struct node *in_turn(struct rig *g, raft_id id)
 {
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
     return g->nodes[id];
 }
 

@@ -57,6 +57,7 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->cell.has_crashed = prng_chance(p, 500000);
     e->cell.failed_again = prng_chance(p, 500000);
     e->cell.start_ms = (uint32_t)sample_number(p);
+    e->cell.ailed_ms = (uint32_t)sample_number(p);
 }
 
 struct blob *sample_row(struct prng *p, uint32_t cells_max)

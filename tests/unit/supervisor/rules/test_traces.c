@@ -157,6 +157,7 @@ static void put_query(const struct query *q, struct buf *out)
                q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
     buf_printf(out, "%s%s%s", q->is_tried ? " tried" : "", q->is_failing ? " failing" : "",
                q->has_paused ? " paused" : "");
+    buf_put_str(out, q->has_failed_check ? " check-failed" : q->has_failed ? " failed" : "");
     if (q->why && q->why[0]) {
         buf_printf(out, " '%s'", q->why);
     }

@@ -1,0 +1,360 @@
+/* When the outage of a service is critical. `sim --truth` holds the same rules against clients. */
+#include "../node/leasing.h"
+#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_end.h"
+#include "core/survey/survey.h"
+
+enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
+
+static struct {
+    struct rig *rig;
+    struct survey surveys[NODES + 1];
+    bool is_critical[NODES + 1]; /* the service "a", at the last look */
+    bool is_unled[NODES + 1];    /* the lack of a leader is critical */
+    uint32_t alarms;             /* looks in which the service was critical */
+    struct application copies[NODES + 1];
+    struct application_list listed; /* locks */
+    uint64_t renewed;               /* this lease, through node 1; 0: none */
+} w;
+
+static void look(raft_id id)
+{
+    static struct lock_survey locks;
+    static struct survey_result seen;
+    const struct survey_input in = {.now = w.rig->now,
+                                    .wall_ms = rig_wall_ms(w.rig),
+                                    .listed = &w.listed,
+                                    .locks = &locks,
+                                    .free_bytes = HEALTH_UNKNOWN,
+                                    .reserve_bytes = HEALTH_UNKNOWN};
+    struct buf line = BUF_INIT;
+
+    lock_survey_take(w.rig->nodes[id], in.now, in.wall_ms, &locks);
+    survey_look(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
+    buf_done(&line);
+    w.is_critical[id] = w.is_unled[id] = false;
+    PROBLEM_EACH (p, &seen.problems) {
+        w.is_critical[id] |= p->severity == SEVERITY_CRITICAL && strcmp(p->subject, "a") == 0;
+        w.is_unled[id] |= p->severity == SEVERITY_CRITICAL && !p->subject[0];
+    }
+    w.alarms += w.is_critical[id];
+}
+
+static void look_on_all(void)
+{
+    for (raft_id id = 1; id <= NODES; id++) {
+        if (!w.rig->dead[id]) {
+            look(id);
+        }
+    }
+}
+
+static void run(mono_ms duration)
+{
+    for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
+        if (w.renewed && passed % 1000 == 0) {
+            rig_forget_answers(w.rig);
+            (void)renew(w.rig, 1, w.renewed);
+        }
+        rig_run(w.rig, STEP_MS);
+        look_on_all();
+    }
+}
+
+static void open_cluster(void **state)
+{
+    memset(&w, 0, sizeof w);
+    w.rig = cluster(state, NODES, NODES);
+    w.rig->epoch_ms = UINT64_C(1700000000000);
+    for (raft_id id = 1; id <= NODES; id++) {
+        node_set_drained(w.rig->nodes[id], false);
+    }
+    run(5000);
+}
+
+static void restart(raft_id id)
+{
+    rig_restart(w.rig, id);
+    node_set_drained(w.rig->nodes[id], false);
+    w.surveys[id] = (struct survey){0};
+}
+
+/* Only node 1 runs for that time. Returns when it has no critical lack of a leader any more. */
+static void lose_quorum(mono_ms duration)
+{
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    run(duration);
+    restart(2);
+    restart(3);
+    while (w.is_unled[1] || !rig_public(w.rig, 1).leader) {
+        rig_run(w.rig, 1);
+        look_on_all();
+    }
+}
+
+/* The service stays critical on node 1 for that time. */
+static void assert_stays_critical(mono_ms duration)
+{
+    for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
+        assert_true(w.is_critical[1]);
+        run(STEP_MS);
+    }
+}
+
+static void assert_critical_within(mono_ms from, mono_ms to)
+{
+    run(from);
+    assert_int_equal(w.alarms, 0);
+    run(to - from);
+    for (raft_id id = 1; id <= NODES; id++) {
+        assert_true(w.is_critical[id]);
+    }
+}
+
+static void assert_no_alarm(mono_ms duration)
+{
+    run(duration);
+    assert_int_equal(w.alarms, 0);
+}
+
+/* ---- Applications ---- */
+
+static void come_as(raft_id id, struct application copy)
+{
+    w.copies[id] = copy;
+    w.copies[id].name = "a";
+    assert_int_equal(node_application_begin(w.rig->nodes[id], &w.copies[id]), 0);
+    node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_ms > 0);
+    w.rig->woken[id] = true;
+}
+
+static void come(raft_id id, uint32_t start_ms)
+{
+    come_as(id, (struct application){.is_exec = true, .start_ms = start_ms});
+}
+
+static void go(raft_id id, enum application_end how)
+{
+    node_application_end(w.rig->nodes[id], &w.copies[id], how);
+    w.rig->woken[id] = true;
+}
+
+/* Only the leader has a copy, so the leadership stays. */
+static void open_application(void **state, uint32_t start_ms)
+{
+    open_cluster(state);
+    come(1, start_ms);
+    node_application_set_starting(w.rig->nodes[1], &w.copies[1], false);
+    run(15000);
+}
+
+static void a_crash_is_critical_after_10_s(void **state)
+{
+    open_application(state, START_MS);
+    go(1, APPLICATION_FAILED);
+    come(1, START_MS);
+    assert_critical_within(9000, 11000);
+}
+
+/* The program still takes its time to stop. */
+static void the_failed_checks_are_a_part_of_the_delay(void **state)
+{
+    open_application(state, 2 * START_MS);
+    node_application_fail_check(w.rig->nodes[1], &w.copies[1], 7000);
+    assert_critical_within(2000, 4000);
+}
+
+static void a_restart_by_an_operator_has_its_check_start(void **state)
+{
+    struct application_list listed = {.is_set = true, .count = 1, .names = {"a"}};
+
+    open_application(state, START_MS);
+    for (raft_id id = 1; id <= NODES; id++) {
+        node_set_applications(w.rig->nodes[id], &listed);
+    }
+    go(1, APPLICATION_STOPPED);
+    run(1000);
+    come(1, START_MS);
+    assert_no_alarm(START_MS);
+    assert_critical_within(9000, 11000);
+}
+
+static void the_time_in_which_a_copy_proves_itself_is_no_outage(void **state)
+{
+    open_application(state, 0);
+    for (int crashes = 0; crashes < 2; crashes++) {
+        go(1, APPLICATION_FAILED);
+        run(1000);
+        come(1, 0);
+        run(500);
+    }
+    assert_no_alarm(20000);
+}
+
+static void a_failure_before_a_stop_does_not_count_after_it(void **state)
+{
+    open_application(state, START_MS);
+    go(1, APPLICATION_FAILED);
+    come(1, START_MS);
+    run(1000);
+    go(1, APPLICATION_STOPPED);
+    run(30000);
+    come(1, START_MS);
+    assert_no_alarm(30000);
+}
+
+/* It has no rights, and its stream does not say why it ends. */
+static void a_sidecar_that_keeps_crashing_stays_down(void **state)
+{
+    open_cluster(state);
+    for (int starts = 0; starts < 30; starts++) {
+        come_as(1, (struct application){.rank = APPLICATION_OTHER});
+        run(200);
+        assert_true(starts < 12 || w.is_critical[1]);
+        go(1, APPLICATION_STOPPED);
+        run(800);
+        assert_true(starts < 12 || w.is_critical[1]);
+    }
+}
+
+static void an_outage_outlasts_the_return_of_the_quorum(void **state)
+{
+    open_application(state, START_MS);
+    node_application_set_starting(w.rig->nodes[1], &w.copies[1], true);
+    lose_quorum(20000);
+    assert_stays_critical(20000);
+}
+
+/* ---- Locks ---- */
+
+static void apply(struct blob *txn)
+{
+    (void)succeeds(w.rig, transact(w.rig, 1, txn));
+}
+
+static void note(uint64_t lease, uint32_t flags)
+{
+    const struct note n = {
+        .lease = lease, .flags = NOTE_SERVICE | flags, .member = 1, .name = cursor_over("a", 1)};
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    notes_put(state_at(w.rig, 1), &n, &memory, &txn);
+    apply(state_txn_blob(&txn));
+    buf_done(&memory);
+}
+
+static void enter(uint64_t lease, raft_id member)
+{
+    struct contest contest;
+
+    contest_init(&contest, "a", 1, lease);
+    contest.member = member;
+    apply(contest_enter(&contest, NULL, 0, TTL_S));
+}
+
+static void release(uint64_t lease, enum lock_end reason)
+{
+    apply(lock_end_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}, reason));
+}
+
+/* The lease 1 holds a listed lock. */
+static void open_lock(void **state)
+{
+    open_cluster(state);
+    enter(1, 1);
+    w.listed = (struct application_list){.is_set = true, .count = 1, .names = {"a"}};
+    w.renewed = 1;
+    run(15000);
+}
+
+static void a_holder_that_stops_slowly_is_down_only_after_a_failure(void **state)
+{
+    open_lock(state);
+    note(1, NOTE_STOPPING);
+    assert_no_alarm(30000);
+    note(1, NOTE_STOPPING | NOTE_FAILED);
+    assert_critical_within(9000, 11000);
+}
+
+static void the_failed_checks_of_a_holder_are_a_part_of_the_delay(void **state)
+{
+    open_lock(state);
+    release(1, LOCK_END_CHECK_FAILED);
+    assert_critical_within(4000, 6000);
+}
+
+static void holders_that_keep_crashing_are_one_outage(void **state)
+{
+    open_lock(state);
+    w.renewed = 0;
+    for (uint64_t lease = 1; lease < 10; lease++) {
+        enter(lease + 1, 1);
+        release(lease, LOCK_END_DIED);
+        run(3000);
+        assert_true(lease < 6 || w.is_critical[1]);
+    }
+}
+
+/* The new leader gives its lease another TTL. Both other members have forgotten all times. */
+static void a_holder_has_to_renew_after_a_time_without_a_leader(void **state)
+{
+    open_lock(state);
+    w.renewed = 0;
+    lose_quorum(20000);
+    assert_stays_critical(20000);
+}
+
+static void a_holder_that_outlasts_a_short_loss_of_the_quorum_is_up(void **state)
+{
+    open_lock(state);
+    lose_quorum(6000);
+    assert_no_alarm(20000);
+}
+
+static void a_member_that_returns_and_takes_over_raises_nothing(void **state)
+{
+    open_lock(state);
+    rig_cut(w.rig, 3, true);
+    run(20000);
+    rig_cut(w.rig, 3, false);
+    run_until(w.rig, rig_public(w.rig, 3).leader == 1 && !rig_public(w.rig, 3).is_behind);
+    rig_run(w.rig, 500);
+    (void)hand_over(w.rig, 3);
+    assert_no_alarm(20000);
+}
+
+/* Its client may use another member, so its lease has to show that. */
+static void a_new_holder_of_a_silent_member_does_not_end_an_outage(void **state)
+{
+    open_lock(state);
+    release(1, LOCK_END_DIED);
+    rig_kill(w.rig, 3);
+    run(12000);
+    enter(2, 3);
+    assert_stays_critical(20000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        rig_test(a_crash_is_critical_after_10_s),
+        rig_test(the_failed_checks_are_a_part_of_the_delay),
+        rig_test(a_restart_by_an_operator_has_its_check_start),
+        rig_test(the_time_in_which_a_copy_proves_itself_is_no_outage),
+        rig_test(a_failure_before_a_stop_does_not_count_after_it),
+        rig_test(a_sidecar_that_keeps_crashing_stays_down),
+        rig_test(an_outage_outlasts_the_return_of_the_quorum),
+        rig_test(a_holder_that_stops_slowly_is_down_only_after_a_failure),
+        rig_test(the_failed_checks_of_a_holder_are_a_part_of_the_delay),
+        rig_test(holders_that_keep_crashing_are_one_outage),
+        rig_test(a_holder_has_to_renew_after_a_time_without_a_leader),
+        rig_test(a_holder_that_outlasts_a_short_loss_of_the_quorum_is_up),
+        rig_test(a_member_that_returns_and_takes_over_raises_nothing),
+        rig_test(a_new_holder_of_a_silent_member_does_not_end_an_outage),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
