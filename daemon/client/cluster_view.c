@@ -80,6 +80,13 @@ static bool has_problem(const json_t *status, uint32_t member, const char *code)
     return false;
 }
 
+const char *cluster_view_bad_files(const json_t *status, uint32_t member)
+{
+    return has_problem(status, member, "files_lost")      ? "lost"
+           : has_problem(status, member, "files_damaged") ? "damaged"
+                                                          : NULL;
+}
+
 void cluster_view_take(struct cluster_view *v, json_t *status)
 {
     const json_t *node = json_object_get(status, "node"),
@@ -115,8 +122,7 @@ void cluster_view_take(struct cluster_view *v, json_t *status)
 
         m->lacks = set_of(v, json_array_get(rows, i), "cannot_reach");
         m->is_unsteady = has_problem(status, m->id, "voter_unsteady");
-        m->has_bad_files =
-            has_problem(status, m->id, "files_lost") || has_problem(status, m->id, "files_damaged");
+        m->has_bad_files = cluster_view_bad_files(status, m->id);
     }
 }
 

@@ -53,6 +53,9 @@ struct cluster_view {                      /* all zeros: there is no answer */
     struct member_view members[CLUSTER_VIEW_MEMBERS_MAX];
 };
 
+/* Says what has happened to the files of a member: "lost" or "damaged". NULL: nothing is listed. */
+const char *cluster_view_bad_files(const struct json_t *status, uint32_t member);
+
 /* Frees the last answer, and takes over this one, which may be NULL. */
 void cluster_view_take(struct cluster_view *v, struct json_t *status);
 

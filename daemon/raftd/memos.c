@@ -41,6 +41,7 @@ static bool restore_problems(struct server *s, const struct buf *in)
     struct cursor rest = cursor_over(in->data, in->size);
 
     past_problems_decode(&s->past, &rest);
+    survey_resume(&s->problems.survey, &s->past);
     orders_merge(&s->orders, &rest, 0, NULL, NULL);
     s->memos[MEMO_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
     return !rest.bad;

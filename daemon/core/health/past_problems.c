@@ -294,6 +294,7 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
         buf_put_u8(out, p->severity == SEVERITY_CRITICAL);
         buf_put_u8(out, p->is_minor);
         buf_put_u8(out, p->is_end_unseen || !p->has_ended);
+        buf_put_u8(out, !p->has_ended);
         records_put_text(out, problem_table[p->code].word);
         records_put_text(out, p->subject);
         records_put_text(out, p->text);
@@ -315,6 +316,7 @@ static void decode(struct past_problems *h, struct cursor *in)
     item.severity = cursor_u8(in) ? SEVERITY_CRITICAL : SEVERITY_WARNING;
     item.is_minor = cursor_u8(in);
     item.is_end_unseen = cursor_u8(in);
+    item.was_open = cursor_u8(in);
     records_take_text(in, code, sizeof code);
     records_take_text(in, words.subject, sizeof words.subject);
     records_take_text(in, words.text, sizeof words.text);

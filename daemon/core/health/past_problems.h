@@ -30,8 +30,8 @@ struct past_problem {
     uint64_t since_ms;    /* wall clock */
     uint64_t length_ms;
     bool has_ended;
-    bool
-        is_end_unseen; /* this node was stopped or cut off, so the problem may have lasted longer */
+    bool is_end_unseen; /* this node was stopped or cut off, so it may have lasted longer */
+    bool was_open;      /* it still lasted when the previous process saved it */
     /* While it lasts: */
     mono_ms seen_at;     /* the last look that has found it. The length is as of then */
     uint64_t proving_ms; /* as of that look */

@@ -8,6 +8,9 @@
 #define RAFTD_CORE_HEALTH_PROBLEM_CODES_H
 
 /* clang-format off */
+#define PROBLEM_LOCK_REPAIR \
+    "Find the cause by raftctl history --lock NAME, and in the journal of the service. Repair a host, or start the service again."
+
 #define PROBLEM_CODES(X) \
     X(NO_QUORUM, "no_quorum", CLUSTER, CRITICAL, 5, PROBLEM_HEADLINE, \
       "Too few voters answer or can write, so no write is possible and services stop.", \
@@ -45,7 +48,7 @@
       "Start NAME on another voter, or repair and restart it there.") \
     X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
       "The service under a lock has no holder, or has not passed its check since a failure.", \
-      "Run raftctl locks and raftctl history --lock NAME to find the cause. Repair a host, or start the service again. If it was stopped for good, run raftctl forget NAME.") \
+      PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget NAME.") \
     X(LOCK_STUCK, "lock_stuck", LOCK, CRITICAL, 0, 0, \
       "The holder of a lock cannot stop its work, so no other host starts.", \
       "End the process that raftctl locks names, or turn that host off.") \

@@ -167,6 +167,7 @@ void applications_find(const struct look *l)
         } else if (!is_up(t, a)) {
             find_outage(l, t, a, draft);
         } else if (a->key.kind == KIND_NAMED) {
+            outage_note_up(l, &draft);
             find_standby(l, t, a, draft);
         }
     }

@@ -252,10 +252,8 @@ static void find_outage(const struct look *l, const struct lock *k)
     } else if (outage == OUTAGE_COUNTS && (!k->facts->is_stuck || k->is_listed)) {
         draft.proving_ms = is_on_probation(k) ? (uint32_t)facts.running_ms : 0;
         draft.advice = k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
-                       : k->is_listed ? "Run raftctl locks and raftctl history --lock NAME to find "
-                                        "the cause. Repair a host, or "
-                                        "start the service again. If it was stopped for good, take "
-                                        "it out of locks in [cluster]."
+                       : k->is_listed      ? PROBLEM_LOCK_REPAIR
+                           " If it was stopped for good, take it out of locks in [cluster]."
                                       : NULL;
         put_why(l, k, &why);
         problem_add(l->list, &draft, "the service of the lock %s is down: %s", k->name.text,
@@ -302,6 +300,7 @@ static void find_of_lock(const struct look *l, const struct lock_facts *f)
         (!f->is_paused || (k.is_listed && (f->is_down || !f->is_held)))) {
         find_outage(l, &k);
     } else if (is_service && !f->is_paused) {
+        outage_note_up(l, &(struct problem_draft){.code = PROBLEM_LOCK_DOWN, .subject = f->name});
         find_standby(l, &k);
     }
     if (f->is_stuck) {

@@ -6,6 +6,7 @@
 #include "core/survey/survey.h"
 
 struct look {
+    struct survey *survey;
     const struct node *node;
     const struct survey_input *in;
     raft_id self;
@@ -68,8 +69,8 @@ enum outage {
     OUTAGE_COUNTS, /* towards the critical problem */
 };
 
-/* Fills in what the look says of the leader. `last_term` is that of the last whole look, or 0. */
-void outage_begin_look(struct look *l, raft_term last_term);
+/* Fills in what the look says of the leader. */
+void outage_begin_look(struct look *l);
 /* Returns for how long this member had lacked a usable leader, if it did so at the last look. */
 uint64_t outage_unled_ms(const struct look *l);
 /* Notes that the subject of the draft has given no sign of life under this leader. That is a *doubt*
@@ -80,6 +81,8 @@ uint64_t outage_doubt_ms(const struct look *l, const struct problem_draft *draft
 /* Notes that the subject of the draft is not up, and sets the draft's times. */
 enum outage outage_note(const struct look *l, struct outage_facts facts,
                         struct problem_draft *draft);
+/* Notes that the subject of the draft is up. */
+void outage_note_up(const struct look *l, const struct problem_draft *draft);
 /* Has the service had no excuse at the last look? */
 bool outage_is_open(const struct look *l, const struct problem_draft *draft);
 /* Without a leader's report: adds the problem if the service was down when there was one. */

@@ -1,6 +1,8 @@
 /* A service is up, or down since the last moment at which it was up. Neither a move, nor a new try,
  * nor a new leader begins that time again. A second time counts towards the critical problem. It
  * begins with the first failure since then, or when no copy runs or starts. */
+#include <string.h>
+
 #include "base/minmax.h"
 #include "core/survey/look.h"
 
@@ -41,13 +43,77 @@ uint64_t outage_unled_ms(const struct look *l)
     return age_ms;
 }
 
+/* ---- Outages from before this process ---- */
+
+void survey_resume(struct survey *survey, const struct past_problems *past)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < past->count && count < PROBLEMS_MAX; i++) {
+        const struct past_problem *p = &past->items[i];
+
+        if (p->was_open && past_problem_rank(p) == PAST_CRITICAL) {
+            survey->resumed[count++] = (struct resumed_outage){
+                problem_key(p->code, problem_subject(p->subject), 0), p->since_ms};
+        }
+    }
+}
+
+/* Returns NULL if the subject of the draft has no such outage. */
+static struct resumed_outage *find_resumed(const struct look *l, const struct problem_draft *draft)
+{
+    const uint64_t key = keys_of(draft).down;
+
+    for (uint32_t i = 0; i < PROBLEMS_MAX; i++) {
+        if (l->survey->resumed[i].key == key) {
+            return &l->survey->resumed[i];
+        }
+    }
+    return NULL;
+}
+
+void outage_note_up(const struct look *l, const struct problem_draft *draft)
+{
+    struct resumed_outage *resumed = find_resumed(l, draft);
+
+    if (resumed) {
+        resumed->key = 0;
+    }
+}
+
+/* Forgets these outages, unless this node is the first leader that it knows. Otherwise the cluster
+ * may have worked without it. A service that stays away for long was stopped on purpose. */
+static void expire_resumed(const struct look *l)
+{
+    const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
+
+    if ((!l->survey->term && !is_elected) || l->leader_ms > OUTAGE_START_MS) {
+        memset(l->survey->resumed, 0, sizeof l->survey->resumed);
+    }
+}
+
+/* Lets the outage of the draft go on, if there is one. */
+static void resume(const struct look *l, const struct problem_draft *draft,
+                   struct outage_facts *facts)
+{
+    const struct resumed_outage *resumed = find_resumed(l, draft);
+
+    if (resumed) {
+        facts->down_ms =
+            max_u64(facts->down_ms, l->in->wall_ms - min_u64(l->in->wall_ms, resumed->since_ms));
+        facts->is_failing = true;
+    }
+}
+
+/* ---- A look ---- */
+
 /* A member that was cut off has missed nothing if the leader is an old one, or has taken over from
  * an old one: the cluster has worked, and the leader tells its times. Otherwise there may have been
  * no leader for all that time. */
-void outage_begin_look(struct look *l, raft_term last_term)
+void outage_begin_look(struct look *l)
 {
     struct onsets *onsets = l->list->onsets;
-    const raft_term term = l->public.term;
+    const raft_term term = l->public.term, last_term = l->survey->term;
     const bool was_handed_over = node_was_handed_over(l->node);
     uint64_t led_ms = 0;
 
@@ -56,6 +122,7 @@ void outage_begin_look(struct look *l, raft_term last_term)
     if (l->list->is_partial) {
         return;
     }
+    expire_resumed(l);
     if (!onsets->has_new_leader && l->members->by != l->self) {
         return;
     }
@@ -113,6 +180,7 @@ enum outage outage_note(const struct look *l, struct outage_facts facts,
     if (draft->age_ms >= RESTART_MS) { /* its next start is a first one */
         return OUTAGE_STOPPED;
     }
+    resume(l, draft, &facts);
     draft->age_ms = onsets_note(onsets, keys.down, max_u64(facts.down_ms, l->blind_ms), false);
     const bool has_failed = facts.is_failing ||
                             facts.failed_ms <= draft->age_ms + OUTAGE_SLACK_MS ||

@@ -70,7 +70,8 @@ static void note_lease(struct survey *survey, struct node *node, const struct lo
 void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
                  struct survey_result *out, struct buf *line)
 {
-    struct look l = {.node = node,
+    struct look l = {.survey = survey,
+                     .node = node,
                      .in = in,
                      .self = node_id(node),
                      .members = &out->members,
@@ -89,7 +90,7 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
     l.list->is_partial =
         !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
     onsets_begin_look(l.list->onsets, in->now);
-    outage_begin_look(&l, survey->term);
+    outage_begin_look(&l);
     judge(&l, line);
     onsets_end_look(l.list->onsets, !l.list->is_partial);
     survey->term = l.list->is_partial ? survey->term : l.public.term;

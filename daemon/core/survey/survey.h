@@ -8,12 +8,17 @@
 
 #include "core/health/differences.h"
 #include "core/health/health.h"
+#include "core/health/past_problems.h"
 #include "core/node/node.h"
 #include "core/survey/lock_survey.h"
 
 enum { SURVEY_LOOK_MS = 500 }; /* the caller looks at least this often */
 
 struct survey {
+    struct resumed_outage {
+        uint64_t key;      /* problem_key(); 0: the place is free */
+        uint64_t since_ms; /* wall clock */
+    } resumed[PROBLEMS_MAX];
     raft_term term;         /* at the last look with a leader's report */
     mono_ms unleased_since; /* this node has led without a lease since then; 0: it does not */
 };
@@ -42,6 +47,10 @@ struct survey_result {
     char differences[HEALTH_SETTINGS][PROBLEM_TEXT_SIZE / 2]; /* "": all members agree */
     uint64_t applications_down; /* a bit for each column of node_applications() that is down */
 };
+
+/* Takes the outages that still lasted when this node's previous process ended. Call it before the
+ * first look. If all members were down, each outage goes on until its service is up. */
+void survey_resume(struct survey *survey, const struct past_problems *past);
 
 /* Looks at the node, and appends the line of the verdict. The node notes the onsets. */
 void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,

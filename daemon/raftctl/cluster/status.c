@@ -6,6 +6,7 @@
 #include "base/human.h"
 #include "base/releases.h"
 #include "client/answer.h"
+#include "client/cluster_view.h"
 #include "client/output.h"
 #include "client/terminal.h"
 #include "raftctl/cluster/holders.h"
@@ -371,6 +372,14 @@ static void answers_cell(struct table *t, const json_t *member)
     }
 }
 
+/* Lost or damaged files are no state of the disk, but the disk is not "ok" then. */
+static void disk_cell(struct table *t, const json_t *status, const json_t *member)
+{
+    const char *files = cluster_view_bad_files(status, (uint32_t)answer_number(member, "id", 0));
+
+    table_cell(t, "%s", files ? files : answer_or_dash(member, "disk"));
+}
+
 /* "learner (joins)" gets a vote when it has caught up. Other learners stay learners. */
 static const char *role_of(const json_t *member)
 {
@@ -452,7 +461,7 @@ void status_members(const json_t *status, const json_t *members, struct table *t
         answer_number_cell(t, m, "lag");
         answer_duration_cell(t, m, "contact_ms");
         answers_cell(t, m);
-        table_cell(t, "%s", answer_or_dash(m, "disk"));
+        disk_cell(t, status, m);
         version_cell(t, m, answer_number(json_object_get(node, "protocol"), "max", 0));
         if (site) {
             table_cell(t, "%s", answer_or_dash(m, "site"));

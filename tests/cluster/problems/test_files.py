@@ -107,7 +107,7 @@ def test_the_only_member_loses_its_files(single, loss):
     problem = await_problem(node, "files_lost", "n1", "critical")
     assert str(node.data) in problem["summary"] and "backup" in problem["advice"]
     assert refuses_writes(node) and node.ctl("health").code != 0 and node.get("/readyz").status == 503
-    assert "disk_stalled" not in codes(node)
+    assert "disk_stalled" not in codes(node) and "  yes      lost  " in node.run("status", text=True).stdout
     assert data_of(restore(single, node)).items() >= done.items()
 
 

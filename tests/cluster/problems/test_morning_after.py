@@ -58,6 +58,25 @@ def test_an_outage_can_be_read_after_a_reboot(single):
     assert re.search(r" critical +billing was down for \d", timeline(node))
 
 
+@pytest.mark.slow
+def test_an_outage_goes_on_after_a_reboot_in_its_middle(single):
+    """The copy after the reboot would have a minute for its first check."""
+    node, database, checked = single[1], single.dir / "database", single.dir / "checked"
+    database.touch()
+    check = ["--name", "billing", "--check", f"test -e {database} && touch {checked}", "--check-interval", "100ms"]
+    with Exec(node, "sleep", "600", options=check) as job:
+        wait_until(checked.exists, 30, "the check has passed")
+        database.unlink()
+        job.wait(30)
+    with Exec(node, "sleep", "600", options=check):
+        first = await_past(node, "application_down", has_ended=False)
+        node.stop()
+    with Exec(node.start(), "sleep", "600", options=check):
+        await_past(node, "application_down", has_ended=False)
+        outage, = past(node, "application_down")
+        assert abs(outage["since_ms"] - first["since_ms"]) < 2000
+
+
 @pytest.mark.smoke
 def test_a_problem_whose_end_a_member_has_missed(brisk):
     leader = brisk.leader()

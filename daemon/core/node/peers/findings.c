@@ -30,7 +30,13 @@ static struct peer_finding *find(const struct node *n, raft_id member, enum prob
     return NULL;
 }
 
-/* Stores a finding in place of the earlier one with its member and code. */
+static bool is_before(const struct peer_finding *a, const struct peer_finding *b)
+{
+    return a->member != b->member ? a->member < b->member : a->code < b->code;
+}
+
+/* Stores a finding in place of the earlier one with its member and code. The findings are sorted by
+ * member and code, so that all members list them in one order. */
 static void put(struct node *n, const struct peer_finding *finding)
 {
     struct findings *all = &n->findings;
@@ -39,6 +45,9 @@ static void put(struct node *n, const struct peer_finding *finding)
     if (!place) {
         all->items = mem_grow(all->items, all->count, &all->capacity, sizeof *all->items);
         place = &all->items[all->count++];
+        for (; place > all->items && is_before(finding, place - 1); place--) {
+            *place = place[-1];
+        }
     }
     *place = *finding;
 }
@@ -54,7 +63,8 @@ void node_set_finding_on(struct node *n, raft_id member, enum problem_code code,
         finding.detail[utf8_cut(detail, sizeof finding.detail - 1)] = 0;
         put(n, &finding);
     } else if (old) {
-        *old = n->findings.items[--n->findings.count];
+        memmove(old, old + 1,
+                (size_t)(n->findings.items + --n->findings.count - old) * sizeof *old);
     }
 }
 

@@ -230,7 +230,14 @@ function memberState(member) {
   return member.answers ? ["answers", "dot good"] : ["unknown", "dot muted"];
 }
 
-function drawMembers({status: {members, leader, health, membership}}) {
+// Lost or damaged files are no state of the disk, but the disk is not "ok" then.
+function diskState(member, problems) {
+  const has = word => problems.some(problem => problem.member === member.id && problem.code === `files_${word}`);
+  const state = ["lost", "damaged"].find(has) ?? member.disk;
+  return [state, state === "ok" ? "" : "warn strong"];
+}
+
+function drawMembers({status: {members, leader, health, membership, problems = []}}) {
   const source = health.told_by ? `Reported by ${label(health.told_by)}` : "By this node's own connections";
   put($("members-note"), members.length ? source + (membership.pending ? "; a change is pending" : "") : "None yet");
   $("members").parentNode.classList.toggle("no-sites", !members.some(member => member.site));
@@ -240,7 +247,7 @@ function drawMembers({status: {members, leader, health, membership}}) {
     member.id === leader?.id ? ["leader", "lead"] : [member.role],
     [number(member.lag), "", "Entries behind the leader"],
     [member.id === leader?.id ? "" : duration(member.contact_ms), "", "Since its last reported answer to the leader"],
-    [member.disk, member.disk === "ok" ? "" : "warn strong"],
+    diskState(member, problems),
     [member.version],
     [member.site],
     [member.address, "muted long"],

@@ -226,6 +226,49 @@ static void an_outage_outlasts_the_return_of_the_quorum(void **state)
     assert_stays_critical(20000);
 }
 
+/* Each member has saved that "a" has been down for an hour. */
+static void restart_in_an_outage(raft_id id)
+{
+    struct past_problem outage = {.code = PROBLEM_APPLICATION_DOWN,
+                                  .severity = SEVERITY_CRITICAL,
+                                  .subject = (char[]){"a"},
+                                  .since_ms = rig_wall_ms(w.rig) - 3600000,
+                                  .was_open = true};
+
+    rig_kill(w.rig, id);
+    restart(id);
+    survey_resume(&w.surveys[id], &(struct past_problems){.items = &outage, .count = 1});
+}
+
+/* It ends when a copy is up, and the next start has its --check-start again. */
+static void an_outage_outlasts_a_restart_of_all_members(void **state)
+{
+    open_cluster(state);
+    for (raft_id id = 1; id <= NODES; id++) {
+        restart_in_an_outage(id);
+    }
+    run(3000);
+    const raft_id leader = rig_public(w.rig, 1).leader;
+    come(leader, START_MS);
+    run(2000);
+    assert_stays_critical(20000);
+
+    node_application_set_starting(w.rig->nodes[leader], &w.copies[leader], false);
+    run(2000);
+    w.alarms = 0;
+    go(leader, APPLICATION_STOPPED);
+    come(leader, START_MS);
+    assert_no_alarm(20000);
+}
+
+static void a_member_that_returns_revives_no_outage(void **state)
+{
+    open_cluster(state);
+    come(1, START_MS);
+    restart_in_an_outage(3);
+    assert_no_alarm(20000);
+}
+
 /* ---- Locks ---- */
 
 static void apply(struct blob *txn)
@@ -347,6 +390,8 @@ int main(void)
         rig_test(a_failure_before_a_stop_does_not_count_after_it),
         rig_test(a_sidecar_that_keeps_crashing_stays_down),
         rig_test(an_outage_outlasts_the_return_of_the_quorum),
+        rig_test(an_outage_outlasts_a_restart_of_all_members),
+        rig_test(a_member_that_returns_revives_no_outage),
         rig_test(a_holder_that_stops_slowly_is_down_only_after_a_failure),
         rig_test(the_failed_checks_of_a_holder_are_a_part_of_the_delay),
         rig_test(holders_that_keep_crashing_are_one_outage),
