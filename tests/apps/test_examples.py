@@ -142,7 +142,7 @@ def test_the_manual_shows_what_status_prints(make_cluster, tmp_path):
     trio = make_cluster(3, options=CALM)
     Certs(tmp_path / "certs").use(trio)
     trio.formed()
-    sample = re.search(r"^\$ raftctl status\n(.*?)^```", (ROOT / "docs/monitoring.md").read_text(), re.M | re.S)[1]
+    sample = re.findall(r"^\$ raftctl status\n(.*?)^```", (ROOT / "docs/monitoring.md").read_text(), re.M | re.S)[-1]
 
     def words(text):
         """The first word of each line of the first part, and the column names of the table."""

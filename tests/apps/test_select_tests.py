@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from harness import ROOT
 
-DIRECTORIES = ["locks", "members", "ports", "setup", "storage"]
+DIRECTORIES = ["locks", "members", "ports", "problems", "setup", "storage"]
 FILE = '''import pytest
 
 LIMIT = 1

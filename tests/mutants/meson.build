@@ -28,7 +28,7 @@ executable('sim-mutants', woven['planned'], link_whole: [mutated, mutated_calls,
 executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
   build_by_default: false)
 executable('golden-mutants', objects: golden.extract_all_objects(recursive: false), link_whole: mutated,
-  dependencies: [base], build_by_default: false)
+  dependencies: [base, health], build_by_default: false)
 executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
@@ -76,11 +76,11 @@ endforeach
 foreach name, sources : rules_test_sources
   unit_mutants += executable('supervisor-rules-' + name + '-mutants',
     '../unit/supervisor/rules/test_' + name + '.c', sources,
-    link_whole: mutated, dependencies: [base, cmocka], include_directories: inc, c_args: traces_args,
+    link_whole: mutated, dependencies: [base, health, cmocka], include_directories: inc, c_args: traces_args,
     build_by_default: false)
 endforeach
 unit_mutants += executable('supervisor-units-reset-mutants', '../unit/supervisor/units/test_reset.c',
-  link_whole: mutated, dependencies: [supervisor, cmocka], include_directories: inc, build_by_default: false)
+  link_whole: mutated, dependencies: [supervisor, health, cmocka], include_directories: inc, build_by_default: false)
 foreach name : ['absence', 'departure', 'duties', 'maintenance', 'quorum', 'removal', 'traces']
   unit_mutants += executable('raftctl-maintain-rules-' + name + '-mutants',
     '../unit/raftctl/maintain/rules/test_' + name + '.c',

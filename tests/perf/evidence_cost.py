@@ -14,7 +14,7 @@ from harness import Cluster, Node, wait_until
 IDLE_S = 20  # two probes of the disk
 KEYS, VALUE_BYTES = 230_000, 1024  # 256 MiB, as the quota counts them
 OPTIONS = {"storage.state_max_bytes": "1G", "raft.election_timeout": "1s", "raft.heartbeat_interval": "100ms"}
-VARIANTS = {"without the read": {}, "during the read": {"RAFTD_TEST_SCRUB_MS": "1"}}
+VARIANTS: dict[str, dict[str, str]] = {"without the read": {}, "during the read": {"RAFTD_TEST_SCRUB_MS": "1"}}
 
 
 def disk_bytes(nodes: list[Node], field: str) -> float:
@@ -77,6 +77,6 @@ def report_writes(build: pathlib.Path, clients: list[str], rounds: int,
         usual = statistics.median(each[0] for each in results[count, "without the read"])
         for name in VARIANTS:
             rates = [each[0] for each in results[count, name]]
-            rate, p50, p99, pace = map(statistics.median, zip(*results[count, name]))
+            rate, p50, p99, pace = (float(statistics.median(column)) for column in zip(*results[count, name]))
             print(f"{count:8}{name:18}{rate:>8.0f}{min(rates):>8.0f}..{max(rates):<6.0f}{p50:>8.0f}{p99:>8.0f}"
                   f"{pace:>12.1f}{rate / usual:>7.2f}")

@@ -18,6 +18,7 @@
 #include "msgs.h"
 #include "raftd/server/holders.h"
 #include "raftd/server/stall.h"
+#include "stats.h"
 #include "vdisk.h"
 
 enum {
@@ -432,16 +433,6 @@ struct sim_knobs {
     sim_us think_max;
 };
 
-struct sim_stats {
-    uint64_t events, turns, messages, crashes, elections, entries, ops_done, reads_done;
-    uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
-        snapshots;
-    uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
-        wins, moves, evictions, recoveries, largest, copies, stops;
-    uint64_t outages; /* that had to be critical (truth.h). The fields after it are no sums */
-    uint64_t unnamed_ms_max, false_alarm_ms_max;
-};
-
 struct sim_options {
     bool verbose;
     bool level_1; /* no leases, no watches and no upgrades */
@@ -527,8 +518,6 @@ struct sim {
 
 /* Run one seed to its end. A violation ends the process with status 1. */
 void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total);
-
-void sim_add_stats(struct sim_stats *to, const struct sim_stats *from);
 
 /* Something happened that must never happen: print it with seed and time, and exit. host may be
  * NULL. */

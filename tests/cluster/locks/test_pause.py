@@ -63,7 +63,7 @@ def test_a_pause_from_its_start_to_its_end(pair, start, tmp_path):
     assert state["state"] == "held" and state["paused"]["member"] == 1 and a.get("/health/lock/m").status == 200
     shown = b.run("locks", text=True)
     assert shown.stdout.endswith(" PAUSED\n") and shown.stderr.startswith("m: paused on n1")
-    assert "m is paused" in said(b, "top") and "1 paused" in said(b, "status")
+    assert all("the lock m is paused" in said(b, view) for view in ("top", "status"))
     assert "the lock is paused on n1" in b.run("history", "--lock", "m", text=True).stderr
     assert sample(b, "paused") == metrics(b)["raftd_locks_paused"] == 1
 

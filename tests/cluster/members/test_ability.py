@@ -1,5 +1,6 @@
 """A voter that answers, but cannot write, is no reserve: in reports, changes of members and hand-overs."""
 import contextlib
+import re
 
 import pytest
 from gateway import Client
@@ -69,6 +70,6 @@ def test_the_disks_of_a_majority_hang(make_cluster):
         wait_until(lambda: checks(cluster) == {503}, 30, "all checks fail")
         wait_until(lambda: all(line.startswith("NO QUORUM: 3 of 3 voters reachable, 1 can write, 2 needed; ")
                                for line in summaries(cluster)), 30, "each member says why")
-        wait_until(lambda: "too few voters can store a write" in leader.log_text(), 30, "the leader logs it")
+        wait_until(lambda: re.search("begun code=no_quorum .*1 can write", leader.log_text()), 30, "the leader logs it")
         assert leader.ctl("step-down").code != 0 and leader.status()["state"] == "leader"
     wait_until(lambda: checks(cluster) == {200}, 30, "all checks pass again")

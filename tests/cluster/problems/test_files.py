@@ -95,8 +95,7 @@ LOSSES = {"directory": shutil.rmtree, "journal": lambda data: (data / "log/journ
 
 
 @pytest.mark.problem("files_lost")
-@pytest.mark.parametrize("loss", [pytest.param(name, marks=[pytest.mark.smoke] * (name == "directory"))
-                                  for name in LOSSES])
+@pytest.mark.parametrize("loss", LOSSES)
 def test_the_only_member_loses_its_files(single, loss):
     node = single[1]
     done = write(node, 20, "a") | put_needle(node)
@@ -111,6 +110,7 @@ def test_the_only_member_loses_its_files(single, loss):
     assert data_of(restore(single, node)).items() >= done.items()
 
 
+@pytest.mark.smoke
 @pytest.mark.problem("files_lost")
 def test_a_leader_that_loses_its_files_hands_over_and_is_rebuilt(brisk):
     lost = brisk.leader()

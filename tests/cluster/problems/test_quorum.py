@@ -260,7 +260,8 @@ def test_maintain_waits_for_an_unsteady_voter(brisk):
     unsteady = unsteady_follower(brisk)
     node, name = brisk.others(unsteady)[0], f"n{unsteady.id}"
     reason = f"the quorum would depend on {name}, which is unsteady"
-    maintain(node, "--wait-timeout", "2s", "--", "true", proof=USUAL_PROOF).ends(124, f"waiting: {reason}").says("after 5m")
+    waiting = maintain(node, "--wait-timeout", "2s", "--", "true", proof=USUAL_PROOF)
+    waiting.ends(124, f"waiting: {reason}").says("after 5m")
     assert is_untouched(node)
     maintain(node, "--dry-run").ends(1, f"would wait: {reason}")
     maintain(node, "--", "true", proof="30ms").ends(0, f"raftctl: maintain: {reason}").says(f"waiting: {reason}")
@@ -301,7 +302,8 @@ def test_the_advice_replaces_a_dead_voter_by_a_learner(make_cluster):
     dead.kill()
     wait_until(lambda: "tolerates no failure" in health(leader), 20, "the voter is missed")
     assert "learner_can_vote" not in codes(leader), "it may only restart"
-    advices = {await_problem(node, "learner_can_vote", f"n{dead.id}", seconds=60)["advice"] for node in cluster.running()}
+    advices = {await_problem(node, "learner_can_vote", f"n{dead.id}", seconds=60)["advice"]
+               for node in cluster.running()}
     commands = re.findall(r"raftctl ([\w -]+)", advices.pop())
     assert commands == [f"remove-server n{dead.id}", "promote n5"] and not advices
     for command in commands:

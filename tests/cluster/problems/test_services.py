@@ -105,8 +105,8 @@ def test_the_units_of_the_standbys_end_and_then_the_last_one(make_cluster, stack
     assert not any(map(codes, nodes))
     for standby in standbys:
         standby.stop()
-    wait_until(lambda: verdict(nodes[1]) == (0, "healthy: 3 voters, tolerates 1 failure; the application billing has no "
-                                                "standby"), 30, "health warns")
+    wait_until(lambda: verdict(nodes[1]) == (0, "healthy: 3 voters, tolerates 1 failure; the application billing has "
+                                                "no standby"), 30, "health warns")
     again = unit(stack, nodes[1], "billing")
     await_end(nodes[2], "application_no_standby")
 
@@ -157,7 +157,8 @@ def test_a_lock_whose_database_is_down(make_cluster, start, tmp_path):
     assert code == 0 and line.startswith("healthy: 3 voters, tolerates 1 failure; the service of the lock m is down")
 
     public = nodes[2].get("/v1/status").obj
-    assert [(p["code"], p["subject"]) for p in public["problems"] if p["severity"] == "critical"] == [("lock_down", None)]
+    critical = [(p["code"], p["subject"]) for p in public["problems"] if p["severity"] == "critical"]
+    assert critical == [("lock_down", None)]
     assert "lock m" not in str(public) and "lock m" not in nodes[2].get("/v1/overview").text
     database.touch()
     await_end(nodes[2], "lock_down")
@@ -199,8 +200,8 @@ def test_a_lock_loses_its_standby_is_paused_and_is_stopped(make_cluster, start):
 def test_a_listed_lock_has_to_be_held(make_cluster, start):
     nodes = trio_of(make_cluster, **{"cluster.locks": "app/leader"})
     await_problem(nodes[1], "lock_down", "app/leader", "critical")
-    assert verdict(nodes[1]) == (1, "degraded: 3 voters, tolerates 1 failure; the service of the lock app/leader is down: "
-                                    "it has no holder, and no host waits for it")
+    assert verdict(nodes[1]) == (1, "degraded: 3 voters, tolerates 1 failure; the service of the lock app/leader is "
+                                    "down: it has no holder, and no host waits for it")
     holding(start(nodes[0], name="app/leader"))
     await_problem(nodes[1], "lock_no_standby", "app/leader")
     assert verdict(nodes[1])[0] == 0

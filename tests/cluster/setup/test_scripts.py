@@ -155,7 +155,7 @@ def test_a_failure_in_any_lane_fails_the_run(no_apt):
     with_tests(no_apt.project, "assert False", simulator='[ "$2" != 21..40 ]')
     (no_apt.project / "meson.build").write_text(SMALL_RAFTD.replace("'true'", "'false'"))
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
-    assert done.returncode == 1 and done.stdout.endswith("\n30 passed, 4 failed\n"), done
+    assert done.returncode == 1 and done.stdout.endswith("\n40 passed, 4 failed\n"), done
     assert set(re.findall(r"^failed: (\S+): ", done.stdout, re.M)) == {"unit", "unit-io", "sim", "cluster"}
 
     (no_apt.project / "meson.build").write_text(SMALL_RAFTD + "error('broken')\n")
