@@ -14,7 +14,7 @@ static bool is_minor(const struct table_column *a)
 /* Has the leader's copy yet to last, because two copies in a row have failed before it? */
 static bool is_on_probation(const struct application_table *t, const struct table_column *a)
 {
-    const uint64_t row_ms = (uint64_t)a->on[t->leader].since_ms + 3 * OUTAGE_PROOF_MS;
+    const uint64_t row_ms = (uint64_t)a->on[t->leader].since_ms + OUTAGE_ROW_MS;
     uint32_t crashes = 0;
 
     CELL_EACH (c, a, t) {

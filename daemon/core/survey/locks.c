@@ -116,7 +116,7 @@ static bool is_on_probation(const struct lock *k)
     const struct lock_change *before = end_before(k->facts->record->log, k->end);
 
     return before && lock_verdict_is_failure(before) &&
-           k->end->at_ms < before->at_ms + 3 * OUTAGE_PROOF_MS;
+           k->end->at_ms < before->at_ms + OUTAGE_ROW_MS;
 }
 
 /* Does all that is known say that the holder works? */

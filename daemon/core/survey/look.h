@@ -45,6 +45,7 @@ static inline struct problem_draft look_draft_on(const struct look *l, enum prob
 
 enum {
     OUTAGE_PROOF_MS = APPLICATION_LASTS_MS,
+    OUTAGE_ROW_MS = 3 * OUTAGE_PROOF_MS, /* failures within this time are in a row */
     OUTAGE_SETTLE_MS = 2000,     /* a copy without a check is up when it has run for so long */
     OUTAGE_NEW_LEADER_MS = 3000, /* each member has had a look at its report by then */
     OUTAGE_SLACK_MS =

@@ -40,7 +40,7 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
         m->findings[i] = &memory->packed[i];
         finding_encode(&memory->findings[i], m->findings[i]);
     }
-    for (size_t i = 0; i < m->n_keys; i++) {
+    for (size_t i = 0; p->onsets && i < m->n_keys; i++) {
         const struct told_onset *onset =
             (const struct told_onset *)(const void *)p->onsets->data + i;
 
