@@ -30,6 +30,7 @@ class Cell:
     unwell_at: float = -math.inf
     unnamed_s: float = 0      # the longest time without an answer, and without a problem that names it
     outlasted_s: float = 0    # the longest time for which a critical problem has outlasted its cause
+    doubts: list[tuple[Look, float]] = dataclasses.field(default_factory=list)  # such lists, each with that time
     codes: set[str] = dataclasses.field(default_factory=set)
 
     def __str__(self) -> str:
@@ -56,6 +57,7 @@ class Judge:
         self.unled_at = max(now if len(off) > 1 else self.unled_at, look.started)
         for cell in self.cells.values():
             self.judge_outage(cell, look)
+            self.settle_doubts(cell, now)
         for problem in look.critical:
             self.judge_alarm(problem, look)
 
@@ -71,10 +73,18 @@ class Judge:
         cell.codes |= codes
         wrong_s = min(silent_s if cell.is_stopped else owed_s, look.asked - look.started)
         if not codes and wrong_s > GAP_S:
+            cell.doubts.append((look, wrong_s))
+
+    def settle_doubts(self, cell: Cell, now: float) -> None:
+        """A check may see the end of an outage before the next client does. So a list counts as wrong only if the
+        clients get no answer within their usual gap after it."""
+        name, answered = cell.service.name, cell.service.record.answered
+        cell.doubts = [(look, wrong_s) for look, wrong_s in cell.doubts if look.asked > answered]
+        for look, wrong_s in (doubt for doubt in cell.doubts if now - doubt[0].asked > GAP_S):
             cell.unnamed_s = max(cell.unnamed_s, wrong_s)
-        if not codes and wrong_s > LIMIT_S:
-            self.wrong[look.host, service.name] = (f"{service.name} has not answered for {silent_s:.1f} s, and "
-                                                   f"{look.host} lists only {[x.code for x in look.problems]}")
+            if wrong_s > LIMIT_S:
+                self.wrong[look.host, name] = (f"{name} has not answered for {wrong_s:.1f} s, and {look.host} lists "
+                                               f"only {[x.code for x in look.problems]}")
 
     def judge_alarm(self, problem: Problem, look: Look) -> None:
         cell = self.cells.get(problem.subject or "")
