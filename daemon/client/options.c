@@ -16,6 +16,7 @@
 
 static const char *const wait_choices[] = {"has-leader", "leader", "voter", "caught-up", NULL};
 static const char *const op_choices[] = {"put", "get", NULL};
+static const char *const revision_choices[] = {"short", NULL};
 
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
@@ -97,8 +98,9 @@ const struct option ctl_options[OPT_COUNT] = {
                    KEY_FIXED},
     [OPT_MEMBERS] = {"members", 0, OPTION_TEXT, "ID[@HOST:PORT][,...]", 0, 0, NULL,
                      "the remaining members of the cluster, which all become voters"},
-    [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
-                      "continue with this revision (default: the microseconds since 1970)"},
+    [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N|short", 1, INT64_MAX, revision_choices,
+                      "continue with this revision; short: one of at most 14 digits, for APISIX "
+                      "(default: the microseconds since 1970)"},
     [OPT_TERM] = {"term", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
                   "continue with this term (default: the hundredths of a second since 1970)"},
     [OPT_ID] = {"id", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
@@ -447,7 +449,9 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
         break;
     case OPTION_NUMBER:
     case OPTION_SIZE:
-        take_number(p, o, text, number);
+        if (!o->choices || strcasecmp(o->choices[0], text) != 0) {
+            take_number(p, o, text, number);
+        }
         break;
     case OPTION_DURATION:
         if (id != OPT_EVERY || !is_month(text)) { /* a month is the number 0 */

@@ -105,7 +105,7 @@ enum option_id {
 enum option_kind {
     OPTION_FLAG,
     OPTION_TEXT,
-    OPTION_NUMBER,   /* low..high */
+    OPTION_NUMBER,   /* low..high, or the only word of `choices`, which is the number 0 */
     OPTION_SIZE,     /* low..high bytes */
     OPTION_DURATION, /* low..high ms */
     OPTION_CHOICE,   /* one of `choices`, number: which */

@@ -215,6 +215,7 @@ def test_completions(complete):
     assert complete("is-l") == {"is-leader"}
     assert complete("wait", "--for", "") == {"has-leader", "leader", "voter", "caught-up"}
     assert complete("--timeout", "2s", "log-level", "") == {"error", "warning", "notice", "info", "debug"}
+    assert complete("recover", "--revision", "") == {"short"}
     assert complete("raise-level", "") == {"2", "3"}
     assert complete("put", "k", "--if") == {"--if-revision"}
     assert "--if-revision" not in complete("get", "k", "--")

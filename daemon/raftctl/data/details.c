@@ -3,7 +3,14 @@
 
 #define NEW_NUMBERS                                                                                \
     "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
-    "they are above all earlier ones, also those of lost data. So no fence is used twice."
+    "they are above all earlier ones, also those of lost data. So no fence is used twice.\n\n"     \
+    "The revision gets 16 digits, also if it was short before. APISIX and other clients that "     \
+    "write "                                                                                       \
+    "numbers with 14 digits then miss changes, and a revision never falls. For them, give "        \
+    "--revision short each time. It counts 100,000 a second since 2026. Fences can then fall or "  \
+    "repeat in two cases: the data is from before a command that gave 16 digits, or the cluster "  \
+    "has "                                                                                         \
+    "averaged more than 100,000 writes a second since the last command."
 #define OLD_KEYS                                                                                   \
     "Keys with a lease come back, and may name an earlier leader. The command names the first "    \
     "ten. "                                                                                        \

@@ -11,12 +11,30 @@
 #define REVISION_MAX (UINT64_C(1) << 52)
 #define TERM_MAX (RAFT_AHEAD_MAX / 2)
 
+/* Lua's cjson writes a number with "%.14g". A tenth of that range is left for the cluster to count,
+ * and the clock reaches SHORT_MAX in 2054. */
+#define SHORT_END UINT64_C(100000000000000)
+#define SHORT_MAX (SHORT_END / 10 * 9)
+#define SHORT_SINCE_MS UINT64_C(1767225600000) /* 2026-01-01 00:00 UTC */
+#define SHORT_PER_MS 100
+
+#define SHORT_IS_UNSAFE                                                                            \
+    "That option is unsafe if clients have seen fences of 16 digits, or after more than 100,000 "  \
+    "writes a second on average."
+
+static uint64_t short_revision(uint64_t ms)
+{
+    return ms > SHORT_SINCE_MS ? (ms - SHORT_SINCE_MS) * SHORT_PER_MS : 0;
+}
+
 struct numbers numbers_choose(const struct invocation *inv)
 {
-    uint64_t ms = mono_wall_ms();
+    const uint64_t ms = mono_wall_ms();
+    const uint64_t revision = options_number(inv, OPT_REVISION, ms * 1000);
 
-    return (struct numbers){.revision = options_number(inv, OPT_REVISION, ms * 1000),
-                            .term = options_number(inv, OPT_TERM, ms / 10)};
+    return (struct numbers){.revision = revision ? revision : short_revision(ms),
+                            .term = options_number(inv, OPT_TERM, ms / 10),
+                            .is_short = revision == 0};
 }
 
 static int check(const char *name, uint64_t chosen, uint64_t stored, uint64_t max,
@@ -37,9 +55,51 @@ static int check(const char *name, uint64_t chosen, uint64_t stored, uint64_t ma
     return 0;
 }
 
+static int check_short(uint64_t chosen, uint64_t stored, struct ctl_error *e)
+{
+    if (stored >= SHORT_MAX) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--revision short cannot lower the revision of the data, %" PRIu64
+                        ", which an earlier restore or recover has set: leave the option out. "
+                        "For a client that writes 14 digits, then export its keys, and import "
+                        "them into a new cluster",
+                        stored);
+    }
+    if (chosen == 0) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--revision short counts from 2026, but the clock is earlier, at %" PRIu64
+                        " seconds since 1970: correct the clock",
+                        mono_wall_ms() / 1000);
+    }
+    if (chosen > SHORT_MAX) {
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "--revision short leaves too little room within 14 digits: the clock gives "
+            "%" PRIu64 ", and the limit is %" PRIu64
+            ". Correct the clock, or give a --revision above all that clients have seen",
+            chosen, SHORT_MAX);
+    }
+    return 0;
+}
+
 int numbers_check(const struct numbers *chosen, const struct numbers *stored, struct ctl_error *e)
 {
-    int code = check("revision", chosen->revision, stored->revision, REVISION_MAX, e);
+    int code = chosen->is_short ? check_short(chosen->revision, stored->revision, e) : 0;
 
+    code = code ? code : check("revision", chosen->revision, stored->revision, REVISION_MAX, e);
     return code ? code : check("term", chosen->term, stored->term, TERM_MAX, e);
+}
+
+bool numbers_are_long(const struct numbers *chosen)
+{
+    return chosen->revision >= SHORT_END;
+}
+
+const char *numbers_advice(const struct numbers *chosen)
+{
+    return numbers_are_long(chosen)
+               ? "Clients that write numbers with 14 digits, such as APISIX, need --revision short "
+                 "at each restore and recover. " SHORT_IS_UNSAFE
+               : "For APISIX, give --revision short at each later restore and recover, or the "
+                 "revision gets 16 digits. " SHORT_IS_UNSAFE;
 }

@@ -301,7 +301,8 @@ static int carry_out(struct store_offline *o, const struct asked *a, struct plan
 
     code = code ? code : store_offline_entries(o, entry_cb, &r);
     if (code == 0) {
-        const struct numbers stored = {state_revision(r.state), p->look.found.term};
+        const struct numbers stored = {.revision = state_revision(r.state),
+                                       .term = p->look.found.term};
         code = numbers_check(&a->numbers, &stored, &p->refused);
         leased_find(r.state, &p->leased);
     }
@@ -365,6 +366,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
     note_advice(ctl, &p->leased);
+    ctl_note(ctl, "%s", numbers_advice(&a->numbers));
     int code =
         gone.size
             ? ctl_fail(e, -RD_EWOULD_LOSE_QUORUM,
@@ -410,6 +412,9 @@ static int print(const struct ctl *ctl, const struct numbers *n, const struct pl
                p->after.index, n->term, n->revision);
     (void)put_members(&p->after, NULL, &out);
     buf_put_str(&out, NUMBERS_EVICTED);
+    if (!numbers_are_long(n)) { /* otherwise it is too late for the advice */
+        buf_printf(&out, "\n%s", numbers_advice(n));
+    }
     leased_put_advice(&p->leased, &out);
     buf_printf(&out, "\nStart raftd on them%s.",
                p->after.members_count < p->look.membership.members_count

@@ -25,6 +25,7 @@ struct plan {
     const char *file;
     const struct config *config; /* of the node; NULL: only --data-dir is given */
     struct backup backup;        /* its state becomes the new one */
+    struct numbers numbers;
     struct look_founding new;
 };
 
@@ -63,19 +64,20 @@ static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_
 
 /* ---- What it begins with ---- */
 
-static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_error *e)
+static int fill_beginning(struct plan *p, struct ctl_error *e)
 {
     const struct stream_head *head = &p->backup.head;
-    int code = numbers_check(&numbers, &(struct numbers){head->revision, head->term}, e);
+    const struct numbers stored = {.revision = head->revision, .term = head->term};
+    int code = numbers_check(&p->numbers, &stored, e);
 
     if (code != 0) {
         return code;
     }
     state_forget_origins(p->backup.state);
-    eviction_after_loss(p->backup.state, numbers.revision, NULL);
+    eviction_after_loss(p->backup.state, p->numbers.revision, NULL);
     p->new.state = p->backup.state;
     p->new.at = (struct raft_point){.index = head->index,
-                                    .term = numbers.term,
+                                    .term = p->numbers.term,
                                     .chain = head->chain,
                                     .membership_index = head->index};
     entropy_fill(&p->new.cluster, sizeof p->new.cluster);
@@ -108,6 +110,11 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                ", term %" PRIu64 NUMBERS_EVICTED,
                f->data_dir, keys, keys == 1 ? "" : "s", p->file, f->at.index, cluster, f->self.id,
                f->self.address, revision, f->at.term);
+    buf_printf(&out, "\n%s", numbers_advice(&p->numbers));
+    if (numbers_are_long(&p->numbers)) {
+        buf_printf(&out, " To use it, empty %s before raftd starts, and restore again.",
+                   f->data_dir);
+    }
     leased_put_advice(&leased, &out);
     buf_put_str(&out, "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
                       "(raftctl invite and join; add-server if they were set up by hand).");
@@ -176,11 +183,12 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         return code;
     }
     struct plan p = {.file = backup_file_name(inv->args[0]),
+                     .numbers = numbers_choose(inv),
                      .new.data_dir = target.data_dir,
                      .config = target.has_config ? &target.config : NULL};
     code = backup_load_file(inv->args[0], &p.backup, e);
     code = code ? code : choose_self(&p, inv, e);
-    code = code ? code : fill_beginning(&p, numbers_choose(inv), e);
+    code = code ? code : fill_beginning(&p, e);
     code = code || inv->set[OPT_FORCE] ? code
                                        : check_callers(ctl, inv, &target, p.new.self.address, e);
     code = code ? code : make_for_raftd(target.data_dir, inv, e);
