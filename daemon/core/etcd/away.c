@@ -1,6 +1,7 @@
 /* A node that cannot serve for long turns the clients of JSON away. It cannot ask whether a client
  * has other endpoints. So a renewal first gets an error that clients repeat. A client that keeps
- * coming back has none that works, and gets "no leader" before its lease could end. */
+ * coming back has none that works, and gets "no leader" before its lease could end. A
+ * revocation is treated alike, because LavinMQ does not stop before it has an answer. */
 #include "base/minmax.h"
 #include "core/etcd/handlers.h"
 #include "core/raft/membership.h"
@@ -14,6 +15,10 @@ enum {
     PAUSE_MS = 200,
     CONNECT_MS = 1000,
 };
+
+/* No lease has this bit. The search for a revocation has it, and so is apart from that for a
+ * renewal, and independent of the TTL. */
+#define REVOCATION (UINT64_C(1) << 63U)
 
 /* ---- When a client has to give up ---- */
 
@@ -57,12 +62,11 @@ static mono_ms search_ms(const struct calls *calls)
     return PAUSE_MS + (mono_ms)CONNECT_MS * max_u32(others, 2);
 }
 
-/* Notes the attempt. If the lease seems to have ended before the first one, its client has most
- * likely renewed it through another member. */
-static bool has_time_to_search(const struct call *call)
+/* Returns when the search ends. If the lease seems to have ended before the first attempt, its
+ * client has most likely renewed it through another member. */
+static mono_ms note_attempt(const struct call *call)
 {
     struct calls *calls = call->calls;
-    const mono_ms back_at = calls->now + search_ms(calls);
     const struct timer *first;
     mono_ms ends = etcd_hold_ends(call);
 
@@ -71,7 +75,15 @@ static bool has_time_to_search(const struct call *call)
         etcd_forget_search(calls, first->id);
     }
     timers_set(&calls->give_ups, call->lease, ends);
-    timers_set(&calls->repeats, call->lease, back_at + CALL_RETRY_MS);
+    timers_set(&calls->repeats, call->lease, calls->now + search_ms(calls) + CALL_RETRY_MS);
+    return ends;
+}
+
+static bool has_time_to_search(const struct call *call)
+{
+    const mono_ms back_at = call->calls->now + search_ms(call->calls);
+    const mono_ms ends = note_attempt(call);
+
     return back_at < ends;
 }
 
@@ -99,6 +111,29 @@ bool etcd_turns_renewal_away(struct call *call)
     return true;
 }
 
+/* ---- A revocation that cannot reach a leader ---- */
+
+/* A node that is behind has a leader, and still sends it each revocation. */
+static bool refuses_revocation(const struct calls *calls, bool moves_on)
+{
+    return node_is_removed(calls->config.node)
+               ? moves_on
+               : !calls->is_behind && calls_lack_leader(calls, CALL_ISOLATED_T);
+}
+
+/* Another member may have a leader, and a revocation there frees a lock before its TTL. */
+static void refuse_revocation(struct call *call)
+{
+    const Etcd__LeaseId *request = call_request(call);
+
+    call->lease = (uint64_t)request->id | REVOCATION;
+    if (call->moves_on && call->calls->now < note_attempt(call)) {
+        turn_away(call);
+    } else {
+        etcd_fail(call, ETCD_NO_LEADER);
+    }
+}
+
 /* ---- A node without the cluster's data ---- */
 
 static void refuse_renewal(struct call *call)
@@ -119,12 +154,16 @@ const struct method *etcd_admit(const struct calls *calls, const struct etcd_met
                                 bool moves_on)
 {
     static const struct method renewal = {refuse_renewal, CALL_READ, METHOD_URGENT};
+    static const struct method revocation = {refuse_revocation, CALL_WRITE, METHOD_URGENT};
     static const struct method other = {turn_away, CALL_UNCOUNTED, 0};
     const bool is_removed = node_is_removed(calls->config.node);
     const bool is_empty = state_level(node_state(calls->config.node)) < 2;
 
     if (method->flags & ETCD_RENEWS && (is_removed || (moves_on && is_empty))) {
         return &renewal;
+    }
+    if (method->flags & ETCD_REVOKES && refuses_revocation(calls, moves_on)) {
+        return &revocation;
     }
     return is_removed && method->method.flags & METHOD_LEVEL_2 ? &other : &method->method;
 }

@@ -16,6 +16,7 @@ enum etcd_flag {
      * another member. */
     ETCD_CONTEST = 2,
     ETCD_RENEWS = 4,
+    ETCD_REVOKES = 8,
 };
 
 struct etcd_method {

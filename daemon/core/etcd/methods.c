@@ -30,7 +30,7 @@ const struct etcd_method etcd_methods[] = {
 
     {"lease/grant", SERVER "Lease/LeaseGrant", TAKES(lease_grant_request), RUN(etcd_grant, WRITE, METHOD_SETTLES), 0,
      "Makes a lease. Its TTL is at least 2 s and 4 election timeouts."},
-    {"lease/revoke", SERVER "Lease/LeaseRevoke", TAKES(lease_id), RUN(etcd_revoke, WRITE, METHOD_URGENT), 0,
+    {"lease/revoke", SERVER "Lease/LeaseRevoke", TAKES(lease_id), RUN(etcd_revoke, WRITE, METHOD_URGENT), ETCD_REVOKES,
      "Ends a lease and deletes its keys."},
     {"lease/keepalive", SERVER "Lease/LeaseKeepAlive", TAKES(lease_id), RUN(etcd_keep_alive, READ, METHOD_STREAM | METHOD_MANY | METHOD_URGENT), ETCD_RENEWS,
      "Renews a lease. For an unknown lease, the answer has no TTL."},

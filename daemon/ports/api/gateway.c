@@ -144,7 +144,7 @@ static void start(struct exchange *x, const struct sink *sink, request_reader *r
     int code = headers_read(x->request, NULL, &why);
     code = code ? code : read(x, &requests, &why);
     if (code == 0) {
-        const bool moves = x->method->flags & ETCD_RENEWS && moves_on(x);
+        const bool moves = x->method->flags & (ETCD_RENEWS | ETCD_REVOKES) && moves_on(x);
 
         x->call =
             call_new(x->shared->entrance, etcd_admit(x->shared->calls, x->method, moves), sink, x);

@@ -68,6 +68,7 @@ def test_a_follower_whose_disk_hangs(make_cluster):
                 has_said(raftctl, b"fallen behind")
             assert "cannot apply" in sick.run("renew-lease", f"{int(lease):x}", "--timeout", "100ms", text=True).stderr
             assert failure(Client(sick.api).call("kv/range", {"key": b64("k")})) == (503, "request timed out")
+            assert failure(Client(sick.api).call("lease/revoke", {"ID": lease})) == (503, "request timed out")
         assert raftctls[0].take(1) == [("put", "last")]
         wait_until(lambda: health(sick) == {200}, 30, "the node is healthy again")
         await_end(sick, "member_behind")

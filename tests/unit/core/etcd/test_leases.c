@@ -420,11 +420,10 @@ static void a_stop_cuts_a_waiter_and_it_keeps_its_place(void **state)
 
 /* ---- Clients of JSON that move on ---- */
 
-static unsigned renew_as_lavinmq(uint64_t lease)
+static unsigned ask_as_lavinmq(const char *path, uint64_t lease)
 {
     struct call *call =
-        call_new(desk.port, etcd_admit(&desk.calls, etcd_find("lease/keepalive"), true),
-                 desk_sink(note), &c);
+        call_new(desk.port, etcd_admit(&desk.calls, etcd_find(path), true), desk_sink(note), &c);
     struct pool pool = {0};
     Etcd__LeaseId *request = etcd_new(&pool, &etcd__lease_id__descriptor);
 
@@ -435,6 +434,11 @@ static unsigned renew_as_lavinmq(uint64_t lease)
     desk_start(&c, call);
     desk_until(!c.call);
     return c.detail;
+}
+
+static unsigned renew_as_lavinmq(uint64_t lease)
+{
+    return ask_as_lavinmq("lease/keepalive", lease);
 }
 
 /* The client finds no other member. Returns the time until it has to give up. */
@@ -493,6 +497,29 @@ static void a_removed_node_ends_the_search_before_the_lease(void **state)
     assert_in_range(search_in_vain(UNKNOWN, 100, ETCD_REMOVED), 2500, 6200);
 }
 
+static void a_revocation_gets_no_leader_only_after_its_own_search(void **state)
+{
+    open_desk(state);
+    grant_lease(1, LONG_S);
+    rig_cut(desk.rig, 2, true);
+    desk_until(desk.calls.leaderless_since);
+    while (!calls_lack_leader(&desk.calls, CALL_ISOLATED_T)) {
+        assert_int_not_equal(ask_as_lavinmq("lease/revoke", 1), ETCD_NO_LEADER);
+        desk_run(100);
+    }
+    const mono_ms began = desk.rig->now;
+    while (ask_as_lavinmq("lease/revoke", 1) != ETCD_NO_LEADER) {
+        assert_in_range(desk.rig->now - began, 0, 5100);
+        desk_run(100);
+    }
+    assert_in_range(desk.rig->now - began, 5000, 5200);
+    assert_int_equal(renew_as_lavinmq(1), ETCD_TIMED_OUT);
+    rig_cut(desk.rig, 2, false);
+    desk_until(!desk.calls.leaderless_since);
+    assert_int_equal(ask_as_lavinmq("lease/revoke", 1), 0);
+    assert_null(state_lease(node_state(desk.rig->nodes[2]), 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -516,6 +543,7 @@ int main(void)
         desk_test(an_isolated_node_turns_a_renewal_away_while_there_is_time),
         desk_test(a_renewal_that_waits_is_turned_away_too),
         desk_test(a_removed_node_ends_the_search_before_the_lease),
+        desk_test(a_revocation_gets_no_leader_only_after_its_own_search),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
