@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """patroni-check.py before|after - a standing check of `raftctl maintain`, for each host with Patroni. See etcd.md.
 
-before  The primary may go if a replica streams that could replace it. A replica may go if there is a primary.
+before  The primary may go if a replica streams that could replace it. In synchronous mode, only a synchronous standby
+        could. A replica may go if there is a primary.
 after   The host is back if it is the primary, or if it streams.
 
 It asks the members themselves, because their keys can be one loop_wait old.
@@ -50,21 +51,31 @@ def streaming_from(member: Json) -> set[str]:
 
 def can_take_over(member: Json) -> bool:
     tags = member.get("tags", {})
-    return member.get("state") == "running" and not tags.get("nofailover") and tags.get("failover_priority", 1) > 0
+    return (member.get("state") == "running" and not member.get("watchdog_failed") and not tags.get("nofailover")
+            and tags.get("failover_priority", 1) > 0)
 
 
-def objection(name: str, members: dict[str, Json], is_before: bool) -> str | None:
+def lack_of_successor(name: str, members: dict[str, Json], settings: Json) -> str | None:
+    """Says why no replica would replace this primary."""
+    able = [members[other] for other in streaming_from(members[name]) if can_take_over(members.get(other, {}))]
+    is_synchronous = str(settings.get("synchronous_mode")).lower() in ("true", "on", "yes", "1", "quorum")
+    if members[name].get("pause"):
+        return "Patroni is paused, so no replica would take over"
+    if not able:
+        return f"{name} is the primary, and no replica streams that could take over"
+    if is_synchronous and not any(member.get("sync_standby") or member.get("quorum_standby") for member in able):
+        return f"{name} is the primary in synchronous mode, and no synchronous standby could take over"
+    return None
+
+
+def objection(name: str, members: dict[str, Json], settings: Json, is_before: bool) -> str | None:
     primaries = [key for key, member in members.items() if member.get("role") in PRIMARY]
     if len(primaries) != 1:
         return f"Patroni has {len(primaries)} primaries"
     if primaries != [name]:
         streams = any(name in streaming_from(member) for member in members.values())
         return None if is_before or streams else f"the replica {name} does not stream yet"
-    if is_before and members[name].get("pause"):
-        return "Patroni is paused, so no replica would take over"
-    if is_before and not any(can_take_over(members.get(other, {})) for other in streaming_from(members[name])):
-        return f"{name} is the primary, and no replica streams that could take over"
-    return None
+    return lack_of_successor(name, members, settings) if is_before else None
 
 
 def main() -> str | None:
@@ -76,11 +87,11 @@ def main() -> str | None:
         api, name = Api(config), str(config["name"])
     except (OSError, KeyError, TypeError, yaml.YAMLError) as error:
         return f"cannot use {CONFIG}: {error!r}. Correct CONFIG in this script"
-    cluster = api.get(f"{api.own}/cluster")
-    if "error" in cluster:
-        return f"Patroni does not answer at {cluster['error']}"
+    cluster, settings = api.get(f"{api.own}/cluster"), api.get(f"{api.own}/config")
+    if error := cluster.get("error") or settings.get("error"):
+        return f"Patroni does not answer at {error}"
     members = {member["name"]: api.get(member["api_url"]) for member in cluster["members"]}
-    return objection(name, members, sys.argv[1] == "before")
+    return objection(name, members, settings, sys.argv[1] == "before")
 
 
 if __name__ == "__main__":

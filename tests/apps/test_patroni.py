@@ -208,9 +208,33 @@ def test_patroni_moves_from_etcd_while_postgresql_runs(api_trio):
         databases.switch_over()
 
 
-@pytest.mark.parametrize("primary, words",
-                         [({}, ""), ({"pause": True}, "is paused"), ({"replication": []}, "no replica")])
-def test_the_standing_check_asks_each_member_with_tls(tmp_path, primary, words):
+def test_in_synchronous_mode_the_primary_goes_only_beside_a_synchronous_standby(api_trio):
+    def check():
+        return subprocess.run([ROOT / "conf/examples/patroni-check.py", "before"], capture_output=True, text=True,
+                              env={**os.environ, "PATRONICTL_CONFIG_FILE": primary.conf}, check=False)
+
+    def tag(nosync):
+        replica.conf.write_text(json.dumps({**replica.configuration(), "tags": {"nosync": nosync}}))
+        replica.process.send_signal(signal.SIGHUP)
+
+    with Databases(2, hosts(api_trio)) as databases:
+        primary = databases.start()
+        replica = next(database for database in databases if database is not primary)
+        tag(True)
+        eventually(lambda: replica.get("/patroni").get("tags"), "the replica has its tag")
+        primary.patronictl("edit-config", "--set", "synchronous_mode=true", "--force", "--quiet")
+        eventually(lambda: "no synchronous standby could take over" in check().stderr, "the check refuses")
+        tag(False)
+        eventually(lambda: check().returncode == 0, "the check passes")
+        primary.end_patroni(signal.SIGTERM)
+        assert databases.primary() is replica
+
+
+@pytest.mark.parametrize("primary, replica, mode, words", [
+    ({}, {}, False, ""), ({"pause": True}, {}, False, "is paused"), ({"replication": []}, {}, False, "no replica"),
+    ({}, {"watchdog_failed": True}, "off", "no replica"), ({}, {}, "quorum", "no synchronous standby"),
+    ({}, {"quorum_standby": True}, "quorum", "")])
+def test_the_standing_check_asks_each_member_with_tls(tmp_path, primary, replica, mode, words):
     class Api(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response(200)
@@ -232,7 +256,7 @@ def test_the_standing_check_asks_each_member_with_tls(tmp_path, primary, words):
         answers = {"/cluster": {"members": [{"name": name, "api_url": f"https://{address}/{name}"} for name in "ab"]},
                    "/a": {"role": "primary", "replication": [{"application_name": "b", "state": "streaming"}],
                           **primary},
-                   "/b": {"role": "replica", "state": "running"}}
+                   "/b": {"role": "replica", "state": "running", **replica}, "/config": {"synchronous_mode": mode}}
         threading.Thread(target=server.serve_forever, daemon=True).start()
         trusting, doubting = check(cacert=str(tmp_path / "ca.crt")), check()
         server.shutdown()
