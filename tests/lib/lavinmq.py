@@ -5,7 +5,8 @@ usage: lavinmq.py ID HOST:PORT [USER:SECRET@]HOST:PORT,... SEED
 
 The arguments are the node's id, the address for its followers, the coordinator's endpoints, and a random seed.
 The node sends LavinMQ's bytes, accepts only what LavinMQ accepts, and exits or hangs where LavinMQ does. Do not make
-it more tolerant. It has no queues: the leader replicates one byte every TICK_S in place of a published message.
+it more tolerant. It has no queues: the leader replicates one number every TICK_S in place of a published message.
+If LAVINMQ_DATADIR is set, it stores the numbers there, and writes those lines of LavinMQ's log that name its role.
 Each line of the output is an event in JSON: [monotonic time, name, detail]. lavinmq_rounds.py reads them.
 """
 import base64
@@ -13,6 +14,7 @@ import collections
 import contextlib
 import json
 import os
+import pathlib
 import random
 import re
 import signal
@@ -31,6 +33,8 @@ STALE_RETRY_S = 0.5  # before a write whose compare failed is repeated
 RECONNECT_S = 1  # before a follower connects to its leader again
 OWN_URI_S = 1  # from observing its own victory until the campaign must have been answered
 WRITE_AFTER_REVOKE_S = (-0.0015, 0.015)  # the range of LavinMQ's clean stops
+DATA_DIR = os.environ.get("LAVINMQ_DATADIR")
+MESSAGES = "msgs.0000000001"
 
 ELECTION, IN_SYNC, SECRET = "lavinmq/leader", "lavinmq/isr", "lavinmq/clustering_secret"
 
@@ -55,6 +59,11 @@ class Fatal(Exception):
 
 def report(name: str, detail: object = None) -> None:
     os.write(1, json.dumps([time.monotonic(), name, detail]).encode() + b"\n")
+
+
+def log(line: str) -> None:
+    if DATA_DIR:
+        print(line, file=sys.stderr, flush=True)
 
 
 def die(reason: str) -> NoReturn:
@@ -283,8 +292,21 @@ class Pool:
 
 # ---- Replication ----
 
+def stored_messages() -> bytes:
+    with contextlib.suppress(FileNotFoundError):
+        return pathlib.Path(DATA_DIR, MESSAGES).read_bytes() if DATA_DIR else b""
+    return b""
+
+
+def store(messages: bytes, mode: str = "ab") -> None:
+    if DATA_DIR:
+        with open(pathlib.Path(DATA_DIR, MESSAGES), mode) as file:
+            file.write(messages)
+
+
 class Replica:
-    """A follower's link to the leader. It begins with the follower's name, then echoes each byte."""
+    """A follower's link to the leader. The follower sends its name, and gets all messages in place of its own, up to
+    an empty line. Then it acknowledges each further line."""
 
     def __init__(self, uri: str, name: str) -> None:
         self.uri = uri
@@ -298,11 +320,26 @@ class Replica:
             with contextlib.suppress(OSError), self.link:
                 self.link.connect(split_address(self.uri))
                 self.link.sendall(self.name.encode())
-                while not self.closed and self.link.recv(1):
-                    self.link.sendall(b".")
+                with self.link.makefile("rb") as lines:
+                    self.copy(lines)
             if not self.closed:
                 time.sleep(RECONNECT_S)
                 self.link = socket.socket()
+
+    def copy(self, lines: Iterator[bytes]) -> None:
+        earlier = []
+        for line in lines:
+            if line == b"\n":
+                break
+            earlier.append(line)
+        else:
+            return
+        log("Waiting for list of files")
+        store(b"".join(earlier), "wb")
+        log("Fully synchronised")
+        for line in lines:
+            store(line)
+            self.link.sendall(b".")
 
     def close(self) -> None:
         """Waits for the pause between two attempts. So LavinMQ needs a second even after a clean stop."""
@@ -327,18 +364,20 @@ class Followers:
         for link in (self.listener, *self.links.values()):
             link.close()
 
-    def replicate(self) -> list[str]:
-        """Send one message. Returns the followers that have it."""
+    def replicate(self, message: bytes) -> list[str]:
+        """Store and send one message. Returns the followers that have it."""
         with contextlib.suppress(BlockingIOError, ConnectionError):
             link, _ = self.listener.accept()
             self.links[link.recv(16).decode()] = link
-        self.links = {name: link for name, link in self.links.items() if self.acknowledges(link)}
+            link.sendall(stored_messages() + b"\n")
+        store(message)
+        self.links = {name: link for name, link in self.links.items() if self.acknowledges(link, message)}
         return list(self.links)
 
     @staticmethod
-    def acknowledges(link: socket.socket) -> bool:
+    def acknowledges(link: socket.socket, message: bytes) -> bool:
         try:
-            link.sendall(b".")
+            link.sendall(message)
             return bool(link.recv(1))
         except ConnectionError:
             return False
@@ -429,6 +468,7 @@ class Node:
         decode(self.pool.call(read_key(SECRET))["kvs"][0]["value"])
         self.may_sync.wait()
         report("follows", uri)
+        log(f"Leader: {uri}")
         self.replica = Replica(uri, self.name)
         return False
 
@@ -482,14 +522,16 @@ class Node:
         self.store_in_sync(stored)
         self.require_lease()
         self.followers = Followers(self.uri)
+        log("Finished startup")
         while True:
-            published = time.monotonic()
+            published, message = time.monotonic(), time.monotonic_ns()
             with self.followers.lock:
-                reached = self.followers.replicate()
+                reached = self.followers.replicate(b"%d\n" % message)
             if reached != stored:
                 self.store_in_sync(reached)
                 stored = reached
-            report("confirms", {"published": published, "revision": revision, "followers": len(stored)})
+            report("confirms", {"published": published, "revision": revision, "followers": len(stored),
+                                "message": message})
             time.sleep(TICK_S)
 
     def stop(self, write_after: float) -> NoReturn:

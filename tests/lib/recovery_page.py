@@ -9,8 +9,8 @@ HOST = r"(?:(?<=web)|(?<=10\.0\.\d\.))\d\b"
 EXIT_UNFORCED = 6
 
 
-def blocks(title: str) -> list[str]:
-    section = re.search(rf"^## {title}\n(.*?)(?=^## |\Z)", TEXT, re.S | re.M)
+def blocks(title: str, page: str = TEXT) -> list[str]:
+    section = re.search(rf"^## {title}\n(.*?)(?=^## |\Z)", page, re.S | re.M)
     assert section, f"docs/recovery.md has no section {title}"
     return re.findall(r"^```sh\n(.*?)^```", section[1], re.S | re.M)
 
@@ -28,6 +28,13 @@ def exchanged(block: str, one: int, other: int) -> str:
     return re.sub(f"{ID}|{HOST}", lambda found: numbers.get(found[0], found[0]), block)
 
 
+def without(block: str, number: int) -> str:
+    """The block for a cluster that has lost this host. It is not the first one of a list."""
+    first, _, commands = block.partition("\n")
+    commands = re.sub(rf",{number}(@[\d.:]+)?\b|(?<=web\d) web{number}\b", "", commands)
+    return f"{first.replace(str(number), '')}\n{commands}"
+
+
 def with_ids(command: str, id_of: Callable[[int], object]) -> str:
     """On the page, webN has the id N."""
     return re.sub(ID, lambda found: str(id_of(int(found[0]))), command)
@@ -38,4 +45,5 @@ def status_of(command: str) -> int:
     return EXIT_UNFORCED if " recover " in command and "--force" not in command else 0
 
 
+STOP = blocks("Stopping everything")
 RESET, INVITE, ADD = blocks("Rebuilding a node")

@@ -11,7 +11,7 @@ from maintenance import maintain
 from needs import needs_program, needs_strace
 from offline import SMALL_LOG, data_of, write
 from problems import await_end, await_problem, codes
-from recovery_page import ADD, RESET, blocks, exchanged
+from recovery_page import ADD, RESET, STOP, blocks, exchanged
 from recovery_steps import run
 from small_disk import put_data_on
 
@@ -19,7 +19,7 @@ AT_ONCE = {"RAFTD_TEST_SCRUB_MS": "200"}
 SOUND = "they are sound"
 NEEDLE = b"a value that the disk will damage"
 SAVE, = blocks("Lost or damaged files")
-RESTORE = blocks("Restore from a backup")[1:3]
+RESTORE = [STOP[0], *blocks("Restore from a backup")[:2]]
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount")
 
@@ -76,7 +76,7 @@ def restore(cluster, source):
         node.hurry()
         node.data.mkdir(exist_ok=True)
         node.options["cluster.member"] = []
-    run(cluster, RESTORE[0].replace("web1, web2 and web3", ", ".join(f"web{n.id}" for n in cluster)), RESTORE[1])
+    run(cluster, *(block.replace("web1, web2 and web3", ", ".join(f"web{n.id}" for n in cluster)) for block in RESTORE))
     assert not codes(cluster[1])
     return cluster[1]
 

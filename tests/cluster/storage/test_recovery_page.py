@@ -7,7 +7,7 @@ import pytest
 from harness import CALM, EXIT_DATA, RAFTCTL, wait_until
 from new_hosts import found, grow
 from offline import REBUILD_NODE, blank, data_of, write
-from recovery_page import ADD, INVITE, RESET, TEXT, blocks, exchanged
+from recovery_page import ADD, INVITE, RESET, STOP, TEXT, blocks, exchanged
 from recovery_steps import run
 from small_disk import disk_state, put_data_on
 
@@ -33,7 +33,7 @@ def test_quorum_lost(make_cluster):
     cluster.settled()
     for number in (3, 4, 5):
         cluster[number].kill()
-    run(cluster, *blocks("Quorum lost for good"))
+    run(cluster, *STOP, *blocks("Quorum lost for good"))
     for number in (3, 4, 5):
         run(cluster, exchanged(RESET, 3, number), exchanged(INVITE, 3, number))
     assert_whole(cluster, done)
@@ -46,7 +46,7 @@ def test_backup_and_restore(make_cluster, is_invited):
     done = write(cluster[1], 50, "a")
     run(cluster, *blocks("Making backups"))
     cluster[1].ok("put", "later", "lost")
-    run(cluster, *blocks("Restore from a backup")[:-1])  # the last one is for new hosts
+    run(cluster, *STOP, *blocks("Restore from a backup")[:-1])  # the last one is for new hosts
     for number in (2, 3):
         run(cluster, exchanged(INVITE if is_invited else ADD.replace("raftctl remove-server 3\n", ""), 3, number))
     assert_whole(cluster, done)
@@ -72,7 +72,7 @@ def test_all_members_go_back_to_snapshots(brisk):
         if node.id == 1:
             node.start(wait=False).wait_exit(15, expect=EXIT_DATA)
             assert re.search("older copy.*If all members have gone back.*raftd-recovery", node.log_tail())
-    run(brisk, *blocks("All members went back to snapshots"))
+    run(brisk, *STOP, *blocks("All members went back to snapshots"))
     assert_whole(brisk, done)
     assert all(brisk[2].status()[name] > before[name] for name in ("term", "revision")), "no fence is used twice"
 

@@ -95,6 +95,7 @@ def broker_events(record: Record, host: Host) -> Client:
         at, name, detail = json.loads(line)
         if name == "confirms":
             record.followers = detail["followers"]
+            record.rows.add(detail["message"])
             record.confirm(host.name, str(detail["revision"]), detail["published"], at)
         elif name in ("exits", "gives up", "misreads"):
             record.errors.append(Error(host.name, f"{name}: {detail}"))

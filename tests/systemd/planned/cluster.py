@@ -58,6 +58,13 @@ class Cluster:
         self.ends = threading.Event()
         self.crashes: list[BaseException] = []  # of the threads
 
+    def survivors(self) -> Hosts:
+        return [host for host in self.members if host not in self.off]
+
+    def power_on(self, hosts: Hosts) -> None:
+        on_each(hosts, Host.boot)
+        self.off.difference_update(hosts)
+
     def units(self, host: Host, only_of_members: bool = False) -> str:
         return " ".join(kind.unit for kind in self.kinds.values()
                         if host in kind.hosts and (kind.needs_its_member or not only_of_members))

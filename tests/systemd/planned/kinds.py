@@ -6,6 +6,7 @@ import re
 import shutil
 
 import databases
+import lavinmq
 import units
 from harness import ROOT, SLOWDOWN
 from hosts import Host, Hosts
@@ -151,6 +152,7 @@ class Job(Kind):
 
 class Broker(Kind):
     name, unit, view, queue = "lavinmq", "lavinmq.service", "raftctl holder lavinmq/leader", "lavinmq/leader/"
+    DATA = "/var/lib/lavinmq"
     CLOSE_S = 3  # LavinMQ closes its clients and queues before it resigns
 
     def install(self, host: Host) -> None:
@@ -159,10 +161,11 @@ class Broker(Kind):
         arguments = f"{host.number} {host.address}:5679 lavinmq:{SECRET}@127.0.0.1:2379 {host.number}"
         host.edit(("#lease_cgroup = ", "lease_cgroup = "))
         write(host, {"raftd.service.d/lavinmq.conf": f"[Service]\nWatchdogSec={3 * SLOWDOWN:g}\n",
-                     "/var/lib/lavinmq/.clustering_id": str(host.number),
+                     f"{self.DATA}/.clustering_id": str(host.number),
+                     "/etc/lavinmq/lavinmq.ini": f"[clustering]\nadvertised_uri = tcp://{host.address}:5679\n",
                      self.unit: f"[Unit]\n{order}\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
                                 f"ExecStart=/usr/bin/python3 /shared/lavinmq.py {arguments}\nStandardError=journal\n"
-                                f"ExecStop=sleep {self.CLOSE_S}\n"
+                                f"ExecStop=sleep {self.CLOSE_S}\nEnvironment=LAVINMQ_DATADIR={self.DATA}\n"
                                 f"StandardOutput=append:/shared/lavinmq-{host}.log\n{ENABLED}"})
         install_check(host, "lavinmq")
 
@@ -172,6 +175,10 @@ class Broker(Kind):
     def has_standbys(self, hosts: Hosts) -> bool:
         return super().has_standbys(hosts) and self.record.followers == len(hosts) - 1
 
+    def lost(self) -> set[int]:
+        confirmed = {*self.record.rows}
+        return confirmed - {*map(int, (self.place().root / self.DATA[1:] / lavinmq.MESSAGES).read_text().split())}
+
     def shown(self) -> str:
         return f"tcp://{self.place().address}:5679"
 
@@ -179,6 +186,7 @@ class Broker(Kind):
 class Patroni(Kind):
     name, unit, view = "patroni", "patroni.service", f"raftctl get {databases.LEADER_KEY}"
     needs_its_member = False
+    SETTINGS = databases.SETTINGS
     SCHEMA = """create table rows (n bigint);
         create function put(n bigint) returns text language plpgsql as 'begin
             if pg_is_in_recovery() then return null; end if;
@@ -189,7 +197,7 @@ class Patroni(Kind):
             "scope": "test", "name": host.name, "watchdog": {"mode": "off"},
             "etcd3": {"hosts": [f"10.0.0.{n}:2379" for n in (1, 2, 3)], "username": "patroni", "password": SECRET},
             "restapi": {"listen": "0.0.0.0:8008", "connect_address": f"{host.address}:8008"},
-            "bootstrap": {"dcs": databases.SETTINGS, "initdb": ["no-sync", {"locale": "C"}, {"wal-segsize": "1"}],
+            "bootstrap": {"dcs": self.SETTINGS, "initdb": ["no-sync", {"locale": "C"}, {"wal-segsize": "1"}],
                           "post_init": "psql -f /etc/patroni/schema.sql -d"},
             "postgresql": {
                 "listen": "0.0.0.0:5432", "connect_address": f"{host.address}:5432", "use_pg_rewind": True,

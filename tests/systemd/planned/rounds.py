@@ -35,9 +35,10 @@ class Story(NamedTuple):
 
 
 class Trial(NamedTuple):
-    """Trouble that the list of problems has to show."""
+    """A round that gives its own verdict."""
     title: str
     observe: Callable[[Cluster, "Result"], None]
+    is_last: bool = False  # on these hosts
 
     def __str__(self) -> str:
         return self.title
@@ -49,6 +50,7 @@ class Result:
     outcomes: list[Outcome] = dataclasses.field(default_factory=list)
     moves: list[str] = dataclasses.field(default_factory=list)
     details: list[str] = dataclasses.field(default_factory=list)  # a line for each service, in place of the moves
+    figures: str = ""                                             # for the table, in place of the mark
     is_restored: bool = False
     seconds: float = 0
 
@@ -154,8 +156,9 @@ def play_trial(cluster: Cluster, trial: Trial, result: Result) -> None:
         kind.record.begin()
     with result.under(4):
         trial.observe(cluster, result)
-        cluster.restore()
-        result.is_restored = True
+        if not trial.is_last:
+            cluster.restore()
+            result.is_restored = True
 
 
 def play(cluster: Cluster, round_: Round | Story | Trial) -> Result:
