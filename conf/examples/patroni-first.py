@@ -5,9 +5,10 @@ After `raftctl restore` or `recover`, names the host on which Patroni has to sta
 
 Run it as root on a member of raftd, while Patroni is stopped on all hosts. List each host that still has its database.
 The script reads the write-ahead log (WAL) of each host by ssh, and chooses the host that has all commits of the others.
-Then it writes that host's name into Patroni's keys, so that no other host can become the primary.
+Then it writes that host's name into Patroni's keys, so that no other host can become the primary. If a replica has
+outlived its Patroni, the script stops it.
 
-If it cannot know the host, it changes nothing, says what is missing, and exits with 1.
+If it cannot know the host, it changes no key, says what is missing, and exits with 1.
 PATRONICTL_CONFIG_FILE names Patroni's configuration (default: /etc/patroni/config.yml). SSH replaces the command ssh.
 """
 import json
@@ -63,16 +64,31 @@ class Database:
                               env={**os.environ, "LC_ALL": "C", "TZ": "UTC"}) as process:
             yield from process.stdout or ()
 
-    def runs(self) -> bool:
-        """Patroni holds its port, also while it has no PostgreSQL. PostgreSQL can outlive Patroni."""
+    def has_patroni(self) -> bool:
+        """Patroni holds its port, also while it has no PostgreSQL."""
         rest = self.config["restapi"]
         host, _, port = (rest.get("connect_address") or rest["listen"]).rpartition(":")
         try:
             socket.create_connection((host.strip("[]"), int(port)), 2).close()
         except OSError:
-            return self.data.exists() and any("server is running" in line
-                                              for line in self.lines_of("pg_ctl", "status", "-D", self.data))
+            return False
         return True
+
+    def control(self, *words: str) -> str:
+        return "".join(self.lines_of("pg_ctl", *words, "-D", self.data))
+
+    def runs(self) -> bool:
+        return self.data.exists() and "server is running" in self.control("status")
+
+    def demand_stop(self) -> None:
+        """A primary that has lost raftd restarts as a replica. If Patroni is stopped just then, that replica stays."""
+        if self.has_patroni():
+            raise Refusal("Patroni still runs. Stop it on all hosts, and run this again")
+        if self.runs() and (self.data / "standby.signal").exists():
+            self.control("stop", "-m", "fast")
+        if self.runs():
+            raise Refusal(f"PostgreSQL still runs without Patroni. Stop it there by pg_ctl stop -D {self.data}, as the "
+                          "owner of that directory, and run this again")
 
     def history(self, timeline: int) -> list[list[int]]:
         """Returns this timeline and its ancestors, each with the position at which it begins. The oldest is first."""
@@ -116,8 +132,7 @@ class Database:
 
     def state(self) -> Json:
         """Without `end`, the host has no database that could start by itself."""
-        if self.runs():
-            raise Refusal("Patroni or PostgreSQL still runs. Stop it on all hosts, and run this again")
+        self.demand_stop()
         namespace = str(self.config.get("namespace", "service")).strip("/")
         state = {"name": str(self.config["name"]), "prefix": f"/{namespace}/{self.config['scope']}/".replace("//", "/"),
                  "may_lead": not (self.config.get("tags") or {}).get("nofailover")}

@@ -170,12 +170,18 @@ def test_two_replicas_that_were_promoted_at_one_position(single, hosts, trio):
     assert_refuses("patroni-first.py", single[1], hosts, "bc", "No host has all commits")
 
 
+def test_a_replica_that_has_outlived_its_patroni_is_stopped(single, hosts, trio):
+    trio[0].stop()
+    assert first_of(single[1], hosts, "bca") == "a"
+    assert not any((replica.data / "postmaster.pid").exists() for replica in trio)
+
+
 def test_nothing_changes_while_a_patroni_runs(single, hosts, trio):
     node, (a, b, _) = single[1], trio
     b.stop()
-    assert_refuses("patroni-first.py", node, hosts, "ba", "on a: Patroni or PostgreSQL still runs")
+    assert_refuses("patroni-first.py", node, hosts, "ba", "on a: PostgreSQL still runs without Patroni")
     with socket.create_server(b.rest):
-        assert_refuses("patroni-first.py", node, hosts, "b", "on b: Patroni or PostgreSQL still runs")
+        assert_refuses("patroni-first.py", node, hosts, "b", "on b: Patroni still runs")
     node.ok("put", "/service/test/config", '{"ttl": 1}')
     node.ok("put", "/service/test/members/a", "{}")
     assert_refuses("patroni-first.py", node, hosts, "b", "Patroni still runs on a")
