@@ -90,13 +90,18 @@ def tail(file: pathlib.Path, take: Callable[[str], None]) -> Client:
 
 
 def broker_events(record: Record, host: Host) -> Client:
-    """The stand-in for LavinMQ is its own publisher."""
+    """The stand-in for LavinMQ is its own publisher. A copy is named by its victory, because a second cluster repeats
+    the revisions."""
+    victories = []
+
     def take(line: str) -> None:
         at, name, detail = json.loads(line)
-        if name == "confirms":
+        if name == "wins":
+            victories.append(f"{host} {at}")
+        elif name == "confirms":
             record.followers = detail["followers"]
             record.rows.add(detail["message"])
-            record.confirm(host.name, str(detail["revision"]), detail["published"], at)
+            record.confirm(host.name, victories[-1], detail["published"], at)
         elif name in ("exits", "gives up", "misreads"):
             record.errors.append(Error(host.name, f"{name}: {detail}"))
     return tail(host.shared / f"lavinmq-{host}.log", take)
