@@ -3,18 +3,16 @@
 #
 # After `raftctl restore` or `recover`, names the host on which LavinMQ has to start first, and says why. See recovery.md.
 #
-# Run it as root on a member of raftd, while LavinMQ is stopped on all hosts. List each host that still has its messages.
+# Run it as root on a host of LavinMQ, while LavinMQ is stopped on all hosts. List each host that still has its messages.
 # The script reads the journal of each host by ssh, and chooses the last leader. If that host is lost, it chooses the
 # follower that has received the last message. Then it makes that node the only one in sync, so that no other can lead.
 # It compares the times of different hosts, so their clocks have to agree.
 #
 # If it cannot know the host, it changes nothing, says what is missing, and exits with 1. SSH replaces the command ssh.
-# LAVINMQ_DATADIR and LAVINMQ_CLUSTERING_ETCD_PREFIX are data_dir and etcd_prefix of lavinmq.ini, if you have changed them.
-# LAVINMQ_CONFIGURATION_DIRECTORY has that file (default: /etc/lavinmq).
+# LAVINMQ_CONFIGURATION_DIRECTORY has lavinmq.ini (default: /etc/lavinmq). LAVINMQ_DATADIR and
+# LAVINMQ_CLUSTERING_ETCD_PREFIX replace data_dir and etcd_prefix of that file.
 set -u
 
-data_dir=${LAVINMQ_DATADIR:-/var/lib/lavinmq}
-prefix=${LAVINMQ_CLUSTERING_ETCD_PREFIX:-lavinmq}
 ini=${LAVINMQ_CONFIGURATION_DIRECTORY:-/etc/lavinmq}/lavinmq.ini
 ssh=${SSH:-ssh -o ConnectTimeout=10}
 election_s=30 # the key of a node that has ended expires within this time
@@ -22,6 +20,11 @@ election_s=30 # the key of a node that has ended expires within this time
 fail() {
     printf '%s\n' "$@" >&2
     exit 1
+}
+
+setting() { # KEY DEFAULT
+    value=$(sed -n "s/^ *$1 *= *\([^ ]*\).*/\1/p" "$ini") || fail "Set LAVINMQ_CONFIGURATION_DIRECTORY"
+    echo "${value:-$2}"
 }
 
 # ---- On each host ----
@@ -38,26 +41,26 @@ last_event() { # OWN_URI
         END { print at, leader, whole }'
 }
 
-# Prints: ID URI EVENT LEADER WHOLE, the time of the last message, and the beginning of the journal. Or nothing, without data.
+# Prints: ID URI EVENT LEADER WHOLE, and the times of the last message, of the journal's beginning, and of the id.
 state() {
     case $(systemctl show --value -p ActiveState lavinmq) in
     inactive | failed) ;;
     *) fail "LavinMQ still runs. Stop it on all hosts, and run this again" ;;
     esac
-    [ -d "$data_dir" ] || fail "$data_dir does not exist. Set LAVINMQ_DATADIR, or leave this host out"
-    [ -s "$data_dir/.clustering_id" ] || return 0
-    uri=$(sed -n 's/^ *advertised_uri *= *\([^ ]*\).*/\1/p' "$ini") || fail "Set LAVINMQ_CONFIGURATION_DIRECTORY"
-    uri=${uri:-tcp://$(uname -n):5679}
-    message=$(find "$data_dir" -name 'msgs.*' -printf '%T@\n' | sort -n | tail -n 1)
+    uri=$(setting advertised_uri "tcp://$(uname -n):5679") || exit
+    data_dir=${LAVINMQ_DATADIR:-$(setting data_dir /var/lib/lavinmq)}
+    id_file=$data_dir/.clustering_id
+    [ -s "$id_file" ] || fail "$data_dir has no data. Mount its disk, or leave this host out if its data is lost"
+    message=$(find "$data_dir/" -name 'msgs.*' -printf '%T@\n' | sort -n | tail -n 1)
     journal=$(journalctl -q -o short-unix | awk '{ print $1; exit }')
-    echo "$(cat "$data_dir/.clustering_id") $uri $(last_event "$uri") ${message:-0} ${journal:-$(date +%s)}"
+    echo "$(cat "$id_file") $uri $(last_event "$uri") ${message:-0} ${journal:-$(date +%s)} $(stat -c %Y "$id_file")"
 }
 
 # ---- The choice ----
 
 # Sends this script to the host, so that all hosts run the same version.
 ask() { # HOST
-    line="LAVINMQ_DATADIR='$data_dir' LAVINMQ_CONFIGURATION_DIRECTORY='${ini%/*}' sh -s -- --state"
+    line="LAVINMQ_DATADIR='${LAVINMQ_DATADIR-}' LAVINMQ_CONFIGURATION_DIRECTORY='${ini%/*}' sh -s -- --state"
     if [ "$1" = "$(uname -n)" ]; then sh -c "$line"; else $ssh "$1" "env $line"; fi <"$0"
     case $? in
     0) ;;
@@ -67,28 +70,44 @@ ask() { # HOST
 }
 
 # Reads a line for each host: its name and its state. Prints the id of the chosen node, and then the sentence about it.
+# A leader closes its files when it stops, so a message that is only a few seconds late proves no second leader.
 choose() {
     awk '
         function refuse(why) {
-            print why "\nIf you know the host that served clients last, run this again with only that host" | "cat >&2"
+            print why "\nYou can run this again with only the host whose messages you keep" | "cat >&2"
             exit 1
         }
-        NF == 8 { n++; host[n] = $1; id[n] = $2; uri[n] = $3; at[n] = $4; leader[n] = $5; whole[n] = $6
-                  message[n] = $7; journal[n] = $8; if (n == 1 || at[n] > at[last]) last = n }
+        { n++; host[n] = $1; id[n] = $2; uri[n] = $3; at[n] = $4; leader[n] = $5; whole[n] = $6
+          message[n] = $7; journal[n] = $8; made[n] = $9; if (n == 1 || at[n] > at[last]) last = n }
         END {
-            if (n == 0) refuse("None of these hosts has data of LavinMQ")
-            if (n == 1) { print id[1], host[1], "has to start first: it has the only data of these hosts"; exit }
+            if (n == 1) {
+                print id[1], host[1], "has to start first: it is the only host in the list" (whole[1] ? "" : ", but its files are incomplete")
+                exit
+            }
             if (leader[last] == "-") refuse("No journal says which node has led last")
+            for (i = 1; i <= n; i++) whole[i] = whole[i] && made[i] <= at[last]
             for (i = 1; i <= n; i++)
                 if (whole[i] && leader[i] == leader[last] && (!first || message[i] > message[first])) first = i
-            why = "the last leader, " leader[last] ", is none of these hosts, and this follower has its last message"
+            why = "no host has the files of the last leader, " leader[last] ", and this follower has its last message"
             for (i = 1; i <= n; i++)
                 if (whole[i] && uri[i] == leader[last]) { first = i; why = "it was the last leader" }
             if (!first) refuse("The last leader was " leader[last] ", and none of these hosts has a whole copy of its files")
-            for (i = 1; i <= n; i++)
+            for (i = 1; i <= n; i++) {
                 if (i != first && journal[i] > at[last]) refuse("The journal of " host[i] " is too short to rule out that it has led last")
+                if (whole[i] && i != first && leader[i] != leader[last] && at[i] && message[i] > at[last] + 15)
+                    refuse(host[i] " has stored messages of another leader since " leader[last] " has led, so two nodes have led at once")
+            }
             print id[first], host[first], "has to start first:", why
         }'
+}
+
+describe() {
+    while read -r host _ _ _ _ _ message _; do
+        case $message in
+        0) echo "$host has no messages" ;;
+        *) echo "$host has last written its messages at $(date -u -d "@$message" '+%F %T UTC')" ;;
+        esac
+    done
 }
 
 # A node that still runs on another host may be the leader. The key of one that has ended expires.
@@ -110,6 +129,8 @@ case ${1:--} in
 -*) usage >&2; exit 2 ;;
 esac
 states=$(for host; do state=$(ask "$host") && echo "$host $state" || exit; done) || exit
+prefix=${LAVINMQ_CLUSTERING_ETCD_PREFIX:-$(setting etcd_prefix lavinmq)} || exit
+printf '%s\n' "$states" | describe >&2
 choice=$(printf '%s\n' "$states" | choose) || exit
 await_empty_election
 raftctl put "$prefix/isr" "${choice%% *}" >/dev/null || exit

@@ -88,8 +88,8 @@ def main() -> str | None:
     except (OSError, KeyError, TypeError, yaml.YAMLError) as error:
         return f"cannot use {CONFIG}: {error!r}. Correct CONFIG in this script"
     cluster, settings = api.get(f"{api.own}/cluster"), api.get(f"{api.own}/config")
-    if error := cluster.get("error") or settings.get("error"):
-        return f"Patroni does not answer at {error}"
+    if failure := cluster.get("error") or settings.get("error"):
+        return f"Patroni does not answer at {failure}"
     members = {member["name"]: api.get(member["api_url"]) for member in cluster["members"]}
     return objection(name, members, settings, sys.argv[1] == "before")
 

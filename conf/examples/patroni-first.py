@@ -113,31 +113,39 @@ class Database:
 
     def end(self, size: int) -> Json:
         """Returns the last record. Files that are ready for later use have none."""
-        for timeline in sorted({int(file.name[:8], 16) for file in self.wal.glob("[0-9A-F]" * 24)}, reverse=True):
+        timelines = {1, *(int(file.stem, 16) for file in self.wal.glob(f"{'[0-9A-F]' * 8}.history"))}
+        for timeline in sorted(timelines, reverse=True):
             for start in self.starts(timeline, self.history(timeline)[-1][1], size):
                 if record := self.last_record(timeline, start):
                     return record
-        raise Refusal(f"pg_waldump finds no record in {self.wal}")
+        raise Refusal(f"pg_waldump finds no record in {self.wal}. Mount that directory, or leave this host out")
 
-    def last_commit(self, end: Json, size: int) -> Json | None:
-        """Searches backwards, file by file. A record may reach into the next file."""
-        limit = end["lsn"] + size
+    def last_commit(self, end: Json, size: int) -> Json:
+        """Searches backwards, file by file. A record may reach into the next file. If the files that are left have no
+        commit, it returns the last position at which one can have been, without a text."""
+        searched = end["lsn"] + 1
         for timeline, begin in reversed(self.history(end["timeline"])):
-            for start in (x for x in self.starts(timeline, begin, size) if x < limit):
-                options = "-r", "Transaction", "-e", lsn_text(min(limit, start + 2 * size))
-                if record := self.last_record(timeline, start, *options, pattern="COMMIT|PREPARE"):
-                    return record
-            limit = begin
-        return None
+            limit = searched + size if timeline == end["timeline"] else searched
+            for start in self.starts(timeline, begin, size):
+                if start < searched <= start + size:
+                    options = "-r", "Transaction", "-e", lsn_text(min(limit, start + 2 * size))
+                    if record := self.last_record(timeline, start, *options, pattern="COMMIT|PREPARE"):
+                        return record
+                    searched = start
+            if searched > begin:
+                break
+        return {"timeline": timeline, "lsn": searched - 1, "text": ""}
 
     def state(self) -> Json:
-        """Without `end`, the host has no database that could start by itself."""
         self.demand_stop()
         namespace = str(self.config.get("namespace", "service")).strip("/")
         state = {"name": str(self.config["name"]), "prefix": f"/{namespace}/{self.config['scope']}/".replace("//", "/"),
                  "may_lead": not (self.config.get("tags") or {}).get("nofailover")}
-        if not (self.data / "global/pg_control").exists() or (self.data / "backup_label").exists():
-            return state
+        if not (self.data / "global/pg_control").exists():
+            raise Refusal(f"{self.data} has no database. Mount its disk, or leave this host out if its data is lost")
+        if (self.data / "backup_label").exists():
+            raise Refusal(f"{self.data} is a copy that has not started yet. If another host has the database, leave "
+                          "this host out. Otherwise start PostgreSQL there by hand as a replica, and stop it again")
         control = dict(re.findall(r"^(.*?): +(.*)$", "".join(self.lines_of("pg_controldata", self.data)), re.M))
         size = int(control["Bytes per WAL segment"])
         end = self.end(size)
@@ -153,8 +161,10 @@ def answer(question: str, *words: str) -> None:
     try:
         database = Database()
         print(json.dumps(database.state() if question == "--state" else database.record(*words)))
-    except (OSError, KeyError, TypeError, ValueError, yaml.YAMLError) as error:
-        raise Refusal(f"cannot read the database of {CONFIG}: {error!r}") from error
+    except KeyError as error:
+        raise Refusal(f"{error} is missing in {CONFIG}, or pg_controldata cannot read its data_dir") from error
+    except (OSError, TypeError, ValueError, yaml.YAMLError) as error:
+        raise Refusal(f"{error}. PATRONICTL_CONFIG_FILE is {CONFIG}: correct it, or bin_dir in that file") from error
 
 
 # ---- The choice ----
@@ -182,10 +192,9 @@ def contains(state: Json, other: Json, record: Json) -> bool:
 def has_all_commits(state: Json, other: Json) -> bool:
     """Two replicas that were promoted at one position have the same history, so the record itself is compared, too."""
     commit = other["commit"]
-    if state is other or not commit:
-        return True
-    return contains(state, other, commit) and \
-        ask(state["host"], "--record", commit["timeline"], commit["lsn"]) in (None, commit)
+    if state is other or not contains(state, other, commit):
+        return state is other
+    return not commit["text"] or ask(state["host"], "--record", commit["timeline"], commit["lsn"]) in (None, commit)
 
 
 def rank(state: Json) -> tuple[int, int, bool, bool]:
@@ -193,21 +202,17 @@ def rank(state: Json) -> tuple[int, int, bool, bool]:
 
 
 def choose(states: list[Json]) -> Json:
-    if not states:
-        raise Refusal("None of these hosts has a database. List the hosts that have one, or restore its backup")
     if len({state["system"] for state in states}) > 1:
         raise Refusal("These hosts have different databases. Leave out each host whose database is a new one")
     for state in sorted(states, key=rank, reverse=True):
         if all(has_all_commits(state, other) for other in states):
             return state
-    raise Refusal("No host has all commits, because two hosts have been the primary of different histories. Copy the "
-                  "data directories.\nThen run this again with only the host whose rows you keep")
+    raise Refusal("No host is known to have all commits, because two hosts have been the primary of different "
+                  "histories.\nCopy the data directories. Then run this again with only the host whose rows you keep")
 
 
 def describe(state: Json) -> str:
-    if "end" not in state:
-        return f"{state['host']} has no complete database"
-    commit = re.search(r"\d{4}-\d\d-\d\d [\d:.]+ UTC", (state["commit"] or {}).get("text", ""))
+    commit = re.search(r"\d{4}-\d\d-\d\d [\d:.]+ UTC", state["commit"]["text"])
     return (f"{state['host']} has timeline {state['end']['timeline']} up to {lsn_text(state['end']['lsn'])}, as "
             f"{'the primary' if state['was_primary'] else 'a replica'}"
             + (f". Its last commit is of {commit[0]}" if commit else ""))
@@ -218,12 +223,17 @@ def describe(state: Json) -> str:
 def raftctl(*words: str) -> Json:
     done = subprocess.run(["raftctl", "--json", *words], capture_output=True, text=True, check=False)
     if done.returncode:
-        raise Refusal(f"raftctl {' '.join(words)} has failed: {done.stderr.strip() or done.stdout.strip()}")
+        why = json.loads(done.stdout)["error"]["message"] if done.stdout else done.stderr.strip()
+        raise Refusal(f"raftctl {words[0]} has failed: {why}\nRun this again when raftd works on this host")
     return dict(json.loads(done.stdout))
 
 
 def keys_of(prefix: str) -> dict[str, Json]:
     return {key["key"].removeprefix(prefix): key for key in raftctl("list", prefix)["kvs"]}
+
+
+def settings_in(keys: dict[str, Json]) -> Json:
+    return dict(json.loads(keys.get("config", {}).get("value", "{}")))
 
 
 def await_others(prefix: str, names: set[str]) -> None:
@@ -232,7 +242,7 @@ def await_others(prefix: str, names: set[str]) -> None:
         found = {key.removeprefix("members/") for key in keys_of(prefix) if key.startswith("members/")}
         return ", ".join(sorted(found - names))
 
-    ttl_s = json.loads(keys_of(prefix).get("config", {}).get("value", "{}")).get("ttl", DEFAULT_TTL_S)
+    ttl_s = settings_in(keys_of(prefix)).get("ttl", DEFAULT_TTL_S)
     deadline = time.monotonic() + int(ttl_s) + 10
     if waited_for := others():
         print(f"waiting for up to {ttl_s} s until the key of {waited_for} expires", file=sys.stderr)
@@ -244,8 +254,12 @@ def await_others(prefix: str, names: set[str]) -> None:
 
 def appoint(prefix: str, name: str) -> None:
     """The key `leader` has no lease, so it stays until that Patroni starts and takes it. No old key may lead to another
-    primary then: `sync` names the hosts that may take over, and `failover` orders a switchover."""
+    primary then: `sync` names the hosts that may take over, and `failover` orders a switchover. A paused Patroni would
+    delete `leader`, and start no PostgreSQL."""
     keys = keys_of(prefix)
+    if (settings := settings_in(keys)).pop("pause", False):
+        raftctl("put", f"{prefix}config", json.dumps(settings))
+        print("Patroni was paused in these keys. The pause is ended", file=sys.stderr)
     raftctl("put", f"{prefix}leader", name)
     if "sync" in keys:
         raftctl("put", f"{prefix}sync", json.dumps({"leader": name, "sync_standby": None}))
@@ -254,17 +268,16 @@ def appoint(prefix: str, name: str) -> None:
 
 
 def name_first(hosts: list[str]) -> None:
-    states = []
+    states: list[Json] = []
     for host in hosts:
         states.append({**ask(host, "--state"), "host": host})
         print(describe(states[-1]), file=sys.stderr)
-    databases = [state for state in states if "end" in state]
-    first = choose(databases)
+    first = choose(states)
     await_others(first["prefix"], {state["name"] for state in states})
     appoint(first["prefix"], first["name"])
-    why = "it has all commits of these hosts" if len(databases) > 1 else "it has the only database of these hosts"
+    why = "it has all commits of these hosts" if len(states) > 1 else "it is the only host in the list"
     print(f"{first['host']} has to start first: {why}. Patroni's keys now let no other host become the primary.")
-    for other in (x for x in databases if not contains(first, x, x["end"])):
+    for other in (x for x in states if not contains(first, x, x["end"])):
         print(f"{other['host']} has left that history, without a commit. If it does not stream, run patronictl reinit.")
 
 

@@ -35,8 +35,9 @@ def _hosts():
 def run(script, node, hosts, names):
     env = {**os.environ, "PATH": f"{RAFTCTL.parent}:{os.environ['PATH']}", "RAFTCTL_SOCKET": str(node.sock),
            "SSH": str(hosts / "ssh"), "HOSTS": str(hosts), "PATRONICTL_CONFIG_FILE": "config.yml",
-           "LAVINMQ_DATADIR": "data", "LAVINMQ_CONFIGURATION_DIRECTORY": "."}
-    return subprocess.run([ROOT / "conf/examples" / script, *names], env=env, capture_output=True, text=True,
+           "LAVINMQ_CONFIGURATION_DIRECTORY": "."}
+    (hosts / "lavinmq.ini").write_text("[clustering]\netcd_prefix = mq\n")
+    return subprocess.run([ROOT / "conf/examples" / script, *names], env=env, cwd=hosts, capture_output=True, text=True,
                           check=False, timeout=120)
 
 
@@ -78,7 +79,7 @@ class Postgres:
 
     def start(self):
         self.run("pg_ctl", "start", "-D", self.data, "-l", self.dir / "log", "-o",
-                 f"-c listen_addresses= -k {self.dir} -c fsync=off -c shared_buffers=8MB -c wal_keep_size=100MB")
+                 f"-c listen_addresses= -k {self.dir} -c fsync=off -c shared_buffers=8MB")
         return self
 
     def stop(self, mode="fast"):
@@ -106,6 +107,7 @@ def _trio(hosts):
     a, b, c = trio = [Postgres(hosts, name) for name in "abc"]
     try:
         a.run("initdb", "-N", "-U", "postgres", "--wal-segsize=1", "--locale=C", a.data)
+        (a.data / "postgresql.auto.conf").write_text("wal_keep_size = 100MB\n")
         a.start().sql("create table rows (n int)")
         a.commit(b.follow(a), c.follow(a))
         yield trio
@@ -140,8 +142,9 @@ def test_the_host_with_all_commits_starts_first(single, hosts, trio, mode):
     assert [first_of(node, hosts, names) for names in ("abc", "cba", "a", "ab")] == [*"ccab"]
     assert keys(node) == {LEADER_KEY: "b", "/service/test/sync": '{"leader": "b", "sync_standby": null}'}
     shutil.rmtree(c.data)
-    assert first_of(node, hosts, "cab") == "b"
-    assert_refuses("patroni-first.py", node, hosts, "c", "None of these hosts has a database")
+    assert_refuses("patroni-first.py", node, hosts, "cab", "has no database. Mount its disk")
+    node.ok("put", "/service/test/config", '{"pause": true, "ttl": 20}')
+    assert first_of(node, hosts, "ab") == "b" and keys(node)["/service/test/config"] == '{"ttl": 20}'
 
 
 def test_a_replica_that_was_promoted_too_early(single, hosts, trio):
@@ -155,9 +158,17 @@ def test_a_replica_that_was_promoted_too_early(single, hosts, trio):
     b.stop()
     assert first_of(single[1], hosts, "bca") == "a"
     assert "b has left that history" in run("patroni-first.py", single[1], hosts, "ab").stdout
+    a.start().sql("alter system set wal_keep_size = 0")
+    a.sql("select pg_reload_conf()")
+    for _ in range(4):  # its last commit is recycled
+        a.sql("select pg_switch_wal()")
+        a.sql("checkpoint")
+    a.stop()
+    assert "last commit" not in run("patroni-first.py", single[1], hosts, "a").stderr
+    assert first_of(single[1], hosts, "ba") == "a"
     b.start().commit()
     b.stop()
-    assert_refuses("patroni-first.py", single[1], hosts, "abc", "No host has all commits")
+    assert_refuses("patroni-first.py", single[1], hosts, "abc", "No host is known to have all commits")
 
 
 def test_two_replicas_that_were_promoted_at_one_position(single, hosts, trio):
@@ -167,7 +178,15 @@ def test_two_replicas_that_were_promoted_at_one_position(single, hosts, trio):
         replica.promote()
         replica.commit(rows=rows)
         replica.stop()
-    assert_refuses("patroni-first.py", single[1], hosts, "bc", "No host has all commits")
+    assert_refuses("patroni-first.py", single[1], hosts, "bc", "No host is known to have all commits")
+
+
+def test_a_file_of_a_timeline_that_a_rewind_has_left(single, hosts, trio):
+    a, b, _ = trio
+    a.stop()
+    b.stop()
+    shutil.copy2(next((b.data / "pg_wal").glob("00000001*")), b.data / "pg_wal/000000020000000000000003")
+    assert first_of(single[1], hosts, "ba") == "a"
 
 
 def test_a_replica_that_has_outlived_its_patroni_is_stopped(single, hosts, trio):
@@ -206,13 +225,14 @@ def followed(at, leader):
     return began(at, leader) + f"{at}.2 h lavinmq[1]: [lmq.clustering.client] Fully synchronised in 0.1 seconds\n"
 
 
-def broker(hosts, name, journal, last_message=100, journal_begins=1, state="inactive"):
+def broker(hosts, name, journal, last_message=20, journal_begins=1, state="inactive", made=1):
     host = hosts / name
     (host / "data/vhost/queue").mkdir(parents=True)
     (host / "data/.clustering_id").write_text(f"id{name}")
+    os.utime(host / "data/.clustering_id", (made, made))
     (host / "data/vhost/queue/msgs.0000000001").touch()
     os.utime(host / "data/vhost/queue/msgs.0000000001", (last_message, last_message))
-    (host / "lavinmq.ini").write_text(f"[clustering]\nadvertised_uri = tcp://{name}:5679\n")
+    (host / "lavinmq.ini").write_text(f"[main]\ndata_dir = data\n[clustering]\nadvertised_uri = tcp://{name}:5679\n")
     (host / "journal").write_text(journal)
     executable(host / "systemctl", f"#!/bin/sh\necho {state}\n")
     executable(host / "journalctl", f'#!/bin/sh\ncase "$*" in *lavinmq*) ;; *) echo {journal_begins}.0 boot;; esac\n'
@@ -227,6 +247,8 @@ def broker(hosts, name, journal, last_message=100, journal_begins=1, state="inac
     pytest.param([(led(10),), (followed(21, "c"), 99)], "b", id="a has never followed it"),
     pytest.param([(followed(21, "c") + began(90, "c"), 101), (followed(21, "c"), 99)], "b", id="a has half a copy"),
     pytest.param([(led(10) + followed(21, "b"),), ("", 90, 25)], "b", id="the leader's journal was rotated"),
+    pytest.param([(led(10), 0, 1, "inactive", 200), (followed(11, "a"),)], "b", id="the leader has a new disk"),
+    pytest.param([(led(10), 900), (led(50), 60)], "two nodes have led at once", id="two leaders"),
     pytest.param([("",)], "a", id="only one host"),
     pytest.param([("",), ("",)], "No journal says which node has led last", id="no journal"),
     pytest.param([(led(10),), ("", 100, 50)], "The journal of b is too short", id="a short journal"),
@@ -234,14 +256,14 @@ def broker(hosts, name, journal, last_message=100, journal_begins=1, state="inac
     pytest.param([(led(10),), ("", 100, 1, "activating")], "LavinMQ still runs", id="it runs")])
 def test_the_last_leader_of_lavinmq_or_its_best_follower_starts_first(single, hosts, brokers, outcome):
     node, names = single[1], "abc"[:len(brokers)]
-    node.ok("put", "lavinmq/isr", "ida,idc")
+    node.ok("put", "mq/isr", "ida,idc")
     for name, facts in zip(names, brokers):
         broker(hosts, name, *facts)
     for order in (names, names[::-1]):
         if outcome in names:
             done = run("lavinmq-first.sh", node, hosts, order)
             assert done.stdout.startswith(f"{outcome} has to start first: "), done
-            assert keys(node) == {"lavinmq/isr": f"id{outcome}"}
+            assert keys(node) == {"mq/isr": f"id{outcome}"}
         else:
             assert_refuses("lavinmq-first.sh", node, hosts, order, outcome)
 
@@ -249,7 +271,7 @@ def test_the_last_leader_of_lavinmq_or_its_best_follower_starts_first(single, ho
 def test_nothing_changes_while_another_lavinmq_is_in_the_election(single, hosts):
     broker(hosts, "a", led(10))
     executable(hosts / "sleep", "#!/bin/sh\n")
-    single[1].ok("put", "lavinmq/leader/2", "tcp://b:5679")
+    single[1].ok("put", "mq/leader/2", "tcp://b:5679")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PATH", f"{hosts}:{os.environ['PATH']}")
         assert_refuses("lavinmq-first.sh", single[1], hosts, "a", "tcp://b:5679")

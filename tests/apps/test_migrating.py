@@ -69,12 +69,14 @@ def test_no_key_is_lost_and_none_returns(node, old):
         assert keys(in_raftd, "other/") == {b64("other/raftd"): b64("stays")}
 
 
+@pytest.mark.parametrize("is_stopped", [True, False], ids=["stopped", "empty"])
 @pytest.mark.parametrize("words", [TO_RAFTD, TO_ETCD], ids=["to raftd", "to etcd"])
-def test_without_the_source_nothing_is_deleted(node, old, words):
+def test_without_the_source_nothing_is_deleted(node, old, words, is_stopped):
     source, target = (old, node) if words == TO_RAFTD else (node, old)
     with Client(target.api) as client:
         put(client, {"app/k": "v"})
-        source.stop()
+        if is_stopped:
+            source.stop()
         done = typed(words, node, old.api)
         assert done.returncode != 0 and "copied" not in done.stdout
         assert keys(client, "app/") == {b64("app/k"): b64("v")}

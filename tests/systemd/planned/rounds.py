@@ -70,6 +70,10 @@ class Result:
     def mark(self) -> str:
         return "FAILED " + ",".join(sorted({str(rule) for rule, _ in self.violations})) if self.violations else "ok"
 
+    @property
+    def cell(self) -> str:
+        return self.figures + "!" * bool(self.violations) if self.figures else self.mark
+
     def __str__(self) -> str:
         statuses = ",".join(str(outcome.status) for outcome in self.outcomes)
         exits = f"exit {statuses}; " if statuses else ""
