@@ -24,12 +24,13 @@ if is_service
   endforeach
   install_data('barriers/drbd', 'barriers/reserve', install_dir: places['SHAREDIR'])
   install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
+  install_data('firewalld/raftd.xml', install_dir: prefix / 'lib/firewalld/services')
 
   boot_copies = []
   foreach unit : needs_boot_copies ? units : []
     boot_copies += unitdir / unit
   endforeach
-  install_data('copy-for-boot', 'needrestart.conf', install_dir: places['SHAREDIR'])
+  install_data('copy-for-boot', 'needrestart.conf', 'package-functions', install_dir: places['SHAREDIR'])
   meson.add_install_script('show-output', files('copy-for-boot'), boot_copies)
 endif
 

@@ -10,15 +10,11 @@ import old_gate
 import pytest
 import readme
 from certs import BROKEN_OPENSSL
-from harness import ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from harness import SLOWDOWN, WITH_PARENT, wait_until
+from release_files import ARCHIVE, NAME, VERSION
 from terminal import Terminal
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the root")
-
-ARCH = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
-VERSION = re.findall(r"^  version: '(.*)'", (ROOT / "meson.build").read_text(), re.M)[0]
-NAME = f"raftd-{VERSION}-linux-{ARCH}"
-ARCHIVE = ROOT / f"build/release/{NAME}.tar.gz"
 
 
 class Root:
@@ -193,6 +189,16 @@ def test_a_removal_leaves_and_names_all_gates(root):
     named = re.findall(r"^  (/.*)", root.shell("raftd-uninstall"), re.M)
     left = root.shell("find /usr /etc/systemd -type f").splitlines()
     assert sorted(named) == sorted(left) == sorted(f"/{path}" for path in old_gate.ALL)
+
+
+def test_firewalld_gets_the_service_and_keeps_one_of_the_operator(root):
+    copy, zone = "/etc/firewalld/services/raftd.xml", "/etc/firewalld/zones/public.xml"
+    original = f"{NAME}/lib/firewalld/services/raftd.xml"
+    root.shell(f"{NAME}/install; cmp {original} {copy}; echo '<!-- new -->' >>{original}")
+    root.write(zone[1:], '<zone>\n  <service name="raftd"/>\n</zone>\n')
+    assert zone in root.shell(f"{NAME}/install; cmp {original} {copy}; raftd-uninstall; test ! -e {copy}")
+    root.shell(f"{NAME}/install; sed -i s/7400/7500/ {copy}")
+    assert zone not in root.shell(f"{NAME}/install; raftd-uninstall; grep 7500 {copy}")
 
 
 @pytest.mark.parametrize("cause, says", [

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from harness import BUILD, ROOT
+from release_files import VERSION, expect_the_programs_of
 
 pytestmark = pytest.mark.time_limit(3600)
 
@@ -121,9 +122,13 @@ def test_a_backup_is_restored_on_the_other_processor(make_cluster, arm64, tmp_pa
     assert new[1].ok("get", "k")["value"] == "ÿ" * 5000
 
 
+def test_the_rpm_for_arm64_has_the_programs_of_its_archive(archive):
+    expect_the_programs_of(archive, archive.with_name(f"raftd-{VERSION}-1.aarch64.rpm"), "aarch64")
+
+
 def test_another_tree_gives_the_same_bytes(archive, tmp_path):
     tree = tmp_path / "tree"
     tree.mkdir()
     subprocess.run(["bash", "-c", '. "$0"/scripts/common && copy_tree "$1" --exclude=./.git', ROOT, tree],
                    check=True)
-    subprocess.run(["cmp", build(tree, "arm64", tmp_path / "out"), archive], check=True)
+    subprocess.run(["diff", "--recursive", build(tree, "arm64", tmp_path / "out").parent, archive.parent], check=True)

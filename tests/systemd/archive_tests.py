@@ -14,9 +14,8 @@ def install(host: Host) -> str:
 
 
 def beside_the_package(hosts: Hosts) -> str:
-    """The earlier tests have left keys, and the units of an example."""
     for host in hosts:
-        host.shell("dpkg --purge raftd; userdel raftd; rm -rf /etc/raftd /etc/systemd/system/raftd-leader.*")
+        package_tests.forget_raftd(host)
     package_tests.install(hosts[2])
     for host in hosts[:2]:
         said = install(host)

@@ -90,8 +90,9 @@ def prepare(hosts: Hosts, tar: pathlib.Path, package: pathlib.Path, more: list[s
         (host.root / "etc/hostname").write_text(f"{host.name}\n")
         (host.root / "etc/hosts").write_text("127.0.0.1 localhost\n" + names)
         shutil.copy(package, host.root / "root/raftd.deb")
-        for archive in host.root.parent.glob("raftd-*.tar.gz"):
-            shutil.copy(archive, host.root / "root")
+        for pattern in ("raftd-*.tar.gz", "raftd-*.rpm"):
+            for file in host.root.parent.glob(pattern):
+                shutil.copy(file, host.root / "root")
 
 
 @contextlib.contextmanager

@@ -130,6 +130,11 @@ def installation_on_a_standby(hosts: Hosts) -> str:
     return "it is out for its own package, also after a kill of dpkg, but not for another one"
 
 
+def force_debian(host: Host) -> str:
+    """Debian 12's rpm installs nothing without this option, and other ones do not have it."""
+    return "--force-debian" if "--force-debian" in host.run("rpm", "--help") else ""
+
+
 def rpm(hosts: Hosts) -> str:
     """Debian's rpm has its database in the home directory, unless it is told otherwise."""
     spec = "Name: vendor\nVersion: 1\nRelease: 1\nSummary: x\nLicense: MIT\nBuildArch: noarch\n%description\n%files\n"
@@ -138,7 +143,7 @@ def rpm(hosts: Hosts) -> str:
         (holder.root / "root/vendor.spec").write_text(f"{spec}%pre\nsystemctl stop app; {WAITS}\n"
                                                       "%post\nsystemctl start app\n")
         holder.shell("HOME=/root rpmbuild -bb --define '_rpmdir /root' /root/vendor.spec")
-        force = "--force-debian" if "--force-debian" in holder.run("rpm", "--help") else ""  # only Debian 12 has it
+        force = force_debian(holder)
         with installing(holder, f"rpm --dbpath /var/lib/rpm -i --force {force} --nodeps /root/noarch/vendor*"):
             await_out(holder, "rpm is installing packages, and a unit has stopped", "flock")
             expect(not runs(holder, "app"), "the unit stays down")

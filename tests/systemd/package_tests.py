@@ -11,24 +11,37 @@ from hosts import READY_MS_MAX, Host, Hosts, expect, wait_until
 NOT_ENABLED = ("raftd-follow", "raftd-api.socket", "raftd-backup.timer", "raftd-reboot.timer", "raftd-lock@db")
 
 
-def install(host: Host) -> None:
-    said = host.install()
+def expect_first_installation(host: Host, said: str) -> None:
     expect("raftctl init" in said and "raftctl join" in said, said)
     if SLOWDOWN != 1:
         host.edit(("#election_timeout = 500ms", f"election_timeout = {500 * SLOWDOWN:.0f}ms"))
+
+
+def install(host: Host) -> None:
+    expect_first_installation(host, host.install())
+
+
+def forget_raftd(host: Host) -> None:
+    """The earlier tests have left keys, and the units of an example."""
+    host.shell("dpkg --purge raftd; userdel raftd; rm -rf /etc/raftd /etc/systemd/system/raftd-leader.*")
+
+
+def expect_only_raftd_enabled(host: Host) -> None:
+    expect(host.run("systemctl", "is-active", "raftd", check=False) == "inactive\n", "raftd is not started")
+    expect(host.run("systemctl", "is-enabled", "raftd") == "enabled\n", "raftd is enabled")
+    for unit in NOT_ENABLED:
+        expect("disabled" in host.run("systemctl", "is-enabled", unit, check=False), f"{unit} is disabled")
 
 
 def installation(hosts: Hosts) -> str:
     """The package starts nothing, and no two hosts have the same id."""
     for host in hosts:
         install(host)
-        expect(host.run("systemctl", "is-active", "raftd", check=False) == "inactive\n", "raftd is not started")
-        expect(host.run("systemctl", "is-enabled", "raftd") == "enabled\n", "raftd is enabled")
-        for unit in NOT_ENABLED:
-            expect("disabled" in host.run("systemctl", "is-enabled", unit, check=False), f"{unit} is disabled")
+        expect_only_raftd_enabled(host)
         for shell in ("bash-completion/completions/raftctl", "zsh/vendor-completions/_raftctl",
                       "fish/vendor_completions.d/raftctl.fish"):
             expect((host.root / "usr/share" / shell).exists(), shell)
+        expect((host.root / "usr/lib/firewalld/services/raftd.xml").exists(), "firewalld finds its file")
     expect(len({host.id() for host in hosts}) == len(hosts), "ids differ")
     return "ids " + " ".join(str(host.id()) for host in hosts)
 
@@ -99,7 +112,7 @@ def other_root(hosts: Hosts) -> str:
     expect("override" in said and f"/{old_gate.ATTACHED}/raftd.service" in said, said)
     for path in old_gate.ALL:
         old_gate.write(root, path)
-    said = host.shell(script.format("postrm") + " remove")
+    said = host.shell(script.format("prerm") + " remove")
     expect(all(f"  /srv/root/{path}\n" in said for path in old_gate.ALL), said)
     host.run("rm", "-r", "/srv/root")
     return f"one gate was copied, and {len(old_gate.ALL)} were named"
