@@ -65,10 +65,12 @@ foreach shell : [['raftctl.bash', 'raftctl', 'bash-completion/completions'],
 endforeach
 
 install_subdir('examples', exclude_directories: '__pycache__', install_dir: docdir)
+install_subdir('ansible', install_dir: docdir,
+  exclude_directories: ['plugins/filter/__pycache__', 'plugins/modules/__pycache__', 'plugins/module_utils/__pycache__'])
 install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_subdir('../docs/pictures', install_dir: docdir)
-install_data('../docs/api.md', '../docs/cluster.md', '../docs/concepts.md', '../docs/containers.md', '../docs/migrating.md',
+install_data('../docs/ansible.md', '../docs/api.md', '../docs/cluster.md', '../docs/concepts.md', '../docs/containers.md', '../docs/migrating.md',
   '../docs/recipes.md', '../docs/symptoms.md', '../docs/tutorial.md',
   '../docs/etcd.md', '../docs/installing.md', '../docs/keys.md', '../docs/leader-discovery.md',
   '../docs/lock-operations.md', '../docs/lock-units.md',

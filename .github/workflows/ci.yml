@@ -53,7 +53,8 @@ jobs:
     container: debian:13
     steps:
       - uses: actions/checkout@v6
-      - run: scripts/build-collection --out dist
+      - run: apt-get update && apt-get install -y --no-install-recommends ansible-core
+      - run: LC_ALL=C.UTF-8 ansible-galaxy collection build conf/ansible --output-path dist
       # Each writes an archive and an RPM, and SHA256SUMS for all files in dist.
       - run: scripts/build-release --arch amd64 --sources --out dist
       - run: scripts/build-release --arch arm64 --sources --out dist

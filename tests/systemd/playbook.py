@@ -1,171 +1,80 @@
-"""The playbook of conf/examples/ansible, run by the real Ansible over ssh. The applications give the verdict."""
-import contextlib
-import json
-import os
-import pathlib
+"""The stories of scripts/test-playbook. The applications give the verdict."""
 import re
 import shutil
-import signal
-import socket
-import subprocess
-import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from typing import NamedTuple
 
 import members
-from harness import ROOT, SLOWDOWN
-from hosts import Host, Hosts, expect, sh, wait_until
+import units
+from controller import PROGRAM, Controller
+from harness import ROOT
+from hosts import Host, expect, sh, wait_until
 
-CONTROLLER = "10.0.0.254"
-ANSIBLE = os.environ.get("ANSIBLE_PLAYBOOK", "ansible-playbook")
-RUN_S = 900 * SLOWDOWN
-SECRETS = re.compile(r"raftd_invite_1|PRIVATE KEY|LS0tLS1CRUdJTi")  # the last one is "-----BEGIN" in base64
-# All hosts have the same monotonic clock. The time is read before the report, so no pause makes two copies overlap.
-PROGRAM = """#!/usr/bin/python3
-import os, socket, time
-out, me = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), f"{socket.gethostname()}/{os.getpid()}"
-while "VERSION" != "bad":
-    out.sendto(f"NAME VERSION {me} {time.monotonic()}".encode(), "/shared/beats")
-    time.sleep(0.01)
-raise SystemExit(1)
-"""
+AT_ONCE_S = 120  # for a whole run
+LOCK: dict[str, object] = {"address": f"{units.ADDRESS}/24", "unit": "vip.service", "check": "true"}
 
 
-class Beats:
-    """Each active copy of an application reports a hundred times a second."""
-
-    def __init__(self, directory: pathlib.Path) -> None:
-        self.rows: list[tuple[str, str, str, float]] = []  # name, version, copy, time
-        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self.socket.bind(str(directory / "beats"))
-        (directory / "beats").chmod(0o666)
-        threading.Thread(target=self.listen, daemon=True).start()
-
-    def listen(self) -> None:
-        while True:
-            name, version, copy, at = self.socket.recv(200).decode().split()
-            self.rows.append((name, version, copy, float(at)))
-
-    def await_version(self, name: str, version: str) -> str:
-        """Returns the host that runs it."""
-        seen = len(self.rows)
-        return wait_until(lambda: next((row[2].split("/")[0] for row in self.rows[seen:] if row[:2] == (name, version)),
-                                       None), 30, f"{name} {version} runs")
-
-    def judge(self, since: float) -> str:
-        """No copy may report between two reports of another one."""
-        words = []
-        for name in sorted({row[0] for row in self.rows}):
-            beats = sorted((at, copy) for of, _, copy, at in self.rows[:] if of == name)
-            moves = [(old, new) for old, new in zip(beats, beats[1:]) if old[1] != new[1]]
-            expect(len(moves) == len({copy for _, copy in beats}) - 1, f"{name} had two active copies: {moves[-5:]}")
-            pause = max(new[0] - old[0] for old, new in zip(beats, beats[1:]) if new[0] > since)
-            words.append(f"{name}: {sum(new[0] > since for _, new in moves)} moves, longest pause {pause:.2f} s")
-        return "; ".join(words)
+def install_program(c: Controller, name: str) -> None:
+    """With a unit, as a package would."""
+    for host in c.hosts:
+        (host.root / f"usr/local/bin/{name}").write_text(PROGRAM.replace("NAME", name).replace("VERSION", "0"))
+        (host.root / f"usr/local/bin/{name}").chmod(0o755)
+        (host.root / f"usr/lib/systemd/system/{name}.service").write_text(
+            f"[Service]\nExecStart=/usr/local/bin/{name}\n[Install]\nWantedBy=multi-user.target\n")
+        host.run("systemctl", "daemon-reload")
 
 
-class Controller:
-    """A copy of the example, whose inventory the steps edit. Ansible runs in the network namespace of the hosts."""
+def allow_rpm(host: Host) -> None:
+    """Debian's rpm knows none of the host's packages, and that of Debian 12 installs only if it is forced."""
+    force = "--force-debian" if "--force-debian" in host.run("rpm", "--help") else ""
+    (host.root / "usr/local/bin/rpm").write_text(f'#!/bin/sh\n[ "$1" != -U ] || set -- "$@" --nodeps {force}\n'
+                                                 'exec /usr/bin/rpm --dbpath /var/lib/rpm "$@"\n')
+    (host.root / "usr/local/bin/rpm").chmod(0o755)
 
-    def __init__(self, hosts: Hosts, package: pathlib.Path, renew: Callable[[Host], None]) -> None:
-        self.hosts, self.package, self.renew = hosts, package, renew
-        self.dir = hosts[0].root.parent / "controller"
-        self.listed = hosts[:3]
-        self.settings: dict[str, dict[str, object]] = {"raft": {"election_timeout": f"{500 * SLOWDOWN:.0f}ms"}}
-        self.versions: dict[str, str] = {}
-        self.beats = Beats(hosts[0].shared)
-        self.runs = 0
-        shutil.copytree(ROOT / "conf/examples/ansible", self.dir)
-        shutil.copy(package, self.dir / "raftd.deb")
-        shutil.copytree(hosts[0].root / "root/.ssh", self.dir / "ssh")
-        sh("ip", "-n", hosts[0].namespace, "address", "add", f"{CONTROLLER}/24", "dev", "raftd-test")
 
-    def write_inventory(self) -> None:
-        text = (ROOT / "conf/examples/ansible/inventory.yml").read_text()
-        for name, version in self.versions.items():
-            (self.dir / f"{name}-{version}").write_text(PROGRAM.replace("NAME", name).replace("VERSION", version))
-        programs = {name: f"{name}-{version}" for name, version in self.versions.items()}
-        hosts = "".join(f"    {host}: {{ansible_host: {host.address}}}\n" for host in self.listed)
-        for old, new in ((r"(    web\d: .*\n)+", hosts),
-                         (r"raftd_checks: {}", """raftd_checks: {mail: 'test "$(printf %s x)" = x'}"""),
-                         (r"raftd_services: {}", "raftd_services: {mail: {Environment: MODE=live}}"),
-                         (r"raftd_settings: {}", f"raftd_settings: {json.dumps(self.settings)}"),
-                         (r"raftd_applications: {}", f"raftd_applications: {json.dumps(programs)}")):
-            text, count = re.subn(old, new, text)
-            expect(count == 1, f"{old} in inventory.yml")
-        (self.dir / "inventory.yml").write_text(text)
+def await_address(c: Controller, address: str) -> None:
+    def holders() -> list[str]:
+        return [host.name for host in c.listed if f" {address}/" in host.run("ip", "-o", "address")]
+    wait_until(lambda: holders() == [c.beats.await_version("vip", "0")], 30, f"only the holder has {address}")
 
-    @contextlib.contextmanager
-    def running(self, *words: str) -> Iterator[subprocess.Popen[bytes]]:
-        self.write_inventory()
-        self.runs += 1
-        ssh = f"-F none -i {self.dir}/ssh/id_ed25519 -o UserKnownHostsFile=/dev/null -o ControlMaster=auto " \
-              "-o ControlPersist=10s"
-        with self.log().open("w") as log:
-            process = subprocess.Popen(
-                ["nsenter", f"--net=/run/netns/{self.hosts[0].namespace}", ANSIBLE, "-i", "inventory.yml",
-                 "site.yml", "-vvv", "--diff", *words], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                start_new_session=True,
-                env={"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "ANSIBLE_HOME": f"{self.dir}/home",
-                     "ANSIBLE_HOST_KEY_CHECKING": "no", "ANSIBLE_SSH_ARGS": ssh,
-                     "ANSIBLE_SSH_CONTROL_PATH_DIR": f"{self.dir}/ssh"})
-        try:
-            yield process
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
-        expect(not SECRETS.search(self.log().read_text()), f"{self.log()} has a secret")
 
-    def log(self) -> pathlib.Path:
-        return self.dir / f"run{self.runs}.log"
-
-    def run(self, *words: str, failures: int = 0) -> int:
-        """Returns the number of changes."""
-        with self.running(*words) as process:
-            process.wait(RUN_S)
-        text = self.log().read_text()
-        rows = re.findall(r"^web\d +: ok=\d+ +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", text, re.M)
-        errors = "\n".join(re.findall(r"^(?:fatal|failed|ERROR).*(?:\n.*){,40}", text, re.M))
-        expect(sum(row[1:] != ("0", "0") for row in rows) == failures and bool(process.returncode) == bool(failures),
-               f"{self.log()}: {rows}, status {process.returncode}\n{errors}")
-        return sum(int(row[0]) for row in rows)
-
-    def apply(self) -> None:
-        """A check foresees a change. After the run, neither a second run nor a check has one."""
-        expect(self.run("--check") > 0, f"{self.log()}: the check has foreseen no change")
-        expect(self.run() > 0, f"{self.log()}: nothing has changed")
-        self.expect_rest()
-
-    def expect_rest(self) -> None:
-        before = self.processes()
-        expect(self.run() == 0, f"{self.log()}: the second run reports a change")
-        expect(self.run("--check") == 0, f"{self.log()}: the check reports a change")
-        expect(self.processes() == before, f"the second run has restarted one of {before}")
-        members.await_voters(self.listed)
-        for name, version in self.versions.items():
-            self.beats.await_version(name, version)
-        for host in self.listed:
-            expect(host.ctl("status")["tls"], f"{host} has no TLS")
-            expect(not SECRETS.search(host.run("journalctl", "--all", "-o", "verbose")), f"a secret in {host}'s log")
-        expect((self.dir / "ca.key").stat().st_mode & 0o777 == 0o600, "only its owner can read ca.key")
-
-    def processes(self) -> list[str]:
-        return [host.show("MainPID") for host in self.listed]
-
-    def leader(self) -> Host:
-        name = self.listed[0].ctl("leader")["leader"]["name"]
-        return next(host for host in self.hosts if host.name == name)
-
+# ---- The life of a cluster ----
 
 def form(c: Controller) -> None:
+    """web2 takes the archive, and web3 the RPM."""
+    c.host_vars = {c.hosts[1]: {"raftd_package": str(c.packages["archive"])},
+                   c.hosts[2]: {"raftd_package": str(c.packages["rpm"])}}
+    allow_rpm(c.hosts[2])
     c.apply()
+    expect("raftd-" in c.hosts[2].shell("rpm -q raftd"), "web3 has the RPM")
+    expect(c.hosts[1].shell("command -v raftd") == "/usr/local/sbin/raftd\n", "web2 has the archive")
 
 
 def first_deploy(c: Controller) -> None:
-    c.versions = {"billing": "1", "mail": "1"}
+    install_program(c, "vip")
+    c.versions, c.vars["raftd_locks"] = {"billing": "1", "mail": "1"}, {"vip": LOCK}
     c.apply()
+    await_address(c, units.ADDRESS)
     expect([c.listed[0].show("Environment", name) for name in c.versions] == ["", "MODE=live"], "raftd_services")
+
+
+def change_lock(c: Controller) -> None:
+    """Another check needs only a reload, and another address a restart."""
+    before = c.processes("raftd-lock@vip", "vip")
+    c.vars["raftd_locks"] = {"vip": LOCK | {"check": "test -e /"}}
+    expect(c.run() > 0 and c.processes("raftd-lock@vip", "vip") == before, "a reload restarts nothing")
+    c.vars["raftd_locks"] = {"vip": LOCK | {"address": ["10.0.0.101/24"]}}
+    c.apply()
+    await_address(c, "10.0.0.101")
+
+
+def remove_lock(c: Controller) -> None:
+    c.vars["raftd_locks"] = {"vip": {"state": "absent"}}
+    c.apply()
+    for host in c.listed:
+        expect(host.shell("ls /etc/raftd/locks; raftctl -q locks") == "", f"{host} has no lock")
+        expect(host.show("ActiveState", "vip") == "inactive", f"{host} does not run its unit")
 
 
 def setting(c: Controller) -> None:
@@ -215,7 +124,7 @@ def worst_day(c: Controller) -> None:
     sound = c.leader()
     sound.end()
     c.versions["billing"] = "2"
-    c.run(failures=2)
+    c.run(failures=2, says=f"{sound} missed this run")
     c.beats.await_version("billing", "2")
     sound.boot()
     c.run()
@@ -236,8 +145,9 @@ def remove(c: Controller) -> None:
     """The founder goes, while it leads."""
     if c.leader() is not c.hosts[0]:
         c.hosts[0].ctl("transfer", "web1")
-    c.listed = c.hosts[1:4]
+    c.listed, c.vars["raftd_remove"] = c.hosts[1:4], ["web1"]
     c.apply()
+    del c.vars["raftd_remove"]
 
 
 def power_loss(c: Controller) -> None:
@@ -253,6 +163,7 @@ def power_loss(c: Controller) -> None:
 def rebuild(c: Controller) -> None:
     """The host that has lost its power is the first of the inventory."""
     c.renew(c.listed[0])
+    allow_rpm(c.listed[0])
     c.apply()
 
 
@@ -261,6 +172,8 @@ def put_back(c: Controller) -> None:
     c.run()
     c.expect_rest()
 
+
+# ---- Releases ----
 
 def by_hand(c: Controller) -> None:
     """The hosts have the previous release, and form a cluster by the lines of the README."""
@@ -276,19 +189,155 @@ def by_hand(c: Controller) -> None:
     c.beats.await_version("billing", "0")
 
 
-def upgrade(c: Controller) -> None:
-    c.versions = {"billing": "1"}
+def change_release(c: Controller, package: object) -> None:
+    c.vars["raftd_package"] = str(package)
     c.apply()
-    version = sh("dpkg-deb", "-f", c.package, "Version").strip()
+    version = sh("dpkg-deb", "-f", package, "Version").strip()
     expect(all(version.startswith(host.ctl("status")["version"]) for host in c.listed), f"all hosts run {version}")
 
 
+def earlier_playbook(c: Controller) -> None:
+    """It takes over that cluster. The role then has the same inventory, and restarts nothing."""
+    c.versions, c.vars["raftd_package"] = {"billing": "1", "mail": "1"}, str(c.packages["previous"])
+    own, c.playbook = c.playbook, "earlier/site.yml"
+    c.run()
+    c.playbook, before = own, c.processes("raftd", *c.versions)
+    c.run()
+    expect(c.processes("raftd", *c.versions) == before, "the role has restarted one of them")
+
+
+def upgrade(c: Controller) -> None:
+    """The previous release does not know this setting."""
+    c.settings["node"] = {"priority": 50}
+    change_release(c, c.packages["deb"])
+
+
+def older_package(c: Controller) -> None:
+    del c.settings["node"]
+    change_release(c, c.packages["previous"])
+
+
+# ---- Inventories that do not fit. Each step needs only the first one ----
+
+def billing(c: Controller) -> None:
+    c.versions = {"billing": "1"}
+    c.run()
+
+
+def rename(c: Controller) -> None:
+    """The program reports as billing under both names."""
+    program, before = c.program("billing", "1"), c.processes("billing")
+    c.vars["raftd_applications"] = {"invoices": program}
+    c.refuses("invoices is new, and the application billing still runs")
+    c.vars["raftd_applications"] = None
+    c.run()
+    expect(c.processes("billing") == before, "a missing variable has stopped billing")
+    c.vars["raftd_applications"] = {"invoices": program, "billing": {"state": "absent"}}
+    c.run()
+    c.expect_rest()
+    expect(c.processes("billing") == ["0"] * 3 and not (c.hosts[0].root / "opt/billing").exists(), "billing is gone")
+    c.vars["raftd_applications"] = {"billing": program, "invoices": {"state": "absent"}}
+    c.run()
+    del c.vars["raftd_applications"]
+
+
+def one_of_three(c: Controller) -> None:
+    c.listed = c.hosts[:1]
+    c.refuses("lacks members that answer: web., web.")
+    c.listed = c.hosts[:3]
+    members.await_voters(c.listed)
+
+
+def lists(c: Controller) -> None:
+    c.vars["raftd_services"] = {"billing": {"Environment": ["A=1", "B=2"]}}
+    c.run()
+    expect(c.hosts[0].show("Environment", "billing") == "A=1 B=2", c.hosts[0].show("Environment", "billing"))
+
+
+def wrong_listen(c: Controller) -> None:
+    """The two hosts keep a file with which raftd starts."""
+    c.settings["http"] = {"listen": "10.0.0.1:7480"}
+    c.run(failures=2, says="cannot listen there", seconds=AT_ONCE_S)
+    expect(not any("7480" in host.conf().read_text() for host in c.hosts[1:3]), "a host has kept that file")
+    del c.settings["http"]
+    c.run()
+
+
+def host_off(c: Controller) -> None:
+    c.hosts[2].end()
+    c.versions["billing"] = "2"
+    c.run(failures=3, says="nothing has changed: .*web3", seconds=AT_ONCE_S)
+    c.hosts[2].boot()
+    c.versions["billing"] = "1"
+
+
+def missed(c: Controller) -> None:
+    c.versions["billing"] = "3"
+    c.run("--limit", "web1,web2", says="web3 missed this run")
+    c.run()
+    expect("missed this run or" not in "".join(re.findall('"msg".*', c.log().read_text())), "no host has missed it")
+    c.expect_rest()
+
+
+# ---- What a new user writes ----
+
+def addresses(c: Controller) -> None:
+    """Two hosts by their addresses, without apt's lists and without the optional variables."""
+    c.listed, c.versions = c.hosts[:2], {"billing": "1"}
+    expect(not [*(c.hosts[0].root / "var/lib/apt/lists").glob("*Packages*")], "the host has apt's lists")
+    c.inventory = ("raftd:\n  hosts: {10.0.0.1: {}, 10.0.0.2: {}}\n  vars:\n"
+                   f"    raftd_applications: {{billing: {c.program('billing', '1')}}}\n")
+    c.apply()
+
+
+def two_hosts(c: Controller) -> None:
+    c.listed, c.versions = c.hosts[:2], {"billing": "1"}
+    c.run()
+    c.versions["billing"], c.settings["http"] = "2", {"listen": "127.0.0.1:7481"}
+    c.run()
+    c.expect_rest()
+
+
+def manual(c: Controller) -> None:
+    """The inventory of docs/ansible.md, and then the other kinds of applications."""
+    c.inventory = re.findall(r"^```yaml\n(raftd:.*?)^```", (ROOT / "docs/ansible.md").read_text(), re.M | re.S)[0]
+    expect(len(c.inventory.splitlines()) <= 12, "that inventory has at most 12 lines")
+    shutil.copy(c.program("billing", "1"), c.dir / "billing-1.0")
+    c.versions = {"billing": "1"}
+    c.run()
+    c.expect_rest()
+
+
+def other_kinds(c: Controller) -> None:
+    for name in ("report", "cache"):
+        install_program(c, name)
+    c.inventory += ("      reporter: {command: report --title, args: ['50% of $A', 'a \"b\"']}\n"
+                    "      cache: {unit: cache.service}\n")
+    c.run("--tags", "raftd_services")
+    c.expect_rest()
+    host = next(host for host in c.hosts if host.name == c.beats.await_version("report", "0"))
+    words = host.shell("cat /proc/$(pgrep -f '^/usr/bin/python3 .*/report')/cmdline").split("\0")
+    expect(words[2:] == ["--title", "50% of $A", 'a "b"', ""], words)
+    c.beats.await_version("cache", "0")
+
+
 Step = Callable[[Controller], None]
-# Each story has new hosts. Its steps build on each other.
-STORIES: dict[str, list[Step]] = {
-    "new": [form, first_deploy, setting, deploy, bad_version, repeat, roll_back, worst_day, add, remove, power_loss,
-            rebuild, put_back],
-    "upgrade": [by_hand, upgrade]}
+
+
+class Story(NamedTuple):
+    """It has new hosts. Its steps build on each other."""
+    hosts: int
+    steps: list[Step]
+
+
+STORIES = {
+    "new": Story(4, [form, first_deploy, change_lock, setting, deploy, bad_version, repeat, roll_back, worst_day,
+                     remove_lock, add, remove, power_loss, rebuild, put_back]),
+    "upgrade": Story(3, [by_hand, earlier_playbook, upgrade, older_package]),
+    "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed]),
+    "addresses": Story(2, [addresses]),
+    "two": Story(2, [two_hosts]),
+    "manual": Story(3, [manual, other_kinds])}
 
 
 def play(c: Controller, step: Step) -> str:

@@ -1,0 +1,275 @@
+"""The filters of the role. They turn the variables into a plan for each host, and find all reasons against a run."""
+import glob
+import hashlib
+import ipaddress
+import os
+import re
+import shlex
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+Json = dict[str, Any]
+Lines = list[list[str]]  # keys and values
+
+NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
+SOURCES = ("file", "command", "unit")
+KEYS = {"file": ("args", "check", "service"), "command": ("args", "check", "service"), "unit": ("check",)}
+PACKAGES = {"deb": r"raftd(?!-dbgsym).*\.deb|(?!raftd).*\.deb", "rpm": r".*\.rpm",
+            "archive": r"(?!raftd-cluster-).*\.tar\.gz"}
+PROCESSORS = {"x86_64": "amd64|x86_64", "aarch64": "arm64|aarch64"}
+LISTED_MAX = 16  # names in a setting of [cluster]
+VARIABLES = {"application": "raftd_applications", "lock": "raftd_locks"}
+
+
+class Mistake(Exception):
+    """Its text names the variable, and says what to do."""
+
+
+def is_list(value: object) -> bool:
+    return isinstance(value, Sequence) and not isinstance(value, str)
+
+
+def mapping(value: Any, where: str) -> Json:
+    """A variable without a value counts as empty."""
+    if value is not None and not isinstance(value, Mapping):
+        raise Mistake(f"{where} has to have keys and values, but it is {value!r}")
+    return {str(key): each for key, each in (value or {}).items()}
+
+
+def text(value: Any, where: str) -> str:
+    if is_list(value) or isinstance(value, Mapping) or "\n" in str(value).strip():
+        raise Mistake(f"{where} has to be one line of text, but it is {value!r}")
+    return ("yes" if value else "no") if isinstance(value, bool) else "" if value is None else str(value).strip()
+
+
+def lines(settings: Any, where: str) -> Lines:
+    """A list repeats its key."""
+    return [[key, text(each, f"{where}.{key}")] for key, value in mapping(settings, where).items()
+            for each in (value if is_list(value) else [value])]
+
+
+# ---- The member ----
+
+def is_address(word: str) -> bool:
+    try:
+        return bool(ipaddress.ip_address(word.strip("[]")))
+    except ValueError:
+        return False
+
+
+def member_name(host: str, name: str = "") -> str:
+    """raftctl would take a name of this form for an address or an id."""
+    name = str(name or host)
+    return "host-" + re.sub(r"\W+", "-", name).strip("-") if name.isdigit() or is_address(name) else name
+
+
+def member_names(pairs: Iterable[Sequence[str]]) -> list[str]:
+    return [member_name(host, name) for host, name in pairs]
+
+
+def with_port(address: str) -> str:
+    if ":" in address and is_address(address):
+        address = f"[{address.strip('[]')}]"
+    return address if re.search(r":\d+$", address) else f"{address}:7400"
+
+
+def settings_of(given: Json, name: str, address: str) -> dict[str, Lines]:
+    listen = f"{'[::]' if address.startswith('[') else '0.0.0.0'}:{address.rpartition(':')[2]}"
+    sections: Json = {"node": {"name": name, "advertise": address, "listen": listen},
+                      "cluster": {"name": given["cluster"]},
+                      "tls": {"cert": "/etc/raftd/tls/node.crt", "key": "/etc/raftd/tls/node.key",
+                              "ca": "/etc/raftd/tls/ca.crt"}}
+    for section, settings in mapping(given["settings"], "raftd_settings").items():
+        sections[section] = {**sections.get(section, {}), **mapping(settings, f"raftd_settings.{section}")}
+    return {section: lines(settings, f"raftd_settings.{section}") for section, settings in sections.items()}
+
+
+# ---- Applications and locks ----
+
+def find(path: str, directories: list[str]) -> list[str]:
+    """Returns the files that match in the first directory that has any."""
+    found = (sorted(glob.glob(os.path.join(glob.escape(each), os.path.expanduser(path)))) for each in directories)
+    return next(filter(None, ([*filter(os.path.isfile, paths)] for paths in found)), [])
+
+
+def entries(given: Any, kind: str) -> Iterator[tuple[str, str, Json]]:
+    """Yields the name of each entry, its place for a message, and its settings."""
+    for name, value in mapping(given, VARIABLES[kind]).items():
+        where = f"{VARIABLES[kind]}.{name}"
+        settings = {"file": value} if kind == "application" and isinstance(value, str) else mapping(value, where)
+        if not NAME.fullmatch(name) or (kind == "application" and re.fullmatch(r"raftd(-.*)?", name)):
+            raise Mistake(f"{where}: use only letters, digits and ._- in the name, and not that of raftd's units")
+        if settings.get("state", "present") not in ("present", "absent"):
+            raise Mistake(f"{where}.state is present or absent, not {settings['state']!r}")
+        yield name, where, settings
+
+
+def source_of(settings: Json, where: str) -> str:
+    sources = [key for key in SOURCES if settings.get(key)]
+    if len(sources) != 1:
+        raise Mistake(f"{where} needs exactly one of {', '.join(SOURCES)}")
+    if unknown := {*settings} - {*sources, *KEYS[sources[0]], "state"}:
+        raise Mistake(f"{where} has {', '.join(sorted(unknown))}. Beside {sources[0]}, it can have only "
+                      f"{', '.join(KEYS[sources[0]])} and state")
+    return sources[0]
+
+
+def words(value: Any, where: str) -> list[str]:
+    try:
+        return [text(each, where) for each in value] if is_list(value) else shlex.split(text(value, where))
+    except ValueError as error:
+        raise Mistake(f"{where}: {error}: {value}") from error
+
+
+def for_systemd(word: str) -> str:
+    """Quotes one argument of ExecStart."""
+    word = word.replace("%", "%%").replace("$", "$$")
+    return word if re.fullmatch(r"[\w/.,:=@+-]+", word) else '"' + re.sub(r'(["\\])', r"\\\1", word) + '"'
+
+
+def application(name: str, where: str, settings: Json, directories: list[str]) -> Json:
+    """Each version of a file has its own path on the hosts. So copying it changes nothing that runs."""
+    file, command = None, words(settings.get("command"), f"{where}.command")
+    if not command:
+        file = next(iter(find(glob.escape(text(settings["file"], f"{where}.file")), directories)), None)
+        if not file:
+            raise Mistake(f"{where}: the controller has no file {settings['file']} in {' or '.join(directories)}. "
+                          "For a program that the hosts have, use the key command")
+        with open(file, "rb") as content:
+            command = [f"/opt/{name}/{hashlib.sha1(content.read(), usedforsecurity=False).hexdigest()}/{name}"]
+    check = text(settings.get("check"), f"{where}.check")
+    arguments = [*(["--check", check] if check else []), "--", *command, *words(settings.get("args"), f"{where}.args")]
+    return {"file": file, "program": command[0], "arguments": " ".join(map(for_systemd, arguments)),
+            "service": lines(settings.get("service"), f"{where}.service")}
+
+
+def services_of(given: Json) -> Json:
+    applications, locks, absent = {}, {}, []
+    for kind in VARIABLES:
+        for name, where, settings in entries(given[f"{kind}s"], kind):
+            older = {key: mapping(given[f"{key}s"], f"raftd_{key}s").get(name) for key in ("check", "service")}
+            if kind == "application":
+                settings = {**{key: value for key, value in older.items() if value}, **settings}
+            if settings.pop("state", "present") == "absent":
+                absent.append(name)
+            elif kind == "application" and source_of(settings, where) != "unit":
+                applications[name] = application(name, where, settings, given["directories"])
+            elif name in locks:
+                raise Mistake(f"{where}: the application {name} has a unit, so it has a lock of that name already")
+            else:
+                locks[name] = lines(settings, where)
+    needs = {"programs": [each["program"] for each in applications.values() if not each["file"]],
+             "units": [value for each in locks.values() for key, value in each if key == "unit"]}
+    return {"applications": applications, "locks": locks, "absent": absent, "needs": needs}
+
+
+def plan(given: Json) -> Json:
+    """Returns what one host is to have, or only `mistake`."""
+    try:
+        name, address = member_name(given["host"], given["name"]), with_port(text(given["address"], "raftd_address"))
+        patterns = given["package"] if is_list(given["package"]) else [given["package"]]
+        return {"name": name, "address": address, "settings": settings_of(given, name, address), **services_of(given),
+                "package": ", ".join(map(str, patterns)),
+                "packages": [path for pattern in patterns for path in find(str(pattern), given["directories"])]}
+    except Mistake as error:
+        return {"mistake": str(error)}
+
+
+def with_lists(settings: dict[str, Lines], applications: Sequence[Any], locks: Sequence[Any],
+               version: str) -> dict[str, Lines]:
+    """Adds `applications` and `locks` to [cluster], from the variables of all hosts. They have to be the same on all
+    members, also if a host lacks a service or is off. 0.8.0 has no `locks`."""
+    names: dict[str, set[str]] = {"applications": set(), "locks": set()}
+    for kind, variables in (("application", applications), ("lock", locks)):
+        for name, _, entry in (each for given in variables for each in entries(given, kind)):
+            if entry.get("state") != "absent":
+                names["locks" if kind == "lock" or entry.get("unit") else "applications"].add(name)
+    left_out = {key for key, _ in settings["cluster"]} | ({"locks"} if version.startswith("0.8.") else set())
+    lists = [[key, ", ".join(sorted(found))] for key, found in names.items()
+             if 0 < len(found) <= LISTED_MAX and key not in left_out]
+    return {**settings, "cluster": [*settings["cluster"], *lists]}
+
+
+# ---- The plan beside what the hosts report ----
+
+def package(own: Json, host: Json) -> Json:
+    """Returns the kind and the path of the file for this host, or only `mistake`."""
+    foreign = "|".join(names for processor, names in PROCESSORS.items() if processor != host["processor"])
+    for kind in host["package_kinds"]:
+        paths = [path for path in own["packages"] if re.fullmatch(PACKAGES[kind], os.path.basename(path))
+                 and not re.search(foreign, os.path.basename(path))]
+        if len(paths) > 1:
+            return {"mistake": f"raftd_package matches {' and '.join(paths)}. Keep one of these files"}
+        if paths:
+            return {"kind": kind, "path": paths[0]}
+    return {"mistake": f"raftd_package is {own['package']}, which has no {' or '.join(host['package_kinds'])} for "
+                       f"{host['processor']}. Put that file there"}
+
+
+def leftovers(own: Json, host: Json) -> list[Json]:
+    """Returns the services that the role has set up on this host, and that its plan lacks."""
+    return [{**each, "is_absent": each["name"] in own["absent"]} for each in host["services"]
+            if each["name"] not in own[f"{each['kind']}s"]]
+
+
+def objections_of_host(own: Json, host: Json, away: Sequence[str]) -> Iterator[str]:
+    """A new service may be an old one with another name, and raftd would let both be active."""
+    present = {(each["kind"], each["name"]) for each in host["services"] if each["is_enabled"]}
+    new = ", ".join(name for kind in VARIABLES for name in own[f"{kind}s"] if (kind, name) not in present)
+    for old in leftovers(own, host) if new else []:
+        if old["is_enabled"] and not old["is_absent"]:
+            yield (f"{new} is new, and the {old['kind']} {old['name']} still runs, which the inventory lacks. If one "
+                   f"replaces the other, both would be active. Set {VARIABLES[old['kind']]}.{old['name']} to "
+                   "{state: absent}, or list it again")
+        elif old["is_enabled"] and away:
+            yield (f"{new} is new, and {old['name']} cannot be stopped on {', '.join(away)}, so both could be active. "
+                   "Run this when all hosts of the group are reachable, without --limit")
+    yield from (f"the host has no {what}. Install that first" for what in host["lacks"])
+    yield from filter(None, [package(own, host).get("mistake")])
+
+
+def strangers(hosts: Mapping[str, Json], names: Sequence[str]) -> list[Json]:
+    """Returns the members that are no hosts of the group. A host that was renamed is known by its id."""
+    statuses = [host["status"] for host in hosts.values() if host["status"]]
+    newest: Json = max(statuses, key=lambda status: (bool(status["leader"]), status["term"]),
+                       default={"members": []})
+    ids = {status["node"]["id"] for status in statuses}
+    return [each for each in newest["members"] if each["name"] not in names and each["id"] not in ids]
+
+
+def repeated(values: Iterable[str]) -> list[str]:
+    every = [*values]
+    return sorted({value for value in every if every.count(value) > 1})
+
+
+def objections_of_group(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> Iterator[str]:
+    for value in repeated(group["names"]):
+        yield f"Two hosts have the name {value}. Set raftd_name for each host"
+    for value in repeated(own["address"] for own in plans.values()):
+        yield f"Two hosts have the address {value}. Set raftd_address for each host"
+    clusters = {host["status"]["cluster"]["id"]: name for name, host in hosts.items()
+                if host["status"] and host["status"]["role"]}
+    if len(clusters) > 1:
+        yield f"{' and '.join(clusters.values())} are members of different clusters. Give each cluster its own group"
+    live = [str(each["name"] or each["id"]) for each in strangers(hosts, group["names"]) if each["answers"]]
+    if (kept := [name for name in live if name not in group["remove"]]) and not group["away"]:
+        yield (f"The group lacks members that answer: {', '.join(kept)}. List them in the group. To remove them "
+               f"from the cluster, set raftd_remove to [{', '.join(kept)}]")
+
+
+def objections(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> list[str]:
+    """Returns each reason against the run once, with the hosts that have it."""
+    found: dict[str, list[str]] = {}
+    mistakes = {name: own["mistake"] for name, own in plans.items() if "mistake" in own}
+    for name, own in plans.items():
+        for reason in [mistakes.get(name)] if mistakes else objections_of_host(own, hosts[name], group["away"]):
+            found.setdefault(reason or "", []).append(name)
+    return [*(f"On {', '.join(names)}: {reason}." for reason, names in found.items() if reason),
+            *(f"{reason}." for reason in ([] if mistakes else objections_of_group(plans, hosts, group)))]
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        functions: list[Callable[..., Any]] = [leftovers, member_names, objections, package, plan, strangers,
+                                               with_lists]
+        return {each.__name__: each for each in functions}

@@ -1,0 +1,77 @@
+#!/usr/bin/python3
+"""Reports all that the role has to know of a host."""
+import os
+import platform
+import shutil
+from typing import Any, Iterator, List
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.raftd.cluster.plugins.module_utils.host import (LOCK_HEAD, LOCKS, Json, names_in, raftctl,
+                                                                         read, service)
+
+DOCUMENTATION = """
+module: look
+short_description: Report raftd's state on a host, for the role raftd
+description: Sets the fact C(raftd_look), and changes nothing.
+options:
+  needs: {description: The programs and the units that the host has to have, type: dict, default: {}}
+"""
+
+
+def succeeds(module: Any, *words: str) -> bool:
+    return bool(module.get_bin_path(words[0])) and module.run_command(list(words))[0] == 0
+
+
+def package_kinds(module: Any) -> List[str]:
+    """Returns the kinds of package that the host can take, the best one first. It keeps the kind that it has."""
+    if os.path.exists("/usr/local/share/raftd/files"):
+        return ["archive"]
+    if os.path.exists("/usr/sbin/raftd"):
+        return ["deb" if succeeds(module, "dpkg-query", "-S", "/usr/sbin/raftd") else "rpm"]
+    has_rpm = ["rpm"] if module.get_bin_path("rpm") else []
+    return ["deb", "archive", *has_rpm] if os.path.exists("/etc/debian_version") else [*has_rpm, "archive"]
+
+
+def failed_here(status: Json) -> List[str]:
+    """Returns the applications whose copy on this host has failed, and does no work."""
+    own = status.get("node", {}).get("id")
+    return [each["name"] for each in status.get("applications", []) if (each["down"] or each["runs_on"] != own)
+            and any(loss["member"] == own and loss["cause"] == "failed" for loss in each["losses"])]
+
+
+def own_services(module: Any, status: Json) -> Iterator[Json]:
+    """Yields the applications and locks that the role has set up here."""
+    locks = [name[:-len(".next")] for name in names_in(LOCKS) if name.endswith(".next")]
+    for each in [*(service("application", name) for name in names_in("/opt")), *(service("lock", x) for x in locks)]:
+        coming = read(each["next"]) or ""
+        if "raftctl exec --name" in coming or coming.startswith(LOCK_HEAD):
+            states = [succeeds(module, "systemctl", question, each["unit"]) for question in ("is-enabled", "is-active")]
+            yield {**each, "is_enabled": any(states), "runs": all(states),
+                   "is_stale": read(each["file"]) not in (None, coming),
+                   "has_failed": each["kind"] == "application" and each["name"] in failed_here(status)}
+
+
+def lacks(module: Any, needs: Json) -> Iterator[str]:
+    """Yields the programs and units that the host lacks. A barrier comes with raftd."""
+    for program in needs.get("programs", []):
+        if not shutil.which(program):
+            yield f"program {program}"
+    for unit in needs.get("units", []):
+        if not unit.startswith("raftd-") and not succeeds(module, "systemctl", "cat", unit):
+            yield f"unit {unit}"
+
+
+def main() -> None:
+    module = AnsibleModule({"needs": {"type": "dict", "default": {}}}, supports_check_mode=True)
+    versions = raftctl(module, "version") or {}
+    status = raftctl(module, "status") if versions.get("raftd") else None
+    module.exit_json(ansible_facts={"raftd_look": {
+        "processor": platform.machine(), "package_kinds": package_kinds(module),
+        "installed": versions.get("raftctl"), "running": versions.get("raftd"),
+        "is_prepared": os.path.exists("/etc/raftd/tls/node.crt") and not os.path.exists("/etc/raftd/tls/UNFINISHED"),
+        "status": status, "services": list(own_services(module, status or {})),
+        "lacks": sorted(lacks(module, module.params["needs"]))}})
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,54 @@
+# The tasks of members.yml have written the file already, unless a tag leaves them out.
+- name: Configure raftd
+  ansible.builtin.include_tasks: {file: configure.yml, apply: {tags: [raftd_services]}}
+  when: raftd_inviter is not defined
+
+- name: Remove the services that are absent
+  ansible.builtin.include_tasks: {file: remove.yml, apply: {tags: [raftd_services]}}
+  when: raftd_plan | raftd.cluster.leftovers(raftd_host) | length > 0
+
+- name: Make the directories of the applications
+  ansible.builtin.file:
+    path: "{{ item.value.program | dirname if item.value.file else '/opt/' ~ item.key }}"
+    state: directory
+    mode: "0755"
+  loop: "{{ raftd_plan.applications | dict2items }}"
+  loop_control: {label: "{{ item.key }}"}
+
+- name: Copy the programs
+  ansible.builtin.copy: {src: "{{ item.value.file }}", dest: "{{ item.value.program }}", mode: "0755"}
+  loop: "{{ raftd_plan.applications | dict2items | selectattr('value.file') | list }}"
+  loop_control: {label: "{{ item.key }}"}
+
+# These files change nothing that runs: turns.yml does that.
+- name: Write the next units of the applications
+  ansible.builtin.template: {src: application.service.j2, dest: "/opt/{{ item.key }}/{{ item.key }}.service", mode: "0644"}
+  loop: "{{ raftd_plan.applications | dict2items }}"
+  loop_control: {label: "{{ item.key }}"}
+
+- name: Write the next files of the locks
+  ansible.builtin.template:
+    src: lock.conf.j2
+    dest: /etc/raftd/locks/{{ item.key }}.next
+    mode: "0644"
+    validate: raftctl lock {{ item.key }} --config %s --dry-run
+  loop: "{{ raftd_plan.locks | dict2items }}"
+  loop_control: {label: "{{ item.key }}"}
+
+- name: Look at the services
+  raftd.cluster.look:
+
+# A service that does not run needs no turn, so it starts with its next file.
+- name: Start the services
+  ansible.builtin.shell: |
+    set -e
+    if ! systemctl -q is-active {{ item.unit }}; then cp {{ item.next }} {{ item.file }}; systemctl daemon-reload; fi
+    systemctl enable --now {{ item.unit }}
+  loop: "{{ raftd_services_here | rejectattr('runs') | list }}"
+  loop_control: {label: "{{ item.name }}"}
+  register: raftd_started
+  changed_when: true
+
+- name: Look at the started services, which the next task needs # noqa: no-handler
+  raftd.cluster.look:
+  when: raftd_started is changed

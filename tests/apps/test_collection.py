@@ -1,0 +1,133 @@
+"""The collection for Ansible, without hosts. scripts/test-playbook runs its role."""
+import os
+import re
+import runpy
+import shutil
+import subprocess
+
+import pytest
+
+from harness import ROOT
+
+COLLECTION = ROOT / "conf/ansible"
+FILTERS = runpy.run_path(str(COLLECTION / "plugins/filter/plan.py"))
+HOST = {"processor": "x86_64", "package_kinds": ["deb", "archive"], "status": None, "services": [], "lacks": []}
+
+
+def ansible(directory, *words):
+    env = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "HOME": str(directory),
+           "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "no", "ANSIBLE_COLLECTIONS_PATH": f"{directory}/collections"}
+    return subprocess.run(words, cwd=directory, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, check=False, timeout=600)
+
+
+def succeeds(directory, *words):
+    done = ansible(directory, *words)
+    assert done.returncode == 0, done.stdout
+    return done.stdout
+
+
+@pytest.mark.heavy
+def test_it_is_installed_from_git_and_passes_the_linter(tmp_path):
+    clone = tmp_path / "raftd"
+    shutil.copytree(COLLECTION, clone / "conf/ansible")
+    for words in (["init"], ["add", "."], ["-c", "user.name=test", "-c", "user.email=test", "commit", "-m", "all"]):
+        succeeds(clone, "git", *words)
+    succeeds(tmp_path, "ansible-galaxy", "collection", "install", f"git+file://{clone}#/conf/ansible")
+    version = re.search(r"^  version: '(.*)',", (ROOT / "meson.build").read_text(), re.M)[1]
+    assert re.search(rf"raftd.cluster +{version}\b", succeeds(tmp_path, "ansible-galaxy", "collection", "list"))
+
+    example = shutil.copytree(ROOT / "conf/examples/ansible", tmp_path / "example")
+    tags = succeeds(tmp_path, "ansible-playbook", "-i", example / "inventory.yml", example / "site.yml", "--list-tags")
+    assert "raftd_install, raftd_members, raftd_services" in tags
+    page = succeeds(tmp_path, "ansible-doc", "-t", "role", "raftd.cluster.raftd")
+    defaults = (COLLECTION / "roles/raftd/defaults/main.yml").read_text()
+    assert {*re.findall(r"^ *[-=]? (raftd_\w+)", page, re.M)} >= {*re.findall(r"^(\w+):", defaults, re.M)}
+    said = succeeds(tmp_path, "env", "-C", clone / "conf/ansible", "ansible-lint", "--offline", "--strict")
+    assert "0 failure" in said
+
+
+@pytest.fixture(name="plan")
+def _plan(tmp_path):
+    def plan(**given):
+        return FILTERS["plan"]({"host": "web1", "name": "", "address": "10.0.0.1", "cluster": "prod",
+                                "package": "raftd*", "directories": [str(tmp_path)],
+                                **dict.fromkeys(["settings", "applications", "services", "checks", "locks"]), **given})
+    for name in ("billing", "raftd.deb"):
+        (tmp_path / name).touch()
+    return plan
+
+
+def objections(own, host=None, away=(), remove=(), names=("web1",)):
+    group = {"names": names, "away": away, "remove": remove}
+    return " ".join(FILTERS["objections"]({"web1": own}, {"web1": {**HOST, **(host or {})}}, group))
+
+
+@pytest.mark.parametrize("host, name, address", [
+    ("web1", "web1", "web1:7400"), ("10.0.0.1", "host-10-0-0-1", "10.0.0.1:7400"), ("7", "host-7", "7:7400"),
+    ("fd00::1", "host-fd00-1", "[fd00::1]:7400")])
+def test_a_host_gets_a_name_and_a_port(plan, host, name, address):
+    own = plan(host=host, address=host)
+    assert (own["name"], own["address"]) == (name, address) == (name, plan(address=address)["address"])
+
+
+@pytest.mark.parametrize("given, words", [
+    ({"applications": {"a": "missing"}}, "the controller has no file missing"),
+    ({"applications": {"a": {"command": "x", "unit": "x.service"}}}, "needs exactly one of"),
+    ({"applications": {"a": {"command": "x", "arg": "y"}}}, "a has arg."),
+    ({"applications": {"a": {"command": "x 'y"}}}, "No closing quotation"),
+    ({"applications": {"a b": "billing"}}, "use only letters"),
+    ({"applications": {"raftd": "billing"}}, "not that of raftd's units"),
+    ({"applications": {"a": {"file": "billing", "state": "stopped"}}}, "present or absent"),
+    ({"applications": {"a": "billing"}, "services": {"a": {"Environment": {"A": 1}}}}, "one line of text"),
+    ({"applications": {"a": "billing"}, "checks": {"a": "x\ny"}}, "one line of text"),
+    ({"applications": {"a": {"unit": "a.service"}}, "locks": {"a": {"ttl": "3s"}}}, "a lock of that name already"),
+    ({"locks": {"a": "address = 10.0.0.9"}}, "has to have keys and values"),
+    ({"settings": {"election_timeout": "1s"}}, "raftd_settings.election_timeout has to have keys and values"),
+    ({"package": "other*"}, "has no deb or archive for x86_64")])
+def test_a_mistake_in_the_variables_is_an_objection(plan, given, words):
+    assert not objections(plan()) and words in objections(plan(**given))
+
+
+def test_a_list_repeats_its_key(plan):
+    own = plan(applications={"a": {"command": "x", "service": {"Environment": ["A=1", "B=2"], "PrivateTmp": False}}},
+               locks={"b": {"unit": ["x.mount", "y.service"], "force": True}})
+    assert own["applications"]["a"]["service"] == [["Environment", "A=1"], ["Environment", "B=2"], ["PrivateTmp", "no"]]
+    assert own["locks"]["b"] == [["unit", "x.mount"], ["unit", "y.service"], ["force", "yes"]]
+
+
+@pytest.mark.parametrize("kind", ["application", "lock"])
+def test_a_new_service_needs_the_end_of_one_that_the_inventory_lacks(plan, kind):
+    host = {"services": [{"kind": kind, "name": "old", "is_enabled": True}]}
+    renamed = plan(applications={"new": "billing", "old": {"state": "absent"}})
+    assert "both would be active" in objections(plan(applications={"new": "billing"}), host)
+    assert "both would be active" in objections(plan(locks={"new": {}}), host)
+    assert "cannot be stopped on web3" in objections(renamed, host, away=["web3"])
+    assert not objections(renamed, host) and not objections(plan(), host)
+
+
+def test_only_a_named_member_is_removed_while_it_answers(plan):
+    members = [{"id": n, "name": f"web{n}", "answers": n < 3} for n in (1, 2, 3)]
+    host = {"status": {"leader": {}, "term": 1, "node": {"id": 1}, "members": members, "role": "voter",
+                       "cluster": {"id": "a"}}}
+    assert "set raftd_remove to [web2]" in objections(plan(), host)
+    assert not objections(plan(), host, remove=["web2"]) and not objections(plan(), host, names=["other", "web2"])
+
+
+def test_each_host_takes_the_file_that_fits(plan, tmp_path):
+    names = ["raftd_0.9.0_amd64.deb", "raftd-dbgsym_0.9.0_amd64.deb", "raftd-0.9.0-1.x86_64.rpm",
+             "raftd-0.9.0-1.aarch64.rpm", "raftd-0.9.0-linux-arm64.tar.gz", "raftd-cluster-0.9.0.tar.gz"]
+    for name in names:
+        (tmp_path / name).touch()
+    assert "Keep one of these files" in objections(plan())
+    os.unlink(tmp_path / "raftd.deb")
+    for processor, kinds, name in (("x86_64", ["deb"], names[0]), ("x86_64", ["archive", "rpm"], names[2]),
+                                   ("aarch64", ["rpm"], names[3]), ("aarch64", ["deb", "archive"], names[4])):
+        found = FILTERS["package"](plan(), {"processor": processor, "package_kinds": kinds})
+        assert found["path"] == str(tmp_path / name)
+
+
+def test_all_members_list_the_same_services():
+    applications = [{"a": "x", "gone": {"state": "absent"}}, {"b": {"unit": "b.service"}}, None]
+    for version, lists in (("0.9.0", [["applications", "a"], ["locks", "b, c"]]), ("0.8.0", [["applications", "a"]])):
+        assert FILTERS["with_lists"]({"cluster": []}, applications, [{"c": {}}], version) == {"cluster": lists}
