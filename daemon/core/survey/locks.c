@@ -59,20 +59,22 @@ static const struct lock_change *end_before(const struct lock_log *log,
     return NULL;
 }
 
-/* Finds whether the holder may have stopped while the cluster had no leader. A new leader gives each
+/* Finds whether the holder may have stopped before the present leader began. A new leader gives each
  * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
  * waited for that leader, and their client may have given up meanwhile. */
 static void find_lapse(const struct look *l, const struct state_lease *lease, struct lock *k)
 {
     const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
     const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
+    const uint64_t idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, lease->id);
+    const uint64_t overdue_ms = idle_ms > k->ttl_ms ? idle_ms : 0;
 
     k->is_doubted =
         !is_renewed || (l->leader_ms < OUTAGE_NEW_LEADER_MS && k->held_ms > l->leader_ms);
     if (k->is_doubted) {
-        outage_note_doubt(l, &draft);
+        outage_note_doubt(l, &draft, overdue_ms);
     }
-    k->doubt_ms = outage_doubt_ms(l, &draft);
+    k->doubt_ms = max_u64(outage_doubt_ms(l, &draft), overdue_ms);
     k->is_doubted &= k->doubt_ms > 0;
     k->has_lapsed = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
 }
@@ -204,7 +206,7 @@ static struct outage_facts outage_of(const struct look *l, const struct lock *k)
 static const char *holder_text(const struct lock *k)
 {
     return k->silent_ms             ? "does not answer, and keeps the lock until its lease expires"
-           : k->is_doubted          ? "has not renewed its lease since the cluster had no leader"
+           : k->is_doubted          ? "has not renewed its lease under the present leader"
            : k->holder.is_failing   ? "fails its check, and no other host is better"
            : k->flags & NOTE_FAILED ? "has failed, and is still stopping"
            : k->facts->is_starting  ? "has not passed its check yet"

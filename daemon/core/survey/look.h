@@ -75,8 +75,10 @@ void outage_begin_look(struct look *l);
 /* Returns for how long this member had lacked a usable leader, if it did so at the last look. */
 uint64_t outage_unled_ms(const struct look *l);
 /* Notes that the subject of the draft has given no sign of life under this leader. That is a *doubt*
- * if there may have been no leader for some time before. */
-void outage_note_doubt(const struct look *l, const struct problem_draft *draft);
+ * if there may have been no leader for some time before, or if a sign is overdue. `overdue_ms` is
+ * the age of the last sign then, and else 0. */
+void outage_note_doubt(const struct look *l, const struct problem_draft *draft,
+                       uint64_t overdue_ms);
 /* Returns the age of that doubt, also in the look that ends it; 0: there is none. */
 uint64_t outage_doubt_ms(const struct look *l, const struct problem_draft *draft);
 /* Notes that the subject of the draft is not up, and sets the draft's times. */

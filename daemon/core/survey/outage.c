@@ -136,14 +136,14 @@ void outage_begin_look(struct look *l)
     l->blind_ms = blind_ms - min_u64(blind_ms, led_ms);
 }
 
-void outage_note_doubt(const struct look *l, const struct problem_draft *draft)
+void outage_note_doubt(const struct look *l, const struct problem_draft *draft, uint64_t overdue_ms)
 {
     const uint64_t key = keys_of(draft).doubted;
     uint64_t age_ms;
 
-    if (l->blind_ms > OUTAGE_SETTLE_MS || l->is_first ||
+    if (overdue_ms || l->blind_ms > OUTAGE_SETTLE_MS || l->is_first ||
         onsets_find(l->list->onsets, key, &age_ms)) {
-        (void)onsets_note(l->list->onsets, key, l->blind_ms, false);
+        (void)onsets_note(l->list->onsets, key, max_u64(overdue_ms, l->blind_ms), false);
     }
 }
 

@@ -168,6 +168,7 @@ static void note_renewals(struct node *n, const struct peer_leases *reply, struc
         if (n->config.api_url[0] && item->keep && item->remaining_ms &&
             state_lease(n->state, item->id)) {
             timers_set(renewed, item->id, n->now + item->remaining_ms);
+            stopwatches_hear(n, item->id);
         }
     }
 }

@@ -212,6 +212,17 @@ void stopwatches_applied(struct node *n)
     for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
         timers_remove(&n->stopwatches.renewed, id);
         timers_remove(&n->stopwatches.read, id);
+        stopwatches_hear(n, id);
+    }
+}
+
+/* The leader copies its replies only to members with an [api] port. */
+void stopwatches_hear(struct node *n, uint64_t id)
+{
+    if (n->config.api_url[0] && state_lease(n->state, id)) {
+        timers_set(&n->stopwatches.heard, id, n->stopwatches.clock);
+    } else {
+        timers_remove(&n->stopwatches.heard, id);
     }
 }
 
@@ -222,6 +233,7 @@ void stopwatches_clear(struct node *n)
     mem_free(w->starts);
     timers_clear(&w->renewed);
     timers_clear(&w->read);
+    timers_clear(&w->heard);
     free_restored(w);
     *w = (struct stopwatches){.clock = w->clock};
 }
@@ -229,4 +241,11 @@ void stopwatches_clear(struct node *n)
 bool node_lease_is_renewed(const struct node *n, const struct state_lease *lease)
 {
     return !stopwatch_of(n, lease);
+}
+
+mono_ms node_lease_idle_ms(const struct node *n, uint64_t id)
+{
+    const struct timer *heard = timers_find(&n->stopwatches.heard, id);
+
+    return heard ? n->stopwatches.clock - heard->at : 0;
 }

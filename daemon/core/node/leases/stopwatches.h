@@ -38,9 +38,10 @@ struct stopwatches {
     mono_ms clock;                  /* runs only while this node knows a leader */
     struct stopwatch_start *starts; /* by ascending index */
     uint32_t count, capacity;
-    struct timers renewed;       /* `at` is the index of the last logged renewal */
-    struct timers read;          /* `at` is 4 * `clock` - 5 * a logged reading, and may wrap */
-    uint64_t read_last;          /* the id of the last logged reading */
+    struct timers renewed; /* `at` is the index of the last logged renewal */
+    struct timers read;    /* `at` is 4 * `clock` - 5 * a logged reading, and may wrap */
+    struct timers heard;   /* `at` is `clock` at the last grant or renewal. Only for the views */
+    uint64_t read_last;    /* the id of the last logged reading */
     struct raft_entry *restored; /* the no-ops of the log, until the node starts */
     uint32_t restored_count, restored_capacity;
 };
@@ -50,6 +51,8 @@ void stopwatches_resume(struct node *n);             /* then, when the state is 
 void stopwatches_begin(struct node *n, mono_ms gap); /* a turn begins, so long after the last one */
 void stopwatches_on_noop(struct node *n, const struct raft_entry *e); /* when it is applied */
 void stopwatches_applied(struct node *n);                             /* after each command */
+/* Notes a grant or a renewal for node_lease_idle_ms(), if this node hears of all renewals. */
+void stopwatches_hear(struct node *n, uint64_t id);
 void stopwatches_clear(struct node *n);
 /* NULL: it does not run. The result borrows until the next entry is applied. */
 const struct stopwatch_start *stopwatch_of(const struct node *n, const struct state_lease *lease);

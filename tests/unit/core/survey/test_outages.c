@@ -350,6 +350,60 @@ static void a_holder_has_to_renew_after_a_time_without_a_leader(void **state)
     assert_stays_critical(20000);
 }
 
+static void open_port(raft_id id, struct node_config *c)
+{
+    (void)id;
+    c->api_url[0] = 'u';
+}
+
+/* As open_lock(), for a client of the [api] port that has only just got the lock. */
+static void open_etcd_lock(void **state)
+{
+    open_cluster(state);
+    w.rig->configure = open_port;
+    for (raft_id id = NODES; id > 0; id--) {
+        restart(id);
+        run(5000);
+    }
+    if (rig_leader(w.rig) != 1) {
+        (void)hand_over(w.rig, 1);
+    }
+    enter(1, 1);
+    w.listed = (struct application_list){.is_set = true, .count = 1, .names = {"a"}};
+}
+
+/* The new leader gives its lease another TTL. */
+static void a_hand_over_does_not_hide_a_frozen_holder(void **state)
+{
+    open_etcd_lock(state);
+    w.renewed = 1;
+    run(15000);
+    w.renewed = 0;
+    run(5000);
+    (void)hand_over(w.rig, 2);
+    assert_critical_within(3000, 6000);
+}
+
+static void an_election_does_not_hide_a_holder_that_has_never_renewed(void **state)
+{
+    open_etcd_lock(state);
+    run(7000);
+    restart(1);
+    assert_critical_within(2000, 7000);
+}
+
+static void a_holder_that_renews_late_is_up_under_a_new_leader(void **state)
+{
+    open_etcd_lock(state);
+    for (raft_id next = 2; next < 8; next++) {
+        run(8000);
+        (void)hand_over(w.rig, 1 + (next - 1) % NODES);
+        run(1000);
+        (void)succeeds(w.rig, renew(w.rig, 1, 1));
+    }
+    assert_int_equal(w.alarms, 0);
+}
+
 static void a_holder_that_outlasts_a_short_loss_of_the_quorum_is_up(void **state)
 {
     open_lock(state);
@@ -396,6 +450,9 @@ int main(void)
         rig_test(the_failed_checks_of_a_holder_are_a_part_of_the_delay),
         rig_test(holders_that_keep_crashing_are_one_outage),
         rig_test(a_holder_has_to_renew_after_a_time_without_a_leader),
+        rig_test(a_hand_over_does_not_hide_a_frozen_holder),
+        rig_test(an_election_does_not_hide_a_holder_that_has_never_renewed),
+        rig_test(a_holder_that_renews_late_is_up_under_a_new_leader),
         rig_test(a_holder_that_outlasts_a_short_loss_of_the_quorum_is_up),
         rig_test(a_member_that_returns_and_takes_over_raises_nothing),
         rig_test(a_new_holder_of_a_silent_member_does_not_end_an_outage),
