@@ -208,14 +208,20 @@ def choose(states: list[Json]) -> Json:
         if all(has_all_commits(state, other) for other in states):
             return state
     raise Refusal("No host is known to have all commits, because two hosts have been the primary of different "
-                  "histories.\nCopy the data directories. Then run this again with only the host whose rows you keep")
+                  f"histories. {max(states, key=commit_time)['host']} has the latest commit. After an ordinary "
+                  "fail-over, keep that history: the earlier primary has only commits that reached no replica in "
+                  "time.\nCopy the data directories. Then run this again without the hosts whose rows you give up")
+
+
+def commit_time(state: Json) -> str:
+    found = re.search(r"\d{4}-\d\d-\d\d [\d:.]+ UTC", state["commit"]["text"])
+    return found[0] if found else ""
 
 
 def describe(state: Json) -> str:
-    commit = re.search(r"\d{4}-\d\d-\d\d [\d:.]+ UTC", state["commit"]["text"])
     return (f"{state['host']} has timeline {state['end']['timeline']} up to {lsn_text(state['end']['lsn'])}, as "
             f"{'the primary' if state['was_primary'] else 'a replica'}"
-            + (f". Its last commit is of {commit[0]}" if commit else ""))
+            + (f". Its last commit is of {commit_time(state)}" if commit_time(state) else ""))
 
 
 # ---- Patroni's keys ----

@@ -181,6 +181,20 @@ def test_two_replicas_that_were_promoted_at_one_position(single, hosts, trio):
     assert_refuses("patroni-first.py", single[1], hosts, "bc", "No host is known to have all commits")
 
 
+def test_a_primary_that_has_crashed_with_a_commit_of_its_own(single, hosts, trio):
+    """It has not started since, so nothing has rewound it. Only the operator knows if that commit was confirmed."""
+    a, b, c = trio
+    b.stop()
+    c.stop()
+    a.commit()
+    a.stop("immediate")
+    b.start().promote()
+    b.commit()
+    b.stop()
+    assert_refuses("patroni-first.py", single[1], hosts, "abc", "b has the latest commit")
+    assert first_of(single[1], hosts, "cb") == "b"
+
+
 def test_a_file_of_a_timeline_that_a_rewind_has_left(single, hosts, trio):
     a, b, _ = trio
     a.stop()
