@@ -161,12 +161,13 @@ class Broker(Kind):
         arguments = f"{host.number} {host.address}:5679 lavinmq:{SECRET}@127.0.0.1:2379 {host.number}"
         host.edit(("#lease_cgroup = ", "lease_cgroup = "))
         write(host, {"raftd.service.d/lavinmq.conf": f"[Service]\nWatchdogSec={3 * SLOWDOWN:g}\n",
-                     f"{self.DATA}/.clustering_id": str(host.number),
                      "/etc/lavinmq/lavinmq.ini": f"[clustering]\nadvertised_uri = tcp://{host.address}:5679\n",
                      self.unit: f"[Unit]\n{order}\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
                                 f"ExecStart=/usr/bin/python3 /shared/lavinmq.py {arguments}\nStandardError=journal\n"
                                 f"ExecStop=sleep {self.CLOSE_S}\nEnvironment=LAVINMQ_DATADIR={self.DATA}\n"
                                 f"StandardOutput=append:/shared/lavinmq-{host}.log\n{ENABLED}"})
+        if not (host.root / self.DATA[1:] / ".clustering_id").exists():  # its time tells the age of the data
+            write(host, {f"{self.DATA}/.clustering_id": str(host.number)})
         install_check(host, "lavinmq")
 
     def clients(self) -> list[Client]:
