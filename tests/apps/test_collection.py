@@ -82,6 +82,9 @@ def test_a_host_gets_a_name_and_a_port(plan, host, name, address):
     ({"applications": {"a": "billing"}, "services": {"a": {"Environment": {"A": 1}}}}, "one line of text"),
     ({"applications": {"a": "billing"}, "checks": {"a": "x\ny"}}, "one line of text"),
     ({"applications": {"a": {"unit": "a.service"}}, "locks": {"a": {"ttl": "3s"}}}, "a lock of that name already"),
+    ({"locks": {"a": {"address": "10.0.0.9/24"}, "b": {"address": "10.0.0.9"}}}, "the locks have 10.0.0.9 twice"),
+    ({"applications": {"a": {"unit": "x"}}, "locks": {"b": {"unit": "x.service"}}}, "the locks have x.service twice"),
+    ({"applications": {"a": "billing"}, "locks": {"b": {"unit": "a"}}}, "the role's unit for the application a"),
     ({"locks": {"a": "address = 10.0.0.9"}}, "has to have keys and values"),
     ({"settings": {"election_timeout": "1s"}}, "raftd_settings.election_timeout has to have keys and values"),
     ({"package": "other*"}, "has no deb or archive for x86_64")])
@@ -96,14 +99,41 @@ def test_a_list_repeats_its_key(plan):
     assert own["locks"]["b"] == [["unit", "x.mount"], ["unit", "y.service"], ["force", "yes"]]
 
 
+def test_the_items_of_a_list_reach_the_program_as_they_are(plan):
+    own = plan(applications={"a": {"command": "x", "args": [True, "> ", "$A"],
+                                   "service": {"Environment": ["A=b c", "B=5%$"], "ReadWritePaths": "%S/x"}}})
+    assert own["applications"]["a"]["arguments"] == '-- x true "> " "$$A"'
+    assert own["applications"]["a"]["service"] == [["Environment", '"A=b c"'], ["Environment", '"B=5%%$"'],
+                                                   ["ReadWritePaths", "%S/x"]]
+
+
+def test_a_misspelt_variable_is_named():
+    known = ["raftd_locks", "raftd_name", "raftd_applications"]
+    assert FILTERS["misspelt"](["raftd_lock", "raftd_name", "raftd_version", "raftd_plan"], known) == [
+        "The role does not know raftd_lock. Did you mean raftd_locks?"]
+
+
+def test_a_lock_gets_no_unit_that_another_service_still_has(plan):
+    host = {"services": [{"kind": "lock", "name": "a", "is_enabled": True, "gated": ["x.service"]}]}
+    assert "cannot leave the lock a" in objections(plan(locks={"a": {}, "b": {"unit": "x"}}), host)
+    assert not objections(plan(locks={"a": {"state": "absent"}, "b": {"unit": "x"}}), host)
+    assert FILTERS["freed_units"](plan(locks={"a": {}}), host) == [{"name": "a", "units": ["x.service"]}]
+    assert FILTERS["freed_units"](plan(locks={"a": {"unit": "x"}}), host) == []
+    host = {"services": [{"kind": "application", "name": "x", "unit": "x.service", "is_enabled": True}]}
+    changed = plan(applications={"x": {"state": "absent"}}, locks={"x": {"unit": "x.service"}})
+    assert "the role's unit for the application x" in objections(changed, host)
+
+
 @pytest.mark.parametrize("kind", ["application", "lock"])
 def test_a_new_service_needs_the_end_of_one_that_the_inventory_lacks(plan, kind):
-    host = {"services": [{"kind": kind, "name": "old", "is_enabled": True}]}
+    host = {"services": [{"kind": kind, "name": "old", "unit": "old.service", "is_enabled": True}]}
     renamed = plan(applications={"new": "billing", "old": {"state": "absent"}})
     assert "both would be active" in objections(plan(applications={"new": "billing"}), host)
     assert "both would be active" in objections(plan(locks={"new": {}}), host)
     assert "cannot be stopped on web3" in objections(renamed, host, away=["web3"])
     assert not objections(renamed, host) and not objections(plan(), host)
+    host["services"][0]["is_enabled"] = False  # by a run that web3 has missed
+    assert "cannot be stopped on web3" in objections(plan(applications={"new": "billing"}), host, away=["web3"])
 
 
 def test_only_a_named_member_is_removed_while_it_answers(plan):

@@ -249,9 +249,9 @@ def one_of_three(c: Controller) -> None:
 
 
 def lists(c: Controller) -> None:
-    c.vars["raftd_services"] = {"billing": {"Environment": ["A=1", "B=2"]}}
+    c.vars["raftd_services"] = {"billing": {"Environment": ["A=1", "B=2 %h"]}}
     c.run()
-    expect(c.hosts[0].show("Environment", "billing") == "A=1 B=2", c.hosts[0].show("Environment", "billing"))
+    expect(c.hosts[0].show("Environment", "billing") == 'A=1 "B=2 %h"', "the unit has both variables")
 
 
 def wrong_listen(c: Controller) -> None:
@@ -276,6 +276,51 @@ def missed(c: Controller) -> None:
     c.run("--limit", "web1,web2", says="web3 missed this run")
     c.run()
     expect("missed this run or" not in "".join(re.findall('"msg".*', c.log().read_text())), "no host has missed it")
+    c.expect_rest()
+
+
+def two_runs(c: Controller) -> None:
+    """A rename in two runs, which web3 misses. It still has the old name."""
+    program = c.program("billing", c.versions["billing"])
+    c.vars["raftd_applications"] = {"billing": {"state": "absent"}}
+    c.hosts[2].end()
+    c.run(failures=2)
+    c.vars["raftd_applications"] = {"invoices": program}
+    expect(c.run(failures=2, says="billing cannot be stopped on web3") == 0, f"{c.log()}: a change before the refusal")
+    c.hosts[2].boot()
+    del c.vars["raftd_applications"]
+    c.run()
+
+
+def lock_typo(c: Controller) -> None:
+    """The mistake is in the successor of a lock. Then that lock gives up its unit."""
+    install_program(c, "vip")
+    c.vars["raftd_locks"] = {"vip": LOCK}
+    c.run()
+    c.vars["raftd_locks"] = {"vip": {"state": "absent"}, "front": LOCK | {"chek": "true"}}
+    c.run(failures=3)
+    await_address(c, units.ADDRESS)
+    c.vars["raftd_locks"] = {"vip": {"state": "absent"}, "front": LOCK}
+    c.run()
+    await_address(c, units.ADDRESS)
+    c.vars["raftd_locks"] = {"front": {"address": LOCK["address"]}}
+    c.apply()
+    for host in c.listed:
+        expect("raftd-lock" not in host.run("systemctl", "cat", "vip"), f"the lock still holds back vip on {host}")
+        expect(host.show("ActiveState", "vip") == "inactive", f"{host} runs vip")
+
+
+def own_unit(c: Controller) -> None:
+    """The operator has written a unit of that name. The new one has a misspelt setting."""
+    install_program(c, "report")
+    for host in c.listed:
+        host.unit("report.service", "[Service]\nExecStart=/bin/true\n")
+    c.vars["raftd_applications"] = {"billing": c.program("billing", c.versions["billing"]),
+                                    "report": {"command": "report", "service": {"ReadWritePath": "/srv"}}}
+    c.vars["raftd_lock"] = {}
+    c.run(says="Did you mean raftd_locks")
+    expect(re.search(r"systemd\s+ignores[^!]{,200}ReadWritePath", c.log().read_text()), f"{c.log()} has no warning")
+    expect("/bin/true" in c.hosts[0].run("cat", "/etc/systemd/system/report.service.before-raftd-role"), "no copy")
     c.expect_rest()
 
 
@@ -334,7 +379,8 @@ STORIES = {
     "new": Story(4, [form, first_deploy, change_lock, setting, deploy, bad_version, repeat, roll_back, worst_day,
                      remove_lock, add, remove, power_loss, rebuild, put_back]),
     "upgrade": Story(3, [by_hand, earlier_playbook, upgrade, older_package]),
-    "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed]),
+    "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed, two_runs, lock_typo,
+                          own_unit]),
     "addresses": Story(2, [addresses]),
     "two": Story(2, [two_hosts]),
     "manual": Story(3, [manual, other_kinds])}

@@ -1,4 +1,5 @@
 """The filters of the role. They turn the variables into a plan for each host, and find all reasons against a run."""
+import difflib
 import glob
 import hashlib
 import ipaddress
@@ -17,6 +18,7 @@ KEYS = {"file": ("args", "check", "service"), "command": ("args", "check", "serv
 PACKAGES = {"deb": r"raftd(?!-dbgsym).*\.deb|(?!raftd).*\.deb", "rpm": r".*\.rpm",
             "archive": r"(?!raftd-cluster-).*\.tar\.gz"}
 PROCESSORS = {"x86_64": "amd64|x86_64", "aarch64": "arm64|aarch64"}
+UNIT_TYPES = "service|socket|target|device|mount|automount|swap|timer|path|slice|scope"
 LISTED_MAX = 16  # names in a setting of [cluster]
 VARIABLES = {"application": "raftd_applications", "lock": "raftd_locks"}
 
@@ -50,9 +52,9 @@ def lines(settings: Any, where: str) -> Lines:
 
 # ---- The member ----
 
-def is_address(word: str) -> bool:
+def is_address(name: str) -> bool:
     try:
-        return bool(ipaddress.ip_address(word.strip("[]")))
+        return bool(ipaddress.ip_address(name.strip("[]")))
     except ValueError:
         return False
 
@@ -114,17 +116,31 @@ def source_of(settings: Json, where: str) -> str:
     return sources[0]
 
 
+def word(value: Any, where: str) -> str:
+    """An item of a list reaches the program as it is written."""
+    line = text(value, where)
+    return str(value).lower() if isinstance(value, bool) else value.strip("\n") if isinstance(value, str) else line
+
+
 def words(value: Any, where: str) -> list[str]:
     try:
-        return [text(each, where) for each in value] if is_list(value) else shlex.split(text(value, where))
+        return [word(each, where) for each in value] if is_list(value) else shlex.split(text(value, where))
     except ValueError as error:
         raise Mistake(f"{where}: {error}: {value}") from error
 
 
-def for_systemd(word: str) -> str:
-    """Quotes one argument of ExecStart."""
-    word = word.replace("%", "%%").replace("$", "$$")
-    return word if re.fullmatch(r"[\w/.,:=@+-]+", word) else '"' + re.sub(r'(["\\])', r"\\\1", word) + '"'
+def for_systemd(item: str) -> str:
+    """Quotes one word of a unit's setting."""
+    item = item.replace("%", "%%")
+    return item if re.fullmatch(r"[\w/.,:=@+-]+", item) else '"' + re.sub(r'(["\\])', r"\\\1", item) + '"'
+
+
+def service_lines(given: Any, where: str) -> Lines:
+    """Each item of a list under Environment is one variable, as it is written. All else is in systemd's notation."""
+    settings = mapping(given, where)
+    if is_list(variables := settings.get("Environment")):
+        settings["Environment"] = [*map(for_systemd, words(variables, f"{where}.Environment"))]
+    return lines(settings, where)
 
 
 def application(name: str, where: str, settings: Json, directories: list[str]) -> Json:
@@ -139,8 +155,30 @@ def application(name: str, where: str, settings: Json, directories: list[str]) -
             command = [f"/opt/{name}/{hashlib.sha1(content.read(), usedforsecurity=False).hexdigest()}/{name}"]
     check = text(settings.get("check"), f"{where}.check")
     arguments = [*(["--check", check] if check else []), "--", *command, *words(settings.get("args"), f"{where}.args")]
-    return {"file": file, "program": command[0], "arguments": " ".join(map(for_systemd, arguments)),
-            "service": lines(settings.get("service"), f"{where}.service")}
+    return {"file": file, "program": command[0], "arguments": " ".join(map(for_systemd, arguments)).replace("$", "$$"),
+            "service": service_lines(settings.get("service"), f"{where}.service")}
+
+
+def repeated(values: Iterable[str]) -> list[str]:
+    every = [*values]
+    return sorted({value for value in every if every.count(value) > 1})
+
+
+def units_of(locks: Iterable[Lines]) -> list[str]:
+    """As for systemctl, a name without a type is that of a service."""
+    names = (value for each in locks for key, value in each if key == "unit")
+    return [name if re.search(rf"\.({UNIT_TYPES})$", name) else f"{name}.service" for name in names]
+
+
+def check_locks(locks: dict[str, Lines], applications: Iterable[str]) -> None:
+    """Two owners could put one unit or address on different hosts, and it would then work on neither."""
+    units = units_of(locks.values())
+    addresses = [re.sub(r"/\d+", "", value) for each in locks.values() for key, value in each if key == "address"]
+    for each in repeated([*units, *addresses]):
+        raise Mistake(f"the locks have {each} twice. Keep it in one lock")
+    for name in (name for name in applications if f"{name}.service" in units):
+        raise Mistake(f"a lock has {name}.service, but that is the role's unit for the application {name}, which "
+                      "follows the leader. To run the program under a lock, install a unit with another name for it")
 
 
 def services_of(given: Json) -> Json:
@@ -158,8 +196,9 @@ def services_of(given: Json) -> Json:
                 raise Mistake(f"{where}: the application {name} has a unit, so it has a lock of that name already")
             else:
                 locks[name] = lines(settings, where)
+    check_locks(locks, applications)
     needs = {"programs": [each["program"] for each in applications.values() if not each["file"]],
-             "units": [value for each in locks.values() for key, value in each if key == "unit"]}
+             "units": units_of(locks.values())}
     return {"applications": applications, "locks": locks, "absent": absent, "needs": needs}
 
 
@@ -173,6 +212,12 @@ def plan(given: Json) -> Json:
                 "packages": [path for pattern in patterns for path in find(str(pattern), given["directories"])]}
     except Mistake as error:
         return {"mistake": str(error)}
+
+
+def misspelt(names: Iterable[str], known: Sequence[str]) -> list[str]:
+    """Returns a hint for each name that is nearly one of the role's variables."""
+    pairs = ((name, difflib.get_close_matches(name, known, 1, 0.92)) for name in names if name not in known)
+    return [f"The role does not know {name}. Did you mean {close[0]}?" for name, close in pairs if close]
 
 
 def with_lists(settings: dict[str, Lines], applications: Sequence[Any], locks: Sequence[Any],
@@ -212,8 +257,35 @@ def leftovers(own: Json, host: Json) -> list[Json]:
             if each["name"] not in own[f"{each['kind']}s"]]
 
 
+def freed_units(own: Json, host: Json) -> list[Json]:
+    """Returns each lock of the plan that still holds back units which it no longer has, with those units."""
+    kept = {name: {*units_of([settings])} for name, settings in own["locks"].items()}
+    locks = ({"name": each["name"], "units": sorted({*each["gated"]} - kept[each["name"]])}
+             for each in host["services"] if each["kind"] == "lock" and each["name"] in kept)
+    return [lock for lock in locks if lock["units"]]
+
+
+def checked_as(lock: str, own: Json, host: Json) -> str:
+    """Returns the name under which raftctl checks the file of a lock. raftctl refuses a unit that another lock has, so
+    a lock that takes over the units of an absent lock is checked under the absent lock's name."""
+    units = {*units_of([own["locks"][lock]])}
+    return next((old["name"] for old in leftovers(own, host) if old["is_absent"] and units & {*old["gated"]}), lock)
+
+
+def objections_of_units(own: Json, host: Json) -> Iterator[str]:
+    """A lock cannot have a unit that this run deletes, or that another lock still holds back."""
+    wanted = {*own["needs"]["units"]}
+    for old in (each for each in leftovers(own, host) if each["kind"] == "application" and each["unit"] in wanted):
+        yield (f"a lock has {old['unit']}, but that is the role's unit for the application {old['name']}. To run the "
+               "program under a lock, install a unit with another name for it")
+    for lock in freed_units(own, host):
+        yield from (f"{unit} cannot leave the lock {lock['name']} and enter another one in the same run. Run the role "
+                    "once with that unit in no lock" for unit in lock["units"] if unit in wanted)
+
+
 def objections_of_host(own: Json, host: Json, away: Sequence[str]) -> Iterator[str]:
-    """A new service may be an old one with another name, and raftd would let both be active."""
+    """A new service may be an old one with another name, and raftd would let both be active. The role keeps the files
+    of a stopped service while a host is away, so a later run still finds it."""
     present = {(each["kind"], each["name"]) for each in host["services"] if each["is_enabled"]}
     new = ", ".join(name for kind in VARIABLES for name in own[f"{kind}s"] if (kind, name) not in present)
     for old in leftovers(own, host) if new else []:
@@ -221,9 +293,10 @@ def objections_of_host(own: Json, host: Json, away: Sequence[str]) -> Iterator[s
             yield (f"{new} is new, and the {old['kind']} {old['name']} still runs, which the inventory lacks. If one "
                    f"replaces the other, both would be active. Set {VARIABLES[old['kind']]}.{old['name']} to "
                    "{state: absent}, or list it again")
-        elif old["is_enabled"] and away:
+        elif away:
             yield (f"{new} is new, and {old['name']} cannot be stopped on {', '.join(away)}, so both could be active. "
                    "Run this when all hosts of the group are reachable, without --limit")
+    yield from objections_of_units(own, host)
     yield from (f"the host has no {what}. Install that first" for what in host["lacks"])
     yield from filter(None, [package(own, host).get("mistake")])
 
@@ -235,11 +308,6 @@ def strangers(hosts: Mapping[str, Json], names: Sequence[str]) -> list[Json]:
                        default={"members": []})
     ids = {status["node"]["id"] for status in statuses}
     return [each for each in newest["members"] if each["name"] not in names and each["id"] not in ids]
-
-
-def repeated(values: Iterable[str]) -> list[str]:
-    every = [*values]
-    return sorted({value for value in every if every.count(value) > 1})
 
 
 def objections_of_group(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> Iterator[str]:
@@ -270,6 +338,6 @@ def objections(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        functions: list[Callable[..., Any]] = [leftovers, member_names, objections, package, plan, strangers,
-                                               with_lists]
+        functions: list[Callable[..., Any]] = [checked_as, freed_units, leftovers, member_names, misspelt, objections,
+                                               package, plan, strangers, with_lists]
         return {each.__name__: each for each in functions}

@@ -17,6 +17,8 @@ options:
   needs: {description: The programs and the units that the host has to have, type: dict, default: {}}
 """
 
+GATES = ("/etc/systemd/system.attached", "/usr/local/lib/systemd/system")
+
 
 def succeeds(module: Any, *words: str) -> bool:
     return bool(module.get_bin_path(words[0])) and module.run_command(list(words))[0] == 0
@@ -39,6 +41,19 @@ def failed_here(status: Json) -> List[str]:
             and any(loss["member"] == own and loss["cause"] == "failed" for loss in each["losses"])]
 
 
+def gated_units(lock: str) -> List[str]:
+    """Returns the units that may start on this host only while it holds the lock."""
+    return [name[:-len(".d")] for place in GATES for name in names_in(place)
+            if os.path.exists(f"{place}/{name}/zz-raftd-lock@{lock}.conf")]
+
+
+def warn_of_settings(module: Any, path: str) -> None:
+    """systemd ignores a setting that it does not understand, and says so only in the journal."""
+    said = module.run_command(["systemd-analyze", "verify", "--man=no", path])[2]
+    for line in (line for line in said.splitlines() if line.startswith(f"{path}:")):
+        module.warn(f"systemd ignores a part of the key service: {line}")
+
+
 def own_services(module: Any, status: Json) -> Iterator[Json]:
     """Yields the applications and locks that the role has set up here."""
     locks = [name[:-len(".next")] for name in names_in(LOCKS) if name.endswith(".next")]
@@ -46,8 +61,12 @@ def own_services(module: Any, status: Json) -> Iterator[Json]:
         coming = read(each["next"]) or ""
         if "raftctl exec --name" in coming or coming.startswith(LOCK_HEAD):
             states = [succeeds(module, "systemctl", question, each["unit"]) for question in ("is-enabled", "is-active")]
+            if each["kind"] == "application" and read(each["file"]) != coming:
+                warn_of_settings(module, each["next"])
             yield {**each, "is_enabled": any(states), "runs": all(states),
                    "is_stale": read(each["file"]) not in (None, coming),
+                   "is_foreign": "Ansible managed" not in (read(each["file"]) or "Ansible managed"),
+                   "gated": gated_units(each["name"]) if each["kind"] == "lock" else [],
                    "has_failed": each["kind"] == "application" and each["name"] in failed_here(status)}
 
 

@@ -42,12 +42,18 @@ def attempt(module: Any, command: List[str]) -> Tuple[int, str, Set[Optional[int
 
 
 def take_turn(module: Any, command: List[str]) -> Tuple[int, str]:
+    """After Ctrl-C, the turn of the earlier run goes on. raftctl refuses a second one with the code `conflict`."""
     first_seen: Dict[Optional[int], float] = {}
+    patient_until = time.monotonic() + module.params["patience"]
     while True:
         status, output, holders = attempt(module, command)
         busy = [each for each in holders if each in module.params["others"]
                 and first_seen.setdefault(each, time.monotonic()) + TURN_S > time.monotonic()]
-        if status != EXIT_TIMEOUT or not busy:
+        if busy:
+            patient_until = time.monotonic() + module.params["patience"]
+        waits = status == EXIT_TIMEOUT and busy
+        follows = status and output.startswith("raftctl: maintain: conflict:") and time.monotonic() < patient_until
+        if not waits and not follows:
             return status, output
 
 

@@ -4,6 +4,12 @@
     msg: "{{ inventory_hostname }} is not in the group {{ raftd_group }}. Set raftd_group to the group that has all members."
   when: raftd_group not in group_names + ['all']
 
+- name: Name the variables that look misspelt
+  ansible.builtin.debug: {msg: "{{ item }}"}
+  loop: >-
+    {{ hostvars[inventory_hostname].keys() | raftd.cluster.misspelt(lookup('file', role_path ~ '/defaults/main.yml') | from_yaml | list) }}
+  run_once: true
+
 - name: Read the variables
   vars:
     raftd_given:

@@ -33,4 +33,5 @@
         {% endif %}
       loop: "{{ raftd_absent }}"
       loop_control: {label: "{{ item.name }}"}
+      when: not raftd_away # such a host may still run the service, and these files are the only sign of that
       changed_when: true

@@ -3,10 +3,6 @@
   ansible.builtin.include_tasks: {file: configure.yml, apply: {tags: [raftd_services]}}
   when: raftd_inviter is not defined
 
-- name: Remove the services that are absent
-  ansible.builtin.include_tasks: {file: remove.yml, apply: {tags: [raftd_services]}}
-  when: raftd_plan | raftd.cluster.leftovers(raftd_host) | length > 0
-
 - name: Make the directories of the applications
   ansible.builtin.file:
     path: "{{ item.value.program | dirname if item.value.file else '/opt/' ~ item.key }}"
@@ -31,12 +27,22 @@
     src: lock.conf.j2
     dest: /etc/raftd/locks/{{ item.key }}.next
     mode: "0644"
-    validate: raftctl lock {{ item.key }} --config %s --dry-run
+    validate: raftctl lock {{ item.key if raftd_away else item.key | raftd.cluster.checked_as(raftd_plan, raftd_host) }} --config %s --dry-run
   loop: "{{ raftd_plan.locks | dict2items }}"
   loop_control: {label: "{{ item.key }}"}
 
+# This comes after all steps that can refuse a new service, so that a mistake in it does not end the old one.
+- name: Remove the services that are absent
+  ansible.builtin.include_tasks: {file: remove.yml, apply: {tags: [raftd_services]}}
+  when: raftd_plan | raftd.cluster.leftovers(raftd_host) | length > 0
+
 - name: Look at the services
   raftd.cluster.look:
+
+- name: Keep a copy of each file that the role has not written, and will replace
+  ansible.builtin.copy: {src: "{{ item.file }}", dest: "{{ item.file }}.before-raftd-role", remote_src: true, mode: preserve}
+  loop: "{{ raftd_services_here | selectattr('is_foreign') | list }}"
+  loop_control: {label: "{{ item.file }}.before-raftd-role"}
 
 # A service that does not run needs no turn, so it starts with its next file.
 - name: Start the services

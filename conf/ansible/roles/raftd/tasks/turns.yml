@@ -47,3 +47,16 @@
     patience: "{{ raftd_patience }}"
     force: "{{ raftd_force }}"
   when: raftd_restarts_itself or raftd_stale | length > 0
+
+# As in remove.yml, an enabled unit would start on all hosts. raftctl refuses until all hosts are back in the queue.
+- name: Free the units that have left a lock
+  ansible.builtin.shell: |
+    set -e
+    systemctl disable {{ item.units | map('quote') | join(' ') }} || true
+    raftctl lock {{ item.name }} --free-units
+  loop: "{{ raftd_plan | raftd.cluster.freed_units(raftd_host) }}"
+  loop_control: {label: "{{ item.units | join(', ') }}"}
+  when: not raftd_away
+  register: raftd_freed
+  until: raftd_freed.rc | default(0) == 0
+  changed_when: true
