@@ -47,7 +47,8 @@ const struct option ctl_options[OPT_COUNT] = {
                   "the lock that the command, or its --fence, refers to"},
     [OPT_VALUE] =
         {"value", 0, OPTION_TEXT, "V", 0, 0, NULL,
-         "what holder shows, such as an address (default: --address, or this host's name)",
+         "the value that raftctl holder shows, such as an address (default: --address, or this "
+         "host's name)",
          KEY_LIVE},
     [OPT_WATCH] = {"watch", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "also print each change, until interrupted"},
@@ -72,7 +73,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_CLIENTS] = {"clients", 0, OPTION_NUMBER, "N", 1, 10000, NULL,
                      "clients, each with one request open at a time (default 1)"},
     [OPT_CONNECTIONS] = {"connections", 0, OPTION_NUMBER, "C", 1, 200, NULL,
-                         "connections the clients share (default: as clients, at most 8)"},
+                         "connections the clients share (default: one for each client, at most 8)"},
     [OPT_SIZE] = {"size", 0, OPTION_SIZE, "B", 0, STATE_VALUE_MAX, NULL,
                   "bytes per value, as in 128 or 4K (default 128)"},
     [OPT_DURATION] = {"duration", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
@@ -86,7 +87,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_DATA_DIR] = {"data-dir", 0, OPTION_TEXT, "D", 0, 0, NULL,
                       "the data directory (default: data_dir of the configuration)"},
     [OPT_LEARNER] = {"learner", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                     "keep it a learner, which has all data and no vote"},
+                     "the new node stays a learner, which has all data and no vote"},
     [OPT_NO_WAIT] = {"no-wait", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                      "return when the change has begun"},
     [OPT_IF_LEADER] = {"if-leader", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -99,14 +100,15 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_MEMBERS] = {"members", 0, OPTION_TEXT, "ID[@HOST:PORT][,...]", 0, 0, NULL,
                      "the remaining members of the cluster, which all become voters"},
     [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N|short", 1, INT64_MAX, revision_choices,
-                      "continue with this revision; short: one of at most 14 digits, for APISIX "
-                      "(default: the microseconds since 1970)"},
+                      "continue with this revision; short: a revision of at most 14 digits, for "
+                      "APISIX (default: the microseconds since 1970)"},
     [OPT_TERM] = {"term", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
                   "continue with this term (default: the hundredths of a second since 1970)"},
     [OPT_ID] = {"id", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
                 "the id of the node (default: as configured, or as in the backup)"},
     [OPT_ADDRESS] = {"address", 0, OPTION_TEXT, "HOST:PORT", 0, 0, NULL,
-                     "the address that other members connect to (default: as for --id)"},
+                     "the address that other members connect to (default: as configured, or as "
+                     "in the backup)"},
     [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
                       "a floating address, which this host has only while it holds the lock; "
                       "can be repeated. 'dev IF' and 'label LABEL' may follow it",
@@ -124,20 +126,23 @@ const struct option ctl_options[OPT_COUNT] = {
                          "(default: never)",
                          KEY_LIVE},
     [OPT_ATTACH] = {"attach", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
-                    "calls a provider: SCRIPT where prints here or elsewhere, and SCRIPT move "
-                    "routes the address to this host",
+                    "a script for an address that a cloud provider routes. 'SCRIPT where' prints "
+                    "here or elsewhere, and 'SCRIPT move' routes the address to this host",
                     KEY_FIXED, SCRIPT_WITH_ARGUMENTS},
     [OPT_ATTACH_INTERVAL] = {"attach-interval", 0, OPTION_DURATION, "D", 100, DAY_MS, NULL,
-                             "time between two calls of SCRIPT where (default 30s)", KEY_LIVE},
+                             "time between two calls of 'SCRIPT where' of --attach (default 30s)",
+                             KEY_LIVE},
     [OPT_ATTACH_TIMEOUT] = {"attach-timeout", 0, OPTION_DURATION, "D", 100, DAY_MS, NULL,
-                            "time for the address to arrive; one call may take a third of it "
-                            "(default 1m)",
+                            "time for the provider to route the address to this host; one call "
+                            "of --attach may take a third of that time (default 1m)",
                             KEY_LIVE},
     [OPT_READY] = {"ready", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                    "this host is in the lock's queue only while this shell command exits with 0",
                    KEY_LIVE, SCRIPT_PLAIN},
     [OPT_NOTIFY] = {"notify", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
-                    "gets keepalived's arguments: INSTANCE, the name, and MASTER, BACKUP or FAULT",
+                    "a script that runs when the role of this host changes. It gets keepalived's "
+                    "three arguments: the word INSTANCE, the lock's name, and MASTER, BACKUP or "
+                    "FAULT",
                     KEY_LIVE, SCRIPT_WITH_ARGUMENTS},
     [OPT_NOTIFY_TIMEOUT] = {"notify-timeout", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
                             "--notify is ended if it runs longer (default 30s; 0s: no limit)",
@@ -147,14 +152,15 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_LOCK_FILE] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
                        "read options from this file, with lines such as: ttl = 10s"},
     [OPT_DRY_RUN] = {"dry-run", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                     "show what it would move, wait for or refuse, and change nothing"},
+                     "show what the command would move, wait for or refuse, and change nothing"},
     [OPT_CLEAN_UP] =
         {"clean-up", 0, OPTION_FLAG, NULL, 0, 0, NULL,
          "for ExecStopPost= of raftd-lock@.service: end what a killed raftctl has left"},
     [OPT_RELOAD] = {"reload", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                    "for ExecReload= of raftd-lock@.service: apply the changes of its file"},
+                    "for ExecReload= of raftd-lock@.service: apply the changes of the lock's file"},
     [OPT_FREE_UNITS] = {"free-units", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                        "let the units that the lock no longer has start on this host again"},
+                        "after you have taken units out of the lock: let them start on this host "
+                        "again"},
     [OPT_HOOK] = {"hook", 0, OPTION_TEXT, "DIR|CMD", 0, 0, NULL,
                   "a directory whose executable files run in the order of their names, or one "
                   "executable file; they get no arguments"},
@@ -165,7 +171,8 @@ const struct option ctl_options[OPT_COUNT] = {
                           "give up if CMD cannot start by then (default: never; 0: try once)",
                           KEY_FIXED},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
-                   "time from SIGTERM to SIGKILL, less if a lease or claim ends (default 2s)",
+                   "time from SIGTERM to SIGKILL (default 2s); shorter if the lease or claim "
+                   "would expire first",
                    KEY_LIVE},
     [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                    "a shell command that exits with 0 while CMD works", KEY_LIVE, SCRIPT_PLAIN},
@@ -177,12 +184,14 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_CHECK_FAILURES] = {"check-failures", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
                             "stop CMD after N failed checks in a row (default 3)", KEY_LIVE},
     [OPT_CHECK_START] = {"check-start", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
-                         "failures count after the first success, or after this time (default 1m)",
+                         "time for CMD to start: failed checks count only after the first "
+                         "success, or after this time (default 1m)",
                          KEY_LIVE},
     [OPT_REBOOT] = {"reboot", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                     "run systemctl reboot, after CMD if there is one"},
     [OPT_RELEASE] = {"release", 0, OPTION_TEXT, "MEMBER", 0, 0, NULL,
-                     "only take the permit from a member that will not return soon"},
+                     "start no maintenance, but take the permit away from MEMBER, if that member "
+                     "will not return soon"},
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
                        "exit 0 if the cluster works and tolerates N more failures"},
     [OPT_PLUGIN] = {"plugin", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -190,7 +199,8 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_EVERY] = {"every", 0, OPTION_DURATION, "D", ADMIN_EVERY_MS_MIN, ADMIN_EVERY_MS_MAX, NULL,
                    "the length of a period, as in 15m, 24h, 7d or month"},
     [OPT_RETRY] = {"retry", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                   "a run that failed or whose host died does not count"},
+                   "a run that failed or whose host died does not count, so another host may run "
+                   "CMD in the same period"},
     [OPT_FORGET] = {"forget", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                     "delete the record of the last run"},
     [OPT_STOP] = {"stop", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -222,7 +232,8 @@ const struct option ctl_options[OPT_COUNT] = {
 };
 #pragma GCC diagnostic pop
 
-#define DESPITE_CALLS "make the cluster although members of another one call this host"
+#define DESPITE_CALLS                                                                              \
+    "make the cluster although members of another cluster still try to connect to this host"
 
 /* Options that mean something else for one command. */
 static const struct {
@@ -233,17 +244,25 @@ static const struct {
     {"lock", OPT_DRY_RUN, "show and check the options and the file, and take no lock"},
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
     {"lock", OPT_CHECK_START,
-     "failures count after the first success, or after this time (default 1m). If it is given, "
-     "it also limits the start of the units"},
+     "time for the service to start: failed checks count only after the first success, or after "
+     "this time (default 1m). If you give this option, the units also have to start within this "
+     "time"},
     {"lock", OPT_TTL, "how long a host that has failed keeps the lock (default 10s)"},
     {"once", OPT_TTL, "how long a host that has failed keeps the job's lock (default 10s)"},
+    {"exec", OPT_GRACE,
+     "time from SIGTERM to SIGKILL (default 2s). If raftd or the majority of the voters is "
+     "silent, the claim expires, and CMD has at most a tenth of the claim: 40ms by default"},
     {"drain", OPT_FORCE, "also stop the holders that have no standby"},
-    {"evict", OPT_FORCE, "also a stuck holder, whose units then run beside the next one"},
+    {"evict", OPT_FORCE,
+     "also evict a holder that cannot stop its units. They then run beside "
+     "those of the next holder"},
     {"evict", OPT_FENCE, "only while the holder has the fence N"},
     {"step-down", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"transfer", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"report", OPT_UNIT, "also the whole journal of this unit; can be repeated"},
-    {"backup", OPT_FORGET, "without FILE: this member makes no more backups, so end their warning"},
+    {"backup", OPT_FORGET,
+     "without FILE: end the warning about this member's backups, when you no longer make "
+     "backups here"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"init", OPT_FORCE, DESPITE_CALLS},
     {"bootstrap", OPT_FORCE, DESPITE_CALLS},
@@ -252,17 +271,24 @@ static const struct {
      "with --replace: remove OLD after a short silence, and even if too few voters would answer"},
     {"join", OPT_FORCE,
      "go on if this host lacks the invited address, if no member answers, if a renewed "
-     "certificate has fewer names, or if another member lacks the step before"},
+     "certificate has fewer names, or if another member has not done the previous step of a "
+     "change of the authority"},
     {"new-authority", OPT_FORCE,
-     "also if a change is not finished, or a member is older than 0.6.0"},
+     "go on even if an earlier change of the authority is not finished, or a member is older "
+     "than 0.6.0"},
     {"new-authority", OPT_NAME, "the name of the cluster, if it has none yet"},
     {"maintain", OPT_CHECK,
      "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},
-    {"maintain", OPT_WAIT_TIMEOUT, "give up if it cannot begin by then (default: never)"},
+    {"maintain", OPT_WAIT_TIMEOUT,
+     "give up if the maintenance cannot begin by then (default: "
+     "never)"},
     {"maintain", OPT_FORCE,
-     "warn of obstacles and go on. It still waits for the permit and for jobs"},
+     "warn of obstacles and go on. The command still waits for the permit, and for the jobs of "
+     "raftctl once"},
     {"maintain", OPT_CLEAN_UP, "for raftd-maintain.service: end the maintenance after a boot"},
-    {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
+    {"once", OPT_VALUE,
+     "the name of this host in the record of the last run (default: this "
+     "host's name)"},
     {"once", OPT_WAIT_TIMEOUT,
      "the longest wait for another run or holder (default and limit: one period, at least 30s)"},
 };

@@ -17,10 +17,10 @@
 /* clang-format off */
 const struct option option_table[OPTIONS] = {
     {"node", "id", "",
-     "Number of this node, 1..4294967295. Each node of a cluster has its own number. "
-     "It cannot be changed while the node is in a cluster. A node with empty data may be added "
-     "with the number of a removed node. Default: the number in the data directory or in the "
-     "certificate. Required if neither has one.",
+     "Number of this node, 1..4294967295. Each node of a cluster has its own number. It cannot "
+     "be changed while the node is in a cluster. A node with empty data may be added with the "
+     "number of a removed node. Default: the number in the data directory or in the certificate. "
+     "Required if neither has a number.",
      1, UINT32_MAX, FIELD(node_id), OPTION_ID, 0},
     {"node", "name", "",
      "Name of this node in messages and status. Default: the host name.",
@@ -42,9 +42,10 @@ const struct option option_table[OPTIONS] = {
      "example amqp://10.0.0.1:5672. raftd does not interpret it.",
      0, 0, FIELD(uri), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_SECRET},
     {"node", "priority", "100",
-     "Among voters that suit the applications equally, the one with the highest number leads. The "
-     "leadership returns to that voter when it has been steady for 30s. A voter with 0 leads only "
-     "while no other one can.",
+     "If several voters can run the applications equally well, the voter with the highest "
+     "priority leads. After a failure, the leadership returns to that voter when it has answered "
+     "the leader for 30s without a break. A voter with the priority 0 leads only while no other "
+     "voter can lead and run the same services.",
      0, 1000000, FIELD(priority), OPTION_COUNT, OPTION_RELOADABLE},
     {"node", "site", "",
      "Name of the room or data center of this host. If the loss of one site would end the quorum, "
@@ -64,21 +65,23 @@ const struct option option_table[OPTIONS] = {
     {"cluster", "applications", "",
      "Names of the applications that the leadership follows, such as billing, mail: at most 16, "
      "and the same on all nodes. If one of them runs nowhere, the cluster is degraded. Other "
-     "applications still run on the leader, but do not move the leadership. With none, it follows "
-     "no application. Default: it follows all.",
+     "applications still run on the leader, but do not move the leadership. With the value none, "
+     "the leadership follows no application. Default: it follows all applications.",
      0, 0, FIELD(applications), OPTION_NAMES, OPTION_EMPTY_OK | OPTION_RELOADABLE},
     {"cluster", "locks", "",
-     "Names of the locks whose services have to be up, such as db, vip: at most 16, and the same on "
-     "all nodes. If one of them is down for 10s, also after a stop, the cluster is degraded.",
+     "Names of the locks whose services have to be up, such as db, vip: at most 16, and the same "
+     "on all nodes. If one of these services is down for 10s, the cluster is degraded, even if "
+     "you have stopped the service on purpose.",
      0, 0, FIELD(locks), OPTION_LOCKS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"raft", "heartbeat_interval", "100ms",
      "Time between two heartbeats of the leader.",
      MS(5), MINUTES(1), FIELD(heartbeat_ms), OPTION_DURATION, 0},
     {"raft", "election_timeout", "500ms",
-     "T: a follower that gets no message from a leader for just over T stands for election. At "
-     "least 3 x heartbeat_interval, and the same on all nodes. Leases last at most 0.8 T. If "
-     "disks or links are slow, votes get more time, up to 30 s or T.",
+     "A follower that gets no message from a leader for just over this time, T, stands for "
+     "election. At least 3 x heartbeat_interval, and the same on all nodes. The lease of a "
+     "leader lasts at most 0.8 T. If disks or links are so slow that a vote takes longer than T, "
+     "a candidate waits longer for the votes: up to 30 s, or T if that is longer.",
      MS(20), MINUTES(10), FIELD(election_timeout_ms), OPTION_DURATION, 0},
     {"raft", "shutdown_transfer_timeout", "5s",
      "How long a stopping node may take to hand over its leadership and to answer open requests. "
@@ -92,9 +95,9 @@ const struct option option_table[OPTIONS] = {
      MIB(1), GIB(16384), FIELD(map_size), OPTION_SIZE, 0},
     {"storage", "log_keep_entries", "10000",
      "Number of applied entries that stay in the log, so that a slow follower can catch up from "
-     "the log and needs no copy of the whole state. The leader keeps up to 10 times as many "
-     "for a member that is down. If a member that answers needs more, more "
-     "are kept: up to 8 times log_keep_bytes, and at least 64 MiB.",
+     "the log and needs no copy of the whole state. The leader keeps up to 10 times as many for "
+     "a member that is down. If a member answers and still needs older entries, these are kept "
+     "too. The limit for them is 8 times log_keep_bytes, and at least 64 MiB.",
      1, 1000000000, FIELD(log_keep_entries), OPTION_COUNT, 0},
     {"storage", "log_keep_bytes", "64M",
      "Limit in bytes for the entries that log_keep_entries keeps.",
@@ -102,16 +105,16 @@ const struct option option_table[OPTIONS] = {
     {"storage", "stall_timeout", "2s",
      "A leader gives up leadership if its disk does not finish a log commit in this time, or if "
      "nothing is committed in this time although a majority answers. On disks that are always "
-     "slow it waits longer.",
+     "slow, the leader waits longer.",
      MS(100), MINUTES(10), FIELD(stall_timeout_ms), OPTION_DURATION, OPTION_RELOADABLE},
     {"storage", "state_max_bytes", "256M",
-     "Quota of the replicated state, which is kept in memory. Above it, writes that need more "
-     "space are refused with no_space; deletes work, and another eighth is kept for locks and leases. The same on all nodes.",
+     "Quota of the replicated state, which is kept in memory. Above the quota, writes that need "
+     "more space are refused with no_space, but deletes work. Locks and leases may exceed the "
+     "quota by an eighth. The same on all nodes.",
      KIB(4), GIB(64), FIELD(state_max_bytes), OPTION_SIZE, 0},
     {"storage", "history_bytes", "16M",
-     "Memory for the latest changes of keys. A watch that "
-     "falls further behind is cancelled. A clean stop saves up to 256 MiB of them for the next "
-     "start.",
+     "Memory for the latest changes of keys. A watch that needs an older change is cancelled. A "
+     "clean stop saves up to 256 MiB of these changes for the next start.",
      KIB(4), GIB(64), FIELD(history_bytes), OPTION_SIZE, 0},
 
     {"admin", "socket", "/run/raftd/raftd.sock",
@@ -127,38 +130,43 @@ const struct option option_table[OPTIONS] = {
      "If the group is missing, raftd looks for it again every 3 s.",
      0, 0, FIELD(admin_group), OPTION_TEXT, OPTION_EMPTY_OK},
     {"admin", "max_sidecars", "4096",
-     "Number of clients that may stay on the socket, such as raftctl lock, exec, once, follow and "
-     "watch. Other commands have 256 further connections. A user without rights may have half. "
-     "The limit is lower if raftd cannot open four files for each; raftctl status --json has it.",
+     "Number of sidecars: clients that stay connected to the socket, such as raftctl lock, exec, "
+     "once, follow and watch. Other commands have 256 further connections. One user may have "
+     "only half of the sidecars, unless it is root, the user of the daemon, or in the group "
+     "above. The limit is lower if raftd lacks four file descriptors for each sidecar; raftctl "
+     "status --json has the limit in effect.",
      1, 65536, FIELD(admin_max_sidecars), OPTION_COUNT, 0},
 
     {"http", "listen", "127.0.0.1:7480",
      "Address and port of the HTTP interface for the leader, health checks and metrics, without "
-     "authentication. Or a Unix socket, such as unix:/run/raftd/http.sock. One line for each, "
-     "at most 8. An empty value removes the earlier ones; alone, it switches HTTP off.",
+     "authentication. Or a Unix socket, such as unix:/run/raftd/http.sock. One line for each, at "
+     "most 8. A line with an empty value removes the addresses of the earlier lines. If no "
+     "address follows it, HTTP is off.",
      0, 0, FIELD(http_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},
     {"http", "max_watchers", "1024",
-     "Number of clients that may wait or stream over HTTP at the same time. More get status 503.",
+     "Number of clients that may wait or stream over HTTP at the same time. Further clients get "
+     "status 503.",
      0, 65536, FIELD(http_max_watchers), OPTION_COUNT, 0},
     {"http", "https", "no",
      "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls]. Unix sockets "
-     "stay plain. Clients must trust an authority in tls.ca, and show no certificate.",
+     "stay plain. Clients must trust an authority in tls.ca. They need no certificate of their "
+     "own.",
      0, 0, FIELD(http_https), OPTION_YES_NO, 0},
     {"http", "show_locks", "",
-     "yes: the page, the overview and DNS show the names and values of locks to every client "
-     "and local user. Default: yes, unless [api] has users or client_ca.",
+     "yes: the status page, /v1/overview and DNS show the names and values of locks to every "
+     "client and local user. Default: yes, unless [api] has users or client_ca.",
      0, 0, FIELD(http_show_locks), OPTION_YES_NO, 0},
 
     {"api", "listen", "",
      "Address and port for keys, leases and locks: raftd's own HTTP paths under /v1/, and etcd's "
      "v3 protocol in gRPC and JSON for clients such as etcdctl and Patroni, which expect "
      "127.0.0.1:2379. Or a Unix socket for the group of [admin], such as "
-     "unix:/run/raftd/api.sock. One line for each, at most 8. Without users, every local user "
-     "can write through a loopback address.",
+     "unix:/run/raftd/api.sock. One line for each, at most 8. Without the key users, every local "
+     "user can write through a loopback address.",
      0, 0, FIELD(api_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},
     {"api", "advertise", "",
-     "URL of this port in the list of members, which Patroni connects to. Default: from listen; "
-     "for a wildcard, with the host of [node] advertise.",
+     "URL of this port in the list of members, which Patroni connects to. Default: the address "
+     "in listen. If that address is a wildcard, the URL has the host of [node] advertise.",
      0, 0, FIELD(api_advertise), OPTION_TEXT, OPTION_EMPTY_OK},
     {"api", "https", "no",
      "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls].",
@@ -177,15 +185,16 @@ const struct option option_table[OPTIONS] = {
      "it can then read and change all keys.",
      0, 0, FIELD(api_open), OPTION_YES_NO, 0},
     {"api", "max_streams", "32768",
-     "Number of streams, campaigns and lock requests that may be open at the same time. The limits "
-     "for connections and watches follow from it.",
+     "Number of streams, campaigns and lock requests that may be open at the same time. The "
+     "limits for connections and watches follow from this number: see LIMITS in raftd-api(7).",
      0, 1000000, FIELD(api_max_streams), OPTION_COUNT, 0},
     {"api", "lease_cgroup", "",
      "Control group of a local application, such as system.slice/lavinmq.service. When no "
-     "process is left in it, raftd revokes the leases that it has granted or renewed, without "
-     "waiting for their TTL. Only for an application whose work ends with its processes, and "
-     "whose leases no later process uses. Not for Patroni: PostgreSQL outlives it, so there "
-     "would be two primaries. One line for each, at most 8.",
+     "process is left in the group, raftd revokes the leases that the application has created or "
+     "renewed, without waiting for their TTL. Only for an application whose work ends with its "
+     "processes, and whose leases no later process uses. Not for Patroni: PostgreSQL keeps "
+     "running when Patroni has ended, so there would be two primaries. One line for each, at "
+     "most 8.",
      0, 0, FIELD(api_lease_cgroups), OPTION_CGROUP,
      OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_RELOADABLE},
 

@@ -59,12 +59,11 @@ const struct command command_table[] = {
      .help = "add a running node, as a voter once it has caught up",
      .details =
          "HOST is the address that the other members connect to; the default port is 7400. With "
-         "ID, only the node with that id is added. "
-         "The node has to run, with empty data and without a member list. The leader "
-         "connects to it first, and changes nothing if the node does not fit. The node joins as "
-         "a learner and becomes a voter when it has caught up. This may take longer than the "
-         "usual --timeout; it continues after the command has ended. With TLS, invite and join "
-         "also prepare the host.",
+         "ID, the node is added only if it has that id. The node has to run, with empty data and "
+         "without a member list. The leader first connects to the node, and changes nothing if "
+         "the node cannot join. The node joins as a learner and becomes a voter when it has "
+         "caught up. Catching up may take longer than the usual --timeout, and continues after "
+         "the command has ended. With TLS, use invite and join, which also prepare the host.",
      .examples = "  raftctl add-server 10.0.0.4\n"
                  "  raftctl add-server 5 10.0.0.5:7401 --learner\n",
      .fill = fill_add_server,
@@ -81,7 +80,7 @@ const struct command command_table[] = {
      .help = "make a learner a voter",
      .details =
          "Refused while the learner has not caught up, because until then it would count for the "
-         "majority without helping to reach it. The error says how far it is.",
+         "majority without helping to reach it. The error says how far the learner has come.",
      .examples = "  raftctl promote web4\n",
      .fill = fill_member,
      .call = changes_ask,
@@ -98,7 +97,7 @@ const struct command command_table[] = {
      .details =
          "The node keeps its data and still receives the log. It stays a learner until it is "
          "promoted. The last voter cannot be demoted. The exit status is 6 if too few of the "
-         "remaining voters would answer. A member in maintenance counts as down.",
+         "remaining voters would answer. For that check, a member in maintenance counts as down.",
      .examples = "  raftctl demote web4\n",
      .fill = fill_member,
      .call = take_out_demote,
@@ -112,16 +111,16 @@ const struct command command_table[] = {
      .progress = true,
      .help = "let the leader, or the holder of a lock, hand over",
      .details =
-         "The leader chooses its successor, and first lets its applications stop: see HANDING OVER "
-         "in raftctl(1). The command waits until the new leader has committed an entry, and prints "
-         "how long writes had to wait.\n\n"
-         "With --lock, the holder stops its program with its --grace, releases the lock and exits "
-         "with 75. The next holder is the first suitable contestant, on another member if "
-         "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
-         "The command waits until the next program runs and "
-         "has passed its --check, if it has one. "
-         "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
-         "contestant waits, or if the holder is not a raftctl lock: see evict.",
+         "The leader chooses its successor, and first lets its applications stop: see HANDING "
+         "OVER in raftctl(1). The command waits until the new leader has committed an entry, and "
+         "prints how long writes had to wait.\n\n"
+         "With --lock, the holder stops its program with its --grace, releases the lock and "
+         "exits with 75. The next holder is the first suitable contestant in the lock's queue, "
+         "on another member if possible. A raftctl lock is suitable if it answers within 2s and "
+         "can run its program. The command waits until the next program runs and has passed its "
+         "--check, if it has one. Without --timeout, it waits for as long as that takes. Nothing "
+         "changes if no suitable contestant waits, or if the holder is not a raftctl lock: see "
+         "evict.",
      .examples = "  raftctl step-down\n"
                  "  raftctl step-down --if-leader && systemctl restart raftd\n"
                  "  raftctl step-down --lock mail\n",
@@ -140,11 +139,11 @@ const struct command command_table[] = {
      .details =
          "Waits until the new leader has committed an entry, and prints how long writes had to "
          "wait. Nothing changes if the voter leads already.\n\n"
-         "With --lock, the holder stops its program, and the contestant on this member gets the "
-         "lock. "
-         "No other program starts in between: the contestants ahead of it go to the end of the "
-         "queue. Only raftctl lock can do that, so another client ahead of it prevents the move. "
-         "Nothing changes if the lock is held there already.",
+         "With --lock, the holder stops its program, and the contestant on MEMBER gets the lock. "
+         "No other program starts in between: the contestants that wait ahead of the chosen one "
+         "go to the end of the queue. Only raftctl lock can give up its place in that way. So if "
+         "another kind of client waits ahead, such as etcdctl lock, the lock does not move. "
+         "Nothing changes if the lock is held on MEMBER already.",
      .examples = "  raftctl transfer 2\n"
                  "  raftctl transfer web2 --lock mail\n",
      .fill = fill_member,
@@ -175,11 +174,10 @@ const struct command command_table[] = {
      .help = "add a node, then remove member OLD",
      .details =
          "OLD is a name, an id or an address. NEW and HOST are the id and the address of the new "
-         "node, as for "
-         "add-server. OLD is removed when that node is a voter, so the cluster never has a voter "
-         "less. Its locks move "
-         "in between, as with remove-server. Catching up may "
-         "take longer than the usual --timeout. Then repeat the command.",
+         "node, as for add-server. OLD is removed only when the new node is a voter, so the "
+         "cluster never has fewer voters than before. Between these two steps, the locks of OLD "
+         "move to other members, as with remove-server. The new node may need longer than the "
+         "usual --timeout to catch up. If the command times out, repeat it.",
      .examples = "  raftctl replace-server web2 10.0.0.5\n",
      .fill = fill_replace_server,
      .call = take_out_remove,
@@ -196,11 +194,12 @@ const struct command command_table[] = {
      .details =
          "This command is rarely needed. If a member starts with its own data at a new address, "
          "the other members find it there, and the membership gets the new address when all of "
-         "them reach it. Use this command if one of them is down or runs an earlier version, and "
-         "use it after the move. If no member is reached at the address that you give, it is "
-         "replaced by the one that the member itself reports. If it is the address of another "
-         "member that is not reached there, the two exchange their addresses. If no majority can "
-         "connect any more, see raftctl recover --members.",
+         "them reach it. Use this command if one of the other members is down or runs an earlier "
+         "version. Run it after MEMBER has moved.\n\n"
+         "If no member is reached at the address that you give, the cluster replaces that "
+         "address by the address that MEMBER itself reports. If you give the address of another "
+         "member, and that member is not reached there, the two members exchange their "
+         "addresses. If no majority can connect any more, see raftctl recover --members.",
      .examples = "  raftctl set-address web2 10.0.1.2:7400\n",
      .fill = fill_set_address,
      .call = changes_ask,
@@ -215,19 +214,20 @@ const struct command command_table[] = {
      .unanswered = REPEAT_IT,
      .help = "reboot or upgrade one member at a time",
      .details =
-         "Root can run it on all hosts at once. It waits until no other member is in maintenance "
-         "or drained, the other voters are a quorum, each service here has a standby, and the "
-         "checks "
-         "in /etc/raftd/maintain.d pass. Then it "
-         "takes the cluster's one permit, drains this member, and runs CMD. It returns the permit "
-         "when raftd has caught up, all checks pass, and the applications here are back. "
-         "Without CMD and --reboot, the maintenance lasts until undrain, also if a later "
-         "maintain runs a command.\n\n"
-         "A reboot needs --reboot, because raftctl cannot see one that CMD leaves to a timer of "
-         "its own. The permit does not expire. After a failure, repeat the command or run undrain. "
-         "The exit status is that of CMD, 124 after --wait-timeout, and 125 if raftctl fails.\n\n"
-         "Only root can run it. --release is also allowed for raftd's own user, and the group in "
-         "[admin] group.",
+         "Root can run maintain on all hosts at once, and the hosts take turns. The command "
+         "waits until no other member is in maintenance or drained, the other voters are a "
+         "quorum, each service here has a standby, and the checks in /etc/raftd/maintain.d pass. "
+         "Then it takes the permit, which only one member of the cluster can have at a time. It "
+         "drains this member, and runs CMD. It returns the permit when raftd has caught up, all "
+         "checks pass, and the applications here are back. To work by hand, give neither CMD nor "
+         "--reboot. The maintenance then lasts until you run undrain, even if you run maintain "
+         "with a command in between.\n\n"
+         "A reboot needs --reboot. If CMD only starts a timer of its own that reboots the host "
+         "later, raftctl cannot see that reboot, and returns the permit too early. The permit "
+         "does not expire. After a failure, repeat the command or run undrain. The exit status "
+         "is that of CMD, 124 after --wait-timeout, and 125 if raftctl fails.\n\n"
+         "Only root can run maintain. --release is also allowed for raftd's own user, and the "
+         "group in [admin] group.",
      .examples = "  raftctl maintain --reboot\n"
                  "  raftctl maintain -- systemctl try-restart raftd 'raftd-lock@*'\n"
                  "  raftctl maintain --release web2\n",
@@ -283,10 +283,10 @@ const struct command command_table[] = {
          "watches, and needs raftd 0.2.0. Level 3 has keys above 480 bytes, and needs 0.4.0. An "
          "upgrade does not change the level. The level rises by itself when a client first uses "
          "such a feature, but that request fails if a member is down. So raise the level "
-         "beforehand, when you no longer need to go back.\n\n"
+         "beforehand, when you no longer need to go back to the earlier release.\n\n"
          "Without LEVEL, the command raises the cluster to the highest level that this raftctl "
-         "knows. A level cannot be lowered. Earlier releases can then no longer join the cluster, "
-         "or read its data and its backups. No key is changed.\n\n"
+         "knows. A level cannot be lowered. Earlier releases can then no longer join the "
+         "cluster, or read its data and its backups. No key is changed.\n\n"
          "All members, learners too, have to be up and run a release that has the level. "
          "Otherwise the command names the members that prevent it, and exits with 1. If the "
          "cluster is at that level already, the command writes nothing and exits with 0.",
@@ -337,10 +337,9 @@ const struct command command_table[] = {
          "If raftd does not run, or stops meanwhile, wait tries again until the timeout. The "
          "exit status is 5 if the condition was not true in time, and 3 if raftd cannot be "
          "reached at that time. On a removed node, wait fails at once. caught-up means that this "
-         "node has applied all entries that were "
-         "committed when the wait began.\n\nWith --lock, has-leader means that the lock has a "
-         "holder that is not stopping or evicted, and leader that such a holder has it "
-         "through this node.",
+         "node has applied all entries that were committed when the wait began.\n\n"
+         "With --lock, has-leader means that the lock has a holder that is not stopping or "
+         "evicted. leader then means that such a holder holds the lock through this node.",
      .examples = "  raftctl wait --for has-leader --timeout 1m\n",
      .run = wait_run},
     {.name = "exec",
@@ -357,10 +356,10 @@ const struct command command_table[] = {
      .options = {OPT_LOCK},
      .help = "does this node lead: yes (exit 0) or no (exit 1)",
      .details = "The answer is yes only if this node may act as leader now, because its lease is "
-                "valid. It is no as soon as a hand-over begins.\n\nWith --lock it is yes only if "
-                "the lock is held through this node, and "
-                "the holder is not stopping or evicted. That answer promises no time: "
-                "the lock may move right after it.",
+                "valid. It is no as soon as a hand-over begins.\n\n"
+                "With --lock it is yes only if the lock is held through this node, and the "
+                "holder is not stopping or evicted. That yes is not valid for any length of "
+                "time: the lock may move right after the answer.",
      .examples = "  raftctl is-leader\n"
                  "  raftctl is-leader --lock mail && ./send-report\n",
      .fill = fill_lock_state,
@@ -369,9 +368,11 @@ const struct command command_table[] = {
     {.name = "leader",
      .options = {OPT_LOCK},
      .help = "which node leads",
-     .details = "The exit status is 4 if no leader is known.\n\nWith --lock it prints the value of "
-                "the lock's holder, a tab, and its fence and member. The exit status is 7 if there "
-                "is no holder, and 4 if this node is out of touch.",
+     .details = "The exit status is 4 if no leader is known.\n\n"
+                "With --lock, the command prints the value of the lock's holder, a tab, and the "
+                "holder's fence and member. The exit status is 7 if there is no holder. It is 4 "
+                "if this node cannot confirm which client holds the lock, for example because "
+                "the node is cut off.",
      .examples = "  raftctl leader\n"
                  "  raftctl leader --lock mail\n",
      .fill = fill_lock_state,
@@ -421,16 +422,25 @@ const struct command command_table[] = {
      .no_batch = true,
      .help = "the locks and their holders",
      .details =
-         "HOLDER is the start of the holder's value, and MEMBER the member through which it "
-         "holds. NEXT has the members that wait, with a ! if one is not ready or differs from "
-         "the holder, and OUT those outside the lock's queue. Lines below the table say why. UNITS "
-         "has the first systemd unit, and --json all of them. A < in SINCE means: or earlier. "
-         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "
-         "HOLDER, STUCK, LEFTOVER, FLAPPING, PAUSED, NO STANDBY or ALL OUT. A lock may have two "
-         "states, as in FLAPPING,stopping. The list is this "
-         "node's copy, which may be out of date. A note says if this node has no leader."
-         "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
-         "width. A pipe gets only locks with a holder, by name, with these columns: LOCK, "
+         "HOLDER is the start of the holder's value, and MEMBER is the member through which it "
+         "holds the lock. NEXT has the members that wait in the lock's queue. A ! marks a member "
+         "that is not ready, or whose settings, such as its addresses or units, differ from the "
+         "holder's. OUT has the members that stay outside the queue. Lines below the table say "
+         "why. UNITS has the first systemd unit, and --json has all units. A < before the time "
+         "in SINCE means that this node did not see the change, which may have been earlier.\n\n"
+         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble.\n"
+         "NO HOLDER: the service does not run, and its queue is empty.\n"
+         "STUCK: the holder cannot stop its work, so it keeps the lock.\n"
+         "LEFTOVER: a host without the lock cannot stop a unit.\n"
+         "FLAPPING: the holder changes again and again.\n"
+         "PAUSED: the lock does not move, and the service may be down.\n"
+         "NO STANDBY: no other host could take over.\n"
+         "ALL OUT: each host that wants the lock is outside the queue.\n"
+         "A lock may have two states, as in FLAPPING,stopping.\n\n"
+         "The list is this node's copy, which may be out of date. A note says if this node has "
+         "no leader.\n\n"
+         "On a terminal, locks in trouble come first, and the table is cut to the terminal's "
+         "width. A pipe gets only locks with a holder, sorted by name, with these columns: LOCK, "
          "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
      .examples = "  raftctl locks\n",
      .call = locks_list,
@@ -459,12 +469,14 @@ const struct command command_table[] = {
      .no_batch = true,
      .help = "tie a lock to its member, and leave its units to you",
      .details =
-         "Until resume, no other host takes the lock, even if this one fails. The holder keeps its "
-         "addresses, but no longer starts, watches or checks its units, so you can stop and start "
-         "them. A holder that cannot renew its lease is still killed. A pause does not expire.\n\n"
-         "The command waits until the holder has confirmed the pause, or with --stop until it has "
-         "stopped. The exit status is 7 if there is no such lock. It is 1 if the lock has no "
-         "holder and --stop is missing, or if a member or a client could not obey.",
+         "Until you run resume, no other host takes the lock, even if the holder's host fails. "
+         "The holder keeps its addresses, but no longer starts, watches or checks its units, so "
+         "you can stop and start them. A holder that cannot renew its lease is still killed. A "
+         "pause does not expire.\n\n"
+         "The command waits until the holder has confirmed the pause, or with --stop until the "
+         "holder has stopped. The exit status is 7 if there is no such lock. It is 1 if the lock "
+         "has no holder and --stop is missing. It is also 1 if a member or a contestant does not "
+         "support pauses, such as raftd 0.4.0 or a client other than raftctl lock.",
      .examples = "  raftctl pause db\n"
                  "  raftctl pause db --stop\n",
      .call = pauses_change_lock,
@@ -477,11 +489,11 @@ const struct command command_table[] = {
      .unanswered = REPEAT_IT,
      .no_batch = true,
      .help = "end the pause of a lock",
-     .details = "The holder starts the units that are down, and its check gets a new "
-                "--check-start. If the service then fails, the lock moves as always. The command "
+     .details = "The holder starts the units that are down, and the time of its --check-start "
+                "begins again. If the service then fails, the lock moves as always. The command "
                 "waits until a holder runs. Without --timeout, a start may take as long as it "
                 "needs. The pause has ended even if that wait fails. After pause --stop, the "
-                "member of the last holder goes first.",
+                "member of the last holder is the first to get the lock.",
      .examples = "  raftctl resume db\n",
      .call = pauses_change_lock,
      .render = render_pause},
@@ -493,15 +505,17 @@ const struct command command_table[] = {
      .no_batch = true,
      .help = "move all locks away from this member until undrain",
      .details =
-         "Holders step down, contestants leave their queues, and once skips its jobs. A leader "
-         "hands over to a voter that has its applications. That lasts "
-         "until undrain, also if this command is interrupted or the host reboots. Without --force, "
-         "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
-         "The command waits until the next holders run and running jobs have ended. It cannot move "
-         "the locks of other clients. The exit status is 1 if it "
-         "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.\n\n"
-         "It warns if the quorum needs this member, or if another one is in maintenance. That does "
-         "not change the exit status. So use maintain before you stop a voter.",
+         "On this member, holders step down, waiting contestants leave their queues, and raftctl "
+         "once skips its jobs. If this member leads, it hands over to a voter that has the same "
+         "applications. The member stays drained until you run undrain, also if this command is "
+         "interrupted or the host reboots. Without --force, nothing changes if a lock cannot "
+         "move, or if there is no quorum.\n\n"
+         "The command waits until the next holders run and running jobs have ended. It cannot "
+         "move a lock whose holder is not a raftctl lock. The exit status is 1 if the command "
+         "refuses or a lock remains here, and 5 if a move or a job outlasts --timeout.\n\n"
+         "The command warns if the quorum needs this member, or if another member is in "
+         "maintenance. Such a warning does not change the exit status. So use maintain before "
+         "you stop a voter.",
      .examples = "  raftctl drain\n",
      .call = drain_member,
      .run_dry = preview_run,
@@ -515,9 +529,10 @@ const struct command command_table[] = {
      .help = "let this member take locks and run jobs again",
      .details =
          "Works without a quorum. It waits up to 3s until the contestants are back in the queues "
-         "of their locks. A lock moves back only if it has --prefer.\n\nIt also ends a maintenance "
-         "of this member, but refuses while the command of maintain runs. Without a quorum, "
-         "it warns that the permit stays.",
+         "of their locks. A lock moves back only if it has --prefer.\n\n"
+         "undrain also ends a maintenance of this member, but refuses while the CMD of raftctl "
+         "maintain still runs. Without a quorum, undrain cannot return the permit of that "
+         "maintenance, and warns that this member keeps it.",
      .examples = "  raftctl undrain\n",
      .call = undrain_member,
      .render = render_undrain},
@@ -545,10 +560,9 @@ const struct command command_table[] = {
      .help = "take a lock from its holder, within its TTL",
      .details =
          "The holder can no longer renew its lease. raftctl lock then stops its program. Another "
-         "client has to stop by itself: etcdctl lock, for one, lets its command run on beside the "
-         "next holder. The lock moves when the holder "
-         "has released it, or when the lease has expired. The holder loses all other keys and "
-         "locks of that lease, too.\n\n"
+         "client has to stop by itself: etcdctl lock, for example, lets its command run on "
+         "beside the next holder. The lock moves when the holder has released it, or when the "
+         "lease has expired. The holder loses all other keys and locks of that lease, too.\n\n"
          "The command waits until the lock has moved. It gives up after --timeout, or by default "
          "after two TTLs and 10s. The exit status is 7 if there is no holder.",
      .examples = "  raftctl evict mail\n"
@@ -562,9 +576,10 @@ const struct command command_table[] = {
      .unanswered = "The lock may or may not be forgotten: run the command again",
      .help = "remove an unused lock from all views and alerts",
      .details =
-         "All members drop the lock and its history, also those that are down now. If it is the "
-         "lock of a job of once, the record of the last run is deleted, too. Keys and gates stay. "
-         "The name can be used again, and its fences continue to grow.\n\n"
+         "All members drop the lock and its history, also the members that are down now. If the "
+         "lock belongs to a job of raftctl once, the record of the last run is deleted, too. "
+         "Keys stay, and so do the gates: the drop-ins that let a systemd unit start only on the "
+         "holder. The name can be used again, and its fences continue to grow.\n\n"
          "The command is refused while the lock has a holder or another contestant. The exit "
          "status is 7 if this member knows no such lock.",
      .examples = "  raftctl forget mail\n",
@@ -736,17 +751,17 @@ const struct command command_table[] = {
      .details =
          "Prints a random secret on stderr, and a line with its hash on stdout. Add the line to "
          "the file on each node, and run `raftctl reload` there. With PREFIX, the user can use "
-         "only keys, elections and locks whose names begin with it. The command needs no raftd "
-         "and changes nothing.",
+         "only keys, elections and locks whose names begin with PREFIX. The command needs no "
+         "raftd and changes nothing.",
      .examples = "  raftctl new-user patroni /service/ >> /etc/raftd/users\n",
      .run = new_user_run},
     {.name = "reload",
      .needs = NEEDS_OPERATOR,
      .help = "read raftd.conf again",
      .details =
-         "Applies the keys that can change while raftd runs, and prints them and those that need "
-         "a restart. If the file has errors, nothing changes. `systemctl reload raftd` and "
-         "SIGHUP do the same; the result is then in the log.",
+         "Applies the changes of the keys that are reloadable, and prints them. Also prints the "
+         "changed keys that need a restart. If the file has errors, nothing changes. "
+         "`systemctl reload raftd` and SIGHUP do the same; the result is then in the log.",
      .examples = "  raftctl reload\n",
      .render = render_reload},
     {.name = "bench",
