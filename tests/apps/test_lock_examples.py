@@ -270,6 +270,50 @@ def test_once(trio, shell):
     assert runs == 1 or (runs == 2 and time.gmtime().tm_hour in (23, 0))  # a period may have ended
 
 
+def test_a_line_of_cron_in_place_of_flock(trio, shell):
+    command = example("cron", "docs/migrating.md", "").partition(" root ")[2]
+    runs = sum(output(shell(node, command, {"/usr/local/bin/report": "./nightly"})) == "ran\n" for node in trio)
+    assert runs == 1 or (runs == 2 and time.gmtime().tm_hour in (23, 0))
+
+
+@pytest.mark.parametrize("waits", [True, False])
+def test_a_step_in_the_background(single, shell, tmp_path, waits):
+    """The upload can end only when the script waits for it."""
+    script = example("background", "docs/migrating.md").replace("wait\n", "touch waits; wait\n" if waits else "")
+    upload = "until test -e waits; do sleep 0.05; done; echo uploaded"
+    for name, text in {"script": script, "upload": upload, "rebuild-index": ""}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    assert output(shell(single[1], "raftctl lock web -- ./script")) == "uploaded\n" * waits
+
+
+def scripts_of(name, node, shell, tmp_path):
+    """The scripts of these lines of a lock's file, as raftctl reads them."""
+    (tmp_path / "web.conf").touch(0o644)
+    (tmp_path / "web.conf").write_text(example(name, "docs/migrating.md", "ini"))
+    answer = json.loads(output(shell(node, "raftctl lock web --config web.conf --dry-run --json -- true")))
+    assert not answer["warnings"]
+    return [key["value"] for key in answer["keys"]]
+
+
+@pytest.mark.parametrize(("text", "status"), [(None, 0), ("", 0), ("0\n", 0), ("10\n", 1), ("-1", 1)])
+def test_a_check_in_place_of_track_file(single, shell, tmp_path, text, status):
+    if text is not None:
+        (tmp_path / "web.fault").write_text(text)
+    scripts = scripts_of("track_file", single[1], shell, tmp_path)
+    assert [shell(single[1], script, {"/run/": ""}).wait(30 * SLOWDOWN) for script in scripts] == [status] * 2
+
+
+def test_a_check_in_place_of_track_process(single, shell, tmp_path):
+    name = f"nginx{os.getpid()}"
+    script, = scripts_of("track_process", single[1], shell, tmp_path)
+    (tmp_path / name).symlink_to("/bin/sleep")
+    for count, status in enumerate((1, 1, 0)):
+        wait_until(lambda: int(output(shell(single[1], f"pgrep -cx {name} || true"))) == count, 30, f"{count} run")
+        assert shell(single[1], script, {"nginx": name}).wait(30 * SLOWDOWN) == status
+        shell(single[1], f"exec ./{name} 600")
+
+
 def test_lock_by_curl(api_node, shell):
     first = shell(api_node, "exec " + LOCK.replace("web", "mail"))
     until_started(api_node, 1)

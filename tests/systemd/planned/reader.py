@@ -141,7 +141,7 @@ class Reader:
 
     def start_applications(self) -> None:
         """Each script names a host, and each line of the next block is for one of them."""
-        choose, start_first, start = self.blocks("After recover or restore")
+        choose, start_first, start = *self.blocks("Patroni and LavinMQ"), *self.blocks("Starting the applications")
         said = "".join(self.type(choose).values())
         named = re.findall(r"^web(\d) has to start first: ", said, re.M)
         for number, (_, line) in zip(named, steps(start_first), strict=True):
