@@ -14,7 +14,7 @@
 
 #define CALLERS_DETAILS                                                                            \
     "If members of a cluster still call this host, as after its reinstallation, the command "      \
-    "needs --force. It takes up to 5 s to find that out."
+    "needs --force. The command listens for such calls for up to 5 s."
 
 /* Listens on the node's port for as long as a call to its address may take. A port that cannot be
  * opened has no callers. */

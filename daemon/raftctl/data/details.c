@@ -7,7 +7,8 @@
     "The revision gets 16 digits, also if it was short before. APISIX and other clients that "     \
     "write "                                                                                       \
     "numbers with 14 digits then miss changes, and a revision never falls. For them, give "        \
-    "--revision short each time. It counts 100,000 a second since 2026. Fences can then fall or "  \
+    "--revision short each time. That revision is the time since 2026, with 100,000 for each "     \
+    "second. Fences can then fall or "                                                             \
     "repeat in two cases: the data is from before a command that gave 16 digits, or the cluster "  \
     "has "                                                                                         \
     "averaged more than 100,000 writes a second since the last command."

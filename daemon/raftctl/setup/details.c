@@ -2,7 +2,7 @@
 #include "raftctl/setup/commands.h"
 
 #define TELLS_CHANGE "With --json, the field changed says whether anything was changed."
-#define STOPS_IDLE "If the service raftd runs in no cluster, the command stops it first."
+#define STOPS_IDLE "If an empty raftd runs here as a service, the command stops it first."
 
 const char init_details[] =
     "Run this on the first host. It makes an authority and this node's "
@@ -40,11 +40,12 @@ const char invite_details[] =
     "invitation for the same member, also after the host has joined. " TELLS_CHANGE
     " The field silent says that this member does not answer.\n\n"
     "--replace waits until the member OLD has been silent for 10s, or for 5m if it is in "
-    "maintenance, and removes it. A rebuilt host needs it, with its own name. If OLD is a learner, "
+    "maintenance, and removes it. To invite a host again that has lost its data, give its own name "
+    "as OLD. If OLD is a learner, "
     "add --learner. With --renew, NAME is the "
-    "name or id of a member, and the invitation has a new certificate for it. That needs no "
-    "leader, and "
-    "no restart. --trust and --trust-only name a member in the same way, and are the steps that "
+    "name or id of a member, and the invitation has a new certificate for it. A renewal needs no "
+    "leader, and no restart. --trust and --trust-only name a member in the same way, and are the "
+    "steps that "
     "new-authority prints.";
 
 const char invite_examples[] =
@@ -70,9 +71,9 @@ const char join_details[] =
     "With an invitation from invite --renew, it replaces the certificate and the key that [tls] "
     "names, and "
     "a running raftd uses them at once. A member without TLS gets the files and the settings, "
-    "with optional = yes. With an invitation from --trust or --trust-only, it changes only the "
-    "file of the authorities, and the latter also sets optional = no. It refuses a step for which "
-    "another member is not ready.";
+    "with optional = yes. With an invitation from --trust or --trust-only, join changes only the "
+    "file of the authorities. --trust-only also sets optional = no. join refuses such a step until "
+    "all other members have had the step before it.";
 
 const char join_examples[] = "  raftctl join && systemctl enable --now raftd\n"
                              "  raftctl join -c n2/raftd.conf < invitation.txt\n";
@@ -80,8 +81,9 @@ const char join_examples[] = "  raftctl join && systemctl enable --now raftd\n"
 const char new_authority_details[] =
     "Run this on one member. It makes an authority, lets this member trust it, and prints the "
     "commands that bring it to all members. No step needs a restart. The key of the former "
-    "authority is not needed; it is kept as ca.key.old1, or with a higher number. If the change to "
-    "the key on this host is not finished, the command only prints the commands again.\n\n"
+    "authority is not needed; it is kept as ca.key.old1, or with a higher number. If an earlier "
+    "new-authority on this host has begun a change that is not finished, the command only prints "
+    "the commands again.\n\n"
     "In a cluster without TLS, this member gets its certificate at once. It talks without TLS to "
     "the members that have none, until the last step.";
 
