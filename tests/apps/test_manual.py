@@ -64,7 +64,7 @@ def test_pages_name_pages_and_files_that_exist(name):
     for other, section in re.findall(r"^\.Xr (raft\S+) (\d)", text, re.M):
         assert f"{other}.{section}" in PAGES
     for path in re.findall(r"share/doc/raftd/(\S+)", text):
-        assert (ROOT / "docs" / path).exists(), path
+        assert (ROOT / ("conf" if path.startswith("examples/") else "docs") / path).exists(), path
 
 
 @pytest.mark.parametrize("name", PAGES)
