@@ -192,7 +192,19 @@ static enum store_verdict scrub_with_flip(const char *name, uint64_t offset, uns
     return verdict;
 }
 
-/* Returns the offset of the last place in the file with these bytes. */
+/* Is this offset among the records of a leaf? The gap before them may have a copy from a split. */
+static bool is_in_record(const uint8_t *file, size_t at)
+{
+    enum { FLAGS = 10, UPPER = 14, LEAF = 2 };
+    const uint8_t *page = file + at / PAGE * PAGE;
+    uint16_t flags, upper;
+
+    memcpy(&flags, page + FLAGS, sizeof flags);
+    memcpy(&upper, page + UPPER, sizeof upper);
+    return flags == LEAF && at % PAGE >= upper;
+}
+
+/* Returns the offset of the last place in a record with these bytes. */
 static uint64_t find(const char *name, const void *needle, size_t size)
 {
     const size_t file_size = size_of(name);
@@ -201,7 +213,7 @@ static uint64_t find(const char *name, const void *needle, size_t size)
     size_t at = file_size - size;
 
     assert_int_equal(pread(fd, bytes, file_size, 0), file_size);
-    while (memcmp(bytes + at, needle, size) != 0) {
+    while (memcmp(bytes + at, needle, size) != 0 || !is_in_record(bytes, at)) {
         assert_true(at-- > 0);
     }
     mem_free(bytes);
