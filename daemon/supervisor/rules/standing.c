@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/human.h"
 #include "base/minmax.h"
 #include "supervisor/rules/words.h"
 
@@ -167,6 +168,12 @@ static void mind_preference(const struct step *x)
         STEP_NOTE(x, "this member is preferred, so it asks for the lock");
         step_send(x, (struct query){.type = QUERY_MOVE_LOCK, .lease = t->lease, .fence = a->fence});
         t->fit_since = x->now;
+    } else if (a->failures && !t->told_delay) {
+        t->told_delay = true;
+        STEP_NOTE(x,
+                  "this member is preferred, but the service has failed here, so it asks for the "
+                  "lock only in %s. raftctl transfer with --lock moves it now",
+                  human_duration_text(t->fit_since + wait_ms - x->now).text);
     }
     t->has_consulted = false;
     deadline_ask_by(&t->deadline, t->fit_since + wait_ms);
@@ -213,11 +220,17 @@ void standing_step_outside(const struct step *x, const char *why)
     x->t->returns = x->s->phase != PHASE_OUTSIDE;
 }
 
-void standing_fail(const struct step *x, const char *why)
+/* Lets the next failure begin with the first pause, if this holder has run for long enough. */
+static void forgive_if_lasted(const struct step *x)
 {
     if (x->t->ran_at && x->now >= x->t->ran_at + PAUSE_MS_MAX) {
         x->s->pause.last_ms = 0;
     }
+}
+
+void standing_fail(const struct step *x, const char *why)
+{
+    forgive_if_lasted(x);
     x->t->has_failed = true;
     standing_step_outside(x, why);
 }
@@ -228,8 +241,11 @@ void standing_return(const struct step *x)
 
     if (x->t->has_failed) {
         (void)retry_later(&s->pause, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
-    } else if (s->outcome.code && !s->unfit[0]) {
-        STEP_NOTE(x, "%s", s->outcome.message);
+    } else {
+        forgive_if_lasted(x);
+        if (s->outcome.code && !s->unfit[0]) {
+            STEP_NOTE(x, "%s", s->outcome.message);
+        }
     }
     s->told_waiting &= !x->t->started;
     s->began = supervisor_has_program(s) ? x->now : s->began;

@@ -89,6 +89,7 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
 
     uint64_t choice, confirmed; /* as in struct answer; the last one that it has confirmed */
     bool has_consulted;         /* or does so now, because it is about to ask for the lock */
+    bool told_delay;            /* of that request, after failures on this member */
 
     enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value; /* of the key, after a reload */
     bool told_value;                                          /* raftd has refused it */
