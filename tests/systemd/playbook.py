@@ -310,6 +310,23 @@ def lock_typo(c: Controller) -> None:
         expect(host.show("ActiveState", "vip") == "inactive", f"{host} runs vip")
 
 
+def third_voter(c: Controller) -> None:
+    """web3 gives up a lock that the others keep. Two of the three voters are at one site."""
+    install_program(c, "vip")
+    c.vars["raftd_locks"] = {"front": LOCK}
+    c.host_vars = {host: {"raftd_settings": {"node": {"site": site}}}
+                   for host, site in zip(c.hosts, ("east", "west", "east"), strict=True)}
+    c.run()
+    c.host_vars[c.hosts[2]]["raftd_locks"] = {"front": {"state": "absent"}}
+    wait_until(lambda: "site_holds_quorum" in c.hosts[0].run("raftctl", "--json", "status"), 30, "raftd warns")
+    c.run(says="site_holds_quorum")
+    c.expect_rest()
+    expect(not (c.hosts[2].root / "etc/raftd/locks/front.conf").exists(), "web3 still has the file")
+    c.hosts[2].run("systemctl", "start", "vip")
+    expect(c.hosts[2].show("ActiveState", "vip") == "inactive", "web3 runs the unit beside the holder")
+    await_address(c, units.ADDRESS)
+
+
 def own_unit(c: Controller) -> None:
     """The operator has written a unit of that name. The new one has a misspelt setting."""
     install_program(c, "report")
@@ -380,7 +397,7 @@ STORIES = {
                      remove_lock, add, remove, power_loss, rebuild, put_back]),
     "upgrade": Story(3, [by_hand, earlier_playbook, upgrade, older_package]),
     "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed, two_runs, lock_typo,
-                          own_unit]),
+                          own_unit, third_voter]),
     "addresses": Story(2, [addresses]),
     "two": Story(2, [two_hosts]),
     "manual": Story(3, [manual, other_kinds])}

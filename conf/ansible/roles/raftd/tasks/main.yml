@@ -50,7 +50,7 @@
           ansible.builtin.debug:
             msg: >-
               {{ raftd_missed | join(', ') }} missed this run or a part of it. Such a host runs its old versions when it leads
-              or holds a lock. Run the role again as soon as that is possible.
+              or holds a lock. Mend what the error above names, and run the role again. If a new version has failed, name the old one.
           when: raftd_missed | length > 0 and not ansible_check_mode
           run_once: true
           tags: [raftd_install, raftd_members, raftd_services]
@@ -62,4 +62,17 @@
       until: raftd_health.rc == 0
       run_once: true
       changed_when: false
+      tags: [raftd_install, raftd_members, raftd_services]
+
+    - name: Look at the problems of the cluster
+      raftd.cluster.look:
+      when: raftd_is_member
+      run_once: true
+      tags: [raftd_install, raftd_members, raftd_services]
+
+    - name: Name the problems
+      ansible.builtin.debug: {msg: "{{ item.severity }}: {{ item.summary }}. {{ item.advice }}"}
+      loop: "{{ (raftd_host.status or {}).problems | default([]) }}"
+      loop_control: {label: "{{ item.code }}"}
+      run_once: true
       tags: [raftd_install, raftd_members, raftd_services]

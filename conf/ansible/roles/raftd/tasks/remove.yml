@@ -16,13 +16,16 @@
       loop_control: {label: "{{ item.name }}"}
 
     # An enabled unit would start on all hosts once the lock no longer holds it back. The next file goes last: it marks the service.
+    # If other hosts keep the lock, its units stay gated here, so that they cannot run beside the holder.
     - name: Remove their files
       ansible.builtin.shell: |
         set -e
         {% if item.kind == 'lock' %}
         sed -n 's/^unit = //p' {{ item.file }} | xargs -r -d '\n' systemctl disable
+        {% if ansible_play_batch | map('extract', hostvars, ['raftd_plan', 'locks']) | select('contains', item.name) | list == [] %}
         raftctl lock {{ item.name }} --free-units
         raftctl forget {{ item.name }} || true
+        {% endif %}
         rm -f {{ item.file }} {{ item.next }}
         {% else %}
         rm -f {{ item.file }}
