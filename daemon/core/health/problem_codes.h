@@ -44,8 +44,9 @@
       "An application was stopped on all hosts.", \
       "Start NAME again. If it was stopped for good, this warning ends after 10 minutes.") \
     X(APPLICATION_NO_STANDBY, "application_no_standby", APPLICATION, WARNING, 5, 0, \
-      "An application runs, but no other voter could take it over.", \
-      "Start NAME on another voter, or repair and restart it there.") \
+      "An application runs, but no other voter has it, or it has lately failed on each of them.", \
+      "Start NAME on another voter. If it has failed there and the cause is gone, restart it " \
+      "there, or wait: a failure counts for 10 minutes, and longer if it repeats.") \
     X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
       "The service under a lock has no holder, or has not passed its check since a failure.", \
       PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget NAME.") \

@@ -454,16 +454,16 @@ static void put_files(const struct look *l, struct buf *out)
 static void put_still_unsteady(const struct look *l, struct buf *out)
 {
     const struct cluster_view *v = &l->view.cluster;
-    const char *separator = "the quorum would depend on ";
+    uint32_t count = 0;
 
     for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
         if (m->is_unsteady && m->id != l->drain.member) {
-            buf_put_str(out, separator);
+            buf_put_str(out, count++ ? " and " : "the quorum would depend on ");
             cluster_view_put_member(v, m->id, out);
-            separator = " and ";
         }
     }
-    buf_put_str(out, ", which is unsteady. The next time that it drops out, writes would stop");
+    buf_printf(out, ", which %s unsteady. The next time that %s drops out, writes would stop",
+               count > 1 ? "are" : "is", count > 1 ? "one of them" : "it");
 }
 
 static void put_unsteady(const struct look *l, struct buf *out)
