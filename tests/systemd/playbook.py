@@ -319,7 +319,7 @@ def third_voter(c: Controller) -> None:
     c.run()
     c.host_vars[c.hosts[2]]["raftd_locks"] = {"front": {"state": "absent"}}
     wait_until(lambda: "site_holds_quorum" in c.hosts[0].run("raftctl", "--json", "status"), 30, "raftd warns")
-    c.run(says="site_holds_quorum")
+    c.run(says="warning: .*east")
     c.expect_rest()
     expect(not (c.hosts[2].root / "etc/raftd/locks/front.conf").exists(), "web3 still has the file")
     c.hosts[2].run("systemctl", "start", "vip")
