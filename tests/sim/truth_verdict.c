@@ -70,7 +70,7 @@ static void observe_service(struct truth *t, struct service *v)
             sim_trace(t->sim, NULL, "service %s answers again", v->name);
         }
         v->answered_at = v->owed_since = now;
-        v->failed_at = 0;
+        v->failed_at = any_program(v, program_is_starting) ? v->failed_at : 0; /* no proof yet */
         v->is_counted = false;
         return;
     }
@@ -89,11 +89,13 @@ static void observe_service(struct truth *t, struct service *v)
     }
 }
 
-/* raftd cannot see a fault that the check was still counting, if the next one hides it. */
+/* raftd cannot see a fault that the check was still counting, if the next one hides it. Of the
+ * crash of a daemon, it knows only by that check. */
 void verdict_note_fault(struct truth *t)
 {
     SERVICE_EACH (v, t) {
-        if (t->faulty && !v->failed_at && any_program(v, program_ails_unseen)) {
+        if (t->faulty && (!v->failed_at || v->way->is_daemon) &&
+            any_program(v, program_ails_unseen)) {
             v->owed_since = t->sim->now;
         }
     }

@@ -137,6 +137,19 @@ static size_t put_part(const char *text, struct buf *out)
 
 #define RESCUE_ADVICE "Restart no raftd yet: first follow the advice for the lost or damaged files."
 
+/* Has this problem, or one that it replaces, passed its delay? Those delays differ, and a cluster
+ * that regains its quorum is no better until it has a leader. */
+static bool stays_critical(struct onsets *onsets, uint64_t key, const struct problem_draft *draft)
+{
+    uint64_t age_ms;
+
+    if (draft->age_ms < problem_table[draft->code].delay_ms && !onsets_find(onsets, key, &age_ms)) {
+        return false;
+    }
+    (void)onsets_note(onsets, key, 0, true);
+    return true;
+}
+
 /* Adds the problem that keeps this node from using the cluster. All of these problems have one
  * onset, so a node that changes between them does not begin its delay again. */
 static void find_headline(const struct health_facts *f, enum problem_code code,
@@ -153,7 +166,10 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
     struct problem_draft draft = {.code = code, .has_own_times = true};
     struct buf text = BUF_INIT;
 
-    draft.age_ms = draft.lasted_ms = list->onsets ? onsets_note(list->onsets, key, 0, true) : 0;
+    if (list->onsets) {
+        draft.age_ms = onsets_note(list->onsets, key, 0, true);
+        draft.lasted_ms = stays_critical(list->onsets, ~key, &draft) ? UINT64_MAX : draft.age_ms;
+    }
     if (problem_table[code].kind == SUBJECT_MEMBER) {
         draft.subject = problem_subject(f->name);
         draft.member = (uint32_t)f->self;

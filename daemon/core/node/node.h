@@ -569,8 +569,9 @@ void node_witness(const struct node *n, struct leader_history *c);
 /* Was this lease granted or renewed under the present leader? True if that is not known. */
 bool node_lease_is_renewed(const struct node *n, const struct state_lease *lease);
 /* Returns for how long this node has had a leader since it last heard of the lease's grant or renewal.
- * 0: it does not know, as without an `api_url`. It may have missed a renewal, so no lease ends by this. */
-mono_ms node_lease_idle_ms(const struct node *n, uint64_t id);
+ * Without an `api_url`, or after a restart, it counts only from a later change of the leader. It may
+ * have missed a renewal, so no lease ends by this. */
+mono_ms node_lease_idle_ms(const struct node *n, const struct state_lease *lease);
 
 /* The node notes the changes of locks in it (lock_history.h). The caller may load it before the
  * first turn, and takes the news from it. */

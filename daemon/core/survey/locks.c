@@ -17,16 +17,15 @@ struct lock { /* all that the rules need to know of one lock */
     struct lock_marks holder;
     struct problem_name name;
     bool is_listed;
-    bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
-    uint64_t silent_ms; /* of that holder's member; 0: it answers */
-    uint64_t held_ms;   /* since the last change */
-    uint64_t ttl_ms;    /* of the holder's lease */
-    bool
-        is_member_silent; /* that of any holder. Another client than raftctl may use other members */
-    uint32_t flags;       /* of the holder's note */
-    uint64_t doubt_ms;    /* outage_doubt_ms() */
-    bool is_doubted;      /* the present holder has not ended that doubt */
-    bool has_lapsed;      /* for longer than its TTL, so it has stopped */
+    bool is_supervised;     /* raftctl holds it, with a file, a check, a unit or an address */
+    uint64_t silent_ms;     /* of that holder's member; 0: it answers */
+    uint64_t held_ms;       /* since the last change */
+    uint64_t ttl_ms;        /* of the holder's lease */
+    bool was_member_silent; /* within a TTL. Unlike raftctl, a client may use others */
+    uint32_t flags;         /* of the holder's note */
+    uint64_t doubt_ms;      /* outage_doubt_ms() */
+    bool is_doubted;        /* the present holder has not ended that doubt */
+    bool has_lapsed;        /* for longer than its TTL, so it has stopped */
     const struct lock_change *end; /* of the last holder; NULL: none is known */
 };
 
@@ -66,7 +65,7 @@ static void find_lapse(const struct look *l, const struct state_lease *lease, st
 {
     const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
     const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
-    const uint64_t idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, lease->id);
+    const uint64_t idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, lease);
     const uint64_t overdue_ms = idle_ms > k->ttl_ms ? idle_ms : 0;
 
     k->is_doubted =
@@ -98,9 +97,10 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
                      .end = r ? end_before(r->log, r->log->changes + r->log->count) : NULL};
     const struct node_member_health *member = look_member(l, k.holder.member);
 
-    k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
-    k.is_member_silent = member && member->silent_ms;
     k.ttl_ms = held ? 1000 * held->ttl_s : 0;
+    k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
+    k.was_member_silent = member && (member->silent_ms || node_dropped_ms_ago(l->node, member->id) <
+                                                              k.ttl_ms + OUTAGE_SETTLE_MS);
     if (!l->list->is_partial) {
         find_lapse(l, held, &k);
     }
@@ -129,10 +129,10 @@ static bool runs(const struct lock *k)
 }
 
 /* A holder that does not report its start may not even know yet that it holds the lock. If its member
- * is silent, it may have died while it waited, and only its TTL tells. */
+ * has been silent, it may have died while it waited, and only its TTL tells. */
 static bool is_up(const struct lock *k)
 {
-    const uint64_t settle_ms = OUTAGE_SETTLE_MS + (k->is_member_silent ? k->ttl_ms : 0);
+    const uint64_t settle_ms = OUTAGE_SETTLE_MS + (k->was_member_silent ? k->ttl_ms : 0);
 
     return runs(k) && !is_on_probation(k) && (k->flags & NOTE_STARTS || k->held_ms >= settle_ms);
 }

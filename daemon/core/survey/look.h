@@ -16,7 +16,7 @@ struct look {
     uint64_t leader_ms; /* the age of this leadership */
     bool is_first;      /* of the looks with a leader's report, and that leader is new */
     /* Since the last whole look: */
-    bool follows_election; /* a leader was replaced without a hand-over */
+    bool follows_election; /* a leader was replaced without a hand-over, or was long missing */
     uint64_t blind_ms;     /* there may have been no leader for so long */
     struct problem_list *list;
     struct survey_result *out;

@@ -132,8 +132,9 @@ void outage_begin_look(struct look *l)
     }
     const uint64_t blind_ms = l->is_first ? outage_unled_ms(l) : l->in->now - onsets->whole_at;
 
-    l->follows_election = !l->is_first && last_term != term && !was_handed_over;
-    l->blind_ms = blind_ms - min_u64(blind_ms, led_ms);
+    l->blind_ms = led_ms >= OUTAGE_NEW_LEADER_MS ? 0 : blind_ms - min_u64(blind_ms, led_ms);
+    l->follows_election =
+        !l->is_first && last_term != term && (!was_handed_over || l->blind_ms > OUTAGE_SETTLE_MS);
 }
 
 void outage_note_doubt(const struct look *l, const struct problem_draft *draft, uint64_t overdue_ms)

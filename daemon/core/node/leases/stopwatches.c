@@ -243,9 +243,10 @@ bool node_lease_is_renewed(const struct node *n, const struct state_lease *lease
     return !stopwatch_of(n, lease);
 }
 
-mono_ms node_lease_idle_ms(const struct node *n, uint64_t id)
+mono_ms node_lease_idle_ms(const struct node *n, const struct state_lease *lease)
 {
-    const struct timer *heard = timers_find(&n->stopwatches.heard, id);
+    const struct timer *heard = timers_find(&n->stopwatches.heard, lease->id);
+    const mono_ms clock = n->stopwatches.clock;
 
-    return heard ? n->stopwatches.clock - heard->at : 0;
+    return max_u64(heard ? clock - heard->at : 0, stopwatch_shows(n, lease, clock));
 }
