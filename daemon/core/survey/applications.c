@@ -11,16 +11,21 @@ static bool is_minor(const struct table_column *a)
     return a->rank != APPLICATION_TRUSTED && !a->is_expected;
 }
 
-/* Has the leader's copy yet to last, because two copies in a row have failed before it? */
+/* Has the leader's copy yet to last, because two copies in a row have failed before it? That time
+ * does not begin again if a copy that worked has moved here. */
 static bool is_on_probation(const struct application_table *t, const struct table_column *a)
 {
-    const uint64_t row_ms = (uint64_t)a->on[t->leader].since_ms + OUTAGE_ROW_MS;
+    const struct application_cell *own = &a->on[t->leader];
+    const uint64_t row_ms = (uint64_t)own->since_ms + OUTAGE_ROW_MS;
+    const uint64_t fail_over_ms = (uint64_t)own->since_ms + OUTAGE_SETTLE_MS + OUTAGE_SLACK_MS;
+    bool follows_loss = own->crashes;
     uint32_t crashes = 0;
 
     CELL_EACH (c, a, t) {
         crashes += c->lost_ms < row_ms ? c->crashes : 0;
+        follows_loss |= c->lost_ms < fail_over_ms;
     }
-    return a->proving_ms && crashes > 1;
+    return a->proving_ms && crashes > 1 && follows_loss;
 }
 
 /* Has the table nothing to say of this application? That is so for a moment after a restart of the

@@ -60,7 +60,7 @@ static const struct lock_change *end_before(const struct lock_log *log,
 
 /* Finds whether the holder may have stopped before the present leader began. A new leader gives each
  * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
- * waited for that leader, and their client may have given up meanwhile. */
+ * waited for that leader, and their client may have given up meanwhile. An outage ends only with a renewal. */
 static void find_lapse(const struct look *l, const struct state_lease *lease, struct lock *k)
 {
     const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
@@ -74,7 +74,7 @@ static void find_lapse(const struct look *l, const struct state_lease *lease, st
         outage_note_doubt(l, &draft, overdue_ms);
     }
     k->doubt_ms = max_u64(outage_doubt_ms(l, &draft), overdue_ms);
-    k->is_doubted &= k->doubt_ms > 0;
+    k->is_doubted &= k->doubt_ms > 0 || (!is_renewed && outage_is_open(l, &draft));
     k->has_lapsed = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
 }
 

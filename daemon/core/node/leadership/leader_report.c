@@ -127,11 +127,14 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     uint32_t kept = 0;
     const struct raft_view view = view_of(n);
 
-    if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
-        return; /* from an earlier leader */
-    }
     if (p->seq <= n->report.start || p->seq > n->report.round) {
         return; /* for an earlier process */
+    }
+    if (node_was_handed_over(n) && p->term + 1 == view.term) { /* its hand-over was faster */
+        onsets_take(&n->findings.onsets, p->problems.onsets, n->now, true);
+    }
+    if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
+        return; /* from an earlier leader */
     }
     bool leads = p->term == view.term && p->members_count > 0;
     n->report.told_by = leads ? from : 0;
