@@ -226,6 +226,37 @@ static void an_outage_outlasts_the_return_of_the_quorum(void **state)
     assert_stays_critical(20000);
 }
 
+/* Its delay is shorter than that of a cluster without a leader. */
+static void a_lack_of_quorum_stays_critical_until_there_is_a_leader(void **state)
+{
+    open_cluster(state);
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    run(8000);
+    restart(2);
+    while (!rig_public(w.rig, 1).leader) {
+        assert_true(w.is_unled[1]);
+        rig_run(w.rig, 1);
+        look_on_all();
+    }
+}
+
+static void a_planned_move_does_not_prolong_the_proof(void **state)
+{
+    open_application(state, 0);
+    for (int crashes = 0; crashes < 12; crashes++) {
+        go(1, APPLICATION_FAILED);
+        run(1000);
+        come(1, 0);
+    }
+    run(7000);
+    assert_true(w.is_critical[1]);
+    come(2, 0);
+    (void)hand_over(w.rig, 2);
+    run(4000);
+    assert_false(w.is_critical[1] || w.is_critical[2]);
+}
+
 /* Each member has saved that "a" has been down for an hour. */
 static void restart_in_an_outage(raft_id id)
 {
@@ -454,6 +485,8 @@ int main(void)
         rig_test(an_election_does_not_hide_a_holder_that_has_never_renewed),
         rig_test(a_holder_that_renews_late_is_up_under_a_new_leader),
         rig_test(a_holder_that_outlasts_a_short_loss_of_the_quorum_is_up),
+        rig_test(a_lack_of_quorum_stays_critical_until_there_is_a_leader),
+        rig_test(a_planned_move_does_not_prolong_the_proof),
         rig_test(a_member_that_returns_and_takes_over_raises_nothing),
         rig_test(a_new_holder_of_a_silent_member_does_not_end_an_outage),
     };
