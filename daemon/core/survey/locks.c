@@ -60,12 +60,14 @@ static const struct lock_change *end_before(const struct lock_log *log,
 
 /* Finds whether the holder may have stopped before the present leader began. A new leader gives each
  * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
- * waited for that leader, and their client may have given up meanwhile. An outage ends only with a renewal. */
+ * waited for that leader, and their client may have given up meanwhile. If the holder's member has dropped
+ * out, its return ends no outage either: only a renewal does. */
 static void find_lapse(const struct look *l, const struct state_lease *lease, struct lock *k)
 {
     const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
     const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
     const uint64_t idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, lease);
+    const bool has_dropped = node_dropped_ms_ago(l->node, k->holder.member) < k->held_ms;
     const uint64_t overdue_ms = idle_ms > k->ttl_ms ? idle_ms : 0;
 
     k->is_doubted =
@@ -74,7 +76,7 @@ static void find_lapse(const struct look *l, const struct state_lease *lease, st
         outage_note_doubt(l, &draft, overdue_ms);
     }
     k->doubt_ms = max_u64(outage_doubt_ms(l, &draft), overdue_ms);
-    k->is_doubted &= k->doubt_ms > 0 || (!is_renewed && outage_is_open(l, &draft));
+    k->is_doubted &= k->doubt_ms > 0 || (!is_renewed && has_dropped && outage_is_open(l, &draft));
     k->has_lapsed = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
 }
 

@@ -381,6 +381,21 @@ static void a_holder_has_to_renew_after_a_time_without_a_leader(void **state)
     assert_stays_critical(20000);
 }
 
+static void a_hand_over_is_no_outage_of_a_holder_that_proves_itself(void **state)
+{
+    open_lock(state);
+    for (uint64_t lease = 1; lease < 3; lease++) {
+        enter(lease + 1, 1);
+        w.renewed = lease + 1;
+        release(lease, LOCK_END_DIED);
+        run(1000);
+    }
+    run(7500);
+    w.renewed = 0;
+    (void)hand_over(w.rig, 2);
+    assert_no_alarm(2500);
+}
+
 static void open_port(raft_id id, struct node_config *c)
 {
     (void)id;
@@ -487,6 +502,7 @@ int main(void)
         rig_test(a_holder_that_outlasts_a_short_loss_of_the_quorum_is_up),
         rig_test(a_lack_of_quorum_stays_critical_until_there_is_a_leader),
         rig_test(a_planned_move_does_not_prolong_the_proof),
+        rig_test(a_hand_over_is_no_outage_of_a_holder_that_proves_itself),
         rig_test(a_member_that_returns_and_takes_over_raises_nothing),
         rig_test(a_new_holder_of_a_silent_member_does_not_end_an_outage),
     };
