@@ -11,8 +11,8 @@ static bool is_minor(const struct table_column *a)
     return a->rank != APPLICATION_TRUSTED && !a->is_expected;
 }
 
-/* Has the leader's copy yet to last, because two copies in a row have failed before it? That time
- * does not begin again if a copy that worked has moved here. */
+/* Has the leader's copy yet to last, because two copies in a row have failed before it? A planned
+ * move ends that wait, instead of beginning it again. */
 static bool is_on_probation(const struct application_table *t, const struct table_column *a)
 {
     const struct application_cell *own = &a->on[t->leader];

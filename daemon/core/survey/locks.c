@@ -21,11 +21,11 @@ struct lock { /* all that the rules need to know of one lock */
     uint64_t silent_ms;     /* of that holder's member; 0: it answers */
     uint64_t held_ms;       /* since the last change */
     uint64_t ttl_ms;        /* of the holder's lease */
-    bool was_member_silent; /* within a TTL. Unlike raftctl, a client may use others */
+    bool was_member_silent; /* the holder's member is silent, or dropped out within a TTL */
     uint32_t flags;         /* of the holder's note */
     uint64_t doubt_ms;      /* outage_doubt_ms() */
     bool is_doubted;        /* the present holder has not ended that doubt */
-    bool has_lapsed;        /* for longer than its TTL, so it has stopped */
+    bool has_stopped;       /* that doubt is older than the TTL, so the holder has stopped */
     const struct lock_change *end; /* of the last holder; NULL: none is known */
 };
 
@@ -62,7 +62,7 @@ static const struct lock_change *end_before(const struct lock_log *log,
  * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
  * waited for that leader, and their client may have given up meanwhile. If the holder's member has dropped
  * out, its return ends no outage either: only a renewal does. */
-static void find_lapse(const struct look *l, const struct state_lease *lease, struct lock *k)
+static void find_doubt(const struct look *l, const struct state_lease *lease, struct lock *k)
 {
     const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
     const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
@@ -77,7 +77,7 @@ static void find_lapse(const struct look *l, const struct state_lease *lease, st
     }
     k->doubt_ms = max_u64(outage_doubt_ms(l, &draft), overdue_ms);
     k->is_doubted &= k->doubt_ms > 0 || (!is_renewed && has_dropped && outage_is_open(l, &draft));
-    k->has_lapsed = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
+    k->has_stopped = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
 }
 
 static struct lock lock_of(const struct look *l, const struct lock_facts *f)
@@ -104,7 +104,7 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
     k.was_member_silent = member && (member->silent_ms || node_dropped_ms_ago(l->node, member->id) <
                                                               k.ttl_ms + OUTAGE_SETTLE_MS);
     if (!l->list->is_partial) {
-        find_lapse(l, held, &k);
+        find_doubt(l, held, &k);
     }
     return k;
 }
@@ -197,7 +197,7 @@ static struct outage_facts outage_of(const struct look *l, const struct lock *k)
         facts.checks_ms = k->holder.is_failing || k->flags & NOTE_CHECK_FAILED ? CHECKS_MS : 0;
     }
     facts.down_ms = max_u64(is_new ? ended_ms : k->silent_ms, k->doubt_ms);
-    facts.is_failing |= k->silent_ms || k->has_lapsed || k->holder.is_down || f->is_stuck ||
+    facts.is_failing |= k->silent_ms || k->has_stopped || k->holder.is_down || f->is_stuck ||
                         (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS);
     facts.is_starting = f->is_starting;
     facts.running_ms = runs(k) ? k->held_ms : 0;

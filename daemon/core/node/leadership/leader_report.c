@@ -130,7 +130,8 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     if (p->seq <= n->report.start || p->seq > n->report.round) {
         return; /* for an earlier process */
     }
-    if (p->term == n->offer.term && p->term + 1 == view.term) { /* its hand-over was faster */
+    /* A leader's report may arrive after its hand-over to this node. Its times still hold. */
+    if (p->term == n->offer.term && p->term + 1 == view.term) {
         onsets_take(&n->findings.onsets, p->problems.onsets, n->now, true);
     }
     if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
