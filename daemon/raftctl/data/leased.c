@@ -55,8 +55,8 @@ void leased_put_advice(const struct leased *l, struct buf *out)
     buf_put_str(
         out,
         "\nPatroni, LavinMQ and a service on DRBD can lose data if they run with old keys. "
-        "Stop them on all hosts before raftd starts, and follow \"After recover or restore\" in "
-        "man raftd-recovery.");
+        "Stop them on all hosts before raftd starts. Then read \"After recover or restore\", and "
+        "follow \"Patroni and LavinMQ\" in man raftd-recovery.");
 }
 
 json_t *leased_add_json(const struct leased *l, json_t *object)
