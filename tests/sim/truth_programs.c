@@ -99,9 +99,11 @@ static sim_us time_to_start(const struct program *p)
     return p->condition == CONDITION_SLOW ? SLOW_START_US : 0;
 }
 
-/* A daemon is started again by its own unit. The end of any other program is raftctl's matter. */
+/* A daemon is started again by its own unit. The end of any other program is raftctl's matter. The
+ * next copy may answer before the clients look again, so the kill itself notes that gap. */
 void program_kill(struct program *p)
 {
+    p->service->unwell_at = program_answers(p) ? now_of(p) : p->service->unwell_at;
     note_failure(p, program_is_active(p));
     if (!p->copy) {
         sidecar_of(p)->restarts = true;

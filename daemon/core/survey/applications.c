@@ -49,7 +49,7 @@ static bool is_up(const struct application_table *t, const struct table_column *
                                             !is_settling(own) && !is_on_probation(t, a));
 }
 
-/* Finds the last crash or failed check on any member. If a copy stops for its check, or has just done
+/* Finds the last end, crash or failed check on any member. If a copy stops for its check, or has just done
  * so, the application has been down since that check began to fail. */
 static void find_failure(const struct application_table *t, const struct table_column *a,
                          struct outage_facts *out)
@@ -62,6 +62,7 @@ static void find_failure(const struct application_table *t, const struct table_c
             out->down_ms = max_u64(out->down_ms, c->ailed_ms);
             out->is_failing = true;
         }
+        out->has_just_ended |= cell_ended_ms(c) < OUTAGE_RESTART_MS;
         out->failed_ms = c->crashes ? min_u64(out->failed_ms, c->lost_ms) : out->failed_ms;
     }
 }
@@ -86,6 +87,22 @@ static void add_down(const struct look *l, const struct table_column *a,
     buf_done(&text);
 }
 
+/* Has a member dropped out just after its copy had stopped without a loss? That copy may have made way
+ * for a hand-over, and died with its host before it could wait again. */
+static bool is_cut_short(const struct look *l, const struct application_table *t,
+                         const struct table_column *a)
+{
+    CELL_EACH (c, a, t) {
+        const struct node_member_health *m = look_member(l, t->members[c - a->on].id);
+
+        if (m && m->silent_ms && c->gone_ms < min_u32(c->lost_ms, APPLICATION_MEMORY_MS) &&
+            c->gone_ms < m->silent_ms + OUTAGE_SETTLE_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Judges an application that is not up. What the table calls down is listed at once, and the rest
  * when it has lasted. */
 static void find_outage(const struct look *l, const struct application_table *t,
@@ -93,11 +110,13 @@ static void find_outage(const struct look *l, const struct application_table *t,
 {
     const struct application_cell *own = &a->on[t->leader];
     const bool is_down = a->is_down && application_is_down(node_application_state(l->node));
+    const bool is_gone = a->state == APPLICATION_NOWHERE && !a->is_down;
+    const bool has_died = is_gone && is_cut_short(l, t, a);
     struct outage_facts facts = {
         .is_failing = is_overdue(own) || l->follows_election,
-        .is_absent = is_down && !cell_is_connected(own),
+        .is_absent = (is_down && !cell_is_connected(own)) || has_died,
         .is_starting = own->is_starting,
-        .is_stopped = (a->state == APPLICATION_NOWHERE && !a->is_down) || is_untold(t, a),
+        .is_stopped = (is_gone && !has_died) || is_untold(t, a),
         .running_ms = cell_is_connected(own) && !own->is_starting ? own->since_ms : 0};
 
     if (draft.is_minor && !is_down && !facts.is_stopped && !outage_is_open(l, &draft) &&

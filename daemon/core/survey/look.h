@@ -51,6 +51,9 @@ enum {
     OUTAGE_SLACK_MS =
         2 * SURVEY_LOOK_MS, /* a failure may come so long before the look that finds it */
     OUTAGE_START_MS = 600000,
+    /* All copies may be gone for a moment, as after a restart of raftd, or if sidecars keep crashing.
+     * So a service counts as stopped only after this time. */
+    OUTAGE_RESTART_MS = 5000,
 };
 
 struct outage_facts {    /* of a service that is not up */
@@ -61,6 +64,7 @@ struct outage_facts {    /* of a service that is not up */
     bool is_absent;      /* no copy runs, although one should. That may be a restart */
     bool is_starting;    /* a copy has not passed its check yet */
     bool is_stopped;     /* on all hosts. That ends the time of a failure */
+    bool has_just_ended; /* a copy, within OUTAGE_RESTART_MS. No look needs to have seen it */
     uint64_t running_ms; /* of a copy that only has to last. That time is no outage */
 };
 

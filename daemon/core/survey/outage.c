@@ -6,12 +6,7 @@
 #include "base/minmax.h"
 #include "core/survey/look.h"
 
-enum {
-    /* All copies may be gone for a moment, as after a restart of raftd, or if sidecars keep crashing.
-     * So a service counts as stopped only after this time. */
-    RESTART_MS = 5000,
-    STANDBY_MEMORY_MS = 24 * 3600 * 1000,
-};
+enum { STANDBY_MEMORY_MS = 24 * 3600 * 1000 };
 
 struct outage_keys {  /* of the onsets of one service */
     uint64_t down;    /* it is not up */
@@ -178,8 +173,8 @@ enum outage outage_note(const struct look *l, struct outage_facts facts,
 
     draft->has_own_times = true;
     draft->age_ms = facts.is_stopped ? onsets_note(onsets, keys.stopped, facts.down_ms, false) : 0;
-    if (draft->age_ms >= RESTART_MS) { /* its next start is a first one */
-        return OUTAGE_STOPPED;
+    if (draft->age_ms >= OUTAGE_RESTART_MS && !facts.has_just_ended) {
+        return OUTAGE_STOPPED; /* its next start is a first one */
     }
     resume(l, draft, &facts);
     draft->age_ms = onsets_note(onsets, keys.down, max_u64(facts.down_ms, l->blind_ms), false);

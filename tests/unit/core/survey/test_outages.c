@@ -218,6 +218,37 @@ static void a_sidecar_that_keeps_crashing_stays_down(void **state)
     }
 }
 
+static void a_copy_that_comes_and_goes_between_two_looks_was_not_stopped(void **state)
+{
+    open_application(state, 0);
+    for (int starts = 0; starts < 15; starts++) {
+        go(1, APPLICATION_FAILED);
+        run(1000);
+        come(1, 0);
+    }
+    go(1, APPLICATION_STOPPED);
+    come(2, 0);
+    (void)hand_over(w.rig, 2);
+    for (int starts = 0; starts < 8; starts++) {
+        go(2, APPLICATION_STOPPED);
+        run(1000);
+        come(2, 0);
+    }
+    assert_true(w.is_critical[1]);
+}
+
+/* Its exec has stopped for the hand-over, and has not connected again. */
+static void the_only_copy_that_dies_after_a_hand_over_was_not_stopped(void **state)
+{
+    open_application(state, 0);
+    (void)hand_over(w.rig, 2);
+    go(1, APPLICATION_STOPPED);
+    run(300);
+    rig_kill(w.rig, 1);
+    run(13000);
+    assert_true(w.is_critical[2] && w.is_critical[3]);
+}
+
 static void an_outage_outlasts_the_return_of_the_quorum(void **state)
 {
     open_application(state, START_MS);
@@ -489,6 +520,8 @@ int main(void)
         rig_test(the_time_in_which_a_copy_proves_itself_is_no_outage),
         rig_test(a_failure_before_a_stop_does_not_count_after_it),
         rig_test(a_sidecar_that_keeps_crashing_stays_down),
+        rig_test(a_copy_that_comes_and_goes_between_two_looks_was_not_stopped),
+        rig_test(the_only_copy_that_dies_after_a_hand_over_was_not_stopped),
         rig_test(an_outage_outlasts_the_return_of_the_quorum),
         rig_test(an_outage_outlasts_a_restart_of_all_members),
         rig_test(a_member_that_returns_revives_no_outage),
