@@ -191,6 +191,10 @@ def a_service(api, http, node):
     with Exec(node, options=("--attach", "echo elsewhere; : $1"), lock="service"):
         wait_until(lambda: any("differing" in lock for lock in http.ask("getOverview")["locks"]), 30, "it differs")
     noted(node, "service", SERVICE | STUCK, "it does not stop", outside=True)
+    with Exec(node, "sleep", "1d", lock="liked"):
+        wait_until(lambda: node.ctl("holder", "liked").code == 0, 30, "the lock has a holder")
+        with Exec(node, "true", options=("--prefer", str(node.id)), lock="liked"):
+            wait_until(lambda: any("preferred" in lock for lock in http.ask("getOverview")["locks"]), 30, "it waits")
     noted(node, "out", SERVICE, outside=True, units="a.service")
     wait_until(lambda: any(lock.get("all_out") for lock in http.ask("getOverview")["free_locks"]), 30, "it is out")
     assert api.ask("getLock", name="service")["stuck"]

@@ -9,7 +9,7 @@
 
 /* clang-format off */
 #define PROBLEM_LOCK_REPAIR \
-    "Find the cause by raftctl history --lock NAME, and in the journal of the service. Repair a host, or start the service again."
+    "Find the cause by raftctl history --lock NAME, and in the journal of the service. Repair a host, or start the service again. raftd-lock@ tries a failed host again by itself, at least once a minute."
 
 #define PROBLEM_CODES(X) \
     X(NO_QUORUM, "no_quorum", CLUSTER, CRITICAL, 5, PROBLEM_HEADLINE, \
@@ -35,7 +35,7 @@
       "Give it the same value in each raftd.conf, and reload or restart those members.") \
     X(SITE_HOLDS_QUORUM, "site_holds_quorum", SITE, WARNING, 10, 0, \
       "The loss of one site would end the quorum.", \
-      "Move voters from NAME to a third site with raftctl replace-server, until each site has fewer than half of them. To accept the risk, remove the setting site, and reload.") \
+      "If the setting site is wrong on a member, correct it and reload. Otherwise move voters from NAME to a third site with raftctl replace-server, until each site has fewer than half of them. To accept the risk, remove the setting site, and reload.") \
     \
     X(APPLICATION_DOWN, "application_down", APPLICATION, CRITICAL, 10, PROBLEM_DEGRADES, \
       "An application that follows the leader runs nowhere, keeps failing, or has not passed its check since a failure.", \

@@ -140,7 +140,8 @@ static void find_outage(const struct look *l, const struct application_table *t,
 static void find_standby(const struct look *l, const struct application_table *t,
                          const struct table_column *a, struct problem_draft draft)
 {
-    bool had_one = false, has_failed = false;
+    struct buf failed = BUF_INIT; /* says where it has */
+    bool had_one = false;
 
     for (uint32_t i = 0; i < t->members_count; i++) {
         const struct application_cell *c = &a->on[i];
@@ -155,22 +156,27 @@ static void find_standby(const struct look *l, const struct application_table *t
             continue;
         }
         if (waits && !is_suspect) {
+            buf_done(&failed);
             return;
         }
-        has_failed |= waits;
+        if (waits) {
+            buf_printf(&failed, "%s %s", failed.size ? "," : "has failed on each standby:",
+                       node_label(l->node, m->id).text);
+        }
         had_one |= cell_is_connected(c) || cell_ended_ms(c) < APPLICATION_MEMORY_MS;
     }
     draft.code = PROBLEM_APPLICATION_NO_STANDBY;
-    if (has_failed) { /* no restart is under way, so it needs no delay */
+    if (failed.size) { /* no restart is under way, so it needs no delay */
         draft.has_own_times = true;
         draft.age_ms =
             onsets_note(l->list->onsets, problem_key(draft.code, draft.subject, 0), 0, false);
         draft.lasted_ms = UINT64_MAX;
     }
-    if (has_failed || !draft.is_minor) {
+    if (failed.size || !draft.is_minor) {
         outage_warn_of_standby(l, &draft, had_one || a->is_expected,
-                               has_failed ? "has failed on each standby" : "has no standby");
+                               failed.size ? buf_str(&failed) : "has no standby");
     }
+    buf_done(&failed);
 }
 
 void applications_find(const struct look *l)

@@ -64,8 +64,9 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     const uint32_t counted =
         facts.is_in_touch ? STANDBY_KNOWN : STANDBY_KNOWN & ~STANDBY_MEMBER_FAULTS;
     struct state_kv at = r->hosts->line.first;
+    const struct note of_holder = notes_find(state, name, at.lease);
 
-    r->hosts->units = notes_find(state, name, at.lease).units;
+    r->hosts->units = of_holder.units;
     (void)add_member(r, own_contestant(state, at.lease).member);
     for (uint32_t place = 1;
          place <= LOCK_HOSTS_MAX && state_behind(state, at.key, at.key_size, &at); place++) {
@@ -75,6 +76,10 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
         const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
 
         add_waiting(r, &n, obstacles & counted, host);
+        if (n.flags & ~of_holder.flags & NOTE_PREFERRED && !(n.flags & NOTE_DOUBTFUL) &&
+            !(obstacles & (counted | STANDBY_DIFFERS))) {
+            r->hosts->preferred = host.member;
+        }
         if (obstacles & STANDBY_DIFFERS) {
             add_differing(r->hosts, (struct lock_differing){at.lease, host.member, place});
         }

@@ -34,6 +34,7 @@ struct lock_hosts {
     bool has_leftover;   /* a host outside the line cannot stop its work */
     bool lacks_standby;  /* only a held service can, and not in a pause */
     uint32_t standbys;   /* waiting contestants that could take over */
+    uint32_t preferred;  /* the member of one of them that will ask for the lock; 0: none */
     uint32_t steps;      /* what it took to read them */
     struct cursor units; /* of the holder; without one, of the first host that names any */
     uint32_t unready_count;

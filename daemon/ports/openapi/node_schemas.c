@@ -307,6 +307,7 @@ const struct schema node_schemas[] = {
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
         FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted, unfit or unavailable.")
         FIELD_OF("differing", F_OBJECT | F_LIST | F_ABSENT, "DifferingHost", "Up to 8 of them. They still count as standbys.")
+        FIELD("preferred", F_INTEGER | F_ABSENT, "The member of a standby that will ask for the lock, because of `--prefer`.")
         FLAG("no_standby", "if the lock is a service's, is not paused, and `standbys` is 0.")
         FIELD("why", F_STRING | F_ABSENT, "Why the holder is starting, stopping or stuck, or its service is down, without the output of a script.")
         ALL_OF("HolderDetails", 0))},

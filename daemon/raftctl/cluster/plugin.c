@@ -30,13 +30,26 @@ static void hide_bars(struct buf *out, size_t begin)
     }
 }
 
+/* Appends as many whole words as fit, or else the beginning of the first one. */
+static void put_words(const char *text, size_t columns, struct buf *out)
+{
+    const size_t begin = out->size;
+
+    terminal_cut(out, text, columns);
+    const uint8_t *blank = memrchr(out->data + begin, ' ', out->size - begin);
+    if (blank && terminal_width(text) > columns) {
+        out->size = (size_t)(blank - out->data);
+        buf_put_str(out, " ..");
+    }
+}
+
 static void put_first(int check, const char *text, size_t columns, struct buf *out)
 {
     static const char *const words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
     const size_t begin = out->size;
 
     buf_printf(out, "RAFTD %s - ", words[check]);
-    terminal_cut(out, text, columns);
+    put_words(text, columns, out);
     hide_bars(out, begin);
 }
 

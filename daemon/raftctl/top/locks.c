@@ -263,6 +263,11 @@ static void put_hosts(const json_t *answer, const json_t *row, const char *label
     ANSWER_FOREACH (host, json_object_get(row, "differing")) {
         put_host(answer, host, "the last resort", label, out);
     }
+    if (json_object_get(row, "preferred")) {
+        buf_put_str(out, label);
+        put_member(answer, json_object_get(row, "preferred"), out);
+        buf_put_str(out, " is preferred: it takes over after 30 s, or later if it has failed\n");
+    }
 }
 
 void locks_put_hosts(const json_t *answer, const json_t *rows, struct buf *out)

@@ -109,6 +109,9 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
     if (h.line.length) {
         jw_u64(j, "standbys", h.standbys);
     }
+    if (h.preferred) {
+        jw_u64(j, "preferred", h.preferred);
+    }
     lock_put_pause(j, v->node, name);
     jw_flag(j, "service", h.is_service);
     jw_flag(j, "no_standby", h.lacks_standby);

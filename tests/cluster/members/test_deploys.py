@@ -186,7 +186,7 @@ def test_a_roll_back_after_the_last_command_was_killed(nodes, service, awaits_re
 @pytest.mark.slow
 def test_the_verdict_names_an_application_without_a_sound_standby(nodes, service):
     def is_named():
-        return "; the application web has failed on each standby" in nodes[0].status()["health"]["summary"]
+        return "; the application web has failed on each standby: n" in nodes[0].status()["health"]["summary"]
     web = service(nodes)
     assert not is_named()
     for node, status in zip(reversed(nodes), (0, 0, 125)):

@@ -162,6 +162,19 @@ static void the_status_of_the_plugin(void **state)
     }
 }
 
+static void the_first_line_ends_with_a_whole_word(void **state)
+{
+    struct buf fields = BUF_INIT;
+
+    (void)state;
+    buf_printf(
+        &fields,
+        NEW("healthy", 1) "'problems':[" PROBLEM("warning", "%0186d is down because", "") "]", 0);
+    assert_int_equal(check(buf_str(&fields), 0), 1);
+    expect_in(buf_str(&out), "0 is down .. | ");
+    buf_done(&fields);
+}
+
 static void a_name_cannot_pose_as_performance_data(void **state)
 {
     struct buf fields = BUF_INIT;
@@ -186,6 +199,7 @@ int main(void)
         cmocka_unit_test(a_critical_problem_is_never_green),
         cmocka_unit_test(the_plugin_has_a_line_for_each_problem),
         cmocka_unit_test(the_status_of_the_plugin),
+        cmocka_unit_test(the_first_line_ends_with_a_whole_word),
         cmocka_unit_test(a_name_cannot_pose_as_performance_data),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
