@@ -420,6 +420,9 @@ static const char *take_leaf(struct walk *w, const struct node *n)
     if (why || is_passed(w, n)) {
         return why;
     }
+    if (w->is_free && u64_at(n->key) == 0) { /* LMDB would give these pages out twice */
+        return "its list of free pages belongs to no transaction";
+    }
     switch (n->flags) {
     case 0:
         return take_value(w, n, n->value);
