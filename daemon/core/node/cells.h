@@ -227,6 +227,12 @@ static inline uint32_t cell_ended_ms(const struct application_cell *c)
     return min_u32(c->gone_ms, c->lost_ms);
 }
 
+/* Returns the age of its last crash or failure. A later stop is none. */
+static inline uint32_t cell_crashed_ms(const struct application_cell *c)
+{
+    return c->crashes && c->has_crashed ? c->lost_ms : c->failed_ms;
+}
+
 static inline bool cell_is_recent(const struct application_cell *c) /* it may be restarting */
 {
     return cell_is_connected(c) || cell_ended_ms(c) < APPLICATION_LASTS_MS;

@@ -58,6 +58,18 @@ static const struct lock_change *end_before(const struct lock_log *log,
     return NULL;
 }
 
+/* Returns the age of the holder's last sign of life, if the next one is overdue; else 0. raftctl renews
+ * after a quarter of the TTL. So if it has missed that, and its member had dropped out just before the
+ * change of the leader, it has probably ended with that member. */
+static uint64_t overdue_of(const struct lock *k, uint64_t idle_ms, uint64_t dropped_ms)
+{
+    if (k->is_supervised && idle_ms > k->ttl_ms / 2 &&
+        dropped_ms < min_u64(k->held_ms, idle_ms + k->ttl_ms)) {
+        return max_u64(dropped_ms, idle_ms);
+    }
+    return idle_ms > k->ttl_ms ? idle_ms : 0;
+}
+
 /* Finds whether the holder may have stopped before the present leader began. A new leader gives each
  * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
  * waited for that leader, and their client may have given up meanwhile. If the holder's member has dropped
@@ -67,8 +79,9 @@ static void find_doubt(const struct look *l, const struct state_lease *lease, st
     const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
     const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
     const uint64_t idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, lease);
-    const bool has_dropped = node_dropped_ms_ago(l->node, k->holder.member) < k->held_ms;
-    const uint64_t overdue_ms = idle_ms > k->ttl_ms ? idle_ms : 0;
+    const uint64_t dropped_ms = node_dropped_ms_ago(l->node, k->holder.member);
+    const bool has_dropped = dropped_ms < k->held_ms;
+    const uint64_t overdue_ms = overdue_of(k, idle_ms, dropped_ms);
 
     k->is_doubted =
         !is_renewed || (l->leader_ms < OUTAGE_NEW_LEADER_MS && k->held_ms > l->leader_ms);

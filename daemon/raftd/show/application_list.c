@@ -20,7 +20,7 @@ struct application_copy application_copy(const struct report_status *s,
                                          const struct application_row *r, raft_id member)
 {
     const struct application_cell *c = cell_of(s, r, member);
-    const uint32_t failed_ms = c->crashes && c->has_crashed ? c->lost_ms : c->failed_ms;
+    const uint32_t failed_ms = cell_crashed_ms(c);
     const bool leads = member == s->public.leader;
     struct application_copy copy = {.runs = cell_is_connected(c) && leads,
                                     .waits = cell_is_connected(c) && !leads};

@@ -338,7 +338,7 @@ def test_a_preferred_host_gets_the_lock_after_30_s(members):
     fence = members.node.ok("holder", "own")["fence"]
     began = time.monotonic()
     third = members.enter(3, *ADDRESS, "--prefer", "3")
-    wait_until(lambda: "n3 is preferred: it takes over after 30 s" in members.node.run("locks", text=True).stdout, 20,
+    wait_until(lambda: "n3 is preferred: it takes over after 30 s" in members.node.run("locks", text=True).stderr, 20,
                "locks names the preferred host")
     members.until_on(3, seconds=60)
     assert not any("preferred" in row for row in members.node.ok("locks")["locks"])

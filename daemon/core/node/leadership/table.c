@@ -148,7 +148,7 @@ static void judge(const struct application_table *t, struct table_column *a, boo
 
         a->state =
             is_news || (!others_run && a->key.number == 0) ? APPLICATION_DONE : APPLICATION_NONE;
-    } else if (own->crashes > 1 && (is_young || own->lost_ms < APPLICATION_LASTS_MS)) {
+    } else if (own->crashes > 1 && (is_young || cell_crashed_ms(own) < APPLICATION_LASTS_MS)) {
         a->state = APPLICATION_FAILING;
         a->is_down = true;
     } else if (cell_is_connected(own)) {
