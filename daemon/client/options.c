@@ -171,8 +171,8 @@ const struct option ctl_options[OPT_COUNT] = {
                           "give up if CMD cannot start by then (default: never; 0: try once)",
                           KEY_FIXED},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
-                   "time from SIGTERM to SIGKILL (default 2s); shorter if the lease or claim "
-                   "would expire first",
+                   "time from SIGTERM to SIGKILL (default 2s; 90s for a lock with units); shorter "
+                   "if the lease or claim would expire first",
                    KEY_LIVE},
     [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                    "a shell command that exits with 0 while CMD works", KEY_LIVE, SCRIPT_PLAIN},
