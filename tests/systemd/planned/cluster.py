@@ -167,6 +167,11 @@ class Cluster:
             return {}
         return wait_until(ask, 30, "a member leads")
 
+    def has_unsteady_voter(self) -> bool:
+        """No step undoes that, and a later `maintain` would wait for the voter. So the next round needs new hosts."""
+        problems = self.members[0].ctl("status").get("problems", [])
+        return any(problem["code"] == "voter_unsteady" for problem in problems)
+
     # ---- Back to three voters ----
 
     def empty(self, host: Host) -> None:

@@ -135,7 +135,7 @@ def play_round(cluster: Cluster, round_: Round, result: Result) -> None:
         result.add(4, verdict.false_alarms(looks))
     with result.under(4):
         cluster.restore()
-        result.is_restored = True
+        result.is_restored = not cluster.has_unsteady_voter()
         result.add(1, verdict.losses(cluster))
 
 
