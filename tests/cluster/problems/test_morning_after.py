@@ -98,6 +98,7 @@ def test_a_problem_whose_end_a_member_has_missed(brisk):
 def test_a_hidden_lock_has_no_name_in_the_history(make_cluster):
     node = make_cluster(1, options={**CALM, "http.show_locks": "no"}).formed()[1]
     noted(node, "payroll", SERVICE, outside=True)
+    wait_until(lambda: node.status()["abandoned_locks"], 30, "it has a note")
     node.ok("pause", "payroll", "--stop")
     assert await_past(node, "lock_paused", has_ended=False)["subject"] == "payroll"
     for path in ("/v1/history", "/v1/overview"):

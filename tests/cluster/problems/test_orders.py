@@ -139,6 +139,7 @@ def test_the_login_user_is_named_beside_root(single):
 def test_users_and_hidden_locks_need_rights(make_cluster, show_locks):
     node = make_cluster(1, options={**CALM, "http.show_locks": show_locks}).formed()[1]
     noted(node, "payroll", SERVICE, outside=True)
+    wait_until(lambda: node.status()["abandoned_locks"], 30, "it has a note")
     node.ok("pause", "payroll", "--stop")
     assert node.ctl("drain", prefix=as_nobody()).error == "permission_denied"
     assert orders(node)[0]["arguments"] == "payroll --stop"
