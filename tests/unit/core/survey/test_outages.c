@@ -511,6 +511,24 @@ static void a_new_holder_of_a_silent_member_does_not_end_an_outage(void **state)
     assert_stays_critical(20000);
 }
 
+/* With this TTL, its next renewal is not overdue for a long time. */
+static void the_return_of_its_host_does_not_end_the_outage_of_a_holder(void **state)
+{
+    struct contest contest;
+
+    open_cluster(state);
+    contest_init(&contest, "a", 1, 1);
+    contest.member = 1;
+    apply(contest_enter(&contest, NULL, 0, 10 * TTL_S));
+    note(1, 0);
+    run(15000);
+    rig_kill(w.rig, 1);
+    run(5000);
+    restart(1);
+    run(9000);
+    assert_true(w.is_critical[2] && w.is_critical[3]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -538,6 +556,7 @@ int main(void)
         rig_test(a_hand_over_is_no_outage_of_a_holder_that_proves_itself),
         rig_test(a_member_that_returns_and_takes_over_raises_nothing),
         rig_test(a_new_holder_of_a_silent_member_does_not_end_an_outage),
+        rig_test(the_return_of_its_host_does_not_end_the_outage_of_a_holder),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
