@@ -140,7 +140,7 @@ static void find_outage(const struct look *l, const struct application_table *t,
 static void find_standby(const struct look *l, const struct application_table *t,
                          const struct table_column *a, struct problem_draft draft)
 {
-    struct buf failed = BUF_INIT; /* says where it has */
+    struct buf failed = BUF_INIT; /* the sentence that names the failed standbys */
     bool had_one = false;
 
     for (uint32_t i = 0; i < t->members_count; i++) {

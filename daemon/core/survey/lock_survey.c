@@ -74,10 +74,12 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
         const struct lock_unready host = {.member = own_contestant(state, at.lease).member,
                                           .place = place};
         const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
+        const bool is_preferred = n.flags & NOTE_PREFERRED && !(of_holder.flags & NOTE_PREFERRED);
+        const bool is_fit =
+            !(n.flags & NOTE_DOUBTFUL) && !(obstacles & (counted | STANDBY_DIFFERS));
 
         add_waiting(r, &n, obstacles & counted, host);
-        if (n.flags & ~of_holder.flags & NOTE_PREFERRED && !(n.flags & NOTE_DOUBTFUL) &&
-            !(obstacles & (counted | STANDBY_DIFFERS))) {
+        if (is_preferred && is_fit) {
             r->hosts->preferred = host.member;
         }
         if (obstacles & STANDBY_DIFFERS) {

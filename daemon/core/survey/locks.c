@@ -59,8 +59,8 @@ static const struct lock_change *end_before(const struct lock_log *log,
 }
 
 /* Returns the age of the holder's last sign of life, if the next one is overdue; else 0. raftctl renews
- * after a quarter of the TTL. So if it has missed that, and its member had dropped out just before the
- * change of the leader, it has probably ended with that member. */
+ * after a quarter of the TTL. A raftctl that has not renewed for half a TTL has probably ended with its
+ * member, if that member dropped out within a TTL before the change of the leader. */
 static uint64_t overdue_of(const struct lock *k, uint64_t idle_ms, uint64_t dropped_ms)
 {
     if (k->is_supervised && idle_ms > k->ttl_ms / 2 &&
