@@ -139,6 +139,11 @@ class Exec:
     def commands(self):
         return Scanner({self.mark}).scan()[0]
 
+    def has_program(self):
+        """Has the guardian forked the program? raftctl reports it at that moment, and a move returns. commands() finds
+        the program only after its execve(), so it cannot judge the moment at which a move has returned."""
+        return any(comm(pid) == "exec-guard" and family(pid)[1:] for pid in family(self.pid))
+
     def running(self, count=1, seconds=10):
         """Wait until this many processes of the command run, and return them."""
         def enough():

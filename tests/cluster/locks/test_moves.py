@@ -22,7 +22,7 @@ def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_clus
     second, third = waiting(contestant(b)), waiting(contestant(c))
     assert b.run("transfer", "n1", "--lock", "m", text=True).stdout == "m is held on n1 already\n"
     move = b.ok("transfer", "n3", "--lock", "m", timeout="30s")
-    assert (move["from"]["fence"], move["to"]["member"]) == (first.fence, 3) and third.commands()
+    assert (move["from"]["fence"], move["to"]["member"]) == (first.fence, 3) and third.has_program()
     assert first.wait() == LOST and a.run("holder", "m", text=True).stdout.count("\ton n3 since 2") == 1
     wait_until(lambda: a.ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
     assert a.ctl("step-down", "--lock", "m", "--fence", first.fence).error == "stale_fence"
@@ -117,4 +117,4 @@ def test_a_lock_can_be_moved_as_soon_as_the_last_member_is_upgraded(make_cluster
     assert b"upgrade and restart it" in c.run("step-down", "--lock", "m", program=RAFTCTL).stderr
     change_to(c, BUILD)
     wait_until(lambda: c.ctl("transfer", 2, "--lock", "m", timeout="30s").code == 0, 30, "both have renewed")
-    assert first.wait() == LOST and second.commands()
+    assert first.wait() == LOST and second.has_program()

@@ -72,7 +72,7 @@ def test_the_locks_move_first_and_the_lines_are_left(three, start, removed, aske
     assert lines(a) == {"m": [a.id, b.id], "other": [a.id, b.id]}
     assert states == {"m": "moved", "other": "left"} and f"m: moved to n{a.id}\n" in said
     assert said.count("raftctl:") == 1 and "2 voters are left, and no failure is tolerated" in said
-    assert standby.commands() and holder.wait() == LOST
+    assert standby.has_program() and holder.wait() == LOST
 
 
 @pytest.mark.smoke

@@ -32,7 +32,7 @@ def test_a_service_starts_fails_over_and_moves(make_cluster, start):
     finish(first)
     holding(second)
     assert a.ok("transfer", "n3", "--lock", "m", timeout="30s")["to"]["member"] == 3
-    assert second.wait() == LOST and third.commands()
+    assert second.wait() == LOST and third.has_program()
     assert b.run("once", "job", "--every", "1h", "--", "true").returncode == 0
     assert c.ctl("put", "k", "v", "--ttl", "10s").error == "no_space"
 
