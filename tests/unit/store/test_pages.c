@@ -405,15 +405,42 @@ static void put_u16(uint8_t *p, size_t v)
     memcpy(p, &number, sizeof number);
 }
 
+/* The only page of the free list. */
+static uint8_t *free_leaf(const struct file *f)
+{
+    bool second = number_at(f->data + 4096 + 144, 8) > number_at(f->data + 144, 8);
+    const uint8_t *meta = f->data + (second ? 4096 : 0);
+
+    assert_int_equal(number_at(meta + 46, 2), 1); /* its depth */
+    return f->data + number_at(meta + 80, 8) * 4096;
+}
+
+static void assert_refused(const char *dir, struct file *f, const char *why)
+{
+    save(f, f->size);
+    fixture_capture_begin();
+    assert_int_equal(store_pages_check(dir), -RD_ECORRUPT);
+    assert_non_null(strstr(fixture_capture_end(), why));
+    mem_free(f->data);
+}
+
+/* LMDB would read a record with the key 0 twice, and give its pages out twice. */
+static void a_free_list_without_a_transaction_is_found(void **state)
+{
+    run(*state, 3, 60);
+    struct file f = load(*state);
+    uint8_t *leaf = free_leaf(&f);
+
+    memset(leaf + number_at(leaf + 16, 2) + 8, 0, 8); /* the key of its first node */
+    assert_refused(*state, &f, "its list of free pages belongs to no transaction");
+}
+
 /* A record of the free list without a value. It must not be read as if it had one. */
 static void a_free_list_without_a_count_is_found(void **state)
 {
     run(*state, 3, 60);
     struct file f = load(*state);
-    bool second = number_at(f.data + 4096 + 144, 8) > number_at(f.data + 144, 8);
-    const uint8_t *meta = f.data + (second ? 4096 : 0);
-    assert_int_equal(number_at(meta + 46, 2), 1); /* its depth */
-    uint8_t *leaf = f.data + number_at(meta + 80, 8) * 4096;
+    uint8_t *leaf = free_leaf(&f);
     size_t last = number_at(leaf + number_at(leaf + 12, 2) - 2, 2); /* position of its last node */
     uint64_t txn = number_at(leaf + last + 8, 8);
 
@@ -423,11 +450,7 @@ static void a_free_list_without_a_count_is_found(void **state)
     memset(leaf + 4096 - 16, 0, 8);
     put_u16(leaf + 4096 - 10, sizeof txn);
     memcpy(leaf + 4096 - 8, &txn, sizeof txn);
-    save(&f, f.size);
-    fixture_capture_begin();
-    assert_int_equal(store_pages_check(*state), -RD_ECORRUPT);
-    assert_non_null(strstr(fixture_capture_end(), "its list of free pages has a wrong length"));
-    mem_free(f.data);
+    assert_refused(*state, &f, "its list of free pages has a wrong length");
 }
 
 #define WITH_DIR(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
@@ -441,6 +464,7 @@ int main(void)
         WITH_DIR(a_truncated_file_is_found),
         WITH_DIR(a_meta_page_with_a_wrong_number_is_found),
         WITH_DIR(a_failed_commit_leaves_a_valid_file),
+        WITH_DIR(a_free_list_without_a_transaction_is_found),
         WITH_DIR(a_free_list_without_a_count_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
