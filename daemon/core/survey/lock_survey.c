@@ -57,6 +57,14 @@ static void add_differing(struct lock_hosts *h, struct lock_differing differing)
     }
 }
 
+/* Will this standby ask for the lock, and get it? raftctl does not ask while its host has doubts,
+ * or has not recovered from its turn. */
+static bool takes_over(const struct note *n, uint32_t obstacles, const struct note *of_holder)
+{
+    return (n->flags & (NOTE_PREFERRED | NOTE_DOUBTFUL | NOTE_TRIED)) == NOTE_PREFERRED &&
+           !obstacles && !(of_holder->flags & NOTE_PREFERRED);
+}
+
 static void read_queue(const struct node *node, mono_ms now, struct cursor name, struct reading *r)
 {
     const struct state *state = node_state(node);
@@ -65,6 +73,7 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
         facts.is_in_touch ? STANDBY_KNOWN : STANDBY_KNOWN & ~STANDBY_MEMBER_FAULTS;
     struct state_kv at = r->hosts->line.first;
     const struct note of_holder = notes_find(state, name, at.lease);
+    const bool is_paused = pauses_find(state, name).revision != 0;
 
     r->hosts->units = of_holder.units;
     (void)add_member(r, own_contestant(state, at.lease).member);
@@ -74,12 +83,9 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
         const struct lock_unready host = {.member = own_contestant(state, at.lease).member,
                                           .place = place};
         const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
-        const bool is_preferred = n.flags & NOTE_PREFERRED && !(of_holder.flags & NOTE_PREFERRED);
-        const bool is_fit =
-            !(n.flags & NOTE_DOUBTFUL) && !(obstacles & (counted | STANDBY_DIFFERS));
 
         add_waiting(r, &n, obstacles & counted, host);
-        if (is_preferred && is_fit) {
+        if (!is_paused && takes_over(&n, obstacles & (counted | STANDBY_DIFFERS), &of_holder)) {
             r->hosts->preferred = host.member;
         }
         if (obstacles & STANDBY_DIFFERS) {

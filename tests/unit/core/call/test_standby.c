@@ -1,6 +1,7 @@
 /* The rule for whether a standby can take over, and that the views agree with a planned move. */
 #include "core/node/locks/contest.h"
 #include "core/state/own.h"
+#include "core/state/pauses.h"
 #include "core/survey/lock_survey.h"
 #include "desk.h"
 
@@ -160,6 +161,47 @@ static void a_node_that_is_cut_off_shows_no_fault_of_a_member(void **state)
     assert_int_equal(obstacles(0), STANDBY_MEMBER_SILENT);
 }
 
+static void pause_on(raft_id member)
+{
+    const struct pause p = {.name = cursor_over("a", 1), .member = member};
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    pauses_change(&p, STATE_OP_PUT, &memory, &txn);
+    apply(state_txn_blob(&txn));
+    buf_done(&memory);
+}
+
+static void a_preferred_host_is_named_only_if_it_will_get_the_lock(void **state)
+{
+    static const struct {
+        uint32_t of_holder, of_standby, named;
+    } cases[] = {
+        {NOTE_SERVICE, NOTE_SERVICE, 0},
+        {NOTE_PREFERRED, NOTE_PREFERRED, 0},
+        {NOTE_SERVICE, NOTE_PREFERRED | NOTE_DOUBTFUL, 0},
+        {NOTE_SERVICE, NOTE_PREFERRED | NOTE_TRIED, 0},
+        {NOTE_SERVICE, NOTE_PREFERRED, MEMBER},
+    };
+
+    open_lock(state, true, false);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        note(HOLDER, cases[i].of_holder);
+        note(STANDBY, cases[i].of_standby);
+        assert_int_equal(view().preferred, cases[i].named);
+    }
+    pause_on(1);
+    assert_int_equal(view().preferred, 0);
+}
+
+static void a_preferred_host_that_is_unfit_is_not_named(void **state)
+{
+    open_lock(state, true, true);
+    note(STANDBY, NOTE_PREFERRED);
+    assert_int_equal(view().preferred, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +214,8 @@ int main(void)
         desk_test(a_member_whose_disk_hangs),
         desk_test(another_client_may_renew_late_and_through_any_member),
         desk_test(a_node_that_is_cut_off_shows_no_fault_of_a_member),
+        desk_test(a_preferred_host_is_named_only_if_it_will_get_the_lock),
+        desk_test(a_preferred_host_that_is_unfit_is_not_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
