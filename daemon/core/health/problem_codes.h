@@ -9,7 +9,7 @@
 
 /* clang-format off */
 #define PROBLEM_LOCK_REPAIR \
-    "Find the cause by raftctl history --lock NAME, and in the journal of the service. Repair a host, or start the service again. raftd-lock@ tries a failed host again by itself, at least once a minute."
+    "Find the cause by raftctl history --lock NAME, and in the journal of the service. Repair a host, or start the service again. With the unit raftd-lock@, a failed host tries again by itself, at least once a minute."
 
 #define PROBLEM_CODES(X) \
     X(NO_QUORUM, "no_quorum", CLUSTER, CRITICAL, 5, PROBLEM_HEADLINE, \
