@@ -57,16 +57,18 @@ def newer_qemu(archive, tmp_path, monkeypatch):
 
 
 def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
-    """Debian has no static cmocka, so they load the shared forms of the archive's libraries."""
+    """Debian has no static cmocka, so they load the shared forms of the archive's libraries. They have a fixed address,
+    because qemu may map a file right behind a program that has none, and then calls it [heap] in /proc/self/maps."""
     work = ROOT / "build/release-arm64"
     lib = work / "libraries/usr/lib/aarch64-linux-gnu"
-    link = [f"--sysroot={work}/libraries", f"-L{lib}", f"-Wl,-rpath,{lib}", "-Wl,--disable-new-dtags",
+    link = [f"--sysroot={work}/libraries", f"-L{lib}", f"-Wl,-rpath,{lib}", "-Wl,--disable-new-dtags", "-no-pie",
             f"-Wl,--dynamic-linker={lib}/ld-linux-aarch64.so.1"]
     (tmp_path / "shared.ini").write_text(f"[built-in options]\nc_link_args = {link}\n")
     directory = ROOT / "build/unit-arm64"
     shutil.rmtree(directory, ignore_errors=True)
     subprocess.run(["meson", "setup", directory, ROOT, "--cross-file", work / "machine.ini", "--cross-file",
-                    tmp_path / "shared.ini", "-Dtests=true", "-Dwerror=true", "-Ddebug=false"], check=True)
+                    tmp_path / "shared.ini", "-Dtests=true", "-Dwerror=true", "-Ddebug=false", "-Db_pie=false"],
+                   check=True)
     subprocess.run([*newer_qemu, "meson", "test", "-C", directory, "--no-suite=cluster", "--timeout-multiplier=20",
                     "--print-errorlogs"], check=True, env={**os.environ, "RAFTD_TEST_PERCENT": "100"})
 
