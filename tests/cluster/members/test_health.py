@@ -22,11 +22,20 @@ def logged(node, text):
     return [line for line in node.log_text().splitlines() if text in line]
 
 
+def from_now_on(nodes):
+    """Returns a function like logged(), for later lines. A cluster that is founded slowly begins with silent members."""
+    wait_until(lambda: all(len(logged(n, "a problem has begun code=member_silent")) ==
+                           len(logged(n, "a problem has ended code=member_silent")) for n in nodes),
+               10, "the silences of the start have ended")
+    earlier = {node.id: node.log_text() for node in nodes}
+    return lambda node, text: logged(node, text)[earlier[node.id].count(text):]
+
+
 @pytest.mark.smoke
 @pytest.mark.parametrize("role", ["follower", "leader"])
 def test_every_node_reports_a_frozen_member(brisk, role):
     healthy(brisk)
-    leader = brisk.leader()
+    leader, logged_since = brisk.leader(), from_now_on(brisk)
     frozen = leader if role == "leader" else brisk.others(leader)[0]
     frozen.pause()
     others = brisk.others(frozen)
@@ -45,12 +54,12 @@ def test_every_node_reports_a_frozen_member(brisk, role):
             line = rf"\b{cells.format(frozen.id)} .* NO, for \d"
             wait_until(lambda n=node, w=word, p=line: re.search(p, n.run(w, text=True).stdout), 10, f"{word} shows it")
     begun, ended = (f"a problem has {word} code=member_silent subject=n{frozen.id} " for word in ("begun", "ended"))
-    wait_until(lambda: all(logged(node, begun) for node in others), 10, "each member logs it")
+    wait_until(lambda: all(logged_since(node, begun) for node in others), 10, "each member logs it")
     frozen.resume()
     healthy(brisk)
-    wait_until(lambda: all(logged(node, ended) for node in others), 10, "each member logs that it answers")
-    assert all(len(logged(node, text)) == 1 for node in others for text in (begun, ended))
-    assert not logged(frozen, "code=member_silent"), "its own pause is not the silence of another member"
+    wait_until(lambda: all(logged_since(node, ended) for node in others), 10, "each member logs that it answers")
+    assert all(len(logged_since(node, text)) == 1 for node in others for text in (begun, ended))
+    assert not logged_since(frozen, "code=member_silent"), "its own pause is not the silence of another member"
 
 
 @pytest.mark.problem("no_quorum")
