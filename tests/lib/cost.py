@@ -13,6 +13,12 @@ MEMORY_FACTOR = SLOWDOWN if HAS_SANITIZER else 1
 KEPT_BY_SANITIZER = 384 * MIB if HAS_SANITIZER else 0  # of what was freed
 
 
+def shorten_quarantine(*nodes: Any) -> None:
+    """From their next start on. AddressSanitizer would keep 256 MiB of freed memory, which takes up to 500 MiB."""
+    for node in nodes:
+        node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
+
+
 def _status_bytes(node: Any, name: str) -> int:
     status = pathlib.Path(f"/proc/{node.pid}/status").read_text()
     return int(status.partition(f"{name}:")[2].split()[0]) * 1024

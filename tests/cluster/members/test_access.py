@@ -9,7 +9,7 @@ import time
 import harness
 import pytest
 from admin_socket import frame
-from cost import MEMORY_FACTOR
+from cost import MEMORY_FACTOR, shorten_quarantine
 from harness import SLOWDOWN, as_nobody, wait_until
 from peer import is_closed
 
@@ -213,8 +213,7 @@ def test_slow_reader_does_not_grow_the_daemon(single):
     """A client sends requests without end and reads a little at a time."""
     node = single[1]
     node.stop()
-    # Without this, AddressSanitizer keeps up to 256 MiB of freed memory.
-    node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
+    shorten_quarantine(node)
     node.start()
     rss = node.status()["process"]["rss_bytes"]
     data = frame(1, "leader", {}) * 20000

@@ -9,8 +9,9 @@ import struct
 import time
 
 import pytest
+from api_port import capable
 from api_users import line
-from cost import MIB, Cost, anonymous_bytes
+from cost import MIB, Cost, anonymous_bytes, shorten_quarantine
 from gateway import b64
 from grpc_client import (CONTINUATION, END_STREAM, GOAWAY, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS, Connection,
                          Status, begin, data, field, fields, frame, prefixed)
@@ -123,8 +124,10 @@ def flood(address, seconds):
 
 
 @pytest.mark.slow
-def test_floods_cost_bounded_memory_and_no_election(api_brisk):
-    leader = api_brisk.leader()
+def test_floods_cost_bounded_memory_and_no_election(make_cluster):
+    cluster = make_cluster(3, api=True)
+    shorten_quarantine(*cluster)
+    leader = capable(cluster).leader()
     term = leader.status()["term"]
     with contextlib.suppress(PermissionError):  # As in its unit. Other tests would make each turn 20 times as long.
         os.setpriority(os.PRIO_PROCESS, leader.pid, -15)
@@ -140,7 +143,7 @@ def test_floods_cost_bounded_memory_and_no_election(api_brisk):
                 modest.ok("KV/Put", field(1, b"calm"))
                 cost.sample()
             flooding.result()
-    assert api_brisk.leader() is leader and leader.status()["term"] == term
+    assert cluster.leader() is leader and leader.status()["term"] == term
     wait_until(lambda: "\nraftd_api_streams 0\n" in leader.get("/metrics").text, 10, "all streams end")
 
 

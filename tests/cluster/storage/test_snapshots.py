@@ -1,7 +1,6 @@
 """Logs stay short. A member that needs entries from before their start gets a snapshot."""
-import os
-
 import pytest
+from cost import shorten_quarantine
 from endless import Endless
 from far_behind import bench, longest_log, run_far_behind, write_until
 from harness import CALM, wait_until
@@ -35,8 +34,7 @@ def start_until_sent(node, others):
 @pytest.mark.slow
 def test_endless_overwrites(make_cluster):
     cluster = make_cluster(3, options={"storage.log_keep_entries": "1000"})
-    for node in cluster:  # AddressSanitizer would keep freed memory, which would grow
-        node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=4"
+    shorten_quarantine(*cluster)
     cluster.formed()
     # Memory grows until the entries kept in it fill 16 MiB.
     Endless(cluster, 30000, 32, 128, 6, margin=20 << 20, tell=lambda text: None).run()
