@@ -196,7 +196,9 @@ static uint32_t standbys_of(struct duties *d, const struct duty_facts *f)
     uint32_t set = successors(f) & ~cluster_view_bit(f->cluster, f->cluster->leader);
 
     for (uint32_t row = 0; row < f->cluster->count; row++) {
-        set &= ~((uint32_t)f->cluster->members[row].is_barred << row);
+        const struct member_view *m = &f->cluster->members[row];
+
+        set &= m->is_barred ? ~cluster_view_bit(f->cluster, m->id) : UINT32_MAX;
     }
     DUTY_EACH (duty, d) {
         const struct application_view *a =
