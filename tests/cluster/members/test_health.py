@@ -23,7 +23,7 @@ def logged(node, text):
 
 
 def from_now_on(nodes):
-    """Returns a function like logged(), for later lines. A cluster that is founded slowly begins with silent members."""
+    """Returns a function like logged(), for later lines. A slowly founded cluster begins with silent members."""
     wait_until(lambda: all(len(logged(n, "a problem has begun code=member_silent")) ==
                            len(logged(n, "a problem has ended code=member_silent")) for n in nodes),
                10, "the silences of the start have ended")
