@@ -14,7 +14,7 @@ KEPT_BY_SANITIZER = 384 * MIB if HAS_SANITIZER else 0  # of what was freed
 
 
 def shorten_quarantine(*nodes: Any) -> None:
-    """From their next start on. AddressSanitizer would keep 256 MiB of freed memory, which takes up to 500 MiB."""
+    """Makes AddressSanitizer reuse freed memory, from the next start on. By default it holds back up to 500 MiB."""
     for node in nodes:
         node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
 

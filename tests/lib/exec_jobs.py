@@ -140,8 +140,8 @@ class Exec:
         return Scanner({self.mark}).scan()[0]
 
     def has_program(self):
-        """Has the guardian forked the program? raftctl reports it at that moment, and a move returns. commands() finds
-        the program only after its execve(), so it cannot judge the moment at which a move has returned."""
+        """Has the guardian forked the program? A move may return from then on. commands() finds the program later,
+        after its execve()."""
         return any(comm(pid) == "exec-guard" and family(pid)[1:] for pid in family(self.pid))
 
     def running(self, count=1, seconds=10):

@@ -57,8 +57,8 @@ static void add_differing(struct lock_hosts *h, struct lock_differing differing)
     }
 }
 
-/* Will this standby ask for the lock, and get it? raftctl does not ask while its host has doubts,
- * or has not recovered from its turn. */
+/* Will this standby ask for the lock, and get it? raftctl does not ask while its check fails, or
+ * after the check has failed there with the lock (mind_preference()). */
 static bool takes_over(const struct note *n, uint32_t obstacles, const struct note *of_holder)
 {
     return (n->flags & (NOTE_PREFERRED | NOTE_DOUBTFUL | NOTE_TRIED)) == NOTE_PREFERRED &&
