@@ -62,7 +62,7 @@ from whole.hosts import Programs
 from whole.plan import CHANGES, MIXED_SHARE, draw
 from whole.run import Counts, Result, attack, why_unavailable
 
-PREVIOUS_RELEASE = "0.8.0"
+PREVIOUS_RELEASE = "0.9.0"
 COLUMNS = (clients.READS, clients.WRITES, clients.UNSURE, clients.HOLDS, clients.EVENTS, clients.RESUMED,
            clients.RESTARTED)
 

@@ -19,8 +19,8 @@ static void version_and_help(void **state)
     struct run r;
 
     (void)state;
-    expect("--version", 0, "raftctl 0.9.0\n", NULL);
-    expect("status -V", 0, "raftctl 0.9.0\n", NULL);
+    expect("--version", 0, "raftctl 0.10.0\n", NULL);
+    expect("status -V", 0, "raftctl 0.10.0\n", NULL);
     ctl_run(&r, "--help");
     assert_int_equal(r.status, 0);
     assert_memory_equal(buf_str(&r.out), "Examples:\n  raftctl ", 20);
