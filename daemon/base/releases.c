@@ -21,3 +21,8 @@ bool release_lacks(const char *version, enum release_ability ability)
 {
     return version && version[0] && strverscmp(version, firsts[ability]) < 0;
 }
+
+bool release_is_unsupported(const char *version)
+{
+    return version && version[0] && strverscmp(version, RELEASE_PREVIOUS) < 0;
+}
