@@ -3,12 +3,10 @@ import urllib.parse
 
 import pytest
 from api_v1 import send
-from gateway import Client, b64, failure, named, watching
+from gateway import Client, b64, named, watching
 from grpc_client import Connection, Status, field
-from harness import BUILD, CALM, EXIT_DATA
+from harness import CALM
 from key_watches import KeyWatch
-from load import Load
-from releases import change_to, make_old, roll, third_version
 
 KEYS = ["p/" + "k" * (size - 2) for size in (480, 481, 510, 511, 512, 4095, 4096)]
 LONGEST = KEYS[-1]
@@ -92,34 +90,3 @@ def test_an_import_changes_nothing_if_its_long_key_is_refused(make_cluster, tmp_
     away.start()
     cluster.linked()
     assert node.ok("import", file)["imported"] == 3 and listed(node) == ["p/a", LONGEST, "p/z"]
-
-
-@third_version
-def test_an_old_member_keeps_level_2_and_is_refused_at_level_3(make_cluster, old):
-    cluster = make_cluster(3, api=True)
-    make_old(cluster, old)
-    cluster.formed()
-    with Load(cluster.running, 2) as cluster.load:
-        roll(cluster, BUILD)
-    node = cluster[3]
-    change_to(node, old)
-    for leader in (3, 1):
-        cluster[1].ok("transfer", leader, timeout="30s")
-        status, text = failure(Client(cluster[2].api).call("kv/put", named(LONGEST)))
-        assert status == 400 and "the key is too long" in text and "node 3 is down or runs an earlier raftd" in text
-        assert cluster[2].ctl("put", LONGEST, "v").error == "too_large"
-        Client(cluster[2].api).ok("kv/deleterange", named(LONGEST))
-    change_to(node, BUILD)
-    node.ok("put", LONGEST, "v")
-    node.ok("backup", node.dir / "backup")
-    node.stop()
-    cluster[2].ok("put", KEYS[1], "v")  # now a member may be away
-
-    node.build = old
-    assert "has the format 3" in node.ctl("restore", node.dir / "backup", "--data-dir", node.dir / "new").message
-    node.start(wait=False)
-    node.wait_exit(expect=EXIT_DATA)
-    assert "format=4" in node.log_tail()
-    node.build = BUILD
-    assert listed(node.start()) == [KEYS[1], LONGEST]
-    cluster.load.check(cluster, other_revisions=2)

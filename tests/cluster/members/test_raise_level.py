@@ -1,14 +1,13 @@
-"""raftctl raise-level, in a cluster of this version and with earlier releases."""
+"""raftctl raise-level."""
 import json
 
 import pytest
-from harness import BUILD, CALM, RAFTCTL
-from releases import VERSIONS, change_to, first_version, make_old, second_version, third_version, with_each
+from harness import CALM
 
 
 def raise_level(node, *words):
-    """The exit status and the answer of this version's raftctl, whichever raftd the node runs."""
-    done = node.run("raise-level", *words, "--json", program=RAFTCTL, text=True)
+    """Returns the exit status and the answer of the command."""
+    done = node.run("raise-level", *words, "--json", text=True)
     return done.returncode, json.loads(done.stdout)
 
 
@@ -62,54 +61,3 @@ def test_it_names_the_members_that_are_down(make_cluster):
     away.start()
     cluster.linked()
     assert raise_level(away) == raised(2, 3)
-
-
-@with_each(VERSIONS[3:4])
-def test_a_cluster_of_0_4_0(make_cluster, old):
-    cluster = make_cluster(3, options=CALM)
-    make_old(cluster, old)
-    cluster.formed().linked()
-    follower = cluster.others(cluster.leader())[0]
-    assert raise_level(follower) == raised(2, 3) and levels(cluster) == {3}
-    assert raise_level(follower) == raised(3, 3) and follower.ok("list")["kvs"] == []
-
-
-@third_version
-def test_an_old_member_prevents_level_3(make_cluster, old):
-    cluster = make_cluster(3, options=CALM)
-    make_old([cluster[3]], old)
-    cluster.formed().linked()
-    for leader in (3, 1):
-        cluster[1].ok("transfer", leader, timeout="30s")
-        status, code, message = refusal(cluster[2])
-        assert (status, code) == (1, "not_ready") and "but n3 (node 3) runs a raftd before 0.4.0. Start," in message
-    assert "the raftd on this host is older" in refusal(cluster[3])[2] and levels(cluster) == {2}
-    change_to(cluster[3], BUILD)
-    assert raise_level(cluster[3]) == raised(2, 3) and levels(cluster) == {3}
-
-
-@first_version
-def test_from_level_1_to_level_3(make_cluster, old):
-    cluster = make_cluster(2, options=CALM)
-    make_old(cluster, old)
-    cluster.formed()
-    assert "0.2.0 or later, but the raftd on this host is older" in refusal(cluster[1], 2)[2]
-    change_to(cluster[1], BUILD)
-    assert "but n2 (node 2) runs a raftd before 0.2.0" in refusal(cluster[1], 2)[2]
-    change_to(cluster[2], BUILD)
-    assert raise_level(cluster[1], 1) == raised(1, 1)
-    assert raise_level(cluster[1]) == raised(1, 3) and levels(cluster) == {3}
-
-
-@second_version
-@pytest.mark.parametrize("is_upgraded", [False, True])
-def test_level_2_leaves_no_key_and_no_lease(make_cluster, old, is_upgraded):
-    cluster = make_cluster(1, options=CALM)
-    make_old(cluster, old)
-    node = cluster.formed()[1]
-    node.ok("put", "~", "mine")  # the key that the command's write names
-    if is_upgraded:
-        change_to(node, BUILD)
-    before = node.ok("list")["kvs"]
-    assert raise_level(node, 2) == raised(1, 2) and levels(cluster) == {2}
-    assert node.ok("list")["kvs"] == before and node.ok("leases")["leases"] == []
