@@ -198,8 +198,12 @@ def hosts(make_cluster, tmp_path):
 
 @pytest.fixture
 def old(request):
-    """The build directory of a version."""
-    return releases.build_of(request.param)
+    """The build directory of the previous release."""
+    assert request.node.get_closest_marker("upgrade"), "a test that runs the previous release needs the marker upgrade"
+    try:
+        return releases.build_of(releases.PREVIOUS)
+    except releases.NoHistory as reason:
+        pytest.skip(str(reason))
 
 
 @pytest.fixture

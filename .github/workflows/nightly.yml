@@ -20,7 +20,7 @@ jobs:
         run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates python3
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the attack and the upgrade tests build earlier releases
+          fetch-depth: 0 # the attack and the upgrade tests build the previous release
       - name: Install micromamba, which brings the programs of etcd-programs and the newest gcc
         uses: mamba-org/setup-micromamba@v2
         with:

@@ -10,7 +10,6 @@ import time
 import pytest
 from example_sidecars import EXAMPLES, Go, Python, Shell, load_sidecar
 from harness import wait_until
-from releases import VERSIONS, with_each
 
 EACH = pytest.mark.parametrize("kind", [Python, Shell, Go])
 ANNOUNCEMENT = "/v1/watch?application"
@@ -124,16 +123,6 @@ def test_a_callback_that_hangs_starves_the_watchdog(systemd):
     assert not select.select([systemd], [], [], 0.2)[0]
     meeting.wait()
     assert systemd.recv(99) == b"WATCHDOG=1"
-
-
-@with_each([v for v in VERSIONS if v.name == "0.7.0"])
-@EACH
-def test_a_release_without_names_counts_the_sidecar(make_cluster, old, kind):
-    node = make_cluster(1)[1]
-    node.build = old
-    node.start()
-    with contextlib.closing(kind(f"http://{node.http}")):
-        wait_until(lambda: any(m["applications"] for m in node.status()["members"]), 30, "it is counted")
 
 
 @pytest.mark.heavy

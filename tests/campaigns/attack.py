@@ -46,13 +46,13 @@ import itertools
 import multiprocessing
 import pathlib
 import random
-import subprocess
 import sys
 import time
 
 import lib_path  # noqa: F401
 from campaign import say
-from harness import ROOT, die_with_parent
+from harness import die_with_parent
+from releases import PREVIOUS, NoHistory, build_of
 from whole import clients, rules
 from whole.applications import EVENTS
 from whole.endurance import endure
@@ -62,20 +62,17 @@ from whole.hosts import Programs
 from whole.plan import CHANGES, MIXED_SHARE, draw
 from whole.run import Counts, Result, attack, why_unavailable
 
-PREVIOUS_RELEASE = "0.9.0"
 COLUMNS = (clients.READS, clients.WRITES, clients.UNSURE, clients.HOLDS, clients.EVENTS, clients.RESUMED,
            clients.RESTARTED)
 
 
 def previous_release() -> pathlib.Path | None:
-    say(f"building {PREVIOUS_RELEASE}, unless it exists")
-    done = subprocess.run([ROOT / "tests/upgrade/build", PREVIOUS_RELEASE], stdout=subprocess.PIPE, text=True,
-                          check=False)
-    if done.returncode == 77:
-        say(f"no run has mixed versions: {done.stdout.strip()}")
+    say(f"building {PREVIOUS.name}, unless it exists")
+    try:
+        return build_of(PREVIOUS)
+    except NoHistory as reason:
+        say(f"no run has mixed versions: {reason}")
         return None
-    done.check_returncode()
-    return pathlib.Path(done.stdout.strip())
 
 
 def processes(jobs: int) -> concurrent.futures.Executor:

@@ -1,70 +1,76 @@
-"""The earlier releases of tests/upgrade/versions, and nodes that change between them and this build."""
+"""Helpers for tests of earlier releases.
+
+The data of every release in tests/upgrade/versions has to open, so tests use the archives in tests/upgrade/stored.
+Only the previous release has to work beside this version, so it is the only one whose programs the tests run.
+"""
 import pathlib
 import subprocess
 from typing import NamedTuple
 
-import pytest
-from harness import BUILD, CALM, ROOT, wait_until
+from harness import CALM, ROOT, wait_until
 
-PROTOCOL = 5  # the highest that this raftd speaks
+STORED = ROOT / "tests/upgrade/stored"
+STORED_MEMBERS = {number: f"127.0.0.1:{7400 + number}" for number in (1, 2, 3)}  # of each recorded cluster
 
 
-class Version(NamedTuple):
+class Release(NamedTuple):
     name: str
     commit: str
-    protocol: int
-
-    @property
-    def stored(self) -> pathlib.Path:
-        """The data that tests/upgrade/record has kept of it."""
-        return ROOT / f"tests/upgrade/stored/{self.name}.tar.xz"
 
 
-def versions():
-    lines = (ROOT / "tests/upgrade/versions").read_text().splitlines()
-    words = [line.split() for line in lines if line and not line.startswith("#")]
-    return [Version(name, commit, int(protocol)) for name, commit, protocol in words]
+RELEASES = [Release(*line.split()) for line in (ROOT / "tests/upgrade/versions").read_text().splitlines()
+            if line and not line.startswith("#")]
+PREVIOUS = RELEASES[-1]
 
 
-VERSIONS = versions()
-PROTOCOLS = {v.commit: v.protocol for v in VERSIONS}
+class NoHistory(Exception):
+    """The source tree is not a complete git clone, so an earlier release cannot be built."""
 
 
-def build_of(version):
-    """The build directory of a release. It is built if it does not exist."""
-    done = subprocess.run([ROOT / "tests/upgrade/build", version.name], capture_output=True, text=True, check=False)
+def build_of(release: Release) -> pathlib.Path:
+    """Returns the build directory of a release, and builds the release first if necessary."""
+    done = subprocess.run([ROOT / "tests/upgrade/build", release.name], capture_output=True, text=True, check=False)
     if done.returncode == 77:
-        pytest.skip(done.stdout.strip())
+        raise NoHistory(done.stdout.strip())
     assert done.returncode == 0, done.stderr
-    build = pathlib.Path(done.stdout.strip())
-    assert (build / "daemon/raftd/raftd").exists()
-    return build
+    return pathlib.Path(done.stdout.strip())
 
 
-def with_each(chosen):
-    """Runs a test once with each of these versions as `old`."""
-    cases = [pytest.param(v, id=v.name, marks=[pytest.mark.upgrade] + [pytest.mark.older] * (v != VERSIONS[-1]))
-             for v in chosen]
-    return pytest.mark.parametrize("old", cases, indirect=True)
+# ---- Stored data ----
+
+def unpack(name, directory):
+    """Extracts an archive of tests/upgrade/stored, such as "0.1.0" or "0.1.0-cluster"."""
+    subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xf", STORED / f"{name}.tar.xz"], check=True)
 
 
-each_version = with_each(VERSIONS)
-first_version = with_each(VERSIONS[:1])  # 0.1.0 has no leases, no journal, and no comments behind values
-later_versions = with_each(VERSIONS[1:])
-LEVEL_1_FOUNDERS = VERSIONS[:2]  # later releases found a cluster at level 2
-second_version = with_each(VERSIONS[1:2])  # 0.2.0 has leases, but no marks and no invitations
-third_version = with_each(VERSIONS[2:3])  # 0.3.0 has jobs, but no months and no last success
+def use_stored_addresses(cluster):
+    """Gives three nodes the member addresses of the recorded clusters. These addresses are fixed, so the caller has to
+    be in a network namespace of its own."""
+    for node in cluster:
+        node.address = STORED_MEMBERS[node.id]
+    cluster.member_list[:] = [f"{node.id}@{node.address}" for node in cluster]
 
 
-def founding_level(old: pathlib.Path) -> int:
-    return 1 if old.name in {version.commit for version in LEVEL_1_FOUNDERS} else 2
+def node_at_level_1(make_cluster, **options):
+    """Returns a node, not yet started, with the data of a one-node cluster of 0.1.0. This version founds clusters at
+    level 2, so stored data is the only way to get level 1. The data has about 100 keys."""
+    cluster = make_cluster(1, **{"options": CALM, **options})
+    unpack("0.1.0", cluster.dir)
+    (cluster.dir / "stopped").rename(cluster[1].data)
+    return cluster[1]
 
 
-def make_old(nodes, old):
-    """Use this build, with options that both versions know."""
+def leader_at_level_1(make_cluster):
+    """Starts node_at_level_1(), and returns it when it has become the leader."""
+    return node_at_level_1(make_cluster).cluster.formed()[1]
+
+
+# ---- Programs of the previous release ----
+
+def use_build(nodes, build):
+    """Makes these nodes run the programs of this build from their next start."""
     for node in nodes:
-        node.build = old
-        node.options["http.listen"] = ""
+        node.build = build
 
 
 def change_to(node, build):
@@ -77,18 +83,6 @@ def change_to(node, build):
     wait_until(lambda: node.status()["applied_index"] >= goal, 20, f"n{node.id} has caught up")
     wait_until(lambda: all(m["connected"] for n in cluster.running() for m in n.status()["members"]), 20,
                "all links are up")
-
-
-def upgraded_node(make_cluster, old):
-    """The only node of a cluster that the old version has founded, so it is at level 1."""
-    cluster = make_cluster(1, options=CALM)
-    make_old(cluster, old)
-    change_to(cluster.formed()[1], BUILD)
-    return cluster.leader()
-
-
-def protocols(node):
-    return {m["id"]: m["protocol"] for m in node.status()["members"]}
 
 
 def roll(cluster, build):

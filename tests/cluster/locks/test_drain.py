@@ -5,19 +5,15 @@ import subprocess
 
 import pytest
 from api_v1 import send
-from exec_jobs import Exec
 from gateway import Client
-from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
+from harness import AFTER_WRITES, CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
 from inject import Attached
 from lock_jobs import LONG, holding, until_file, waiting
 from needs import needs_strace
 from offline import recover, reset, restored
-from releases import VERSIONS, change_to, make_old, second_version, with_each
 from service_manager import Manager
 from viewing import STUCK, noted
 from views import metrics
-
-third_version = with_each(VERSIONS[2:3])  # the last one that does not know `drained`
 
 
 @pytest.fixture(name="pair")
@@ -261,29 +257,3 @@ def test_a_running_job_ends_and_the_next_is_left_to_the_others(pair, tmp_path):
 
 
 # ---- Earlier releases ----
-
-@third_version
-def test_clients_and_data_of_the_release_before(pair, start, old):
-    def contestant(name):
-        return Exec(a, "sleep", "1d", options=LONG, lock=name, program=raftctl)
-
-    (a, b), raftctl = pair, old / "daemon/raftctl/raftctl"
-    holding(start(b, name="waits"))
-    with contestant("moves") as moves, contestant("alone") as alone, contestant("waits") as waits:
-        holding(moves), holding(alone), waiting(waits), waiting(start(b, name="moves"))
-        assert drain(a, "--force", timeout=AFTER_WRITES) == (
-            1, {"alone": "left", "moves": "moved", "waits": "waiting"})
-    assert subprocess.check_output(once(a, "echo", "ran", program=raftctl)) == b""
-    make_old([a], old)
-    change_to(a, old)
-    change_to(a, BUILD)
-    assert is_drained(a)
-
-
-@second_version
-def test_it_needs_force_while_contestants_have_no_member(make_cluster, old):
-    cluster = make_cluster(2, options=CALM)
-    make_old([cluster[2]], old)
-    node = cluster.formed()[1]
-    assert "Finish the upgrade" in node.ctl("drain").message and not is_drained(node)
-    assert node.ok("drain", "--force")["drained"]

@@ -17,7 +17,7 @@ from gateway import Client, b64
 from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from lock_jobs import LONG, ONCE, finish, holding, leases, run, waiting
 from proxy import behind_proxies, isolated
-from releases import first_version, later_versions, make_old, upgraded_node
+from releases import leader_at_level_1, use_build
 from views import metrics
 
 ON_N1 = {"member": 1, "member_name": "n1", "since_ms": ANY}
@@ -56,9 +56,8 @@ def test_mistakes_and_questions_change_nothing(node):
     assert node.status()["revision"] == 1
 
 
-@first_version
-def test_mistakes_and_questions_keep_level_1(make_cluster, old):
-    node = upgraded_node(make_cluster, old)
+def test_mistakes_and_questions_keep_level_1(make_cluster):
+    node = leader_at_level_1(make_cluster)
     make_mistakes(node)
     assert node.status()["level"] == 1
 
@@ -281,25 +280,10 @@ def test_locks_need_rights(node):
         assert done.returncode == status and b"permission_denied" in done.stdout, done
 
 
-@first_version
-def test_a_released_raftd_does_not_take_the_fence_for_a_term(make_cluster, old):
+@pytest.mark.upgrade
+def test_the_guardian_releases_at_the_previous_release(make_cluster, old, start):
     cluster = make_cluster(1, options=CALM)
-    make_old(cluster, old)
-    node = cluster.formed()[1]
-    term = node.ok("put", "k", "before")["term"]
-    status, _, err = run(node, "true")
-    assert status == FAILED and "upgrade and restart it" in err
-    for words in (["holder", "m"], ["holder", "m", "--watch"], ["put", "k", "v", *under(term)],
-                  ["del", "k", *under(term)]):
-        assert b"upgrade and restart it" in node.run(*words, program=RAFTCTL).stderr
-    assert b"stale_fence" in node.run("--json", "del", "k", "--fence", term + 1, program=RAFTCTL).stdout
-    assert node.ok("get", "k")["value"] == "before"
-
-
-@later_versions
-def test_the_guardian_releases_at_a_released_raftd(make_cluster, old, start):
-    cluster = make_cluster(1, options=CALM)
-    make_old(cluster, old)
+    use_build(cluster, old)
     node = cluster.formed()[1]
     first, second = holding(start(node)), waiting(start(node))
     first.signal(signal.SIGKILL)

@@ -15,7 +15,6 @@ from inject import has_ended
 from lock_jobs import run
 from maintenance import is_untouched, maintain
 from provider import Provider
-from releases import VERSIONS, make_old, with_each
 from sites import PORT, V4, Site, stays_true
 
 HOLDS = "the provider routes the address to this host"
@@ -172,28 +171,6 @@ def test_a_fail_over_does_not_wait_for_the_provider(cloud):
     assert cloud.node.ctl("step-down", "--lock", "m", timeout=AFTER_WRITES).code and cloud.has_not_moved()
     end(first)
     cloud.until_on(2)
-
-
-@with_each(VERSIONS[3:5])
-def test_planned_moves_beside_an_earlier_member(make_cluster, old):
-    """Such a member neither waits for the provider's answer, nor passes a choice on."""
-    cluster = make_cluster(3, options=CALM)
-    make_old([cluster[2]], old)
-    with Cloud(cluster.formed()) as cloud:
-        cloud.line_up(3, interval="1h")
-        for asked, number in ((1, 2), (2, 3), (2, 1), (1, 3)):
-            wait_until(lambda: len(cloud.line()) == 3, 30, "all hosts are in the queue")
-            cluster[asked].ok("transfer", number, "--lock", "m", timeout=PATIENT)
-            cloud.until_served_by(number)
-
-
-@with_each(VERSIONS[4:5])
-def test_a_standby_of_an_earlier_raftctl_confirms_without_its_provider(cloud, old):
-    cloud.line_up(1)
-    cloud.serve(2, interval="1h", program=old / "daemon/raftctl/raftctl")
-    cloud.until_line(1, 2)
-    cloud.step_down()
-    cloud.until_served_by(2)
 
 
 def test_the_api_fails_during_a_fail_over(cloud):

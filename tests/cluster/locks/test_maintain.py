@@ -11,7 +11,7 @@ from lock_jobs import until_file
 from maintenance import KEY, USUAL_PROOF, Command, boot, holder, is_drained, is_untouched, line, maintain, record
 from offline import recover, restored
 from proxy import behind_proxies
-from releases import VERSIONS, change_to, make_old, third_version, with_each
+from releases import change_to, use_build
 from views import leader_of, metrics
 
 RESTARTS = ("sh", "-c", 'while "$@"; [ $? = 75 ]; do :; done', "sh")  # after a move, as under systemd
@@ -474,10 +474,10 @@ def test_restore_and_recover_delete_the_permit(node, tmp_path):
 
 # ---- Earlier releases ----
 
-@with_each(VERSIONS[3:4])
-def test_it_upgrades_a_cluster_of_0_4_0(make_cluster, old, serve, tmp_path):
+@pytest.mark.upgrade
+def test_it_upgrades_a_cluster_of_the_previous_release(make_cluster, old, serve, tmp_path):
     cluster = make_cluster(3, options=CALM)
-    make_old(cluster, old)
+    use_build(cluster, old)
     serve(*cluster.formed())
     commands = {node: maintain(node, "--", "sh", "-c", until_file(tmp_path / f"new-{node.id}")) for node in cluster}
     while commands:
@@ -487,10 +487,3 @@ def test_it_upgrades_a_cluster_of_0_4_0(make_cluster, old, serve, tmp_path):
         (tmp_path / f"new-{working[0].id}").touch()
         commands.pop(working[0]).ends()
     assert all(map(is_untouched, cluster)) and sorted(line(cluster[1])) == [1, 2, 3]
-
-
-@third_version
-def test_a_raftd_without_drain_is_refused(make_cluster, old):
-    cluster = make_cluster(1)
-    make_old(cluster, old)
-    maintain(cluster.formed()[1], "--force").ends(125, "older than 0.4.0")

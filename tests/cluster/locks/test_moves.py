@@ -4,9 +4,8 @@ import signal
 import pytest
 from exec_jobs import LOST
 from gateway import Client, b64
-from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, wait_until
+from harness import AFTER_WRITES, CALM, wait_until
 from lock_jobs import holding, waiting
-from releases import change_to, make_old, second_version
 
 
 @pytest.mark.smoke
@@ -102,19 +101,3 @@ def test_other_clients_have_a_member_and_cannot_be_asked(api_node, start):
         client.ok("lease/grant", {"ID": 11, "TTL": 3600})
         client.ok("kv/put", {"key": b64("m/b"), "lease": 11})
         assert api_node.ok("step-down", "--lock", "m", timeout="30s")["to"]["lease"] == "b"
-
-
-@second_version
-def test_a_lock_can_be_moved_as_soon_as_the_last_member_is_upgraded(make_cluster, old, start):
-    """Until then the released raftd would list the marks."""
-    cluster = make_cluster(3, options=CALM)
-    make_old([cluster[3]], old)
-    a, b, c = cluster.formed().nodes
-    cluster.linked(20)
-    first, second = holding(start(a, "--ttl", "8s")), waiting(start(b, "--ttl", "8s"))
-    assert len(c.ok("list", "")["kvs"]) == 2 and a.ok("holder", "m")["member"] is None
-    assert "while a member runs raftd 0.2.0" in a.run("step-down", "--lock", "m", text=True).stderr
-    assert b"upgrade and restart it" in c.run("step-down", "--lock", "m", program=RAFTCTL).stderr
-    change_to(c, BUILD)
-    wait_until(lambda: c.ctl("transfer", 2, "--lock", "m", timeout="30s").code == 0, 30, "both have renewed")
-    assert first.wait() == LOST and second.has_program()

@@ -4,16 +4,14 @@ import signal
 import subprocess
 
 import pytest
-from exec_jobs import LOST, Exec
+from exec_jobs import LOST
 from gateway import Client
-from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from harness import AFTER_WRITES, CALM, as_nobody, wait_until
 from lock_jobs import LONG, holding, until_file, waiting
 from offline import recover, restored
-from releases import VERSIONS, change_to, make_old, with_each
 from viewing import SERVICE, contend, noted
 from views import metrics, sample
 
-last_without_pauses = with_each(VERSIONS[3:4])
 OUTSIDE = "waiting outside the queue: the lock is paused on n1. raftctl resume m ends that"
 
 
@@ -238,44 +236,11 @@ def test_restore_and_recover_keep_the_record(node, start, tmp_path):
         each.stop()
 
 
-@last_without_pauses
-def test_contestants_of_0_4_0(pair, start, old):
-    a, b = pair
-    with Exec(a, "sleep", "1d", options=LONG, lock="m", program=old / RAFTCTL.relative_to(BUILD)) as earlier:
-        holding(earlier)
-        assert "runs raftctl 0.4.0" in refusal(a, "pause", "m")
-        a.ok("pause", "m", "--stop")
-        assert earlier.wait() == LOST
-    a.ok("resume", "m")
-    holder = holding(start(a))
-    with Exec(b, "sleep", "1d", options=LONG, lock="m", program=old / RAFTCTL.relative_to(BUILD)) as standby:
-        waiting(standby)
-        a.ok("pause", "m")
-        holder.signal(signal.SIGKILL)
-        standby.said("this member is drained")
-        assert not standby.commands()
-        assert a.ok("resume", "m")["member"] == 2
-
-
-@last_without_pauses
-def test_a_member_of_0_4_0_is_refused(make_cluster, start, old):
-    cluster = make_cluster(2, options=CALM)
-    make_old([cluster[2]], old)
-    cluster.formed().linked()
-    holding(start(cluster[1]))
-    assert "n2 runs raftd 0.4.0 or earlier" in refusal(cluster[1], "pause", "m")
-    assert cluster[2].ctl("pause", "m").code and not any(pause_of(cluster[1]))
-
-
-@with_each(VERSIONS[2:4])
-def test_after_going_back_the_record_is_hidden_ignored_and_kept(node, start, old, tmp_path):
+def test_a_pause_is_no_visible_key_and_is_part_of_a_backup(node, start, tmp_path):
     holder = holding(start(node))
     node.ok("pause", "m", "--stop")
     assert holder.wait() == LOST
-    make_old([node], old)
-    change_to(node, old)
     assert node.ok("list", "")["kvs"] == []
-    holding(start(node))
     node.ok("backup", tmp_path / "backup")
     copy, _ = restored(node.cluster, tmp_path / "backup")
     node.stop()

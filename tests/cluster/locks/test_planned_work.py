@@ -11,11 +11,10 @@ import pytest
 from admin_socket import relayed
 from exec_jobs import Exec
 from gateway import Client, b64
-from harness import AFTER_WRITES, CALM, RAFTCTL, wait_until
+from harness import AFTER_WRITES, RAFTCTL, wait_until
 from lock_jobs import LONG, holding, until_file, waiting
 from maintenance import (KEY, USUAL_PROOF, Command, add_check, boot, environment, holder, is_drained, is_untouched,
                          line, maintain, record)
-from releases import VERSIONS, make_old, with_each
 from viewing import SERVICE, STOPPING, STUCK, as_contestant, noted
 
 ALWAYS = ("sh", "-c", 'while :; do "$@"; done', "sh")  # as Restart=always
@@ -446,16 +445,6 @@ def test_the_member_with_the_permit_counts_as_down(trio, start, command):
     Command(two, "replace-server", "n3", "192.0.2.1", "--dry-run").ends(0, "would move: m")
     assert fences(two) == before and members(two) == {1, 2, 3}
     Command(two, command, "n1", "--timeout", "30s").ends()
-
-
-@with_each(VERSIONS[4:5])
-def test_that_also_holds_with_a_leader_of_0_5_0(make_cluster, old):
-    cluster = make_cluster(3, options=CALM)
-    make_old(cluster, old)
-    one = cluster.formed()[1]
-    maintain(one).ends()
-    Command(one, "remove-server", 3).ends(6, "n1 is in maintenance")
-    Command(one, "remove-server", 3, "--force").ends(0, "going on because of --force: n1 is in maintenance")
 
 
 # ---- Removals ----

@@ -9,13 +9,10 @@ import pytest
 from admin_socket import relayed
 from exec_jobs import LOST, Exec
 from gateway import Client
-from harness import AFTER_WRITES, CALM, RAFTCTL, as_nobody, wait_until
+from harness import AFTER_WRITES, CALM, as_nobody, wait_until
 from lock_jobs import LONG, holding, leases, until_file, waiting
 from maintenance import Command
 from new_hosts import found, grow, host, run
-from releases import VERSIONS, make_old, with_each
-
-fourth_version = with_each(VERSIONS[3:4])  # the last one that cannot drain another member
 
 
 @pytest.fixture(name="three")
@@ -304,19 +301,6 @@ def test_the_contestants_of_a_dead_member_leave_their_lines(make_cluster, start)
     done = run(a, "invite", new.name, new.address, "--replace", c.name)
     assert done.returncode == 0 and lines(a) == {"held": ids[2:], "m": ids[:2]}
     assert "held: cannot move: its member does not answer" in done.stderr.partition(" is removed")[0]
-
-
-@fourth_version
-def test_members_of_the_release_before(make_cluster, start, old):
-    cluster = make_cluster(4, options=CALM)
-    make_old([cluster[3], cluster[4]], old)
-    a, b, c, d = cluster.formed().nodes
-    holding(start(d))
-    for node in (d, c, b):
-        waiting(start(node))
-    assert remove(a, d.id)[0] == {"m": "moved"} and lines(a) == {"m": [c.id, b.id]}
-    done = c.run("remove-server", c.id, program=RAFTCTL, text=True)
-    assert done.returncode == 0 and "m: cannot move: raftd is older than raftctl" in done.stderr
 
 
 def test_a_removed_node_keeps_its_gates_and_names_them(three):

@@ -11,14 +11,11 @@ import sys
 import pytest
 from admin_socket import ERRORS, AdminSocket
 from exec_jobs import Exec
-from harness import CALM, RAFTD, wait_until
-from maintenance import Command
-from releases import VERSIONS, with_each
+from harness import RAFTD, wait_until
 from views import leader_of
 
 STREAM = "/v1/watch?application"
 BAD_NAMES = ["", "a,b", "a/b", "n" * 256]
-WITHOUT_NAMES = with_each([v for v in VERSIONS if v.name == "0.7.0"])
 
 
 @pytest.fixture(name="stack")
@@ -111,45 +108,6 @@ def test_a_name_above_the_limit_waits_for_room(node, stack):
     assert not late.commands()
     jobs[0].signal(signal.SIGTERM)
     late.running()
-
-
-@WITHOUT_NAMES
-def test_a_named_exec_runs_beside_an_earlier_raftd(make_cluster, stack, old):
-    cluster = make_cluster(2)
-    cluster[1].build = old
-    cluster[2].options["cluster.applications"] = "billing"
-    job = named(stack, cluster.formed()[1], "billing")
-    job.said("earlier raftd")
-    cluster[2].ctl("transfer", 1)
-    job.running(seconds=20)
-    assert not cluster[2].status()["health"]["differences"]
-
-
-@WITHOUT_NAMES
-def test_a_service_moves_to_and_from_an_earlier_raftd(make_cluster, stack, old):
-    cluster = make_cluster(3, options=CALM)
-    cluster[2].build = cluster[3].build = old
-    cluster.formed()[1].ok("transfer", 1)
-    first, second = named(stack, cluster[1], "billing"), named(stack, cluster[3], "billing")
-    first.running(seconds=20)
-    counts(cluster[3], 1)
-    assert Command(cluster[1], "maintain", "--dry-run").ends().text.startswith("the member can")
-    first.signal(signal.SIGTERM)
-    second.running(seconds=20)
-    third = named(stack, cluster[1], "billing")
-    counts(cluster[1], 1)
-    assert cluster[1].status()["application"]["state"] == "runs"
-    second.signal(signal.SIGTERM)
-    third.running(seconds=20)
-
-
-@WITHOUT_NAMES
-def test_an_earlier_exec_has_no_name(node, stack, old):
-    job = stack.enter_context(Exec(node, "sleep", "1d", program=old / "daemon/raftctl/raftctl"))
-    job.running()
-    counts(node, 1)
-    expect(node, "billing")
-    counts(node, 0)
 
 
 # ---- The setting ----

@@ -9,7 +9,6 @@ import lan
 import pytest
 from exec_jobs import Exec
 from harness import CALM, wait_until
-from releases import VERSIONS, build_of
 from views import all_say, application, leader_of, metrics, verdict
 
 QUICK = {**CALM, "raft.election_timeout": "2s", "raft.heartbeat_interval": "400ms"}
@@ -225,14 +224,14 @@ def test_a_firewall_is_no_failure_of_the_application(make_cluster, own_network, 
 
 
 @pytest.mark.upgrade
-def test_the_previous_release_reads_the_history_and_judges(trio, start):
+def test_the_previous_release_reads_the_history_and_judges(trio, start, old):
     first, other, _ = trio
-    old, new = start(first, "mail"), start(other, "mail")
-    old.signal(signal.SIGKILL)
+    killed, new = start(first, "mail"), start(other, "mail")
+    killed.signal(signal.SIGKILL)
     new.running(seconds=20)
     wait_until(lambda: motives(first), 20, "the history has it")
     first.stop()
-    first.build = build_of(VERSIONS[-1])
+    first.build = old
     assert any(change["reason"].endswith(" failed") for change in first.start().ok("history")["changes"])
     wait_until(lambda: other.ctl("transfer", first.id).code == 0, 30, "the previous release leads")
     new.wait()
@@ -315,10 +314,10 @@ def test_health_does_not_pass_a_copy_that_is_only_starting_after_failures(trio, 
 
 
 @pytest.mark.upgrade
-def test_the_previous_release_tells_that_a_copy_is_starting(trio, tmp_path):
+def test_the_previous_release_tells_that_a_copy_is_starting(trio, tmp_path, old):
     leader, other, _ = trio
     other.stop()
-    other.build = build_of(VERSIONS[-1])
+    other.build = old
     other.start()
     with checked(leader, None, tmp_path / "never"):
         application(leader, None, state="starting")

@@ -12,7 +12,7 @@ import pytest
 from harness import new_network, wait_until
 from maintenance import maintain
 from needs import needs_program
-from releases import VERSIONS, change_to, with_each
+from releases import change_to
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make namespaces")
 
@@ -302,7 +302,7 @@ def test_health_names_the_name_server(make_cluster, damage):
 
 
 @needs_program("ip")
-@with_each(VERSIONS[-1:])
+@pytest.mark.upgrade
 def test_the_previous_release_opens_a_directory_with_last_addresses(make_cluster, old):
     with named(make_cluster, [Server(RIGHT)]) as cluster:
         cluster.formed().linked()

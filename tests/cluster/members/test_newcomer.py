@@ -51,3 +51,11 @@ def test_a_member_without_advertise_uses_its_address_in_the_cluster(own_network,
     with Client(cluster[1].api) as client:
         wait_until(lambda: client.ok("cluster/member/list")["members"][1].get("clientURLs") ==
                    [f"http://{cluster.address}:2379"], 30, "Patroni would find the port")
+
+
+def test_a_new_node_without_tls_is_refused_with_advice(make_cluster, tmp_path):
+    cluster = make_cluster(2, options=CALM)
+    Certs(tmp_path).use(cluster)
+    follower, new = cluster.others(cluster.formed().leader())[0], cluster.add_node()
+    for words in ([new.address], [new.id, new.address]):
+        assert "Give that host" in follower.ctl("add-server", *words, timeout="30s").message

@@ -2,8 +2,7 @@
 import re
 
 import pytest
-from harness import RAFTCTL, as_nobody, wait_until
-from releases import VERSIONS, with_each
+from harness import as_nobody, wait_until
 from viewing import SERVICE, STUCK, noted
 
 WORDS = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
@@ -62,16 +61,3 @@ def test_a_user_without_rights(make_cluster, shows, name):
     assert "secret" not in text and ("x=1" in text) == bool(name)
     node.sock.chmod(0o600)
     assert check(node, prefix=nobody)[0] == 3
-
-
-@with_each([version for version in VERSIONS if version.name == "0.8.0"])
-def test_a_raftd_without_a_list(make_cluster, old):
-    cluster = make_cluster(3)
-    for node in cluster:
-        node.build = old
-    one, two, three = cluster.formed()
-    comes(one, 0, "healthy", program=RAFTCTL)
-    three.kill()
-    comes(one, 1, r"n3 \(node 3\) has not answered", program=RAFTCTL)
-    two.kill()
-    comes(one, 2, "NO QUORUM", program=RAFTCTL)

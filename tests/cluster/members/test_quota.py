@@ -6,7 +6,7 @@ from gateway import Client, b64
 from harness import CALM
 from lock_jobs import finish, holding, run, waiting
 from problems import await_end, await_problem
-from releases import later_versions, make_old
+from releases import use_build
 from views import all_say
 
 QUOTA, RESERVE = 64 << 10, 64 << 10
@@ -98,10 +98,10 @@ def test_each_member_reports_the_quota_of_the_leader(make_cluster):
     await_end(leader, "settings_differ")
 
 
-@later_versions
-def test_an_earlier_member_applies_the_same(make_cluster, old):
+@pytest.mark.upgrade
+def test_the_previous_release_applies_the_same(make_cluster, old):
     cluster = make_cluster(3, options=SMALL)
-    make_old([cluster[3]], old)
+    use_build([cluster[3]], old)
     a, _, c = cluster.formed().nodes
     a.ok("transfer", 1, timeout="30s")
     fill(a)

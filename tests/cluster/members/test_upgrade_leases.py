@@ -1,18 +1,17 @@
-"""Earlier releases follow a leader that logs its stopwatches, and then lead."""
+"""The previous release follows a leader that logs the age of its leases, and then becomes the leader itself."""
 import time
 
 import pytest
-from harness import BUILD, ELECTION_TIMEOUT_S, wait_until
-from releases import later_versions, make_old
+from harness import ELECTION_TIMEOUT_S, wait_until
+from releases import use_build
 from views import is_gone
 
 
 @pytest.mark.smoke
-@later_versions
-def test_an_earlier_release_skips_readings_and_ends_no_lease_early(make_cluster, old):
+@pytest.mark.upgrade
+def test_the_previous_release_ends_no_lease_early(make_cluster, old):
     cluster = make_cluster(3)
-    make_old(cluster, BUILD)
-    make_old([cluster[3]], old)
+    use_build([cluster[3]], old)
     cluster.formed().linked()
     ttl_s = max(4, round(8 * ELECTION_TIMEOUT_S))
 

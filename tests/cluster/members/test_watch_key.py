@@ -6,7 +6,7 @@ import pytest
 from far_behind import write_until
 from harness import CALM, wait_until
 from key_watches import KeyWatch, ManyWatches, has_watches
-from releases import first_version, upgraded_node
+from releases import leader_at_level_1
 
 COMPACTED, TOO_LARGE = 1029, 1020
 
@@ -90,9 +90,8 @@ def test_a_watch_does_not_resume_in_another_cluster(single):
     restore_during_a_watch(single[1])
 
 
-@first_version
-def test_a_watch_does_not_raise_the_level_of_a_restored_cluster(make_cluster, old):
-    node = upgraded_node(make_cluster, old)
+def test_a_watch_does_not_raise_the_level_of_a_restored_cluster(make_cluster):
+    node = leader_at_level_1(make_cluster)
     restore_during_a_watch(node)
     assert node.status()["level"] == 1
 

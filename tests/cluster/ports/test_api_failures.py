@@ -9,9 +9,9 @@ import pytest
 from api_port import contestant, grant, is_cut, stored, until_metric
 from cost import cpu_share
 from gateway import Client, Stream, b64, failure, named, watching
-from harness import BUILD, CALM, SLOWDOWN, wait_until
+from harness import CALM, SLOWDOWN, wait_until
 from lavinmq import Fatal, Pool, on_lease
-from releases import change_to, first_version
+from releases import node_at_level_1
 from service_manager import start_on
 from views import metrics
 
@@ -126,22 +126,11 @@ def test_connections_wait_in_an_inherited_socket(make_cluster):
             node.stop()
 
 
-@first_version
-@pytest.mark.parametrize("leads", [1, 2], ids=["new-leader", "old-leader"])
-def test_not_capable_beside_an_old_member(make_cluster, old, leads):
-    cluster = make_cluster(2, options={"http.listen": ""})
-    cluster[1].options["api.listen"] = cluster[1].api
-    cluster[2].build = old
-    cluster.formed()
-    wait_until(lambda: cluster[1].ctl("transfer", leads).code == 0, 60, f"n{leads} leads")
-    client = Client(cluster[1].api)
-    calls = [client.stream(path, named("k", serializable=True, create_request=named("k"), ID=1))
-             for path in ("kv/put", "kv/range", "watch", "lease/keepalive")]
-    assert {failure(call.client.receive()) for call in calls} == {(503, "not capable")}
-    assert health(client) == 503 and len(client.ok("cluster/member/list")["members"]) == 2
-    wait_until(lambda: "not capable" in cluster[1].log_text(), 30, "the reason is logged")
-    change_to(cluster[2], BUILD)
+def test_the_port_raises_a_cluster_from_level_1(make_cluster):
+    node = node_at_level_1(make_cluster, api=True).start()
+    client = Client(node.api)
     wait_until(lambda: health(client) == 200, 60, "level 2 begins without a call")
+    assert node.status()["level"] == 2
 
 
 def test_a_removed_node_sends_its_clients_away(api_trio):

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 from gateway import Client
-from harness import BUILD, CALM, RAFTCTL, Conversation, as_nobody, new_network, wait_until
+from harness import CALM, RAFTCTL, Conversation, as_nobody, new_network, wait_until
 from lock_jobs import LONG, finish, holding, waiting
 from needs import needs_program
-from releases import change_to, first_version, make_old
+from releases import node_at_level_1
 from views import metrics
 
 
@@ -160,16 +160,10 @@ def test_a_wildcard_answers_from_the_address_of_the_query(make_cluster):
             assert dig(node, "leader.raftd", server=server) == f"NOERROR {node.cluster.address}"
 
 
-@first_version
-def test_a_released_raftd_does_not_answer_for_its_leader_and_a_check_raises_no_level(make_cluster, old):
-    cluster = make_cluster(1, options=CALM)
-    make_old(cluster, old)
-    node = cluster.formed()[1]
-    for words in (["is-leader"], ["leader"], ["watch"], ["wait", "--for", "leader"], ["follow", "--hook", "/bin/true"]):
-        done = node.run(*words, "--lock", "m", program=RAFTCTL, text=True)
-        assert done.returncode and not done.stdout and "raftd is older" in done.stderr
+def test_a_check_raises_no_level(make_cluster):
+    node = node_at_level_1(make_cluster)
     node.options = {"dns.listen": node.http}
-    change_to(node, BUILD)
+    cluster = node.cluster.formed()
     before = cluster.leader().status()["last_index"]
     assert (health(node), dig(node, "m.lock.raftd")) == ("503 the lock has no holder", "NXDOMAIN")
     assert node.ctl("is-leader", "--lock", "m").code == 1 and node.status()["last_index"] == before

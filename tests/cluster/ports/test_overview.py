@@ -9,7 +9,6 @@ from admin_socket import frame
 from harness import CALM, as_nobody, wait_until
 from inject import NO_LEAK_CHECK, Attached
 from needs import needs_strace
-from releases import first_version, make_old, upgraded_node
 from viewing import changes, contend, viewers
 from views import leader_of
 
@@ -145,19 +144,6 @@ def test_the_history_of_another_cluster_is_not_shown(node):
     (node.data / FILE).write_bytes(old)
     node.start().ok("put", "k", "v")
     assert causes(node) == ["started", "election"]
-
-
-@first_version
-def test_an_earlier_version_ignores_the_file(make_cluster, old):
-    node = upgraded_node(make_cluster, old)
-    node.stop()
-    assert (node.data / FILE).exists()
-    make_old([node], old)
-    node.ok("check", "--data-dir", node.data)
-    node.start().ok("put", "k", "v")
-    node.stop()
-    node.ok("reset", "--data-dir", node.data, "--force")
-    assert not (node.data / FILE).exists()
 
 
 @needs_strace

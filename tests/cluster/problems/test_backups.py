@@ -1,5 +1,4 @@
 """raftd knows the result of the last `backup --keep`."""
-import os
 import re
 import string
 import subprocess
@@ -7,9 +6,8 @@ import time
 
 import pytest
 from admin_socket import AdminSocket
-from harness import BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from harness import BUILD, as_nobody, wait_until
 from problems import await_end, await_problem, codes
-from releases import VERSIONS, make_old, with_each
 
 
 def last_success(node):
@@ -108,13 +106,3 @@ def test_a_user_without_rights_changes_nothing(single):
     assert node.ctl("backup", single.dir / "backups", "--keep", 2, prefix=as_nobody()).code
     assert node.ctl("backup", "--forget", prefix=as_nobody()).error == "permission_denied"
     assert last_success(node) == before and not codes(node)
-
-
-@with_each(VERSIONS[-1:])
-def test_an_earlier_raftd(make_cluster, old):
-    cluster = make_cluster(1, options=CALM)
-    make_old(cluster, old)
-    node = cluster.formed()[1]
-    done = node.run("backup", cluster.dir / "backups", "--keep", 2, program=RAFTCTL, text=True)
-    assert (done.returncode, done.stderr, len(os.listdir(cluster.dir / "backups"))) == (0, "", 1)
-    assert "raftd is older" in node.run("backup", "--forget", program=RAFTCTL, text=True).stderr

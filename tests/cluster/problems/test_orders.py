@@ -11,7 +11,7 @@ from harness import BUILD, CALM, as_nobody, wait_until
 from viewing import SERVICE, noted
 from maintenance import maintain
 from new_hosts import found, grow
-from releases import change_to, each_version, make_old
+from releases import change_to, use_build
 
 USER = pwd.getpwuid(os.geteuid()).pw_name
 needs_nobody = pytest.mark.skipif(not as_nobody(), reason="needs a second user")
@@ -148,10 +148,10 @@ def test_users_and_hidden_locks_need_rights(make_cluster, show_locks):
         assert order["arguments"] == ("payroll --stop" if show_locks == "yes" else None)
 
 
-@each_version
-def test_an_earlier_release_ignores_orders_and_keeps_their_file(make_cluster, old):
+@pytest.mark.upgrade
+def test_the_previous_release_shares_the_audit_records(make_cluster, old):
     cluster = make_cluster(3, options=CALM)
-    make_old(cluster, old)
+    use_build(cluster, old)
     cluster.formed()
     for node in (cluster[1], cluster[2]):
         change_to(node, BUILD)
@@ -162,8 +162,7 @@ def test_an_earlier_release_ignores_orders_and_keeps_their_file(make_cluster, ol
     cluster[3].ok("put", "k", "v")
     assert "protocol" not in cluster[3].logged_since(mark) and " net: " not in cluster[3].logged_since(mark)
 
-    refused = cluster[3].run("history", "--all", program=BUILD / "daemon/raftctl/raftctl", text=True)
-    assert refused.returncode and "raftd is older than raftctl" in refused.stderr
+    await_orders(cluster[3], ("transfer", "succeeded"))
     change_to(cluster[2], old)
     for node in cluster:
         node.stop()

@@ -8,7 +8,6 @@ from harness import BUILD, CALM, ELECTION_TIMEOUT_S, wait_until
 from maintenance import USUAL_PROOF, is_untouched, maintain
 from offline import recover, reset
 from problems import await_end, await_problem, codes, listed
-from releases import VERSIONS, with_each
 
 
 def health(node):
@@ -119,8 +118,8 @@ def test_a_recovery_beside_the_running_old_side_stops_no_member(make_cluster, tm
     assert cluster.leader(lost) is leader and all(node.is_running() for node in cluster)
 
 
-@with_each(VERSIONS[-1:])
-def test_the_recovered_side_finds_a_cluster_of_an_earlier_release(make_cluster, tmp_path, old):
+@pytest.mark.upgrade
+def test_the_recovered_side_finds_a_cluster_of_the_previous_release(make_cluster, tmp_path, old):
     cluster, lost, left = five(make_cluster, tmp_path, old=old)
     split(cluster, lost, left)
     await_two_clusters(left)
@@ -148,8 +147,8 @@ def test_lost_members_without_a_leader_are_a_warning(make_cluster, tmp_path, has
     return_without_leader(*five(make_cluster, tmp_path, has_tls))
 
 
-@with_each(VERSIONS[-1:])
-def test_lost_members_of_an_earlier_release_are_a_warning(make_cluster, tmp_path, old):
+@pytest.mark.upgrade
+def test_lost_members_of_the_previous_release_are_a_warning(make_cluster, tmp_path, old):
     return_without_leader(*five(make_cluster, tmp_path, old=old))
 
 

@@ -13,9 +13,7 @@ from gateway import FAILURES, Client, named
 from harness import CALM, RAFTCTL, RAFTD, ROOT, SLOWDOWN, wait_until
 from load import Load
 from lock_jobs import holding
-from maintenance import maintain
 from peer import REFUSAL, cluster_id, connect, hello, receive, store_of
-from releases import VERSIONS, make_old, with_each
 from timers import DAY, clock_at
 
 CA = "-addext basicConstraints=critical,CA:true -addext keyUsage=critical,keyCertSign,cRLSign"
@@ -242,20 +240,6 @@ def test_an_intermediate_is_replaced(member):
     sh(member.cluster, "mkdir n1/tls; cp ours.key n1/tls/ca.key; cat root.crt ours.crt >n1/tls/ca.crt")
     member.options["tls.ca"] = member.dir / "tls/ca.crt"
     assert "The key of the new authority is" in sh(member.cluster.formed(), "raftctl new-authority")
-
-
-@with_each(VERSIONS[4:5])
-def test_no_change_begins_beside_0_5_0(make_cluster, old):
-    cluster = make_cluster(3, options=CALM)
-    make_old([cluster[3]], old)
-    without_tls(cluster)
-    wait_until(lambda: cluster[1].run("health").returncode == 0, 30, "the cluster is healthy")
-    assert "Upgrade its raftd" in sh(cluster, "raftctl new-authority --name prod", 1)
-    sh(cluster, "raftctl new-authority --name prod --force")
-    step(cluster, "--renew", 2)
-    assert "has not reported its certificate" in step(cluster, "--trust-only", 1, expect=1)
-    cluster[3].ok("put", "k", "v")
-    maintain(cluster[1], "--", "true").ends()
 
 
 def test_doubtful_files_get_a_warning(member):

@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import pytest
+from admin_socket import AdminSocket
 from harness import EXIT_CONFIG, EXIT_USAGE, RAFTCTL, RAFTD, SLOWDOWN, wait_until
 
 GOOD = """[node]
@@ -147,3 +148,10 @@ def test_version(single):
     done = node.run("version", text=True)
     assert (done.returncode, done.stdout) == (0, f"raftctl {version}\n") and str(node.sock) in done.stderr
     assert node.ok("version") == {"raftctl": version, "raftd": None}
+
+
+def test_raftd_flags_an_unknown_command(node):
+    """raftctl decides by this field that raftd is too old for a command."""
+    with AdminSocket(node.sock) as client:
+        client.send(("no-such", {}))
+        assert client.reply()[2] == {"unknown": True}

@@ -10,7 +10,6 @@ from admin_socket import AdminSocket
 from harness import RAFTCTL, SLOWDOWN, wait_until
 from maintenance import Command, maintain
 from new_hosts import found
-from releases import VERSIONS, with_each
 from timers import faked
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
@@ -109,16 +108,6 @@ def test_the_certificate_suits_strict_clients(first):
 def test_commands_take_names_without_a_first_letter(first):
     for name in ("2b", "10-0-0-2.example", "_db"):
         use_name(first, host(first.cluster, raft=TIMEOUT), name)
-
-
-@with_each([version for version in VERSIONS if version.name == "0.8.0"])
-def test_an_earlier_release_takes_such_a_name(first, old):
-    """Only invite is of this version."""
-    node = host(first.cluster, raft=TIMEOUT)
-    first.stop()
-    first.build = node.build = old
-    first.start()
-    use_name(first, node, "2b")
 
 
 def use_name(first, node, name):

@@ -11,7 +11,6 @@ from harness import BUILD, CALM, wait_until
 from inject import Injected, kill_traced
 from key_watches import KeyWatch, has_watches
 from needs import needs_strace
-from releases import VERSIONS, with_each
 from small_disk import put_data_on
 
 FILE = "log/history"
@@ -148,7 +147,7 @@ def test_a_watch_that_began_at_a_recovery_resumes(api_node):
     assert [resumes(api_node, "svc/", start, "svc0") for start in (began, began - 1)] == [last, None]
 
 
-@with_each(VERSIONS[-1:])
+@pytest.mark.upgrade
 def test_the_previous_release_shares_checkpoints_files_and_snapshots(make_cluster, old):
     options = {**CALM, "storage.log_keep_entries": 1, "storage.history_bytes": "4K"}
     cluster = make_cluster(3, api=True, options=options)
