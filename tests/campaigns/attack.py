@@ -23,8 +23,7 @@ late, is stopped, begins to fail at each start, or is repaired on one member. Th
   watches       each watch gets each change once and in order, however often it resumes
   states        nodes have equal digests at the same index
   recovery      after the faults, each member takes writes and catches up without help. The service runs, and each
-                member runs the job again. The application runs, even if it works on only one member. For that check,
-                each node of the previous release gets a working one, because such a leader does not give way
+                member runs the job again. The application runs, even if it works on only one member.
   processes     no raftd ends unless it is asked to, and no term has two leaders. raftctl ends only with its
                 program, with 75, or by a fault
 A run does not count if a fault has no proof that it landed, or if an entrance has too few operations. The next seed

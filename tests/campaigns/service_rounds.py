@@ -28,7 +28,7 @@ any interface (see service_witness.py).
 that check has to fail, at least once for each TTL.
 --provider runs only the rounds of the first table, with `--attach` and a mock provider that routes the address.
 --compare DIR repeats the rounds of the first table with raftd and raftctl of that build directory, such as the one
-that `tests/upgrade/build 0.3.0` prints. A last table has the medians of both builds. It does not change the status.
+that `tests/upgrade/build` prints. A last table has the medians of both builds. It does not change the status.
 --fast leaves in the first table only the planned moves and the killed processes, and runs no other table.
 --answering-switch lets the bridge answer ARP and neighbour solicitations from its table, as in a data centre.
 Needs root, cgroup2, HAProxy, dig, curl and keepalived. Exit status: 0 if all checks passed, 1 if one failed, 77 if

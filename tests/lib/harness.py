@@ -403,7 +403,7 @@ class Node:
         return self.ask("status") or self.ok("status")
 
     def ask(self, command):
-        """The result of a command without arguments, or None. An earlier release is asked by its own raftctl."""
+        """The result of a command without arguments, or None. Another build is asked by its own raftctl."""
         from admin_socket import AdminSocket  # it needs this module
 
         if self.build != BUILD:

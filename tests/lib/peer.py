@@ -5,9 +5,10 @@ import typing
 import time
 
 from harness import SLOWDOWN
+from releases import PREVIOUS
 
 HELLO_S = 3  # a stranger has to send its hello within this time
-PROTOCOL = 4  # the lowest that a new cluster accepts
+PROTOCOL = 5
 SUM = 15      # the last field of the Envelope: its tag, four bytes
 HELLO, RAFT, FORWARD, REFUSAL, PROGRESS_ASK, PROGRESS, CHANGE = 1, 2, 3, 5, 6, 7, 8  # fields of the Envelope
 CLUSTER, ID, STORE, INCARNATION, EMPTY, URI, CLUSTER_NAME, MEMBER_LIST, BINDINGS = 1, 2, 3, 4, 7, 9, 12, 13, 14
@@ -116,7 +117,7 @@ def hello(node_id, store=b"\xab" * 16, cluster=b"", incarnation=1, empty=True, b
     """bindings: each an id, a store, and optionally pairs of more fields."""
     fields = [(CLUSTER, cluster)] if cluster else []
     fields += [(ID, node_id), (STORE, store), (INCARNATION, incarnation), (5, 1), (6, PROTOCOL), (EMPTY, int(empty)),
-               (8, b"stranger"), (10, address), (11, b"0.3.0")]
+               (8, b"stranger"), (10, address), (11, PREVIOUS.name.encode())]
     fields += [(17, session)] if session else []
     return frame(HELLO, fields + [(BINDINGS, message([(1, i), (2, s), *more])) for i, s, *more in bindings])
 

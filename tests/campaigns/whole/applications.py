@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from copies import Copies
 from exec_jobs import Scanner
 from exec_rounds import SAME_NODE_S
-from harness import BUILD, Node, wait_until
+from harness import Node, wait_until
 
 from .hosts import RECOVERY_S, Hosts
 from .supervised import Keeper, evidence
@@ -103,10 +103,8 @@ class Applications:
                    for node in self.working() for start in self.copies.starts()[-1:])
 
     def wait_for_program(self) -> None:
-        """One host with a working program is enough. Only a leader of the previous release needs its own."""
+        """One host with a working program is enough."""
         members, leader = self.hosts.members, self.hosts.leader()[0]
-        for node in (node for node in members if node.build != BUILD):
-            self.provide(node)
         if not self.working():
             self.provide(next(node for node in members if node is not leader))
         names = " or ".join(f"n{node.id}" for node in self.working())

@@ -254,6 +254,3 @@ def test_a_running_job_ends_and_the_next_is_left_to_the_others(pair, tmp_path):
     a.ok("once", "job", "--forget")
     assert [subprocess.check_output(once(node, "echo", "ran"), stderr=subprocess.STDOUT) for node in pair] == \
         [b"", b"ran\n"]
-
-
-# ---- Earlier releases ----

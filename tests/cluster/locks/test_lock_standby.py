@@ -88,7 +88,7 @@ def test_a_chosen_host_whose_check_fails_during_the_move_never_starts(site):
     assert site.stays() == [1, 3]
 
 
-OF_A_HOLDER = {  # checks as written for 0.3.0, where only the holder runs them, and a time in s in which nothing moves
+OF_A_HOLDER = {  # checks that can pass only on the holder, and a time in s in which nothing moves
     "asks the address": (f"bash -c '</dev/tcp/{V4}/{PORT}'", 0.2),
     "passes only on the holder": ("kill -0 $RAFTD_COMMAND_PID", 0.2),
     "passes once more after a move": ('if test -n "$RAFTD_FENCE"; then touch {host}; else rm {host}; fi', 0.2),

@@ -472,7 +472,7 @@ def test_restore_and_recover_delete_the_permit(node, tmp_path):
     assert restored(node.cluster, tmp_path / "backup")[0].start().ctl("get", KEY).code == 7
 
 
-# ---- Earlier releases ----
+# ---- The previous release ----
 
 @pytest.mark.upgrade
 def test_it_upgrades_a_cluster_of_the_previous_release(make_cluster, old, serve, tmp_path):

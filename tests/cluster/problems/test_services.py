@@ -52,7 +52,7 @@ def until_it_runs(node, standbys):
 @pytest.mark.smoke
 @pytest.mark.problem("application_down")
 def test_an_application_whose_database_is_down(make_cluster, stack, tmp_path):
-    """Each new copy has a minute to pass its check. 0.8.0 is healthy for all that time."""
+    """Each new copy has a minute to pass its check."""
     nodes, database = trio_of(make_cluster), tmp_path / "database"
     database.touch()
     for node in nodes:

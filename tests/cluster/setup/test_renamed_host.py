@@ -34,7 +34,7 @@ def test_init_writes_the_name(make_cluster):
 
 def test_a_founder_without_a_name_in_its_file_keeps_it(make_cluster):
     node = founder(make_cluster)
-    text = re.sub(r"name = web1\n", "", node.conf.read_text())  # as init of 0.4.0 has left it
+    text = re.sub(r"name = web1\n", "", node.conf.read_text())
     node.conf.write_text(text)
     assert [name_on(node, name) for name in ("web1", "other", "third")] == ["web1"] * 3
     assert "the member keeps its own" in node.log_text()
