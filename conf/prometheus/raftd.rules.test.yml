@@ -38,7 +38,7 @@ tests:
         values: '1800x200'
       - series: 'raftd_state_max_bytes{job="raftd",instance="a"}'
         values: '2000x200'
-      - series: 'raftd_build_info{job="raftd",instance="a",version="0.1.0"}'
+      - series: 'raftd_build_info{job="raftd",instance="a",version="0.10.0"}'
         values: '1x200'
     alert_rule_test:
       - {eval_time: 15m, alertname: RaftdAllDown}
@@ -159,7 +159,7 @@ tests:
     input_series:
       - series: 'up{job="raftd",instance="a"}'
         values: '0x60'
-      - series: 'raftd_build_info{job="raftd",instance="a",version="0.1.0"}'
+      - series: 'raftd_build_info{job="raftd",instance="a",version="0.10.0"}'
         values: '1x5 stale _x50'
     alert_rule_test:
       - eval_time: 4m
@@ -453,7 +453,7 @@ tests:
               summary: "A lock changes its holder often"
               description: "In the last 10 minutes, 5 holders have failed, or the lock has got a new holder 60 times. raftctl history --lock NAME shows the reasons."
 
-  - name: a renamed host dies, and its last name outlasts its metrics; c is of 0.8.0, and tells no name
+  - name: a renamed host dies, and its last name outlasts its metrics; the name of c was never scraped
     interval: 1m
     input_series:
       - {series: 'up{job="raftd",instance="a"}', values: '1x30'}

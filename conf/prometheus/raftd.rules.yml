@@ -14,8 +14,8 @@ groups:
   - name: raftd
     rules:
       # The name of the node at each target, also after that node has died. The value is when it was last seen.
-      # The texts below look up their names, so that the labels of an alert do not depend on them. A member
-      # of 0.8.0 tells no names, and the texts then have its address or its id.
+      # The texts below look up their names, so that the labels of an alert do not depend on them. If a name
+      # was never scraped, the texts have the node's address or its id.
       - record: instance:raftd_node_info:last
         expr: topk by (instance) (1, timestamp(raftd_node_info{job="raftd"}) or on (instance) last_over_time(instance:raftd_node_info:last{job="raftd"}[1d])) and on (instance) up{job="raftd"}
 
@@ -102,14 +102,13 @@ groups:
           description: "raftctl history on any node shows the reason of each change."
 
       # The average, because a program that fails at each start runs for a moment now and then.
-      # The second part is for members of 0.7.0, which tell no names.
       - alert: RaftdApplicationDown
-        expr: avg by (application) (avg_over_time(raftd_application_faulty{job="raftd"}[1m])) >= 0.5 or on () avg(avg_over_time(raftd_application_down{job="raftd"}[1m])) >= 0.5
+        expr: avg by (application) (avg_over_time(raftd_application_faulty{job="raftd"}[1m])) >= 0.5
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "The application {{ with $labels.application }}{{ . }}{{ else }}of the raftd leader{{ end }} runs nowhere, or keeps failing"
+          summary: "The application {{ $labels.application }} runs nowhere, or keeps failing"
           description: "raftctl status shows where it has failed, where it waits, and why the leadership does not move there. Start or repair it on the leader, or use raftctl transfer."
 
       - alert: RaftdApplicationFailed

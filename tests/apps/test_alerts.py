@@ -194,7 +194,6 @@ def test_a_lock_that_stays_paused(make_cluster, tmp_path):
 CHANGED = {
     "RaftdNobodyClaims": ("raftd_is_leader", 0),
     "RaftdLeaderChangesOften": ("raftd_leader_changes_total", 100),
-    "RaftdApplicationDown": ("raftd_application_down", 1),
     "RaftdHandOverFails": ("raftd_handovers_failed_total", 1),
     "RaftdMemberLags": ("raftd_member_lag_entries", 20000),
     "RaftdMembershipPending": ("raftd_membership_pending", 1),
