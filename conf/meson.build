@@ -26,12 +26,15 @@ if is_service
   install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
   install_data('firewalld/raftd.xml', install_dir: prefix / 'lib/firewalld/services')
 
-  boot_copies = []
-  foreach unit : needs_boot_copies ? units : []
-    boot_copies += unitdir / unit
-  endforeach
-  install_data('copy-for-boot', 'needrestart.conf', 'package-functions', install_dir: places['SHAREDIR'])
-  meson.add_install_script('show-output', files('copy-for-boot'), boot_copies)
+  install_data('needrestart.conf', 'package-functions', install_dir: places['SHAREDIR'])
+  if needs_boot_copies
+    boot_copies = []
+    foreach unit : units
+      boot_copies += unitdir / unit
+    endforeach
+    install_data('copy-for-boot', install_dir: places['SHAREDIR'])
+    meson.add_install_script('show-output', files('copy-for-boot'), boot_copies)
+  endif
 endif
 
 # An existing configuration is never replaced. The sample is always installed.

@@ -71,7 +71,6 @@ if [ "$1" -eq 1 ] && needs_configuration; then
         fail "cannot write /etc/raftd/raftd.conf; is its disk full or read-only? Then remove raftd, and install it again"
 fi
 mkdir -p /etc/raftd/locks || echo "raftd: create /etc/raftd/locks yourself if you use raftd-lock@.service" >&2
-DESTDIR="" /usr/share/raftd/copy-for-boot
 name_other_units "" >&2
 if systemd_runs; then systemctl daemon-reload; fi
 if [ "$1" -eq 1 ]; then

@@ -6,12 +6,16 @@ import shutil
 import subprocess
 
 import pytest
+import yaml
 
 from harness import ROOT
+from release_files import VERSION
+from releases import PREVIOUS
 
 COLLECTION = ROOT / "conf/ansible"
 FILTERS = runpy.run_path(str(COLLECTION / "plugins/filter/plan.py"))
-HOST = {"processor": "x86_64", "package_kinds": ["deb", "archive"], "status": None, "services": [], "lacks": []}
+HOST = {"processor": "x86_64", "package_kinds": ["deb", "archive"], "status": None, "services": [], "lacks": [],
+        "installed": None, "running": None}
 
 
 def ansible(directory, *words):
@@ -34,8 +38,7 @@ def test_it_is_installed_from_git_and_passes_the_linter(tmp_path):
     for words in (["init"], ["add", "."], ["-c", "user.name=test", "-c", "user.email=test", "commit", "-m", "all"]):
         succeeds(clone, "git", *words)
     succeeds(tmp_path, "ansible-galaxy", "collection", "install", f"git+file://{clone}#/conf/ansible")
-    version = re.search(r"^  version: '(.*)',", (ROOT / "meson.build").read_text(), re.M)[1]
-    assert re.search(rf"raftd.cluster +{version}\b", succeeds(tmp_path, "ansible-galaxy", "collection", "list"))
+    assert re.search(rf"raftd.cluster +{VERSION}\b", succeeds(tmp_path, "ansible-galaxy", "collection", "list"))
 
     example = shutil.copytree(ROOT / "conf/examples/ansible", tmp_path / "example")
     tags = succeeds(tmp_path, "ansible-playbook", "-i", example / "inventory.yml", example / "site.yml", "--list-tags")
@@ -59,7 +62,7 @@ def _plan(tmp_path):
 
 
 def objections(own, host=None, away=(), remove=(), names=("web1",)):
-    group = {"names": names, "away": away, "remove": remove}
+    group = {"names": names, "away": away, "remove": remove, "previous": PREVIOUS.name}
     return " ".join(FILTERS["objections"]({"web1": own}, {"web1": {**HOST, **(host or {})}}, group))
 
 
@@ -159,5 +162,39 @@ def test_each_host_takes_the_file_that_fits(plan, tmp_path):
 
 def test_all_members_list_the_same_services():
     applications = [{"a": "x", "gone": {"state": "absent"}}, {"b": {"unit": "b.service"}}, None]
-    for version, lists in (("0.9.0", [["applications", "a"], ["locks", "b, c"]]), ("0.8.0", [["applications", "a"]])):
-        assert FILTERS["with_lists"]({"cluster": []}, applications, [{"c": {}}], version) == {"cluster": lists}
+    assert FILTERS["with_lists"]({"cluster": []}, applications, [{"c": {}}]) == {
+        "cluster": [["applications", "a"], ["locks", "b, c"]]}
+
+
+@pytest.mark.parametrize(("version", "is_refused"), [
+    ("0.1.0", True), ("0.8.0", True), (PREVIOUS.name, False), (VERSION, False), ("0.100.0", False), (None, False)])
+def test_a_release_before_the_previous_one_is_an_objection(plan, version, is_refused):
+    def with_member(answers):
+        return {"status": {"leader": {}, "term": 1, "node": {"id": 1}, "role": "voter", "cluster": {"id": "a"},
+                           "members": [{"id": 2, "name": "web2", "answers": answers, "version": version}]}}
+
+    for host in ({"installed": version}, {"installed": VERSION, "running": version}, with_member(True)):
+        said = objections(plan(), host, names=["web1", "web2"])
+        assert f"On web1: the cluster has raftd {version}, but" in said if is_refused else not said
+    assert not objections(plan(), with_member(False), names=["web1", "web2"])
+
+
+@pytest.mark.heavy
+def test_the_role_compares_versions_as_numbers(tmp_path):
+    tasks = yaml.safe_load((COLLECTION / "roles/raftd/tasks/install.yml").read_text())
+    is_going_back, = (task["when"] for task in tasks if task["name"] == "Write raftd.conf before going back")
+    checks = [{"assert": {"that": f"({is_going_back}) == {expected}"},
+               "vars": {"raftd_host": {"installed": installed, "running": running}}}
+              for installed, running, expected in (("0.10.0", "0.9.0", False), ("0.9.0", "0.10.0", True))]
+    (tmp_path / "play.yml").write_text(yaml.dump([{"hosts": "localhost", "gather_facts": False, "tasks": checks}]))
+    succeeds(tmp_path, "ansible-playbook", "play.yml")
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(("version", "is_refused"), [("0.8.0", True), (PREVIOUS.name, False), (VERSION, False)])
+def test_the_role_installs_no_release_before_the_previous_one(tmp_path, version, is_refused):
+    (tmp_path / f"raftd-{version}-linux-amd64").mkdir()
+    succeeds(tmp_path, "tar", "-czf", "raftd.tar.gz", f"raftd-{version}-linux-amd64")
+    done = ansible(tmp_path, "ansible", "localhost", "--check", "-M", COLLECTION / "plugins/modules", "-m", "install",
+                   "-a", f"path={tmp_path}/raftd.tar.gz kind=archive oldest={PREVIOUS.name}")
+    assert (done.returncode != 0, "the role installs only" in done.stdout) == (is_refused, is_refused), done.stdout

@@ -6,9 +6,11 @@ import subprocess
 
 import pytest
 
-import old_gate
+import gate_files
 import readme
 from harness import BUILD, EXIT_CONFIG, EXIT_DATA, EXIT_USAGE, RAFTCTL, RAFTD, ROOT
+from release_files import VERSION
+from releases import PREVIOUS
 
 UNIT = BUILD / "conf/raftd.service"
 
@@ -72,35 +74,38 @@ def test_the_configuration_is_never_replaced(tmp_path):
 
 
 def test_the_units_are_where_systemd_reads_them_at_boot(tmp_path):
-    """The links that an earlier installation has enabled follow."""
-    link = tmp_path / "etc/systemd/system/multi-user.target.wants/raftd-lock@db.service"
-    link.parent.mkdir(parents=True)
-    link.symlink_to(f"/{old_gate.LOCAL}/raftd-lock@.service")
     install(tmp_path)
-    units = list((tmp_path / old_gate.LOCAL).iterdir())
+    units = list((tmp_path / gate_files.LOCAL).iterdir())
     assert len(units) == 14
     for original in units:
-        assert (tmp_path / old_gate.ATTACHED / original.name).read_text() == original.read_text()
-    assert os.readlink(link) == f"/{old_gate.ATTACHED}/raftd-lock@.service"
+        assert (tmp_path / gate_files.ATTACHED / original.name).read_text() == original.read_text()
 
 
-def test_a_gate_of_0_4_0_is_copied_once(tmp_path):
-    old_gate.write(tmp_path)
-    install(tmp_path)
-    assert (tmp_path / old_gate.COPY).read_text() == (tmp_path / old_gate.PATH).read_text() == old_gate.TEXT
-    old_gate.write(tmp_path, old_gate.COPY, "newer")
-    install(tmp_path)
-    assert (tmp_path / old_gate.COPY).read_text() == "newer"
+def test_a_unit_that_cannot_be_copied_is_a_warning(tmp_path):
+    gate_files.write(tmp_path, gate_files.ATTACHED, "no directory")
+    assert f"warning: cannot write {tmp_path / gate_files.ATTACHED}/raftd.service" in install(tmp_path)
 
 
-def test_a_gate_that_cannot_be_copied_is_a_warning(tmp_path):
-    nameless = f"{old_gate.LOCAL}/other.service.d/zz-raftd-lock.conf"
-    old_gate.write(tmp_path)
-    old_gate.write(tmp_path, nameless, "[Unit]\n")
-    old_gate.write(tmp_path, old_gate.ATTACHED, "no directory")
-    said = install(tmp_path)
-    assert f"warning: cannot write {tmp_path / old_gate.COPY}" in said
-    assert f"warning: the gate {tmp_path / nameless} names no lock" in said
+@pytest.mark.parametrize(("running", "is_host_by_host"), [
+    ("0.1.0", False), ("0.8.0", False), ("0.8.10", False), (PREVIOUS.name, True), (VERSION, True), ("0.100.0", True),
+    ("1.0.0", True), ("", True)])
+def test_the_packages_advise_a_host_by_host_upgrade_only_from_a_supported_release(running, is_host_by_host):
+    """If raftd does not report its version, the advice names the condition."""
+    done = run("sh", "-euc", f""". {ROOT}/conf/package-functions
+        is_active() {{ [ "$1" = raftd.service ]; }}
+        raftctl() {{ echo raftctl {VERSION}; [ -z "{running}" ] || echo raftd {running}; }}
+        say_how_to_restart""")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert ("raftctl maintain" in done.stdout) == is_host_by_host
+    assert (f"raftd {running} still runs. Do not restart" in done.stdout) != is_host_by_host
+    assert (f"before {PREVIOUS.name}, follow upgrading.md" in done.stdout) == (not running)
+
+
+@pytest.mark.parametrize(("file", "line"), [
+    ("daemon/base/releases.h", '#define RELEASE_PREVIOUS "{}"'), ("conf/package-functions", "previous_release={}"),
+    ("conf/ansible/roles/raftd/vars/main.yml", 'raftd_previous_release: "{}"')])
+def test_all_files_name_the_same_previous_release(file, line):
+    assert line.format(PREVIOUS.name) in (ROOT / file).read_text().splitlines()
 
 
 def test_only_its_owner_can_write_the_directory_of_the_locks(installed):

@@ -5,9 +5,10 @@ Only the previous release has to work beside this version, so it is the only one
 """
 import pathlib
 import subprocess
-from typing import NamedTuple
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
 
-from harness import CALM, ROOT, wait_until
+from harness import CALM, ROOT, Cluster, Node, wait_until
 
 STORED = ROOT / "tests/upgrade/stored"
 STORED_MEMBERS = {number: f"127.0.0.1:{7400 + number}" for number in (1, 2, 3)}  # of each recorded cluster
@@ -38,12 +39,12 @@ def build_of(release: Release) -> pathlib.Path:
 
 # ---- Stored data ----
 
-def unpack(name, directory):
+def unpack(name: str, directory: pathlib.Path) -> None:
     """Extracts an archive of tests/upgrade/stored, such as "0.1.0" or "0.1.0-cluster"."""
     subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xf", STORED / f"{name}.tar.xz"], check=True)
 
 
-def use_stored_addresses(cluster):
+def use_stored_addresses(cluster: Cluster) -> None:
     """Gives three nodes the member addresses of the recorded clusters. These addresses are fixed, so the caller has to
     be in a network namespace of its own."""
     for node in cluster:
@@ -51,7 +52,7 @@ def use_stored_addresses(cluster):
     cluster.member_list[:] = [f"{node.id}@{node.address}" for node in cluster]
 
 
-def node_at_level_1(make_cluster, **options):
+def node_at_level_1(make_cluster: Callable[..., Cluster], **options: Any) -> Node:
     """Returns a node, not yet started, with the data of a one-node cluster of 0.1.0. This version founds clusters at
     level 2, so stored data is the only way to get level 1. The data has about 100 keys."""
     cluster = make_cluster(1, **{"options": CALM, **options})
@@ -60,20 +61,20 @@ def node_at_level_1(make_cluster, **options):
     return cluster[1]
 
 
-def leader_at_level_1(make_cluster):
+def leader_at_level_1(make_cluster: Callable[..., Cluster]) -> Node:
     """Starts node_at_level_1(), and returns it when it has become the leader."""
     return node_at_level_1(make_cluster).cluster.formed()[1]
 
 
 # ---- Programs of the previous release ----
 
-def use_build(nodes, build):
+def use_build(nodes: Iterable[Node], build: pathlib.Path) -> None:
     """Makes these nodes run the programs of this build from their next start."""
     for node in nodes:
         node.build = build
 
 
-def change_to(node, build):
+def change_to(node: Node, build: pathlib.Path) -> None:
     """Upgrade as a package and `systemctl restart` do. Returns when the node has caught up."""
     node.stop()
     node.build = build
@@ -85,8 +86,8 @@ def change_to(node, build):
                "all links are up")
 
 
-def roll(cluster, build):
-    """Change one node after the other, the leader last."""
+def roll(cluster: Any, build: pathlib.Path) -> None:
+    """Change one node after the other, the leader last, while the Load in `cluster.load` keeps writing."""
     leader = cluster.leader()
     for node in [*cluster.others(leader), leader]:
         before = cluster.load.count()

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import tarfile
 
-import old_gate
+import gate_files
 import pytest
 import readme
 from certs import BROKEN_OPENSSL
@@ -146,49 +146,36 @@ def with_systemctl(root):
 
 
 @pytest.mark.parametrize("local", ["/usr/local", "/var/usrlocal"])
-def test_an_upgrade_from_0_4_0_copies_units_and_gates_to_where_systemd_reads_them_at_boot(root, local):
-    links = {"multi-user.target.wants/raftd.service": "raftd.service",
-             "multi-user.target.wants/raftd-lock@db.service": "raftd-lock@.service",
-             "timers.target.wants/raftd-backup.timer": "raftd-backup.timer",
-             "my.target.requires/raftd-api.socket": "raftd-api.socket"}
-    root.shell(f"mkdir -p /usr {local}; [ -d /usr/local ] || ln -s ..{local} /usr/local; {NAME}/install")
-    for link, unit in links.items():
-        root.shell(f"link=/etc/systemd/system/{link}; mkdir -p ${{link%/*}}\n"
-                   f"ln -s {local}/lib/systemd/system/{unit} $link")
-    old_gate.write(root.path)
+def test_the_units_are_copied_to_where_systemd_reads_them_at_boot(root, local):
+    root.shell(f"mkdir -p /usr {local}; [ -d /usr/local ] || ln -s ..{local} /usr/local")
     with_systemctl(root)
     assert "warning" not in root.shell(f"umask 077; DESTDIR=/tmp {NAME}/install")
     for unit in (root.path / NAME / "lib/systemd/system").iterdir():
-        assert (root.path / old_gate.ATTACHED / unit.name).read_text() == unit.read_text()
-    for link, unit in links.items():
-        assert os.readlink(root.path / "etc/systemd/system" / link) == f"/{old_gate.ATTACHED}/{unit}"
-    assert (root.path / old_gate.COPY).read_text() == (root.path / old_gate.PATH).read_text() == old_gate.TEXT
-    assert root.shell(f"find /{old_gate.ATTACHED} ! -perm 644 ! -perm 755") == ""
+        assert (root.path / gate_files.ATTACHED / unit.name).read_text() == unit.read_text()
+    assert root.shell(f"find /{gate_files.ATTACHED} ! -perm 644 ! -perm 755") == ""
 
 
 def test_an_upgrade_deletes_the_copy_of_a_unit_that_the_archive_no_longer_has(root):
     with_systemctl(root)
     root.shell(f"{NAME}/install; echo lib/systemd/system/raftd-old.service >>/usr/local/share/raftd/files")
-    root.write(f"{old_gate.ATTACHED}/raftd-old.service", "")
-    root.shell(f"{NAME}/install; test ! -e /{old_gate.ATTACHED}/raftd-old.service")
+    root.write(f"{gate_files.ATTACHED}/raftd-old.service", "")
+    root.shell(f"{NAME}/install; test ! -e /{gate_files.ATTACHED}/raftd-old.service")
 
 
 def test_a_read_only_directory_of_systemd_is_a_warning(root):
     with_systemctl(root)
-    old_gate.write(root.path)
     said = root.shell(f"mkdir /etc/systemd; mount -t tmpfs -o ro tmpfs /etc/systemd; {NAME}/install")
-    for path in (old_gate.COPY, f"{old_gate.ATTACHED}/raftd.service"):
-        assert f"warning: cannot write /{path}" in said
+    assert f"warning: cannot write /{gate_files.ATTACHED}/raftd.service" in said
 
 
 def test_a_removal_leaves_and_names_all_gates(root):
     with_systemctl(root)
     root.shell(f"{NAME}/install")
-    for path in old_gate.ALL:
-        old_gate.write(root.path, path)
+    for path in gate_files.ALL:
+        gate_files.write(root.path, path)
     named = re.findall(r"^  (/.*)", root.shell("raftd-uninstall"), re.M)
     left = root.shell("find /usr /etc/systemd -type f").splitlines()
-    assert sorted(named) == sorted(left) == sorted(f"/{path}" for path in old_gate.ALL)
+    assert sorted(named) == sorted(left) == sorted(f"/{path}" for path in gate_files.ALL)
 
 
 def test_firewalld_gets_the_service_and_keeps_one_of_the_operator(root):

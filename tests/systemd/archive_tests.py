@@ -1,7 +1,7 @@
 """web1 and web2 have the release archive, and web3 has the package."""
+import gate_files
 import installations
 import members
-import old_gate
 import package_tests
 import readme
 import units
@@ -49,11 +49,11 @@ def archive_template(hosts: Hosts) -> str:
 
 
 def archive_at_boot(hosts: Hosts) -> str:
-    """An upgrade from 0.4.0, which had its units only in /usr/local. The boot does not wait for that slow mount."""
+    """The enabled units start although /usr/local is a slow mount, for which the boot does not wait."""
     host = hosts[1]
     enabled = ["raftd.service", "raftd-lock@boot.service", "raftd-backup.timer", "raftd-wait-online.service"]
     units.write_file(host, "boot", "address = 10.0.0.109/24\n")
-    host.shell(f"rm -f /{old_gate.ATTACHED}/raftd*; systemctl daemon-reload; systemctl reenable {' '.join(enabled)}")
+    host.run("systemctl", "enable", *enabled)
     host.unit("slow-disk.service", "[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=/bin/sleep 3\n")
     with package_tests.usr_local_from_fstab(host, "bind,nofail,x-systemd.requires=slow-disk.service"):
         install(host)
@@ -69,12 +69,6 @@ def archive_at_boot(hosts: Hosts) -> str:
     return ", ".join(enabled) + " start with /usr/local from fstab"
 
 
-def archive_old_gate(hosts: Hosts) -> str:
-    package_tests.check_old_gate(hosts[1], lambda: install(hosts[1]))
-    members.await_voters(hosts)
-    return "after an upgrade and a reboot with /usr/local from fstab, the enabled unit does not start"
-
-
 def archive_overrides(hosts: Hosts) -> str:
     """The operator changes a unit of the archive as one of a package."""
     host, unit = hosts[1], "raftd-follow.service"
@@ -86,7 +80,7 @@ def archive_overrides(hosts: Hosts) -> str:
     install(host)
     expect(host.show("Description", unit) == "mine", "an upgrade keeps the operator's unit")
     host.run("systemctl", "revert", unit)
-    expect(host.show("FragmentPath", unit) == f"/{old_gate.ATTACHED}/{unit}", host.show("FragmentPath", unit))
+    expect(host.show("FragmentPath", unit) == f"/{gate_files.ATTACHED}/{unit}", host.show("FragmentPath", unit))
     return "enable, disable, mask, unmask, edit --full and revert"
 
 

@@ -16,7 +16,7 @@ from hosts import Host, Hosts, expect, sh, wait_until
 
 CONTROLLER = "10.0.0.254"
 ANSIBLE = os.environ.get("ANSIBLE_PLAYBOOK", "ansible-playbook")
-LAST_PLAYBOOK = "b58d0a42f783"  # 0.8.0, the last release whose example has no role
+EXAMPLE = ROOT / "conf/examples/ansible"
 RUN_S = 900
 SECRETS = re.compile(r"raftd_invite_1|PRIVATE KEY|LS0tLS1CRUdJTi")  # the last one is "-----BEGIN" in base64
 # All hosts have the same monotonic clock. The time is read before the report, so no pause makes two copies overlap.
@@ -65,8 +65,8 @@ class Beats:
 
 class Controller:
     """A directory outside the checkout, with a copy of the example and the collection as ansible-galaxy installs it.
-    The steps edit the inventory, which begins as that of the previous release. Ansible runs in the network namespace of
-    the hosts."""
+    The steps edit the inventory, which begins as that of the example. Ansible runs in the network namespace of the
+    hosts."""
 
     def __init__(self, hosts: Hosts, packages: dict[str, pathlib.Path], renew: Callable[[Host], None]) -> None:
         self.hosts, self.packages, self.renew = hosts, packages, renew
@@ -77,7 +77,6 @@ class Controller:
         self.vars: dict[str, object] = {}
         self.host_vars: dict[Host, dict[str, object]] = {}
         self.inventory = ""  # in place of all these
-        self.playbook = "site.yml"
         self.beats = Beats(hosts[0].shared)
         self.runs = 0
         self.env = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "ANSIBLE_HOME": f"{self.dir}/home",
@@ -85,10 +84,9 @@ class Controller:
                     "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "no", "ANSIBLE_SSH_CONTROL_PATH_DIR": f"{self.dir}/ssh",
                     "ANSIBLE_SSH_ARGS": f"-F none -i {self.dir}/ssh/id_ed25519 -o UserKnownHostsFile=/dev/null "
                                         "-o ControlMaster=auto -o ControlPersist=60s"}
-        shutil.copytree(ROOT / "conf/examples/ansible", self.dir)
+        shutil.copytree(EXAMPLE, self.dir)
         shutil.copy(packages["deb"], self.dir / "raftd.deb")
         shutil.copytree(hosts[0].root / "root/.ssh", self.dir / "ssh")
-        self.fetch_earlier_playbook()
         self.galaxy("build", ROOT / "conf/ansible", "--output-path", self.dir)
         self.galaxy("install", *self.dir.glob("raftd-cluster-*.tar.gz"))
         sh("ip", "-n", hosts[0].namespace, "address", "add", f"{CONTROLLER}/24", "dev", "raftd-test")
@@ -97,12 +95,6 @@ class Controller:
         sh("env", "-i", *(f"{key}={value}" for key, value in self.env.items()),
            ANSIBLE.replace("ansible-playbook", "ansible-galaxy"), "collection", *words)
 
-    def fetch_earlier_playbook(self) -> None:
-        sh("git", "-c", f"safe.directory={ROOT}", "archive", f"--output={self.dir}/earlier.tar",
-           f"{LAST_PLAYBOOK}:conf/examples/ansible", cwd=ROOT)
-        (self.dir / "earlier").mkdir()
-        sh("tar", "-C", self.dir / "earlier", "-xf", self.dir / "earlier.tar")
-
     def program(self, name: str, version: str) -> str:
         (self.dir / f"{name}-{version}").write_text(PROGRAM.replace("NAME", name).replace("VERSION", version))
         return f"{self.dir}/{name}-{version}"
@@ -110,7 +102,7 @@ class Controller:
     def write_inventory(self) -> None:
         """A variable that is None is left out."""
         import yaml  # type: ignore[import]  # it comes with Ansible
-        group = yaml.safe_load((self.dir / "earlier/inventory.yml").read_text())["raftd"]
+        group = yaml.safe_load((EXAMPLE / "inventory.yml").read_text())["raftd"]
         group["hosts"] = {host.name: self.host_vars.get(host, {}) | {"ansible_host": host.address}
                           for host in self.listed}
         group["vars"] |= {"raftd_checks": {"mail": 'test "$(printf %s x)" = x'}, "raftd_settings": self.settings,
@@ -127,7 +119,7 @@ class Controller:
         with self.log().open("w") as log:
             process = subprocess.Popen(
                 ["nsenter", f"--net=/run/netns/{self.hosts[0].namespace}", ANSIBLE, "-i", "inventory.yml",
-                 self.playbook, "-vvv", "--diff", *words], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log,
+                 "site.yml", "-vvv", "--diff", *words], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log,
                 stderr=log, start_new_session=True, env=self.env)
         try:
             yield process

@@ -14,11 +14,11 @@ from collections.abc import Callable, Iterator
 
 from harness import ROOT
 from hosts import Host, Hosts, bridge, expect, say, sh
+from releases import PREVIOUS
 
 IN_HOSTS = ["systemd-sysv", "dbus", "iproute2", "openssh-client", "openssh-server", "sudo", "procps", "curl",
             "redis-server", "nginx", "postgresql", "needrestart", "rpm", "keepalived", "python3"]
 SERVICES = ("redis-server", "nginx", "postgresql", "keepalived")  # Debian enables them. Here the tests do that
-PREVIOUS: str = re.findall(r"^\d\S+", (ROOT / "tests/upgrade/versions").read_text(), re.M)[-1]  # of raftd's releases
 
 
 def own_release() -> str:
@@ -47,9 +47,9 @@ def build_package(release: str) -> pathlib.Path:
     return next((tree / "build/deb").glob("raftd_*.deb"))
 
 
-def package_of(version: str, release: str) -> pathlib.Path:
-    """An earlier raftd for this release of Debian. It is built once, from the history of this repository."""
-    commit = re.findall(rf"^{version} +(\w+)", (ROOT / "tests/upgrade/versions").read_text(), re.M)[0]
+def previous_package(release: str) -> pathlib.Path:
+    """The previous release of raftd for this release of Debian. It is built once, from the git history."""
+    commit = PREVIOUS.commit
     package = ROOT / f"build/upgrade/{commit}-debian{release}.deb"
     if not package.exists():
         package.parent.mkdir(parents=True, exist_ok=True)

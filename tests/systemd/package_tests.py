@@ -1,12 +1,13 @@
 """What the package does when it is installed, removed and purged."""
 import contextlib
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
+import gate_files
 import members
-import old_gate
 from harness import ROOT, SLOWDOWN
-from hosts import READY_MS_MAX, Host, Hosts, expect, wait_until
+from hosts import READY_MS_MAX, Host, Hosts, expect
+from releases import PREVIOUS
 
 NOT_ENABLED = ("raftd-follow", "raftd-api.socket", "raftd-backup.timer", "raftd-reboot.timer", "raftd-lock@db")
 
@@ -76,46 +77,20 @@ def usr_local_from_fstab(host: Host, options: str = "bind") -> Iterator[None]:
         umount --lazy /usr/local; mv -T /srv/local /usr/local""")
 
 
-def check_old_gate(host: Host, upgrade: Callable[[], str]) -> None:
-    """The unit is enabled, and this host does not hold its lock."""
-    unit, template = old_gate.UNIT, re.sub(r"@.*\.", "@.", old_gate.UNIT)
-    with usr_local_from_fstab(host):
-        old_gate.write(host.root, old_gate.PATH.replace("usr/local", "srv/local"))
-        host.unit(template, "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n")
-        host.run("systemctl", "enable", unit)
-        upgrade()
-        host.run("systemctl", "daemon-reload")
-        expect("/zz-raftd-lock.conf" in host.show("DropInPaths", unit), "raftctl 0.4.0 still finds its gate")
-        host.reboot()
-        wait_until(lambda: host.show("ConditionTimestampMonotonic", unit) != "0", 30, "systemd tries to start the unit")
-        expect(host.show("ActiveState", unit) == "inactive", f"{unit} runs without the lock")
-    host.run("systemctl", "disable", unit)
-    host.run("rm", "-r", f"/etc/systemd/system/{template}", f"/{old_gate.LOCAL}/{unit}.d",
-             f"/{old_gate.ATTACHED}/{unit}.d")
-
-
-def gate_of_0_4_0(hosts: Hosts) -> str:
-    check_old_gate(hosts[2], hosts[2].install)
-    members.await_voters(hosts)
-    return "after an upgrade and a reboot with /usr/local from fstab, the enabled unit does not start"
-
-
 def other_root(hosts: Hosts) -> str:
-    """The scripts of the package copy and name the gates below DPKG_ROOT, and warn of units that override theirs."""
+    """The scripts of the package name the gates below DPKG_ROOT, and warn of units that override theirs."""
     host, root = hosts[2], hosts[2].root / "srv/root"
     script = "DPKG_ROOT=/srv/root DPKG_MAINTSCRIPT_PACKAGE=raftd DPKG_MAINTSCRIPT_NAME={0} /var/lib/dpkg/info/raftd.{0}"
-    old_gate.write(root)
-    old_gate.write(root, f"{old_gate.ATTACHED}/raftd.service", "")
+    gate_files.write(root, f"{gate_files.ATTACHED}/raftd.service", "")
     host.shell("cp -r --parents /usr/share/raftd /usr/lib/sysusers.d/raftd.conf /srv/root")
-    said = host.shell(script.format("postinst") + " configure 0.4.0")
-    expect((root / old_gate.COPY).exists() and not (host.root / old_gate.COPY).exists(), "the gate is copied there")
-    expect("override" in said and f"/{old_gate.ATTACHED}/raftd.service" in said, said)
-    for path in old_gate.ALL:
-        old_gate.write(root, path)
+    said = host.shell(script.format("postinst") + f" configure {PREVIOUS.name}")
+    expect("override" in said and f"/{gate_files.ATTACHED}/raftd.service" in said, said)
+    for path in gate_files.ALL:
+        gate_files.write(root, path)
     said = host.shell(script.format("prerm") + " remove")
-    expect(all(f"  /srv/root/{path}\n" in said for path in old_gate.ALL), said)
+    expect(all(f"  /srv/root/{path}\n" in said for path in gate_files.ALL), said)
     host.run("rm", "-r", "/srv/root")
-    return f"one gate was copied, and {len(old_gate.ALL)} were named"
+    return f"{len(gate_files.ALL)} gates were named"
 
 
 def removal(hosts: Hosts) -> str:

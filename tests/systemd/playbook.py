@@ -196,18 +196,24 @@ def change_release(c: Controller, package: object) -> None:
     expect(all(version.startswith(host.ctl("status")["version"]) for host in c.listed), f"all hosts run {version}")
 
 
-def earlier_playbook(c: Controller) -> None:
-    """It takes over that cluster. The role then has the same inventory, and restarts nothing."""
+def unsupported_release(c: Controller) -> None:
+    """A script in front of raftctl pretends that web2 has a release which cannot be upgraded host by host."""
+    script = c.listed[1].root / "usr/local/bin/raftctl"
+    script.write_text('#!/bin/sh\n[ "$1" = --version ] && echo raftctl 0.1.0\n')
+    script.chmod(0o755)
+    c.refuses("On web2: the cluster has raftd 0.1.0, but the role can upgrade only")
+    script.unlink()
+
+
+def take_over(c: Controller) -> None:
+    """The role takes over that cluster, and keeps its release."""
     c.versions, c.vars["raftd_package"] = {"billing": "1", "mail": "1"}, str(c.packages["previous"])
-    own, c.playbook = c.playbook, "earlier/site.yml"
     c.run()
-    c.playbook, before = own, c.processes("raftd", *c.versions)
-    c.run()
-    expect(c.processes("raftd", *c.versions) == before, "the role has restarted one of them")
+    c.expect_rest()
 
 
 def upgrade(c: Controller) -> None:
-    """The previous release does not know this setting."""
+    """The same run also changes a setting."""
     c.settings["node"] = {"priority": 50}
     change_release(c, c.packages["deb"])
 
@@ -395,7 +401,7 @@ class Story(NamedTuple):
 STORIES = {
     "new": Story(4, [form, first_deploy, change_lock, setting, deploy, bad_version, repeat, roll_back, worst_day,
                      remove_lock, add, remove, power_loss, rebuild, put_back]),
-    "upgrade": Story(3, [by_hand, earlier_playbook, upgrade, older_package]),
+    "upgrade": Story(3, [by_hand, unsupported_release, take_over, upgrade, older_package]),
     "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed, two_runs, lock_typo,
                           own_unit, third_voter]),
     "addresses": Story(2, [addresses]),

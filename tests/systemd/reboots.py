@@ -16,6 +16,8 @@ from harness import ROOT
 from hosts import Host, Hosts, expect, wait_until
 from recipe_page import recipe
 from stories import ENABLED
+from release_files import VERSION
+from releases import PREVIOUS
 from units import LOCK, NO_EXPIRY, await_holder, free_the_units, others, own_gaps_ms, redis
 
 ROUNDS = 1  # --rounds
@@ -173,10 +175,10 @@ def upgrade_line() -> str:
     return str(re.findall(r"^ *(raftctl maintain -- systemctl .*)$", (ROOT / "docs/upgrading.md").read_text(), re.M)[0])
 
 
-def upgrade_of_0_4_0(hosts: Hosts) -> str:
+def upgrade_of_the_previous_release(hosts: Hosts) -> str:
     """It forms a new cluster. The package prints the line of the manual."""
     line = upgrade_line()
-    old = images.package_of("0.4.0", hosts[0].shell(". /etc/os-release; echo $VERSION_ID").strip())
+    old = images.previous_package(hosts[0].shell(". /etc/os-release; echo $VERSION_ID").strip())
     for host in hosts:
         (host.root / "root/old.deb").write_bytes(old.read_bytes())
         host.shell("! command -v raftd-uninstall || raftd-uninstall")  # the tests of the archive leave it
@@ -185,12 +187,13 @@ def upgrade_of_0_4_0(hosts: Hosts) -> str:
     with redis(hosts, NO_EXPIRY) as (_, observer), Writers(hosts) as writers:
         locks = {host: host.show("MainPID", LOCK) for host in hosts}
         for host in hosts:
-            expect(line in host.install() and host.ctl("status")["version"] == "0.4.0", "the old raftd still runs")
+            expect(line in host.install(), "the package prints the line of the manual")
+            expect(host.ctl("status")["version"] == PREVIOUS.name, "the old raftd still runs")
         start_everywhere(hosts, f"{line} && touch /run/upgraded")
         for host in hosts:
             wait_until(lambda: host.run("ls", "/run/upgraded", check=False), 120, f"{host} is upgraded")
         await_end(hosts)
     versions = {host.ctl("status")["version"] for host in hosts}
-    expect("0.4.0" not in versions and all(host.show("MainPID", LOCK) != locks[host] for host in hosts), versions)
+    expect(versions == {VERSION} and all(host.show("MainPID", LOCK) != locks[host] for host in hosts), versions)
     free_the_units(hosts)
     return f"{line}: all run {versions.pop()}; {writers}; Redis: {observer}"

@@ -3,9 +3,9 @@ import re
 import shutil
 from collections.abc import Callable
 
+import gate_files
 import installations
 import members
-import old_gate
 import package_tests
 import readme
 import units
@@ -114,18 +114,18 @@ def rpm_removal(hosts: Hosts) -> str:
     for other in hosts[1:]:
         other.run("systemctl", "disable", "--now", "raftd-lock@kept")
     units.await_holder([host], "kept")
-    old_gate.write(host.root, old_gate.COPY)
-    old_gate.write(host.root, ZONE[1:], '<zone>\n  <service name="raftd"/>\n</zone>\n')
+    gate_files.write(host.root)
+    gate_files.write(host.root, ZONE[1:], '<zone>\n  <service name="raftd"/>\n</zone>\n')
     before, files = host.shell(KEPT), host.run("rpm", "-ql", "raftd").splitlines()
     said = from_the_manual(host, "rpm -e")
-    expect(all(words in said for words in (old_gate.COPY, ZONE, "raftd-lock@kept.service", "are kept")), said)
+    expect(all(words in said for words in (gate_files.PATH, ZONE, "raftd-lock@kept.service", "are kept")), said)
     expect(not host.run("pidof", "raftd", "raftctl", check=False), "raftd and the lock have stopped")
     expect("10.0.0.109" not in host.run("ip", "address"), "the address of the lock is gone")
     left = [file for file in files if (host.root / file[1:]).exists()]
     expect(not left and not host.run("find", "/etc/systemd/system", "-name", "raftd*", "-type", "l"), left)
     expect(host.shell(KEPT) == before and (host.root / "var/lib/raftd/log/data.mdb").exists(), "keys and data stay")
 
-    host.run("rm", "-r", ZONE, f"/{old_gate.ATTACHED}/{old_gate.UNIT}.d")
+    host.run("rm", "-r", ZONE, f"/{gate_files.ATTACHED}/{gate_files.UNIT}.d")
     said = rpm(host, "rpm -U --excludedocs raftd-*.rpm")
     expect("are kept" in said and host.shell(KEPT) == before, said)
     expect((host.root / "usr/share/licenses/raftd/libraries/glibc.copyright").exists(), "the licences are no docs")

@@ -36,14 +36,13 @@ class Look(NamedTuple):
 
 
 def look_at(host: Host) -> Look:
-    """A release before 0.9.0 has no list, which counts as an empty one."""
     asked, connection = time.monotonic(), http.client.HTTPConnection("127.0.0.1:7480")
     with observer.connect(host, 7480) as connection.sock:
         connection.request("GET", "/v1/status")
         status = json.load(connection.getresponse())
     return Look(host, status["node"]["id"], asked, asked - status["process"]["uptime_ms"] / 1000,
                 [Problem(x["code"], x["subject"], x["member"], x["severity"] == "critical", x["summary"])
-                 for x in status.get("problems", [])])
+                 for x in status["problems"]])
 
 
 class Alarms:

@@ -32,7 +32,7 @@ def open_api_port(host: Host) -> None:
 
 
 def as_new_node(host: Host) -> str:
-    """The arguments of `add-server`, in the form that 0.5.0 knows, too."""
+    """The arguments of `add-server` that name this host."""
     return f"{host.id()} {host.address}:7400"
 
 
@@ -40,8 +40,6 @@ def form_without_tls(hosts: Hosts) -> None:
     """Only without TLS, `add-server` and `replace-server` need no certificate from elsewhere."""
     blocks = cluster_page.BLOCK.findall((ROOT / "docs/cluster.md").read_text())
     text = next(text for _, _, text in blocks if "raftctl bootstrap" in text)
-    for host in hosts[:3]:
-        text = text.replace(f"add-server {host.address}", f"add-server {as_new_node(host)}")
     for number, command in re.findall(r"^web(\d)# (.*)$", text, re.M):
         hosts[int(number) - 1].shell(command)
 

@@ -1,5 +1,5 @@
 """The kinds of applications: how each is set up, and how it is observed. The set-up follows the manual and the examples
-of the package under test, so an earlier release gets its own advice."""
+of the package under test, so the previous release gets its own advice."""
 import json
 import pathlib
 import re
@@ -33,7 +33,6 @@ def etcd_page(host: Host) -> str:
 
 
 def install_check(host: Host, application: str) -> None:
-    """The manual of an earlier release may have none."""
     for block in re.findall(rf"^```sh\n(install -D \S*/{application}-check.*?)^```$", etcd_page(host), re.M | re.S):
         host.shell(block)
 

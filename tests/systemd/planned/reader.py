@@ -1,14 +1,13 @@
 """An operator who follows the page recovery.md of the installed package, and types its blocks as they are written.
 
 A reader adds only what the page says in sentences, such as the choice of a node."""
-import contextlib
 import re
 import shutil
 from collections.abc import Callable
 
 import members
 from harness import SLOWDOWN
-from hosts import Host, Hosts, allow_ssh, expect, wait_until
+from hosts import Host, Hosts, allow_ssh, expect
 from planned.cluster import Cluster
 from planned.kinds import DOCUMENTS
 from planned.terminal import type_line
@@ -149,41 +148,5 @@ class Reader:
         self.type(start)
 
 
-class EarlierReader(Reader):
-    """The page of 0.8.0 has no common steps before a boot, and its reader has to find the last leaders."""
-
-    def __init__(self, cluster: Cluster, page: str) -> None:
-        super().__init__(cluster, page)
-        self.broker = cluster.kinds["lavinmq"].place()  # "the host that served clients last"
-
-    def steps(self, block: str) -> list[tuple[int, str]]:
-        """Patroni's primary stops last."""
-        last = self.cluster.kinds["patroni"].place().number if "stop $APPLICATIONS" in block else None
-        return sorted(super().steps(block), key=lambda step: step[0] == last)
-
-    def stop_everything(self) -> None:
-        pass
-
-    def boot(self, hosts: Hosts) -> None:
-        """The operator arrives when Patroni has a primary, or after 30 s."""
-        record = self.cluster.kinds["patroni"].record
-        before = record.sent
-        self.cluster.power_on(hosts)
-        with contextlib.suppress(AssertionError):
-            wait_until(lambda: record.sent > before, 30, "Patroni has a primary")
-
-    def resume(self, kept: Hosts) -> None:
-        self.type(*self.blocks("Two clusters"))
-
-    def start_applications(self) -> None:
-        in_sync, find_primary, promote, start = self.blocks("After recover or restore")
-        survivors = self.cluster.survivors()
-        self.type_on([self.broker if self.broker in survivors else survivors[0]], in_sync)
-        lines = self.type(find_primary)
-        self.type_on([max(lines, key=lambda host: lines[host])], promote)
-        self.type(start)
-
-
 def reader_of(cluster: Cluster) -> Reader:
-    page = (cluster.members[0].root / DOCUMENTS / "recovery.md").read_text()
-    return (Reader if f"## {STOPPING}" in page else EarlierReader)(cluster, page)
+    return Reader(cluster, (cluster.members[0].root / DOCUMENTS / "recovery.md").read_text())

@@ -95,8 +95,7 @@ class EtcdLock(Service):
     def install(self, host: Host) -> None:
         super().install(host)
         host.edit(("#lease_cgroup = system.slice/lavinmq.service", f"lease_cgroup = system.slice/{self.unit}"))
-        if "#locks = " in host.conf().read_text():  # an earlier release has no such list
-            host.edit(("#locks = ", f"locks = {self.name}\n#"))
+        host.edit(("#locks = ", f"locks = {self.name}\n#"))
         write(host, {self.unit: "[Unit]\nAfter=raftd.service\nStartLimitIntervalSec=0\n[Service]\nRestart=always\n"
                                 f"RestartSec=1\nExecStart={self.program} etcd\n{ENABLED}"})
 

@@ -220,16 +220,15 @@ def misspelt(names: Iterable[str], known: Sequence[str]) -> list[str]:
     return [f"The role does not know {name}. Did you mean {close[0]}?" for name, close in pairs if close]
 
 
-def with_lists(settings: dict[str, Lines], applications: Sequence[Any], locks: Sequence[Any],
-               version: str) -> dict[str, Lines]:
+def with_lists(settings: dict[str, Lines], applications: Sequence[Any], locks: Sequence[Any]) -> dict[str, Lines]:
     """Adds `applications` and `locks` to [cluster], from the variables of all hosts. They have to be the same on all
-    members, also if a host lacks a service or is off. 0.8.0 has no `locks`."""
+    members, also if a host lacks a service or is off."""
     names: dict[str, set[str]] = {"applications": set(), "locks": set()}
     for kind, variables in (("application", applications), ("lock", locks)):
         for name, _, entry in (each for given in variables for each in entries(given, kind)):
             if entry.get("state") != "absent":
                 names["locks" if kind == "lock" or entry.get("unit") else "applications"].add(name)
-    left_out = {key for key, _ in settings["cluster"]} | ({"locks"} if version.startswith("0.8.") else set())
+    left_out = {key for key, _ in settings["cluster"]}
     lists = [[key, ", ".join(sorted(found))] for key, found in names.items()
              if 0 < len(found) <= LISTED_MAX and key not in left_out]
     return {**settings, "cluster": [*settings["cluster"], *lists]}
@@ -310,6 +309,22 @@ def strangers(hosts: Mapping[str, Json], names: Sequence[str]) -> list[Json]:
     return [each for each in newest["members"] if each["name"] not in names and each["id"] not in ids]
 
 
+def numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
+
+
+def old_release(host: Json, previous: str) -> str:
+    """Returns an objection if the host or a member has a release that cannot be upgraded host by host. The members
+    count too, because their hosts may be outside this run."""
+    members = host["status"]["members"] if host["status"] else []
+    versions = [host["installed"], host["running"], *(each.get("version") for each in members if each.get("answers"))]
+    oldest = min(filter(None, versions), key=numbers, default=previous)
+    if numbers(oldest) >= numbers(previous):
+        return ""
+    return (f"the cluster has raftd {oldest}, but the role can upgrade only {previous} or later. Stop and upgrade "
+            "the cluster as a whole, as upgrading.md describes, and then run the role again")
+
+
 def objections_of_group(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> Iterator[str]:
     for value in repeated(group["names"]):
         yield f"Two hosts have the name {value}. Set raftd_name for each host"
@@ -328,12 +343,13 @@ def objections_of_group(plans: Mapping[str, Json], hosts: Mapping[str, Json], gr
 def objections(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> list[str]:
     """Returns each reason against the run once, with the hosts that have it."""
     found: dict[str, list[str]] = {}
-    mistakes = {name: own["mistake"] for name, own in plans.items() if "mistake" in own}
+    mistakes = {name: own.get("mistake") or old_release(hosts[name], group["previous"]) for name, own in plans.items()}
+    is_checkable = not any(mistakes.values())  # the other checks need all plans, and the status of a supported release
     for name, own in plans.items():
-        for reason in [mistakes.get(name)] if mistakes else objections_of_host(own, hosts[name], group["away"]):
+        for reason in objections_of_host(own, hosts[name], group["away"]) if is_checkable else [mistakes[name]]:
             found.setdefault(reason or "", []).append(name)
     return [*(f"On {', '.join(names)}: {reason}." for reason, names in found.items() if reason),
-            *(f"{reason}." for reason in ([] if mistakes else objections_of_group(plans, hosts, group)))]
+            *(f"{reason}." for reason in (objections_of_group(plans, hosts, group) if is_checkable else []))]
 
 
 class FilterModule:

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
 """Installs a package of raftd, also an older one. That restarts nothing."""
+import re
+from typing import List
+
 from ansible.module_utils.basic import AnsibleModule
 
 DOCUMENTATION = """
@@ -9,6 +12,7 @@ description: Does nothing if the host has the version of that file.
 options:
   path: {description: The file on the host, type: path, required: true}
   kind: {description: The kind of that file, choices: [deb, rpm, archive], required: true}
+  oldest: {description: The oldest release that may be installed, type: str, required: true}
 """
 
 APT = "apt-get install -y --allow-downgrades -o DPkg::Lock::Timeout=120"
@@ -23,14 +27,21 @@ SCRIPTS = {
                 'set -e; d=$(mktemp -d); trap \'rm -rf "$d"\' EXIT; tar -C "$d" -xzf "$1"; sh "$d"/*/install')}
 
 
+def numbers(version: str) -> List[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
+
+
 def main() -> None:
-    module = AnsibleModule({"path": {"type": "path", "required": True},
+    module = AnsibleModule({"path": {"type": "path", "required": True}, "oldest": {"required": True},
                             "kind": {"choices": list(SCRIPTS), "required": True}}, supports_check_mode=True)
-    path, kind = module.params["path"], module.params["kind"]
+    path, kind, oldest = (module.params[key] for key in ("path", "kind", "oldest"))
     offered, installed, install = (["sh", "-c", script, "sh", path] for script in SCRIPTS[kind])
     status, version, error = module.run_command(offered, expand_user_and_vars=False)
     if status or not version.strip():
         module.fail_json(msg=f"The file of raftd_package is no {kind} of raftd. {error}")
+    if numbers(version) < numbers(oldest):
+        module.fail_json(msg=f"The file of raftd_package is raftd {version.strip()}, but the role installs only "
+                             f"{oldest} or later. To go back further, follow upgrading.md.")
     changed = version.strip() != module.run_command(installed, expand_user_and_vars=False)[1].strip()
     if changed and not module.check_mode:
         module.run_command(install, expand_user_and_vars=False, check_rc=True)

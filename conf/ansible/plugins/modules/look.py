@@ -3,7 +3,7 @@
 import os
 import platform
 import shutil
-from typing import Any, Iterator, List
+from typing import Any, Iterator, List, Optional
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.raftd.cluster.plugins.module_utils.host import (LOCK_HEAD, LOCKS, Json, names_in, raftctl,
@@ -80,13 +80,20 @@ def lacks(module: Any, needs: Json) -> Iterator[str]:
             yield f"unit {unit}"
 
 
+def installed_version(module: Any) -> Optional[str]:
+    """Uses --version, which every release has, so that the role also recognizes a release that it has to refuse."""
+    program = module.get_bin_path("raftctl")
+    words = module.run_command([program, "--version"])[1].split() if program else []
+    return str(words[1]) if len(words) > 1 else None
+
+
 def main() -> None:
     module = AnsibleModule({"needs": {"type": "dict", "default": {}}}, supports_check_mode=True)
     versions = raftctl(module, "version") or {}
     status = raftctl(module, "status") if versions.get("raftd") else None
     module.exit_json(ansible_facts={"raftd_look": {
         "processor": platform.machine(), "package_kinds": package_kinds(module),
-        "installed": versions.get("raftctl"), "running": versions.get("raftd"),
+        "installed": installed_version(module), "running": versions.get("raftd"),
         "is_prepared": os.path.exists("/etc/raftd/tls/node.crt") and not os.path.exists("/etc/raftd/tls/UNFINISHED"),
         "status": status, "services": list(own_services(module, status or {})),
         "lacks": sorted(lacks(module, module.params["needs"]))}})

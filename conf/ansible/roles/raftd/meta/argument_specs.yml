@@ -24,6 +24,7 @@ argument_specs:
             The default is C(raftd*) beside the inventory.
           - Each host takes the file for its processor, of the kind that it has installed. A new host prefers the package of its system to the archive.
           - A newer or an older version replaces the installed one, and raftd restarts in turns.
+            The role refuses a cluster or a package that is older than the previous release.
       raftd_ca_key:
         description:
           - The first run stores the key of the authority in this file on the controller. The default is C(ca.key) beside the inventory.

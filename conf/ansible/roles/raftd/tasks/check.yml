@@ -35,8 +35,12 @@
 - name: Stop if the inventory does not fit the hosts
   vars:
     raftd_plans: "{{ dict(ansible_play_batch | zip(ansible_play_batch | map('extract', hostvars, 'raftd_plan'))) }}"
-    raftd_objections: >-
-      {{ raftd_plans | raftd.cluster.objections(raftd_hosts, {'names': raftd_names, 'away': raftd_away, 'remove': raftd_remove or []}) }}
+    raftd_whole_group:
+      names: "{{ raftd_names }}"
+      away: "{{ raftd_away }}"
+      remove: "{{ raftd_remove or [] }}"
+      previous: "{{ raftd_previous_release }}"
+    raftd_objections: "{{ raftd_plans | raftd.cluster.objections(raftd_hosts, raftd_whole_group) }}"
   ansible.builtin.fail:
     msg: "{{ raftd_objections | join(' ') }} Nothing was changed."
   when: raftd_objections | length > 0

@@ -7,7 +7,10 @@
       register: raftd_copy
 
     - name: Install it
-      raftd.cluster.install: {path: "/var/cache/raftd.{{ raftd_file.kind }}", kind: "{{ raftd_file.kind }}"}
+      raftd.cluster.install:
+        path: /var/cache/raftd.{{ raftd_file.kind }}
+        kind: "{{ raftd_file.kind }}"
+        oldest: "{{ raftd_previous_release }}"
       when: not (ansible_check_mode and raftd_copy is changed)
       register: raftd_install
 
