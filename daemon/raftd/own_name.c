@@ -1,7 +1,7 @@
 /* Remembers a name that comes from the host's name, in the memo log/name.
  *
- * raftctl init of 0.4.0 has not written node.name, so such a node keeps the remembered name. Other
- * nodes follow the host, because they may have first started with the name of a system image. */
+ * A node that raftctl init or join has prepared keeps the remembered name, because its stored
+ * configuration may lack node.name. Other nodes follow the host, because they may have first started with the name of a system image. */
 #include <string.h>
 
 #include "base/crc.h"

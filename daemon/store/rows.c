@@ -43,8 +43,8 @@ static int put_mark(const struct store_env *env, MDB_txn *txn, const struct stor
     return rc;
 }
 
-/* An earlier raftd then refuses the directory, and names the format and this version. Otherwise it
- * would report the new rows as damage. */
+/* Records the format that the new rows need. A raftd that cannot read this format then refuses the
+ * directory, instead of reporting the rows as damage. */
 static int raise_format(const struct store_env *env, MDB_txn *txn, uint32_t format)
 {
     struct store_identity identity;

@@ -135,7 +135,7 @@ struct store_mark {       /* says which state the rows are */
 typedef int store_row_cb(void *arg, const void *key, size_t key_size, const void *value,
                          size_t value_size);
 int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_mark *out);
-/* Appends the last summary that a checkpoint had, if there is one. An earlier raftd leaves it as it is. */
+/* Appends the last summary that a checkpoint had, if there is one. */
 void store_state_summary(struct store *s, struct buf *out);
 
 struct store_row {

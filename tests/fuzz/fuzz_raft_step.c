@@ -250,7 +250,6 @@ static void add_entries(struct raft_msg *m, struct cursor *in)
 /* Only messages that the wire accepts reach a core. */
 static void make_passable(struct raft_msg *m, struct cursor *in)
 {
-    m->early = m->seq % 4 != 3;
     if (m->type != RAFT_MSG_TIMEOUT_NOW && m->type != RAFT_MSG_CLAIMS_LEFT &&
         m->type != RAFT_MSG_VOTE_REPLY) {
         m->hold_ms = 0;

@@ -546,7 +546,6 @@ static void run_inject(struct golden *g, const struct words *w)
         .hint = number_of(w, "hint", 0),
         .reject = number_of(w, "reject", 0) != 0,
         .transfer = number_of(w, "transfer", 0) != 0,
-        .early = number_of(w, "early", 1) != 0,
         .hold_ms = (uint32_t)number_of(w, "hold", 0),
         .offset = number_of(w, "offset", 0),
         .done = number_of(w, "done", 0) != 0,

@@ -50,7 +50,7 @@
  *   needs ID                    the entries still needed, and the members that need a snapshot
  *   settle                      deliver and save until nothing is left to do
  *   quietly COMMAND...          without its trace
- *   inject FROM->TO TYPE key=value...   a message that no core sent; early=0: by an earlier version
+ *   inject FROM->TO TYPE key=value...   a message that no core sent
  *   status [ID]   timer ID   log ID   members ID   queue */
 #ifndef RAFTD_TESTS_GOLDEN_GOLDEN_H
 #define RAFTD_TESTS_GOLDEN_GOLDEN_H

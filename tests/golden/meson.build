@@ -104,7 +104,6 @@ foreach script : [
   'rule-lease-send-time',
   'rule-loyal-in-the-same-term',
   'rule-no-claim-was-told',
-  'rule-no-early-vote-with-an-earlier-version',
   'rule-no-hint-shortens-the-wait-after-a-restart',
   'rule-no-time-for-links-without-a-majority',
   'rule-nothing-to-tell-of-what-is-forgotten',

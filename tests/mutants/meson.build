@@ -32,7 +32,7 @@ executable('golden-mutants', objects: golden.extract_all_objects(recursive: fals
 executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
-    'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement',
+    'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement', 'node/protocol',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
     'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']

@@ -29,9 +29,8 @@ uint32_t application_group(const struct sim_host *h, uint64_t number)
 {
     const struct sim_application *a = &h->programs.copies[number];
 
-    return a->has_name && !h->programs.is_earlier
-               ? KIND_NAMED + (uint32_t)number % SIM_APPLICATIONS
-               : application_kind_of(a->app.is_exec, a->app.rank);
+    return a->has_name ? KIND_NAMED + (uint32_t)number % SIM_APPLICATIONS
+                       : application_kind_of(a->app.is_exec, a->app.rank);
 }
 
 enum sim_condition application_any_condition(struct sim *s)
@@ -43,13 +42,13 @@ enum sim_condition application_any_condition(struct sim *s)
     return all[sim_dice(s, sizeof all / sizeof *all)];
 }
 
-/* A stream has no exit status. Members of 0.7.0 never come to rest with frail sidecars. */
+/* A stream has no exit status. */
 void application_set(struct sim *s, struct sim_host *h, uint64_t number, enum sim_condition to)
 {
     struct sim_application *a = &h->programs.copies[number];
 
     if (!a->app.is_exec && to > SIM_BROKEN) {
-        to = s->applications.is_mixed ? SIM_BROKEN : SIM_FRAIL;
+        to = SIM_FRAIL;
     }
     if (a->is_installed) {
         a->condition = to;
@@ -103,7 +102,6 @@ void applications_setup(struct sim *s)
     const uint64_t names = sim_dice(s, 3); /* for none, some or all */
     const uint64_t count = 1 + sim_dice(s, SIM_APPLICATIONS);
 
-    s->applications.is_mixed = network_is_mixed(s) && sim_dice(s, 2);
     s->applications.has_list = names && sim_dice(s, 4) == 0;
     for (uint32_t i = 0; i < count; i++) {
         install_on_most(s, i, any_application(s, sim_dice(s, 2) < names));
@@ -289,14 +287,11 @@ void application_act(struct sim *s, struct sim_host *h, uint64_t number)
 
 void applications_host_up(struct sim *s, struct sim_host *h)
 {
-    h->programs.is_earlier = s->applications.is_mixed && (h->process >> 24) % 2;
-    if (s->applications.has_priorities && !h->programs.is_earlier) {
+    if (s->applications.has_priorities) {
         sim_trace(s, h, "has the priority %u for applications", h->programs.priority);
         node_set_priority(h->node, h->programs.priority);
     }
-    if (h->programs.is_earlier) {
-        sim_trace(s, h, "only counts its applications");
-    } else if (s->applications.has_list) {
+    if (s->applications.has_list) {
         struct application_list list = {.is_set = true};
 
         for (uint32_t group = KIND_NAMED; group < SIM_GROUPS; group++) {
@@ -325,18 +320,6 @@ void applications_host_down(struct sim_host *h)
     memset(h->programs.doubted_until, 0, sizeof h->programs.doubted_until);
     h->programs.led_at = 0;
     end_leadership(&h->programs);
-}
-
-void applications_translate(const struct sim_host *h, struct peer_msg *m)
-{
-    if (h->programs.is_earlier && m->type == PEER_PROGRESS_ASK) {
-        blob_unref(blob_take(&m->progress_ask.row));
-        m->progress_ask.host.priority = 0;
-    } else if (h->programs.is_earlier && m->type == PEER_PROGRESS) {
-        for (uint32_t i = 0; i < m->progress->members_count; i++) {
-            blob_unref(blob_take(&m->progress->members[i].row));
-        }
-    }
 }
 
 void applications_note_turn(struct sim *s, struct sim_host *h)

@@ -41,7 +41,6 @@ struct sim_application { /* a copy. An exec also uses the sim_exec with its numb
 
 struct sim_programs { /* of a host */
     struct sim_application copies[SIM_EXECS];
-    bool is_earlier; /* its raftd knows no names, and tells and reads only counts, as 0.7.0 does */
     uint32_t finished; /* a bit for each group with a job that has finished in this leadership */
     uint64_t doubted_until[SIM_GROUPS]; /* so long at most, the host may be suspect */
     mono_ms turn_at, led_at;
@@ -49,7 +48,6 @@ struct sim_programs { /* of a host */
 };
 
 struct sim_applications {
-    bool is_mixed;     /* some processes are earlier ones */
     bool has_list;     /* [cluster] applications, */
     uint32_t expected; /* with a bit for each group */
     bool has_priorities, has_checks;
@@ -71,7 +69,6 @@ void application_set(struct sim *s, struct sim_host *h, uint64_t number, enum si
 uint32_t application_group(const struct sim_host *h, uint64_t number);
 void applications_host_up(struct sim *s, struct sim_host *h);
 void applications_host_down(struct sim_host *h);
-void applications_translate(const struct sim_host *h, struct peer_msg *m); /* from or to `h` */
 void applications_note_turn(struct sim *s, struct sim_host *h);
 
 /* ---- placement.c: invariant 36. Both let the applications stand still ---- */

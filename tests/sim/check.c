@@ -296,6 +296,19 @@ static void take_membership(struct sim *s, struct sim_host *h)
     }
 }
 
+static void check_founding(struct sim *s, const struct sim_host *h, const struct raft_view *v)
+{
+    if (h->view.last > 0 || v->last == 0 || !uuid_equal(&v->cluster, &h->node->formation.cluster)) {
+        return;
+    }
+    const struct raft *r = node_raft(h->node);
+    const bool raises = v->last > 1 && raft_term_at(r, 2) == raft_term_at(r, 1);
+
+    if (raises == s->is_founded_earlier) {
+        sim_breaks(s, h, 24, "founds a cluster at level %d", raises ? 2 : 1);
+    }
+}
+
 void check_turn(struct sim *s, struct sim_host *h)
 {
     if (s->outage) {
@@ -308,8 +321,8 @@ void check_turn(struct sim *s, struct sim_host *h)
     view_get(h, &v);
     take_membership(s, h);
     check_terms(s, h, &v);
-    gate_check_founding(s, h, &v);
-    expiry_proposals(s, h, &v, &before);
+    check_founding(s, h, &v);
+    expiry_proposals(s, h, &v);
     check_cut(s, h, &v);
     check_commit(s, h, &v, &before);
     check_state(s, h, &v);
@@ -410,7 +423,6 @@ void check_send(struct sim *s, struct sim_host *h, const struct node_send *send)
 
     h->spoke_at = s->now;
     if (send->msg.type != PEER_RAFT) {
-        gate_check_send(s, h, send);
         return;
     }
     if (m->from != h->id || m->to != send->to || m->term >= SIM_TERMS_MAX) {

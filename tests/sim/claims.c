@@ -7,11 +7,9 @@
 
 typedef unsigned long long ull;
 
-/* An earlier version serves reads for the whole of the long lease. */
 static uint32_t read_lease_of(const struct sim *s, const struct sim_host *h)
 {
-    return (hints_is_earlier(s, h) ? raft_lease_remaining : raft_read_lease_remaining)(
-        node_raft(h->node), host_clock(s, h));
+    return raft_read_lease_remaining(node_raft(h->node), host_clock(s, h));
 }
 
 /* A lease for reads has ended before the next leader is elected. */

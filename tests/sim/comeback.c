@@ -14,7 +14,6 @@ void comeback_setup(struct sim *s)
     k->moves = false;
     k->faults = k->loss = k->hold = k->install_crash = 0;
     s->level_1 = true;
-    s->upgrade_at = SIM_NEVER;
     sim_push(s, SIM_EV_LINKS, 1000, 0);
 }
 

@@ -170,8 +170,7 @@ static void check_revocation(struct sim *s, struct sim_host *h, const struct raf
 
 /* `wrote`: a put that a client gave to this node in this turn is in the log. Forwarded writes have
  * the order of their arrival, and the simulated network changes that. */
-static void check_entry(struct sim *s, struct sim_host *h, const struct raft_entry *e,
-                        const struct sim_members *before, bool *wrote)
+static void check_entry(struct sim *s, struct sim_host *h, const struct raft_entry *e, bool *wrote)
 {
     static struct state_txn txn;
     struct state_command c;
@@ -181,7 +180,6 @@ static void check_entry(struct sim *s, struct sim_host *h, const struct raft_ent
         return;
     }
     rd_assert(state_txn_decode(c.txn, c.txn_size, &txn) == 0);
-    gate_proposed(s, h, e, before);
     if (c.request.node == 0) {
         check_revocation(s, h, e, &txn);
         return;
@@ -196,8 +194,7 @@ static void check_entry(struct sim *s, struct sim_host *h, const struct raft_ent
     *wrote = *wrote || op->kind == SIM_OP_ATTACH;
 }
 
-void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v,
-                      const struct sim_members *before)
+void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
     /* A candidate may win and step down within one turn. */
     bool led =
@@ -210,7 +207,7 @@ void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view 
 
         if ((led && term == h->view.term) || (v->state == RAFT_LEADER && term == v->term)) {
             rd_assert(raft_entries(h->node->raft, i, 1, UINT64_MAX, &e) == 1);
-            check_entry(s, h, &e, before, &wrote);
+            check_entry(s, h, &e, &wrote);
             h->expiry.read_at = expiry_read_noop(&e).as_of ? h->expiry.ran : h->expiry.read_at;
             blob_unref(e.data);
         }

@@ -59,8 +59,7 @@ void expiry_turn_begins(const struct sim *s, struct sim_host *h);
 void expiry_keepalive(struct sim_host *h, uint64_t id); /* a client gives it to `h` */
 void expiry_hears(struct sim *s, struct sim_host *h, raft_id from, const struct peer_leases *m);
 /* Checks the entries that `h` proposed in this turn. `before`: its membership when the turn began. */
-void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v,
-                      const struct sim_members *before);
+void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v);
 void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out);
 struct sim_noop expiry_read_noop(const struct raft_entry *e);
 

@@ -8,25 +8,12 @@ typedef unsigned long long ull;
 
 enum { ROUNDS = 4, DELAY_US = 10, PHASES = 9 /* a clock at 0.9 meets one at 1.1 in so many */ };
 
-bool hints_is_earlier(const struct sim *s, const struct sim_host *h)
-{
-    return gate_is_old(h) || (network_is_mixed(s) && (h->process >> 16) % 4 == 0);
-}
-
-void hints_translate(const struct sim *s, struct raft_msg *m)
-{
-    m->early = m->early && !hints_is_earlier(s, &s->hosts[m->from - 1]);
-    if (m->type == RAFT_MSG_VOTE_REPLY && hints_is_earlier(s, &s->hosts[m->to - 1])) {
-        m->hold_ms = 0;
-    }
-}
-
 /* Mostly after the last messages, which would cancel the hint. */
 void hints_give(struct sim *s, uint32_t to, uint32_t gone)
 {
     const struct sim_host *h = &s->hosts[to];
 
-    if (to == gone || !host_is_up(h) || hints_is_earlier(s, h)) {
+    if (to == gone || !host_is_up(h)) {
         return;
     }
     sim_us wait = s->knobs.delay_max + sim_dice(s, s->knobs.delay_max);
@@ -151,7 +138,7 @@ static void check_election(struct sim *s, raft_term term)
     sim_us limit = (3 * (sim_us)r_ms + 1) * 10000 / 9 + 20 * (sim_us)DELAY_US;
 
     (void)sim_run_until(s, s->now + limit, NULL);
-    if (!network_is_mixed(s) && !hints_leader_after(s, term) && count(s, RAFT_CANDIDATE) < 2) {
+    if (!hints_leader_after(s, term) && count(s, RAFT_CANDIDATE) < 2) {
         sim_breaks(s, NULL, 30, "no leader %llu us after all voters got a hint", (ull)limit);
     }
 }

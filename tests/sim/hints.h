@@ -5,10 +5,6 @@
 
 #include "sim.h"
 
-/* Its process is of a version without early elections. */
-bool hints_is_earlier(const struct sim *s, const struct sim_host *h);
-/* Changes a message to what remains of it if its sender or receiver is such a process. */
-void hints_translate(const struct sim *s, struct raft_msg *m);
 /* Host `to` is told soon that the process of host `gone` has ended. Both are indexes. */
 void hints_give(struct sim *s, uint32_t to, uint32_t gone);
 

@@ -69,19 +69,6 @@ static void arm(struct sim *s, struct sim_host *h)
 
 /* ---- Start and crash ---- */
 
-/* Does this host dial all members? Not while its log has the removal of one that was never
- * committed. Then that one learns the new address only from a third member, and a member of the
- * previous version cannot report it: an operator has to (docs/upgrading.md). */
-static bool dials_all(const struct sim_host *h, const struct sim_members *now)
-{
-    for (uint32_t i = 0; i < SIM_HOSTS_MAX; i++) {
-        if (now->of[i].role && !h->force.of[i].role) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Does the host start at another address? Only if the others know the new address of the host
  * that moved last, and this host knows the others' addresses: otherwise no two hosts may find
  * each other. The random numbers come from a generator of their own, so existing seeds keep
@@ -89,9 +76,8 @@ static bool dials_all(const struct sim_host *h, const struct sim_members *now)
 static bool moves(struct sim *s, const struct sim_host *h)
 {
     const struct sim_members *now = members_now(s);
-    bool all_found = s->knobs.moves && now && members_has(now, h) &&
-                     states_durable(h->store) >= now->index &&
-                     (!network_is_mixed(s) || dials_all(h, now));
+    bool all_found =
+        s->knobs.moves && now && members_has(now, h) && states_durable(h->store) >= now->index;
 
     for (uint32_t i = 0; all_found && i < s->knobs.hosts; i++) {
         all_found = now->of[i].role == 0 || now->of[i].place == s->hosts[i].place;
@@ -174,9 +160,7 @@ void host_start(struct sim *s, struct sim_host *h)
     for (size_t i = 0; i < sizeof fresh.bytes; i++) {
         fresh.bytes[i] = (uint8_t)prng_next(&s->prng);
     }
-    gate_start(s, h);
-    config.founds_at_level_1 = gate_founds_at_level_1(s, h);
-    config.logs_no_renewals = gate_logs_no_renewals(s, h);
+    config.founds_at_level_1 = s->is_founded_earlier;
     h->node = node_new(&config, vdisk_load, &h->store->disk);
     node_set_stall_timeout(h->node, (uint32_t)(s->knobs.stall_after / 1000));
     states_source(h);
@@ -327,7 +311,7 @@ void host_begin(struct sim *s, struct sim_host *h)
 
         h->is_drained = dice % 4 == 0;
     }
-    if (s->is_dense || s->has_applications) { /* in the other seeds, it is as before 0.6.0 */
+    if (s->is_dense || s->has_applications) { /* in the other seeds, hosts send no rows */
         node_set_drained(h->node, h->is_drained);
     }
 }
@@ -449,15 +433,10 @@ static void give(struct sim *s, struct sim_host *h, const struct sim_event *e)
     bool is_of_claims = e->msg->type == PEER_RAFT && e->msg->raft.type == RAFT_MSG_CLAIMS_LEFT;
     struct raft_view before;
 
-    if (gate_is_old(h) && gate_needs_level_2(e->msg)) { /* it was sent to an earlier process */
-        peer_msg_done(e->msg);
-        return;
-    }
     if (e->msg->type == PEER_LEASES) {
         owners_keep_reply(h, (raft_id)e->peer + 1, e->msg->leases);
         expiry_hears(s, h, (raft_id)e->peer + 1, e->msg->leases);
     }
-    applications_translate(h, e->msg);
     raft_view_get(node_raft(h->node), &before);
     node_message(h->node, (raft_id)e->peer + 1, e->msg);
     if (is_of_claims) {
@@ -507,7 +486,6 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
             node_messages_lost(h->node, (raft_id)e->peer + 1);
             return false;
         }
-        h->offers[e->peer].is_linked = false;
         node_link_down(h->node, (raft_id)e->peer + 1);
         return false;
     case SIM_EV_REFUSAL:

@@ -53,11 +53,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [23] = "A history has the newest revision, and as many earlier ones as fit its limit. A read "
            "at one of them returns the keys as they were. A saved history is loaded exactly if "
            "it has the revision of the state.",
-    [24] = "The first entry of version 2 is proposed only while the leader has a link to each "
-           "member that is not only invited, and each one offers protocol 4. A node refuses lower "
-           "protocols exactly while "
-           "it has such an entry. No request of level 2 is sent to an earlier raftd. A founder "
-           "writes such an entry exactly if all founders offer protocol 4.",
+    [24] = "A founder writes an entry of version 2 directly after the membership.",
     [25] = "A name never has two holders. A contestant wins only while its key exists and all "
            "earlier keys are deleted, and after a leader has confirmed its lease. Fences grow in "
            "the order of the log.",

@@ -3,7 +3,7 @@
  *   sim --seed N [--verbose]              one seed in this process
  *   sim --seeds FROM..TO [--jobs N]       a range, spread over worker processes
  *       [--failures N]                    stop after so many violations (default 5)
- *   --level-1                             with both: no leases, no watches and no upgrades
+ *   --level-1                             with both: no leases and no watches
  *   --no-contests                         with both: no contestants
  *   --copies                              with both: only the simulation of supervisors (copies.h)
  *   --dense                               with both: as --level-1, but dense in changes of the

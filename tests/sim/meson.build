@@ -3,7 +3,7 @@ sim_sources = files(
   'ability.c', 'applications.c', 'check.c', 'claims.c', 'client.c', 'comeback.c', 'contestants.c', 'copies.c', 'copy_links.c',
   'copy_pauses.c',
   'disks.c', 'engines.c', 'execs.c', 'expiry.c',
-  'gate.c', 'grants.c', 'heap.c', 'hints.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'mesh.c', 'model.c',
+  'grants.c', 'heap.c', 'hints.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'mesh.c', 'model.c',
   'nemesis.c',
   'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c',
   'planned.c', 'planned_commands.c', 'planned_faults.c', 'planned_removals.c', 'planned_requests.c',

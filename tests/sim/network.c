@@ -87,24 +87,6 @@ static void post(struct sim *s, struct sim_host *h, uint32_t to, const struct pe
     e->durable = host_durable(h);
     e->msg = mem_alloc(sizeof *e->msg);
     network_copy(s, msg, e->msg);
-    applications_translate(h, e->msg);
-    if (msg->type == PEER_RAFT) {
-        hints_translate(s, &e->msg->raft);
-    }
-}
-
-bool network_is_mixed(const struct sim *s)
-{
-    return s->seed % 2 == 1 && !s->is_one_release;
-}
-
-static void hello_get(struct sim *s, const struct sim_host *h, struct peer_hello *out)
-{
-    node_hello_get(h->node, out);
-    gate_check_hello(s, h, out);
-    out->protocol_min = gate_is_old(h) ? PEER_PROTOCOL_MIN : out->protocol_min;
-    out->protocol_max = h->protocol;
-    out->found_count = out->protocol_max < PEER_PROTOCOL_ADDRESSES ? 0 : out->found_count;
 }
 
 /* The last heartbeat of an earlier leadership arrives with the first entries of the next one. By
@@ -208,7 +190,6 @@ static bool hello_passes(struct sim *s, struct sim_host *h, struct sim_host *fro
     int code = node_hello_check(h->node, hello, &refusal);
 
     if (code == 0) {
-        gate_check_passed(s, h, hello);
         return true;
     }
     sim_trace(s, h, "refuses the hello of %u: %s: %s", hello->id, err_name(code), refusal.why);
@@ -251,7 +232,6 @@ static void hello_give(struct sim *s, struct sim_host *h, const struct peer_hell
     network_copy(s, &in, &out);
     peer_msg_done(&in);
     host_begin(s, h);
-    gate_hello_given(h, hello, dialled);
     node_hello(h->node, out.hello);
     if (dialled) {
         node_link_up(h->node, out.hello->id, dialled);
@@ -321,8 +301,8 @@ static void link_dial(struct sim *s, uint32_t from, uint32_t to)
     char address[RAFT_ADDRESS_SIZE];
 
     (void)snprintf(address, sizeof address, "%s", target ? target->address : "");
-    hello_get(s, a, &hello_a);
-    hello_get(s, b, &hello_b);
+    node_hello_get(a->node, &hello_a);
+    node_hello_get(b->node, &hello_b);
     if (!shake_hands(s, a, b, &hello_a, &hello_b)) {
         return;
     }
@@ -373,7 +353,7 @@ static void hello_post(struct sim *s, uint32_t from, uint32_t to)
     struct peer_hello *hello = mem_alloc(sizeof *hello);
     struct sim_event *e = sim_push(s, SIM_EV_HELLO, at, (uint8_t)to);
 
-    hello_get(s, &s->hosts[from], hello);
+    node_hello_get(s->hosts[from].node, hello);
     e->peer = (uint8_t)from;
     e->life = s->hosts[to].life;
     e->number = s->hosts[from].hello_version;

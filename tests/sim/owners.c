@@ -6,16 +6,9 @@
 
 #include "base/check.h"
 
-/* Some mixed simulations recover with their old processes, and are upgraded only after that. */
 void owners_setup(struct sim *s)
 {
-    sim_us half = s->knobs.faults_until / 2;
-    bool is_mixed = network_is_mixed(s);
-
-    if (is_mixed && sim_dice(s, 3)) {
-        s->upgrade_at = half / 2 + sim_dice(s, half);
-    }
-    sim_push(s, SIM_EV_OWNER, sim_dice(s, is_mixed ? half : sim_timeouts(s, 4)), 0);
+    sim_push(s, SIM_EV_OWNER, sim_dice(s, sim_timeouts(s, 4)), 0);
 }
 
 uint64_t owners_ttl_max_s(const struct sim *s)
@@ -139,7 +132,7 @@ struct sim_host *owners_pick_host(struct sim *s)
         struct sim_host *h = &s->hosts[(start + i) % s->knobs.hosts];
         bool is_member = members_now(s) && members_has(members_now(s), h);
 
-        if (host_is_up(h) && h->paused_until <= s->now && !h->retiring && !gate_is_old(h) &&
+        if (host_is_up(h) && h->paused_until <= s->now && !h->retiring &&
             (is_member || sim_dice(s, 10) == 0)) {
             return h;
         }

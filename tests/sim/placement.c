@@ -29,12 +29,12 @@ static void add(set *to, uint32_t group, bool is_in)
     *to |= !is_in ? 0 : group < KIND_NAMED ? (*to & GROUP(group)) << 1 | first : first;
 }
 
-static set expected_by(const struct sim *s, const struct sim_host *h)
+static set expected_of(const struct sim *s)
 {
     set names = 0;
 
     for (uint32_t group = KIND_NAMED; group < SIM_GROUPS; group++) {
-        add(&names, group, !h->programs.is_earlier && s->applications.expected >> group & 1);
+        add(&names, group, s->applications.expected >> group & 1);
     }
     return names;
 }
@@ -51,7 +51,7 @@ struct stock { /* of one host, as far as it counts there */
 static struct stock stock_of(const struct sim *s, const struct sim_host *h)
 {
     const struct sim_programs *p = &h->programs;
-    const set counted = s->applications.has_list && !p->is_earlier ? expected_by(s, h) : ~(set)0;
+    const set counted = s->applications.has_list ? expected_of(s) : ~(set)0;
     struct stock k = {0};
     set ending = 0, finished = 0, missed = 0;
 
@@ -101,7 +101,6 @@ struct scene {
     set strays;   /* surely */
 };
 
-/* Counts say nothing sure about applications without names. */
 static struct scene scene_of(const struct sim *s, const struct sim_host *leader)
 {
     struct scene c = {.s = s, .leader = leader, .services = NAMES, .strays = ~NAMES};
@@ -117,10 +116,8 @@ static struct scene scene_of(const struct sim *s, const struct sim_host *leader)
         }
     }
     c.own = c.of[leader->id - 1];
-    c.services &= leader->programs.is_earlier ? 0
-                  : s->applications.is_mixed  ? NAMES
-                                              : ~GROUP(KIND_TIMED);
-    c.strays = GROUP(KIND_TIMED) | (s->applications.is_mixed ? 0 : c.strays);
+    c.services &= ~GROUP(KIND_TIMED);
+    c.strays |= GROUP(KIND_TIMED);
     return c;
 }
 
@@ -173,9 +170,6 @@ static bool offers_more(const struct scene *c, const struct sim_host *h)
         c->own.jobs |
         (c->own.started & c->own.jobs & GROUP(KIND_TRUSTED_EXEC) ? GROUP(KIND_EXEC) : 0);
 
-    if (c->leader->programs.is_earlier || h->programs.is_earlier) {
-        return false;
-    }
     return (!(needed & ~c->strays & ~offered) && offered & c->services & ~needed & ~jobs) ||
            (has_to_leave(c->leader) && !(c->own.started & (~offered | GROUP(KIND_TIMED))));
 }
@@ -185,7 +179,7 @@ static bool offers_more(const struct scene *c, const struct sim_host *h)
 static bool would_help(const struct scene *c, const struct sim_host *h)
 {
     const struct sim_applications *all = &c->s->applications;
-    const bool counts_none = all->has_list && !all->expected && !c->leader->programs.is_earlier;
+    const bool counts_none = all->has_list && !all->expected;
     const set wanted = c->own.started & ~c->strays ? c->services : ~GROUP(KIND_TIMED);
 
     return !held(c) && !c->own.jobs && !counts_none && c->of[h->id - 1].sound & wanted;
@@ -194,7 +188,7 @@ static bool would_help(const struct scene *c, const struct sim_host *h)
 /* Has that host a higher priority, and all that the leader has? Nothing may ever have ended there. */
 static bool is_preferred(const struct scene *c, const struct sim_host *h)
 {
-    bool is_clean = !c->s->applications.is_mixed && !c->own.jobs;
+    bool is_clean = !c->own.jobs;
 
     for (uint32_t group = 0; group < SIM_GROUPS; group++) {
         is_clean &= !h->programs.doubted_until[group];
@@ -221,7 +215,7 @@ static raft_id better_voter(const struct scene *c, bool counts_tries)
 static set absent(const struct scene *c)
 {
     const bool is_idle = !c->own.started && !c->own.jobs && !c->s->applications.has_list;
-    set wanted = expected_by(c->s, c->leader);
+    set wanted = expected_of(c->s);
 
     for (const struct sim_host *h = c->s->hosts; h < c->s->hosts + c->s->knobs.hosts; h++) {
         if (votes(c->s, h) && are_linked(c->s, c->leader, h)) {
@@ -238,23 +232,11 @@ static set failing(const struct scene *c)
     return c->own.started & ~c->own.sound & ~unclear;
 }
 
-/* Has that host no copy but those that are sound on the leader? */
-static bool is_like_leader(const struct scene *c, const struct sim_host *h)
-{
-    for (uint32_t i = 0; h != c->leader && i < SIM_EXECS; i++) {
-        if (h->programs.copies[i].is_installed &&
-            (i == SIM_STRAY || c->leader->programs.copies[i].condition != SIM_SOUND)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* A host that is down may have had any of its copies. */
 static bool is_all_well(const struct scene *c)
 {
     const struct sim *s = c->s;
-    set wanted = expected_by(s, c->leader) | c->own.started;
+    set wanted = expected_of(s) | c->own.started;
 
     for (uint32_t group = c->own.sound ? KIND_NAMED : 0; group < SIM_GROUPS; group++) {
         const sim_us at = s->applications.crashed_at[group];
@@ -264,13 +246,8 @@ static bool is_all_well(const struct scene *c)
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         const struct sim_host *h = &s->hosts[i];
 
-        if (s->applications.is_mixed && !is_like_leader(c, h)) {
-            return false;
-        }
-        if (h->programs.is_earlier == c->leader->programs.is_earlier) {
-            wanted |= (host_is_up(h) ? c->of[i].started : c->of[i].installed) &
-                      ~(c->own.sound ? c->strays : 0);
-        }
+        wanted |= (host_is_up(h) ? c->of[i].started : c->of[i].installed) &
+                  ~(c->own.sound ? c->strays : 0);
     }
     return !(wanted & ~c->own.sound);
 }
@@ -293,7 +270,6 @@ static void check_verdict(struct sim *s, const struct scene *c, const struct sim
 {
     const enum application_state state = node_application_state(h->node);
     const set down = absent(c) | (is_calm ? failing(c) : 0), named = named_as_down(h);
-    const bool has_names = !h->programs.is_earlier && !c->leader->programs.is_earlier;
 
     if (c->leader->view.transfer || (!state && !is_calm)) {
         return;
@@ -303,7 +279,7 @@ static void check_verdict(struct sim *s, const struct scene *c, const struct sim
         sim_breaks(s, h, 36, "says `%s` of the applications, and %llx are down",
                    state ? application_state_text(state) : "", (ull)down);
     }
-    if (has_names && (down & NAMES & ~named || (is_calm && named & c->own.sound))) {
+    if (down & NAMES & ~named || (is_calm && named & c->own.sound)) {
         sim_breaks(s, h, 36, "names the applications %llx, and %llx are down", (ull)named,
                    (ull)down);
     }
@@ -379,7 +355,7 @@ static void check_move(struct sim *s, const struct scene *c, struct vigil *v)
         sim_breaks(s, NULL, 36, "%u moves, of which %u have stopped an application", v->moves,
                    v->stops);
     }
-    if (!c->leader->programs.is_earlier && v->working & v->needed & ~c->own.started) {
+    if (v->working & v->needed & ~c->own.started) {
         sim_breaks(s, c->leader, 36, "leads without the applications %llx, which have worked",
                    (ull)(v->working & ~c->own.started));
     }
@@ -390,7 +366,7 @@ static void check_move(struct sim *s, const struct scene *c, struct vigil *v)
 /* The names that only the leader has, without rights, if it lacks an application with rights. */
 static set yielding(const struct scene *c)
 {
-    set kept = c->own.trusted | expected_by(c->s, c->leader), lacked = 0;
+    set kept = c->own.trusted | expected_of(c->s), lacked = 0;
 
     for (const struct sim_host *h = c->s->hosts; h < c->s->hosts + c->s->knobs.hosts; h++) {
         const struct stock *k = &c->of[h->id - 1];

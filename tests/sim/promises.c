@@ -126,9 +126,6 @@ static bool holds_less(const struct sim_host *h, const struct sim_promise *p, ra
 /* Can `by` report that now? `by` is up, both are members, and messages pass between them. */
 static bool can_tell(const struct sim *s, const struct sim_host *by, const struct sim_host *h)
 {
-    if (gate_is_old(by) && s->version_2_term) {
-        return false; /* `h` may refuse its hello */
-    }
     return by != h && host_is_up(by) && by->paused_until <= s->now && members_has(&by->force, by) &&
            members_has(&by->force, h) && holds_less(h, &by->told[h->id - 1], by->id) &&
            !network_is_blocked(s, h->id - 1, by->id - 1) &&

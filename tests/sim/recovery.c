@@ -117,17 +117,9 @@ static bool reaches_a_member(struct sim *s, const struct sim_host *h)
     return false;
 }
 
-static bool reports_addresses(const struct sim_host *h)
-{
-    return h->protocol >= PEER_PROTOCOL_ADDRESSES;
-}
-
-/* A leader learns no address from a member of the first release (docs/upgrading.md). */
 bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
 {
     const struct sim_members *now = members_now(s);
-    const struct sim_host *first = leader(s);
-    const bool needs_report = first && first != h;
     bool is_alone = true;
 
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
@@ -135,8 +127,7 @@ bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
 
         if (members_has(now, other) && other != h) {
             is_alone = false;
-            if ((!needs_report || other == first || reports_addresses(other)) &&
-                (dials(s, other, h) || dials(s, h, other))) {
+            if (dials(s, other, h) || dials(s, h, other)) {
                 return false;
             }
         }

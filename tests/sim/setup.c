@@ -235,7 +235,6 @@ void setup_all(struct sim *s)
     } else if (s->knobs.churn) {
         execs_setup(s);
     }
-    s->upgrade_at = SIM_NEVER;
     if (!s->level_1) {
         owners_setup(s);
         watchers_setup(s);

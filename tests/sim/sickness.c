@@ -33,7 +33,7 @@ static bool choose(struct sim *s, struct sickness *x)
         if (!members_has(now, h)) {
             continue;
         }
-        if (!host_is_up(h) || h->retiring || gate_is_old(h)) {
+        if (!host_is_up(h) || h->retiring) {
             return false;
         }
         if (h->view.state == RAFT_LEADER) {

@@ -118,7 +118,6 @@ sim_us sim_slowness(const struct sim *s)
 
 static void look_after(struct sim *s)
 {
-    gate_upgrade(s);
     network_links(s);
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         struct sim_host *h = &s->hosts[i];
@@ -389,14 +388,12 @@ static void recover(struct sim *s, sim_us grace)
     }
 }
 
-/* If faults or old processes have kept the gate closed so far, it has to open now. The upgrade
- * restarts hosts, so the cluster gets the time of a recovery again. */
+/* If faults have prevented each lease so far, one has to be granted now. */
 static void get_a_lease(struct sim *s, sim_us grace)
 {
     s->needs_lease = true;
-    s->upgrade_at = s->now;
     if (!sim_run_until(s, s->now + grace, has_had_a_lease)) {
-        sim_violation(s, NULL, "no recovery: no lease is granted after the upgrade");
+        sim_violation(s, NULL, "no recovery: no lease is granted");
     }
 }
 
@@ -533,7 +530,7 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
         if (!has_had_a_lease(s)) {
             get_a_lease(s, grace);
         }
-        s->is_restless = is_restless && !network_is_mixed(s) && !s->knobs.slow;
+        s->is_restless = is_restless && !s->knobs.slow;
         outlast_leases(s, grace);
         if (s->is_restless) {
             s->is_restless = false;

@@ -169,12 +169,6 @@ struct sim_history { /* of one process */
     raft_index snapshot;
 };
 
-struct sim_offer { /* the last hello that a host got from another one */
-    uint64_t process;
-    uint16_t protocol;
-    bool is_linked; /* to that process, as far as the host knows */
-};
-
 struct sim_host {
     struct sim *sim;
     raft_id id;          /* index + 1 */
@@ -189,12 +183,10 @@ struct sim_host {
     struct sim_store copy;                  /* of an earlier state of one of them: */
     const struct sim_store *copy_of;        /* NULL: there is none */
     struct sim_promise told[SIM_HOSTS_MAX]; /* by sender: promises received since the start */
-    struct sim_offer offers[SIM_HOSTS_MAX];
     struct sim_expiry expiry;
     struct peer_leases *late_reply; /* a copy, for its next process; NULL: none */
     raft_id late_reply_from;
     struct sim_history history;
-    uint16_t protocol;   /* the highest that its process offers */
     uint32_t timeout_ms; /* T of its process */
     bool founder_listed;
     bool bootstraps;
@@ -435,7 +427,7 @@ struct sim_knobs {
 
 struct sim_options {
     bool verbose;
-    bool level_1; /* no leases, no watches and no upgrades */
+    bool level_1; /* no leases and no watches */
     bool no_contests;
     bool only_copies;  /* only an outage with copies.h */
     bool is_dense;     /* in changes of the members and of the leader */
@@ -449,8 +441,7 @@ struct sim {
     const char *mode; /* the option that a repeat needs, after a blank; "": none */
     bool is_dense, has_applications;
     bool verbose, level_1;
-    bool is_one_release;     /* no process acts like an earlier one */
-    bool is_founded_earlier; /* by a raftd that begins at level 1 */
+    bool is_founded_earlier; /* at level 1, as in the stored data of the first releases */
     struct prng prng;
     struct prng level_2_prng; /* for all that `level_1` leaves out */
     sim_us now;
@@ -500,11 +491,8 @@ struct sim {
     struct sim_applications applications;
 
     /* level 2 */
-    sim_us upgrade_at; /* from then on, processes of earlier versions are replaced */
-    raft_index version_2_at[SIM_TERMS_MAX]; /* by term: the first such entry; 0: none */
-    raft_term version_2_term;               /* the last term with one */
-    uint64_t level_revision;                /* with which level 2 began; 0: it has not */
-    bool needs_lease;                       /* the cluster has recovered, and has never had one */
+    uint64_t level_revision; /* with which level 2 began; 0: it has not */
+    bool needs_lease;        /* the cluster has recovered, and has never had one */
     struct sim_lease *leases;
     uint32_t leases_count, leases_capacity;
     struct sim_edit *edits;
@@ -572,9 +560,6 @@ void host_written(struct sim *s, struct sim_host *h);
 
 void network_send(struct sim *s, struct sim_host *h, raft_id to, const struct peer_msg *msg);
 struct sim_host *network_host_at(struct sim *s, const char *address); /* NULL: none is there */
-/* Every other simulation runs during an upgrade: a process is of the previous version or of this
- * one. */
-bool network_is_mixed(const struct sim *s);
 /* Close the links of a host to nodes that it no longer wants to reach. */
 void network_targets_changed(struct sim *s, struct sim_host *h);
 void network_hello_changed(struct sim *s, struct sim_host *h);
@@ -766,22 +751,6 @@ void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes)
 void watchers_host_stops(struct sim *s, struct sim_host *h); /* before its node is freed */
 void watchers_host_down(struct sim *s, const struct sim_host *h);
 void watchers_finish(struct sim *s); /* each one reads all that its host has */
-
-/* ---- gate.c: processes of earlier versions, and the gate to level 2 ---- */
-
-void gate_start(struct sim *s, struct sim_host *h); /* chooses the version of a new process */
-bool gate_is_old(const struct sim_host *h);
-void gate_upgrade(struct sim *s);
-bool gate_founds_at_level_1(const struct sim *s, const struct sim_host *h);
-bool gate_logs_no_renewals(const struct sim *s, const struct sim_host *h);
-void gate_check_founding(struct sim *s, const struct sim_host *h, const struct raft_view *v);
-bool gate_needs_level_2(const struct peer_msg *msg);
-void gate_hello_given(struct sim_host *h, const struct peer_hello *hello, bool dialled);
-void gate_check_hello(struct sim *s, const struct sim_host *h, const struct peer_hello *own);
-void gate_check_passed(struct sim *s, const struct sim_host *h, const struct peer_hello *hello);
-void gate_check_send(struct sim *s, const struct sim_host *h, const struct node_send *send);
-void gate_proposed(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
-                   const struct sim_members *before);
 
 /* ---- check.c: most of the invariants ---- */
 

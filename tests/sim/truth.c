@@ -30,7 +30,6 @@ void truth_setup(struct sim *s)
     s->knobs.notice = s->has_applications = s->applications.is_scripted = true;
     s->knobs.delay_max = s->knobs.disk_max = 100 + sim_dice(s, 10000);
     s->knobs.wire = sim_dice(s, 8) == 0;
-    s->is_one_release = true;
     s->level_1 = s->is_founded_earlier = false;
     s->outage = mem_zalloc(sizeof *s->outage);
     s->outage->copies = mem_zalloc(sizeof *s->outage->copies);

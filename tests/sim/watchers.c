@@ -349,8 +349,7 @@ void watcher_act(struct sim *s, uint64_t number)
     uint64_t dice = sim_dice(s, 24);
 
     sim_push(s, SIM_EV_WATCHER, s->now + 1 + sim_dice(s, sim_timeouts(s, 2)), 0)->number = number;
-    if (!host_is_up(h) || h->paused_until > s->now || gate_is_old(h) ||
-        state_level(node_state(h->node)) < 2) {
+    if (!host_is_up(h) || h->paused_until > s->now || state_level(node_state(h->node)) < 2) {
         return;
     }
     if (!w->host) {

@@ -129,11 +129,9 @@ static struct node *turn_of(uint32_t h)
 static void tell_leader(uint32_t from)
 {
     const struct node *n = turn_of(from);
-    const bool is_earlier = c->w.earlier & (1U << from | 1U << c->leader);
-    struct blob *row = is_earlier ? NULL : applications_row(n);
-    struct peer_host host = applications_of_host(n);
+    struct blob *row = applications_row(n);
+    const struct peer_host host = applications_of_host(n);
 
-    host.priority = is_earlier ? 0 : host.priority;
     hosts_take(turn_of(c->leader), from + 1, host, row);
     blob_unref(row);
     told_at[from] = c->now;
@@ -314,7 +312,7 @@ bool cluster_plans_a_move(void)
 
 /* ---- The beginning ---- */
 
-static struct application application_of(uint32_t a, bool knows_names)
+static struct application application_of(uint32_t a)
 {
     const char kind = c->w.kind[a];
 
@@ -322,7 +320,7 @@ static struct application application_of(uint32_t a, bool knows_names)
                                 .rank = kind == 't'                  ? APPLICATION_TIMED
                                         : kind == 'R' || kind == 'r' ? APPLICATION_TRUSTED
                                                                      : APPLICATION_OTHER,
-                                .name = kind_has_name(kind) && knows_names ? names[a] : NULL,
+                                .name = kind_has_name(kind) ? names[a] : NULL,
                                 .command = kind_is_exec(kind) ? a + 1 : 0};
 }
 
@@ -330,7 +328,6 @@ static struct application application_of(uint32_t a, bool knows_names)
 static void boot(uint32_t h)
 {
     struct node *n = &nodes[h];
-    const bool knows_names = !(c->w.earlier >> h & 1);
     static struct application_list list;
 
     hosts_free(n);
@@ -347,7 +344,7 @@ static void boot(uint32_t h)
     n->led_at = 0;
     members.members[h] = (struct raft_member){.id = h + 1, .role = RAFT_VOTER};
     node_set_drained(n, c->w.drained >> h & 1);
-    if (c->w.priority[0] && knows_names) {
+    if (c->w.priority[0]) {
         node_set_priority(n, (uint32_t)(c->w.priority[h] - '0'));
     }
     list.is_set = true;
@@ -355,7 +352,7 @@ static void boot(uint32_t h)
     APP_EACH (a) {
         const char condition = c->w.condition[a][h];
 
-        copies[h][a] = (struct copy){application_of(a, knows_names),
+        copies[h][a] = (struct copy){application_of(a),
                                      condition,
                                      condition == '.' ? NEVER : c->now + 10 * (mono_ms)(a + 1),
                                      NEVER,
@@ -365,7 +362,7 @@ static void boot(uint32_t h)
             memcpy(list.names[list.count++], names[a], 2);
         }
     }
-    if (c->w.has_list && knows_names) {
+    if (c->w.has_list) {
         node_set_applications(n, &list);
     }
 }

@@ -19,7 +19,7 @@ struct world { /* short.txt has the letters */
     uint32_t hosts, apps;
     char kind[APPS_MAX], condition[APPS_MAX][HOSTS_MAX + 1];
     char priority[HOSTS_MAX + 1]; /* a digit for each host; "": none is set */
-    uint32_t drained, earlier;    /* a bit for each host */
+    uint32_t drained;             /* a bit for each host */
     uint32_t has_list, restart_s, sound_s;
 };
 

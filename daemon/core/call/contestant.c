@@ -34,7 +34,7 @@ struct contestant *contestant_begin(struct call *call, const void *name, size_t 
     contest_init(&c->contest, name, name_size, call->lease);
     if (call->lease &&
         !own_has_other(call_state(call), call->lease, c->contest.own.bytes, c->contest.own.size)) {
-        c->contest.member = call_member_mark(call);
+        c->contest.member = call->calls->config.id;
     }
     const struct span keys = {.key = c->contest.own.bytes, .key_size = c->contest.prefix_size};
     return call_may_use(call, &keys) ? c : NULL;

@@ -3,7 +3,6 @@
  *
  * Pure: plain facts become problems (problem.h), and the list of all problems gives the verdict.
  * raftd judges what the leader reports to every member, so all members come to the same verdict.
- * An older raftd sends no verdict in its status. In that case raftctl judges the status itself.
  *
  * Threads: any. Ownership: facts are borrowed for the call, text is appended. */
 #ifndef RAFTD_CORE_HEALTH_HEALTH_H

@@ -193,7 +193,8 @@ static bool has_word(struct cursor words, struct cursor word)
     return false;
 }
 
-/* A client of 0.5.0 does not name its parts. */
+/* Appends the parts that `n` has and `other` lacks. It appends nothing if the parts of `other` are
+ * unknown, because a client leaves out a list that is too long. */
 static void put_surplus(const struct note *n, const struct note *other, struct buf *out)
 {
     for (struct cursor words = n->parts; words.left && (other->parts.left || !other->setup);) {

@@ -25,7 +25,7 @@ static struct contestant *begin(struct call *call)
         c->contest.is_unfit = r->unfit || (r->yields && native_member_is_drained(call));
         c->contest.is_aware = r->note_flags & NOTE_AWARE;
         c->contest.is_pausable = r->note_flags & NOTE_PAUSABLE;
-        c->contest.member = r->yields ? call_member_mark(call) : c->contest.member;
+        c->contest.member = r->yields ? call->calls->config.id : c->contest.member;
     }
     return c;
 }
@@ -193,7 +193,7 @@ static void marked(struct call *call)
 }
 
 /* After the answer, which must not wait for a disk. If the write fails, the next renewal repeats
- * it. A contestant lacks its member if it has entered while a member ran 0.2.0. */
+ * it. */
 static void mend_marks(struct call *call)
 {
     call_write(call, blob_take(&call->txn), marked);

@@ -104,7 +104,7 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
         .flags = flags | (r->note_flags & NOTE_OF_CLIENT) |
                  (preferred_member(call) == call->calls->config.id ? NOTE_PREFERRED : 0) |
                  (flags ? exclusion_of(call) : 0),
-        .member = call_member_mark(call),
+        .member = call->calls->config.id,
         .setup = r->setup,
         .confirmed = r->confirms,
         .name = native_lock_name(call),

@@ -27,16 +27,15 @@ enum {
     APPLICATION_ROW_MAX = APPLICATION_NAMES_MAX + 3 * APPLICATION_NUMBERS_MAX + 1,
 };
 
-/* What a member tells of itself beside its row. A release before 0.8.0 has no row. No padding. */
+/* What a member reports about itself in addition to its row. The struct has no padding. */
 struct peer_host {
-    bool is_told; /* false: nothing is known, as of a release before 0.6.0 */
+    uint16_t is_told; /* false: the member has not reported yet */
     bool is_drained;
-    bool has_exec;   /* a holder, such as raftctl exec, waits for a claim there or has one */
-    bool is_counted; /* false: as of 0.6.0, whose exec counts as one APPLICATION_OTHER */
+    bool has_exec; /* a holder, such as raftctl exec, waits for a claim there or has one */
     uint32_t applications[APPLICATION_RANKS];
     uint32_t failures;      /* the number of terms in which one has failed there lately */
     uint32_t failed_ms_ago; /* the last time; 0 without failures */
-    uint32_t priority;      /* 1 + [node] priority; 0: not told, as before 0.9.0 */
+    uint32_t priority;      /* 1 + [node] priority; 0: not reported yet */
 };
 
 static inline uint32_t peer_host_priority(struct peer_host host)
@@ -70,7 +69,7 @@ enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FA
 
 /* Does the application run? The leader judges that. The numbers are in the peer protocol. */
 enum application_state {
-    APPLICATION_UNKNOWN, /* there is no leader, or it runs an earlier release */
+    APPLICATION_UNKNOWN, /* there is no leader, or it has not reported yet */
     APPLICATION_NONE,    /* no member has one */
     APPLICATION_RUNS,
     APPLICATION_DONE,    /* a job has finished */
@@ -109,7 +108,7 @@ static inline bool motive_is_application(uint32_t motive)
 
 /* Why the leadership goes to a member, or does not. The numbers are in the peer protocol. */
 enum voter_verdict {
-    VOTER_NONE, /* it leads, or the leader runs an earlier release */
+    VOTER_NONE, /* it leads, or the leader has not reported yet */
     /* A move would stop an application: */
     VOTER_LACKS,
     VOTER_SUSPECT,
@@ -129,14 +128,14 @@ enum voter_verdict {
     VOTER_MAINTAINED, /* `maintain` has drained the leader, and hands over itself */
     /* and these a move for a priority. */
     VOTER_MAINTENANCE,
-    VOTER_EARLIER, /* a voter runs an earlier release */
+    VOTER_UNUSED, /* only a leader of 0.9.0 sends it, until each voter has reported */
     VOTER_FEWER_LINKS,
     /* Its priority does not help: */
     VOTER_HAS_FAILED,
     VOTER_FAILED_AGAIN,
     VOTER_REPEATS_JOB,
     /* There is no reason to move: */
-    VOTER_UNKNOWN, /* it tells no names */
+    VOTER_UNKNOWN, /* it has not reported its row */
     VOTER_NO_BETTER,
     /* The move comes later: */
     VOTER_PACED,

@@ -49,12 +49,9 @@ struct raft_msg *effects_message(struct raft *r, enum raft_msg_type type, raft_i
 
     fx->msgs = mem_grow(fx->msgs, fx->msgs_count, &fx->msgs_capacity, sizeof *fx->msgs);
     struct raft_out *out = &fx->msgs[fx->msgs_count];
-    *out = (struct raft_out){.msg = {.type = type,
-                                     .cluster = r->cluster,
-                                     .from = r->config.id,
-                                     .to = to,
-                                     .term = r->term,
-                                     .early = true}};
+    *out = (struct raft_out){
+        .msg = {
+            .type = type, .cluster = r->cluster, .from = r->config.id, .to = to, .term = r->term}};
     return &out->msg;
 }
 

@@ -236,7 +236,6 @@ struct raft_msg {
     /* The leader asked for this election: voters ignore the lease (thesis 4.2.3). In TIMEOUT_NOW:
      * the leader has chosen the receiver, and no request has named it. */
     bool transfer;
-    bool early;       /* the sender follows the rules of early elections (loyalty.c) */
     uint32_t motive;  /* of the hand-over behind a TIMEOUT_NOW or VOTE. The core ignores it */
     uint32_t subject; /* of that motive: a hash of the name of an application, or 0 */
     uint32_t moves;   /* TIMEOUT_NOW: the count of the brake. The core ignores it, too */

@@ -133,7 +133,8 @@ static struct cursor units_among(struct cursor parts)
     return parts;
 }
 
-/* The hash leaves the order out, as that of 0.5.0 does. The parts may be cut, or missing. */
+/* The hash does not cover the order of the units, so the parts are compared for that. They may be
+ * cut, or missing. */
 bool notes_are_alike(const struct note *a, const struct note *b)
 {
     const struct cursor x = units_among(a->parts), y = units_among(b->parts);

@@ -1,7 +1,7 @@
 /* permit.h - the key that names the one member that is in maintenance.
  *
- * It is an ordinary key without a lease, so that raftctl can write it through an earlier raftd, for
- * the upgrade of that raftd. Its name has no slash, so it is in the line of no lock.
+ * It is an ordinary key without a lease, which raftctl writes.
+ * Its name has no slash, so it is in the line of no lock.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_PERMIT_H

@@ -1,6 +1,6 @@
 /* The value: u8 phase, u8 changed_clock, u32 member, u32 status, u64 id, fence, every_ms, began_ms,
  * took_ms, fired, counts_at, waits and ahead, u8 size, the host, u64 earlier_success_ms, u32
- * earlier_failures. 0.3.0 ignores the last two, and does not write them. Later versions may append fields.
+ * earlier_failures. Records stored by 0.3.0 lack the last two. Later versions may append fields.
  * Its size does not change during a run, so the quota never refuses the end. */
 #include "core/state/runs.h"
 

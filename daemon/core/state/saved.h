@@ -12,12 +12,12 @@
  *             u64 mod revision, u64 version, u64 lease, u32 value size, value
  *   summary   u32 0xffffffff, all that is known of earlier revisions (summary.h), u32 crc
  *   remains   for each of their revisions (remains.h), from the newest one back: u64 its number, and
- *             the revision as above. Releases before 0.8.0 neither write nor read them
+ *             the revision as above. Files stored before 0.8.0 lack them
  *
  * A checkpoint and a snapshot begin with: u64 revision, u64 digest of the keys, the summary of the
  * revisions before that one, u32 crc. The bytes above follow, without an owner and with their own
- * crcs. In a checkpoint they have at most one revision and an empty summary, and releases before
- * 0.8.0 neither write nor read them.
+ * crcs. In a checkpoint they have at most one revision and an empty summary, and those stored
+ * before 0.8.0 lack them.
  *
  * Numbers are little-endian. Each crc is the CRC32C of all bytes before it, except the other crcs.
  * So if the end is missing or damaged, the revisions before it are a shorter history.

@@ -10,7 +10,7 @@
  * here. Members of different versions exchange this layout, and backups contain it, so it may only
  * change with a new format number.
  *
- * For a member with PEER_PROTOCOL_HISTORY, rows with the key STREAM_HISTORY follow the others. Their
+ * In a snapshot for a member, rows with the key STREAM_HISTORY follow the others. Their
  * values together are the sender's summary and its history, without an owner (saved.h).
  *
  * A backup has one more piece, the origin, before the head:

@@ -55,8 +55,8 @@ struct state_compare { /* holds if "found `relation` number" is true for each ke
     uint32_t value_size;
 };
 
-/* For a write whose long bounds were replaced by short ones, which is right only while no key is
- * long. It holds in each raftd, but at level 3 it refuses the transaction with -RD_ETOO_LARGE. */
+/* Stored logs have this compare in writes whose long bounds were replaced by short ones, which is
+ * right only while no key is long. At level 3, it refuses the transaction with -RD_ETOO_LARGE. */
 #define STATE_KEYS_ARE_SHORT                                                                       \
     ((struct state_compare){.type = STATE_COMPARE_TERM, .relation = STATE_GREATER})
 

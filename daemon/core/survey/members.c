@@ -55,7 +55,7 @@ static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh,
     return lacks;
 }
 
-/* Such a member reports a stalled disk, so that members of earlier releases do not count on it. */
+/* A member with lost or damaged files reports a stalled disk, so that no member counts on it. */
 static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk disk)
 {
     return disk == PEER_DISK_STALLED && (node_has_finding(node, id, PROBLEM_FILES_LOST) ||

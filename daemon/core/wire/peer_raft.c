@@ -34,7 +34,7 @@ SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
 /* clang-format off */
 #define RAFT_FIELDS(X) \
     X(from) X(to) X(term) X(seq) X(stamp) X(session) X(index) X(log_term) X(chain) \
-    X(commit) X(hint) X(reject) X(transfer) X(early) X(hold_ms) X(offset) X(done) \
+    X(commit) X(hint) X(reject) X(transfer) X(hold_ms) X(offset) X(done) \
     X(motive) X(subject) X(moves)
 /* clang-format on */
 
@@ -152,6 +152,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.type = (Raftd__Peer__RaftType)msg->type;
     m.cluster = field_uuid(&msg->cluster);
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
+    m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
         payload = entries_describe(msg, &m, &memory);
     }

@@ -151,7 +151,7 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
     commands_query(server, call, r);
 }
 
-/* An earlier raftctl gives no reason, so its program counts as finished, and moves nothing. */
+/* If a client gives no reason, its program counts as finished, which moves nothing. */
 static enum application_end end_of(uint32_t reason)
 {
     const enum lock_end end = lock_end_given(reason);

@@ -113,8 +113,6 @@ static void begin(void *server, struct admin_call *call, struct admin_request *r
     s->lock_states.read_at = 0;
 }
 
-/* They have names of their own, because an earlier raftd would ignore a field with the lock, and
- * answer for its leader. */
 const struct admin_command commands_lock_state_table[] = {
     {"lock-state", ADMIN_ASK, ADMIN_ONCE, native_check_name, begin, ANSWERED_BY(answer_once)},
     {"watch-lock-state", ADMIN_ASK, ADMIN_WATCH, native_check_name, begin,

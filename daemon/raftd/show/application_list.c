@@ -362,7 +362,7 @@ static int compare_rows(const void *first, const void *second)
     return order ? order : strverscmp(application_label(a).text, application_label(b).text);
 }
 
-void application_list_fill(struct report_status *s, bool has_names)
+void application_list_fill(struct report_status *s)
 {
     struct report_application *all = &s->application;
     struct buf line = BUF_INIT;
@@ -370,7 +370,7 @@ void application_list_fill(struct report_status *s, bool has_names)
 
     TABLE_EACH (a, all->table) {
         all->rows[all->rows_count] = row_of(s, a);
-        all->rows_count += has_names && all->rows[all->rows_count].state != APPLICATION_NONE;
+        all->rows_count += all->rows[all->rows_count].state != APPLICATION_NONE;
     }
     qsort(all->rows, all->rows_count, sizeof *all->rows, compare_rows);
     for (struct application_row *r = all->rows; r < all->rows + all->rows_count; r++) {

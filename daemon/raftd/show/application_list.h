@@ -19,8 +19,8 @@ struct application_copy { /* an application on one member */
 struct application_copy application_copy(const struct report_status *s,
                                          const struct application_row *r, raft_id member);
 
-/* Completes s->application. Needs the members. Without `has_names`, the leader tells only counts, and there are no rows. */
-void application_list_fill(struct report_status *s, bool has_names);
+/* Completes s->application. Needs the members. */
+void application_list_fill(struct report_status *s);
 /* Appends the sentences on an application that is down, with its label. NULL: those on all. */
 void application_list_put_down(const struct report_status *s, const struct table_column *column,
                                struct buf *out);

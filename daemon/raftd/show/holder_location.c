@@ -57,8 +57,7 @@ static struct holder_view holder_view_of(const struct server *s, const struct bl
     if (!out.holder.lease) {
         buf_put_str(&out.why, lock_is_free);
     } else if (!m->member) {
-        buf_put_str(&out.why,
-                    "the holder's member is not known: it entered through an earlier raftd");
+        buf_put_str(&out.why, "the holder's member is not known");
     } else if (m->member != s->config->node_id) {
         buf_printf(&out.why, "held through %s%s%s", node_label(s->node, m->member).text,
                    phase ? ", and the holder is " : "", phase ? phase : "");

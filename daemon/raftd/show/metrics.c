@@ -400,7 +400,7 @@ static const struct metric metrics[] = {
     {"raftd_first_index", GAUGE, "Index of the first log entry that is kept.", NUMBER(status.first)},
     {"raftd_last_index", GAUGE, "Index of the last log entry.", NUMBER(status.last)},
     {"raftd_revision", GAUGE, "Revision of the replicated state.", NUMBER(status.revision)},
-    {"raftd_level", GAUGE, "1 to 3. Earlier releases read only the lower levels: see upgrading.md.", NUMBER(status.level)},
+    {"raftd_level", GAUGE, "Which kinds of entries the cluster has stored, from 1 to 3. Level 2 adds leases, and level 3 keys above 480 bytes.", NUMBER(status.level)},
     {"raftd_keys", GAUGE, "Keys in the replicated state.", NUMBER(status.keys)},
     {"raftd_key_leases", GAUGE, "Key leases in the replicated state.", NUMBER(status.leases)},
     {"raftd_lock_held", GAUGE, "1 while a lock has a holder, also if raftd_lock_down is 1. A free lock stays for an hour, an abandoned one for a day. At most 512 locks; none if [http] show_locks is no.", LOCKS(is_held)},

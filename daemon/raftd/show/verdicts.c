@@ -24,7 +24,7 @@ static const struct {
     [VOTER_UNHEARD] = {"unheard", "@ has not reported to the new leader yet"},
     [VOTER_MAINTAINED] = {"maintained", "raftctl maintain on $ hands over itself"},
     [VOTER_MAINTENANCE] = {"maintenance", "a member is in maintenance"},
-    [VOTER_EARLIER] = {"earlier_release", "a voter runs a release without priorities"},
+    [VOTER_UNUSED] = {"unknown", NULL},
     [VOTER_FEWER_LINKS] = {"fewer_links", "@ reaches fewer members than $"},
     [VOTER_HAS_FAILED] = {"has_failed", "@ is suspect after a loss of #" RESTART_THERE},
     [VOTER_FAILED_AGAIN] = {"failed_again", "# failed on @ after the last return" RESTART_THERE},

@@ -202,7 +202,7 @@ void hello_make(raft_id id, uint64_t incarnation, struct peer_hello *out)
     out->protocol_min = PEER_PROTOCOL_MIN;
     out->protocol_max = PEER_PROTOCOL_MAX;
     (void)snprintf(out->name, sizeof out->name, "n%u", id);
-    (void)snprintf(out->version, sizeof out->version, "0.1.0");
+    (void)snprintf(out->version, sizeof out->version, RAFTD_VERSION);
 }
 
 struct member *world_open_silent(struct world *w, raft_id id)

@@ -516,7 +516,7 @@ static void a_blocked_socket_continues_later(void **state)
 {
     struct world w;
     struct end e;
-    const uint64_t frames = 4;
+    const uint64_t frames = 64;
     const int least = 1; /* less than what may be under way */
 
     (void)state;
@@ -524,7 +524,7 @@ static void a_blocked_socket_continues_later(void **state)
     end_open(&w, &e);
     assert_int_equal(setsockopt(e.conn->fd, SOL_SOCKET, SO_SNDBUF, &least, sizeof least), 0);
     for (uint64_t seq = 1; seq <= frames; seq++) {
-        struct peer_msg msg = append(1, 2, seq, 1, 500000);
+        struct peer_msg msg = append(1, 2, seq, 1, 30000); /* too short to be cut into parts */
         assert_true(queue_put(&e.conn->out, &msg, UINT32_MAX));
         peer_msg_done(&msg);
     }

@@ -178,7 +178,6 @@ static void a_long_frame_leaves_in_parts(void **state)
 
     (void)state;
     queue_init(&q);
-    q.cuts = true;
     put_bulk(&q, 1, 4 * QUEUE_PART_SIZE, UINT32_MAX, true);
     put_bulk(&q, 2, 1000, UINT32_MAX, true);
     put_bulk(&q, 3, 4 * QUEUE_PART_SIZE, 5 * QUEUE_PART_SIZE, false); /* all parts or none */
@@ -266,16 +265,16 @@ static void many_blocks_leave_in_several_writes(void **state)
     struct queue q;
     struct buf out = BUF_INIT;
     struct iovec iov[QUEUE_IOV_MAX];
-    static uint64_t seqs[200];
+    static uint64_t seqs[700];
 
     (void)state;
     queue_init(&q);
-    for (uint64_t seq = 1; seq <= 150; seq++) {
-        put_bulk(&q, seq, QUEUE_BLOCK_SIZE, UINT32_MAX, true);
+    for (uint64_t seq = 1; seq <= 600; seq++) {
+        put_bulk(&q, seq, QUEUE_PART_SIZE, UINT32_MAX, true);
     }
     assert_int_equal(queue_iov(&q, SIZE_MAX, iov), QUEUE_IOV_MAX);
-    assert_int_equal(drain(&q, SIZE_MAX, &out), 150);
-    assert_int_equal(sequence(&out, seqs, 200), 150);
+    assert_int_equal(drain(&q, SIZE_MAX, &out), 600);
+    assert_int_equal(sequence(&out, seqs, 700), 600);
     buf_done(&out);
     queue_done(&q);
 }

@@ -42,7 +42,7 @@ mono_ms leaving_deadline(const struct node *n, const struct leaving *l)
     return l->seq && due > n->now ? due : UINT64_MAX;
 }
 
-/* Also without `drained_at`, for a forced removal and for a raftctl before 0.8.0. */
+/* Renews the lease of the drain. A forced removal has no `drained_at`, but is renewed, too. */
 void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l)
 {
     const uint64_t lease = own_leaving_lease(n->state, leaver_of(c));

@@ -367,7 +367,7 @@ void leader_history_find_names(struct leader_history *c, const struct applicatio
 }
 
 /* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster.
- * The motives and then the names follow with sums of their own, where earlier releases ignore
+ * The motives and then the names follow with sums of their own. A stored file may lack
  * them ---- */
 
 /* Returns the checksum of the changes. It also covers the format and the cluster. */
@@ -378,7 +378,7 @@ static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
 
 /* Appends the names of the applications. Each has the number of its change, its size, its bytes and
  * a sum that continues the previous one. The newest come first, as far as they fit into the size
- * that earlier releases read. */
+ * limit of the file. */
 static void encode_names(const struct leader_history *c, size_t start, struct buf *out)
 {
     _Static_assert(LEADER_HISTORY_MAX <= 256 && APPLICATION_NAME_SIZE <= 256, "a byte for each");

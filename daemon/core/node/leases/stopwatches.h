@@ -7,12 +7,12 @@
  *   a no-op with readings                           advances those that show less
  *   any other no-op, or a snapshot                  clears all
  * A leader answers no renewal while its own stopwatch for that lease runs. So each answered renewal
- * was sent before any stopwatch that still runs was started. Earlier versions skip a no-op's payload,
- * and their own no-ops have none.
+ * was sent before any stopwatch that still runs was started. The no-ops in a stored log of an
+ * earlier release may have no payload.
  *
  * Readings are the leader's times, cut to hold on each clock. They serve nodes that restart or get a snapshot.
- * Their no-op is a STOPWATCH_RENEWED with the top bit set in each word, so 0.3.0 finds no lease in
- * it. The first word is the leader's applied index. Pairs of an id and milliseconds follow. */
+ * Their no-op is a STOPWATCH_RENEWED with the top bit set in each word, which no id of a lease has.
+ * The first word is the leader's applied index. Pairs of an id and milliseconds follow. */
 #ifndef RAFTD_CORE_NODE_LEASES_STOPWATCHES_H
 #define RAFTD_CORE_NODE_LEASES_STOPWATCHES_H
 

@@ -341,8 +341,7 @@ static void review(struct node *n)
 }
 
 /* Does this member reach the other one at this address, and not at the one in the membership?
- * What it reported before its link went down may be outdated. A member of an earlier version
- * reports nothing and dials only the address in the membership, so that address has to stay. */
+ * What it reported before its link went down may be outdated. */
 static bool finds(const struct node *n, raft_id by, const struct raft_member *member,
                   const char *address)
 {

@@ -199,16 +199,6 @@ static bool is_stranded(const struct node *n, const struct mesh *told, raft_id i
            (!(peer && peer->up) || mesh_lacks(told, MESH_LASTING, id, n->config.raft.id));
 }
 
-/* It has answered a leader, and told no links: a release before 0.5.0. */
-static bool tells_nothing(const struct node *n, raft_id id)
-{
-    const struct node_peer *peer = known_find(n, id);
-    struct raft_peer_view view = {0};
-
-    (void)raft_peer_view(n->raft, id, &view);
-    return !link_reports_of(n, id).is_told && (view.contact || (peer && peer->answered));
-}
-
 /* The last report of a stranded member is old, so only its lasting losses count. */
 struct link_gain link_reports_gain(const struct node *n, raft_id voter)
 {
@@ -224,7 +214,7 @@ struct link_gain link_reports_gain(const struct node *n, raft_id voter)
             continue;
         }
         const bool is_lost = is_stranded(n, &told, id);
-        const bool is_linked = !tells_nothing(n, id) && !mesh_lacks(&told, MESH_NOW, voter, id) &&
+        const bool is_linked = !mesh_lacks(&told, MESH_NOW, voter, id) &&
                                !mesh_lacks(&told, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
         if (!is_lost && !is_linked) {
             return (struct link_gain){.loses_one = true};

@@ -7,7 +7,6 @@ enum {
      * timeouts. A lost one may follow a deposed leader for one. */
     REMOVED_TIMEOUTS = 12,
     LOST_TIMEOUTS = 2,
-    ONLY_CALL_MS = 600000, /* before 0.9.0, a lost member without a leader calls once per start */
 };
 
 bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone)
@@ -54,22 +53,10 @@ bool lost_note_call(struct node *n, raft_id id, const struct peer_refusal *ours)
     return row->has_leader;
 }
 
-/* Is its host a member again, under the same id or the same name? */
-static bool is_rebuilt(const struct node *n, raft_id id)
-{
-    const char *name = node_member_name(n, id);
-
-    return membership_find(raft_membership(n->raft), id) || (name[0] && node_member_named(n, name));
-}
-
 /* Does this row stand for a lost member that runs without a leader? */
 static bool is_running(const struct node *n, const struct lost_member *row)
 {
-    if (!row->is_lost || row->has_leader) {
-        return false;
-    }
-    return n->now < row->last + PEER_SLOW_CALL_MS ||
-           (row->caller.is_member && n->now < row->last + ONLY_CALL_MS && !is_rebuilt(n, row->id));
+    return row->is_lost && !row->has_leader && n->now < row->last + PEER_SLOW_CALL_MS;
 }
 
 /* ---- A lost member may call only some members. So each one has a finding, such as " 1 3" ---- */

@@ -421,7 +421,7 @@ int names_check_change(const struct node *n, const struct peer_change *change,
 }
 
 /* ---- Bytes: the number of rows, the rows, and a sum that includes format and cluster. Then the
- * same for the sites of those rows, which a release before 0.9.0 ignores ---- */
+ * same for the sites of those rows, which a stored file may lack ---- */
 
 enum { FORMAT = 1, ROW_BYTES_MAX = 4 + sizeof(struct uuid) + 8 + 8 + 1 + PEER_NAME_SIZE - 1 };
 enum { SITE_BYTES_MAX = 4 + 1 + PEER_NAME_SIZE - 1 };

@@ -177,7 +177,7 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
 
 /* ---- Two clusters: nodes that lost their data have formed a new one, or `recover` has ---- */
 
-/* Before 0.7.0, dials come once in an election timeout, which may differ there. */
+/* A conflict is still reported for this long after its last sign, which covers slow dials. */
 enum { GRACE_MS = 3000 };
 
 /* Of several nodes, the lowest id is named while it goes on, so that the report stays the same. */

@@ -49,7 +49,7 @@ static bool is_asked_for(const struct node *n, raft_id id)
     return false;
 }
 
-/* Does this voter have no membership after `m`? An earlier release does not tell. The hello of a
+/* Does this voter have no membership after `m`? The hello of a
  * silent voter may be out of date, even if its link is up. */
 static bool is_still_at(const struct node *n, const struct raft_member *voter,
                         const struct raft_membership *m)

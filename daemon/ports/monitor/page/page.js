@@ -429,7 +429,7 @@ const lockRank = lock => LOCK_STATES.findIndex(([flag]) => lock[flag]);
 const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
 const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
 
-// A lock may never have had a holder. After a downgrade, or behind a proxy, an earlier raftd may send no changes.
+// A lock may never have had a holder.
 function allLocks() {
   const unseen = lock => [{at_ms: overview.now_ms, held: !!lock.fence, cause: lock.fence ? "unseen" : ""}];
   return [...overview.locks ?? [], ...overview.free_locks ?? []]

@@ -500,7 +500,7 @@ static void a_removal_passes_the_contestants_of_its_member_and_keeps_them_out(vo
     (void)desk_answer(ask(NATIVE_DRAIN, (struct admin_request){.replaces = 2, .lease = 9}));
     assert_string_equal(line_text(), "13");
     assert_has(desk_answer(ask(NATIVE_ENTER, entry)), "\"drained\":true");
-    enter(5, 2, true, LONG_S); /* as through a member of 0.4.0 */
+    enter(5, 2, true, LONG_S); /* without the check for a drain */
     assert_refused(TO(2), -RD_ENO_TARGET, "is being removed");
     apply(revocation_of(9));
     (void)desk_answer(ask(NATIVE_ENTER, entry));

@@ -80,16 +80,6 @@ static void no_other_contestant_becomes_starting(void **state)
     }
 }
 
-/* 0.2.0 would list the mark. It calls itself 0.1.0 in its hello. */
-static void no_holder_becomes_starting_beside_0_2_0(void **state)
-{
-    open_line(state);
-    memcpy(known_find(desk.rig->nodes[desk.id], 3)->hello.version, "0.1.0", sizeof "0.1.0");
-    const uint64_t revision = state_revision(state_now());
-    hold(SAYS(1, .note_flags = NOTE_STARTS));
-    assert_int_equal(state_revision(state_now()), revision);
-}
-
 static void a_holder_that_stops_by_itself_is_not_asked(void **state)
 {
     const struct admin_request stops = SAYS(1, .note_flags = NOTE_STOPPING);
@@ -135,7 +125,7 @@ static void a_note_keeps_whole_and_printable_units(void **state)
 }
 
 /* Otherwise an upgrade would write each note again. */
-static void a_note_without_units_has_the_bytes_of_0_4_0(void **state)
+static void a_note_without_units_keeps_its_stored_bytes(void **state)
 {
     static const char bytes[] = "\2\0\0\0\3\0\0\0\4\0\0\0\0\0\0\0\1\0a\1w";
     const struct note note = {.lease = 1,
@@ -160,10 +150,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         desk_test(a_holder_is_starting_whenever_it_does_not_run),
         desk_test(no_other_contestant_becomes_starting),
-        desk_test(no_holder_becomes_starting_beside_0_2_0),
         desk_test(a_holder_that_stops_by_itself_is_not_asked),
         desk_test(a_note_keeps_whole_and_printable_units),
-        desk_test(a_note_without_units_has_the_bytes_of_0_4_0),
+        desk_test(a_note_without_units_keeps_its_stored_bytes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

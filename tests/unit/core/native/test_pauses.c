@@ -138,18 +138,13 @@ static void a_refusal_changes_nothing(void **state)
     refused(NATIVE_PAUSE, STOP, -RD_ENOT_FOUND, "there is no such lock");
     refused(NATIVE_RESUME, NOTHING, -RD_ENOT_FOUND, "there is no such lock");
     enter(1, 2, NOTE_AWARE);
-    refused(NATIVE_PAUSE, NOTHING, -RD_ENO_TARGET, "runs raftctl 0.4.0");
+    refused(NATIVE_PAUSE, NOTHING, -RD_ENO_TARGET, "is a client that cannot pause");
     enter(2, 3, 0);
     refused(NATIVE_PAUSE, STOP, -RD_ENO_TARGET, "a waiting contestant (lease 2, on ");
     (void)ask(NATIVE_REVOKE, SAYS(2, 0));
     (void)ask(NATIVE_UNLOCK, SAYS(1, 0));
     (void)ask(NATIVE_NOTE, SAYS(1, 0));
     refused(NATIVE_PAUSE, NOTHING, -RD_ENO_TARGET, "--stop");
-
-    char *version = known_find(desk.rig->nodes[desk.id], 3)->hello.version;
-    memcpy(version, "0.4.0", sizeof "0.4.0");
-    refused(NATIVE_PAUSE, STOP, -RD_ENO_TARGET, "runs raftd 0.4.0 or earlier");
-    memcpy(version, "0.10.0", sizeof "0.10.0");
     assert_has(ask(NATIVE_PAUSE, STOP), "\"settled\":true");
 }
 

@@ -147,20 +147,13 @@ void rig_close_link(struct rig *g, raft_id from, raft_id to)
     }
 }
 
-static void hello_get(const struct rig *g, raft_id of, struct peer_hello *out)
-{
-    node_hello_get(g->nodes[of], out);
-    out->protocol_max = g->protocol[of] ? g->protocol[of] : out->protocol_max;
-    out->found_count = out->protocol_max < PEER_PROTOCOL_ADDRESSES ? 0 : out->found_count;
-}
-
 /* The hello of `by` to `to`. A node that is no member gets less. */
 static enum node_relation hello_for(const struct rig *g, raft_id by, const struct peer_hello *to,
                                     struct peer_hello *out)
 {
     enum node_relation relation = node_hello_relation(g->nodes[by], to);
 
-    hello_get(g, by, out);
+    node_hello_get(g->nodes[by], out);
     if (relation != NODE_MEMBER) {
         out->cluster = (struct uuid){{0}};
         out->bindings_count = out->found_count = 0;
@@ -194,7 +187,7 @@ static bool accepts(struct rig *g, raft_id by, raft_id of, const struct peer_hel
 static bool hear(struct rig *g, raft_id from, raft_id to, struct peer_hello *answer)
 {
     struct peer_hello asked;
-    hello_get(g, from, &asked);
+    node_hello_get(g->nodes[from], &asked);
     asked.dialled = to;
     if (!accepts(g, to, from, &asked)) {
         return false;
@@ -465,7 +458,7 @@ static bool is_heard(const struct rig *g, raft_id from, raft_id to)
     if (g->dead[from]) {
         return true; /* its old link may still be up */
     }
-    hello_get(g, from, &hello);
+    node_hello_get(g->nodes[from], &hello);
     return node_hello_check(g->nodes[to], &hello, &refusal) == 0 &&
            node_hello_relation(g->nodes[to], &hello) != NODE_STRANGER;
 }

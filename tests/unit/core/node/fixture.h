@@ -44,8 +44,6 @@ struct rig {
     bool stopped[RIG_NODES_MAX + 1]; /* it gets no turns; its links stay up */
     bool dead[RIG_NODES_MAX + 1];    /* its process has ended: connections are refused */
     bool woken[RIG_NODES_MAX + 1];   /* it has input */
-    uint16_t protocol[RIG_NODES_MAX +
-                      1]; /* the highest protocol version that it offers; 0: the default */
     uint32_t timeout_ms[RIG_NODES_MAX +
                         1]; /* the election timeout after its next start; 0: the default */
     bool disk_held[RIG_NODES_MAX + 1];                   /* its batches are not completed */

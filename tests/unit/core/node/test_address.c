@@ -230,32 +230,6 @@ static void a_member_that_moved_is_removed(void **state)
     rig_done(&g);
 }
 
-/* It dials only the address in the membership, so an address that works for it has to stay. */
-static void a_member_of_an_earlier_version_delays_the_change(void **state)
-{
-    (void)state;
-    struct rig g;
-
-    forget();
-    rig_grow_at_level_1(&g, 3, 3);
-    g.reaches = reaches;
-    g.protocol[2] = PEER_PROTOCOL_ADDRESSES - 1;
-    rig_restart(&g, 2);
-    wall(2, "h3.private:7400");
-    restart_saying(&g, 3, "h3.private:7400");
-    rig_run(&g, 10000);
-    assert_listed(&g, 3, "h3:7400");
-    wall(1, "h3:7400"); /* for a moment */
-    g.links[1][3].up = false;
-    node_link_down(g.nodes[1], 3);
-    rig_run(&g, 3000);
-    assert_true(all_linked(&g));
-    walls_count--;
-    rig_run(&g, 10000);
-    assert_listed(&g, 3, "h3:7400");
-    rig_done(&g);
-}
-
 static void an_address_that_no_member_reaches_is_not_taken(void **state)
 {
     (void)state;
@@ -720,7 +694,6 @@ int main(void)
         cmocka_unit_test(an_address_is_new_when_the_last_member_reaches_it),
         cmocka_unit_test(a_member_that_went_down_reports_nothing),
         cmocka_unit_test(a_member_that_moved_is_removed),
-        cmocka_unit_test(a_member_of_an_earlier_version_delays_the_change),
         cmocka_unit_test(an_address_that_no_member_reaches_is_not_taken),
         cmocka_unit_test(a_member_without_a_working_address_is_dialled_rarely),
         cmocka_unit_test(a_host_name_is_not_replaced_by_a_number),

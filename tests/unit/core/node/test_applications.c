@@ -123,7 +123,7 @@ static void all_members_know_the_hosts(void **state)
     rig_run(g, 600);
     assert_true(node_member_host(g->nodes[3], 1).has_exec);
     assert_true(node_member_host(g->nodes[3], 2).is_drained);
-    rig_restart(g, 2); /* as an earlier release */
+    rig_restart(g, 2); /* it reports nothing until node_set_drained() */
     rig_run(g, 600);
     assert_false(node_member_host(g->nodes[1], 2).is_told);
 }
@@ -383,32 +383,6 @@ static void a_timed_job_runs_to_its_end_and_then_keeps_nothing(void **state)
     assert_leads(g, 3);
 }
 
-static bool tell_as_0_6_0(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
-{
-    struct peer_msg earlier = *msg;
-
-    if (msg->type != PEER_PROGRESS_ASK) {
-        return false;
-    }
-    earlier.progress_ask.row = NULL;
-    struct peer_host *host = &earlier.progress_ask.host;
-    *host = (struct peer_host){.is_told = true,
-                               .has_exec = host->has_exec,
-                               .applications[APPLICATION_OTHER] = host->has_exec};
-    (void)node_message(g->nodes[to], from, &earlier);
-    return true;
-}
-
-static void the_exec_of_an_earlier_release_may_be_a_timed_job(void **state)
-{
-    struct rig *g = with(state, "t--");
-
-    g->drop = tell_as_0_6_0;
-    set_hosts(g, "-tt");
-    go(g, 1, 0, APPLICATION_FINISHED);
-    assert_stays(g, 1);
-}
-
 static void a_named_leader_stays_until_an_application_has_come_and_gone(void **state)
 {
     struct rig *g = with(state, "e--");
@@ -632,7 +606,6 @@ int main(void)
         rig_test(the_priority_0_makes_no_claim_until_it_has_heard_each_voter),
         rig_test(a_timed_job_moves_nothing),
         rig_test(a_timed_job_runs_to_its_end_and_then_keeps_nothing),
-        rig_test(the_exec_of_an_earlier_release_may_be_a_timed_job),
         rig_test(a_named_leader_stays_until_an_application_has_come_and_gone),
         rig_test(a_transfer_to_the_leader_names_it),
         rig_test(a_former_leader_is_spared_from_the_first_commit_on),

@@ -660,37 +660,6 @@ static void a_former_leader_does_not_answer_for_the_membership(void **state)
     rig_done(&g);
 }
 
-static bool drop_change_replies(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
-{
-    (void)g, (void)from;
-    return to == 2 && msg->type == PEER_CHANGE_REPLY;
-}
-
-/* The leader that made the change is silent, and the next one cannot be asked. */
-static void a_change_may_be_done_if_the_next_leader_cannot_be_asked(void **state)
-{
-    (void)state;
-    struct rig g;
-    struct peer_change c = {.kind = PEER_CHANGE_ADDRESS, .id = 2, .address = "h2.new:7400"};
-    struct peer_change t = {.kind = PEER_CHANGE_TRANSFER, .id = 3};
-
-    rig_grow_at_level_1(&g, 3, 3);
-    g.protocol[3] = PEER_PROTOCOL_ADDRESSES - 1;
-    rig_restart(&g, 3);
-    rig_run(&g, 3000);
-    g.drop = drop_change_replies;
-    rig_change(&g, 2, 1, &c, 20000);
-    rig_run(&g, 300);
-    assert_string_equal(rig_member(&g, 1, 2)->address, c.address);
-    assert_code(rig_do(&g, 1, &t), 0);
-    const struct node_answer *a = rig_wait(&g, 1);
-    assert_code(a, -RD_EUNKNOWN_OUTCOME);
-    assert_says(a, "node 3 leads with an earlier version of raftd, which cannot change an address: "
-                   "the leader before it may have done it; raftctl members shows it");
-    assert_code(rig_do(&g, 2, &c), -RD_EINVALID); /* no other leader was asked for this one */
-    rig_done(&g);
-}
-
 static void no_refusal_rests_on_an_addition_that_may_be_undone(void **state)
 {
     (void)state;
@@ -761,7 +730,6 @@ int main(void)
         cmocka_unit_test(incomplete_changes_are_refused),
         cmocka_unit_test(open_changes_are_limited),
         cmocka_unit_test(a_former_leader_does_not_answer_for_the_membership),
-        cmocka_unit_test(a_change_may_be_done_if_the_next_leader_cannot_be_asked),
         cmocka_unit_test(no_refusal_rests_on_an_addition_that_may_be_undone),
         cmocka_unit_test(a_leader_that_advertises_nothing_adds_a_node),
     };

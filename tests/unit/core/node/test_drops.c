@@ -5,14 +5,9 @@
 
 typedef void absence_fn(struct rig *g, raft_id id);
 
-static void configure(raft_id id, struct node_config *c)
-{
-    (void)snprintf(c->version, sizeof c->version, "%s", id == 4 ? "0.8.0" : "0.9.0");
-}
-
 static void grow(struct rig *g, uint32_t voters)
 {
-    rig_grow_with(g, voters, voters, configure);
+    rig_grow(g, voters, voters);
     rig_run(g, 1000);
 }
 
@@ -129,7 +124,6 @@ static void clean_stops_do_not_count(void **state)
 
     grow(&g, 5);
     repeat(&g, stop, 3, 3);
-    repeat(&g, crash, 4, 3); /* that is how a stop of 0.8.0 looks */
     for (int i = 0; i < 3; i++) {
         hand_over(&g, 1);
         repeat(&g, stop, 1, 1);

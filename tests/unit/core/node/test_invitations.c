@@ -276,27 +276,6 @@ static void it_is_no_fault_and_no_voter(void **state)
     rig_done(&g);
 }
 
-static void earlier_release(raft_id id, struct node_config *c)
-{
-    memcpy(c->version, id == 3 ? "0.1.0" : "0.3.0", sizeof "0.1.0");
-}
-
-static void an_earlier_release_among_the_members_prevents_it(void **state)
-{
-    (void)state;
-    struct rig g;
-
-    rig_grow(&g, 4, 3);
-    g.configure = earlier_release;
-    rig_restart(&g, 3);
-    rig_run(&g, 1000);
-    const struct node_answer *a = invite(&g, 2, 4);
-    assert_code(a, -RD_EINVALID);
-    assert_says(a, "node 3 runs an earlier version");
-    assert_null(rig_member(&g, 1, 4));
-    rig_done(&g);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,7 +290,6 @@ int main(void)
         cmocka_unit_test(a_node_that_cannot_connect_back_says_so),
         cmocka_unit_test(a_node_that_reaches_no_member_names_an_address),
         cmocka_unit_test(it_is_no_fault_and_no_voter),
-        cmocka_unit_test(an_earlier_release_among_the_members_prevents_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

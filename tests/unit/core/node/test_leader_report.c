@@ -460,48 +460,6 @@ static void the_next_leader_knows_how_long_a_member_is_silent(void **state)
     rig_done(&g);
 }
 
-/* A leader of an earlier version reports only when a member last answered. */
-static void the_report_of_an_older_leader_is_enough(void **state)
-{
-    (void)state;
-    struct raft_view view;
-    struct rig g;
-
-    rig_init(&g, 3, 3);
-    raft_id leader = rig_leader(&g);
-    raft_id follower = other_than(leader);
-    raft_id frozen = third(leader, follower);
-    rig_run(&g, 100);
-    raft_view_get(node_raft(g.nodes[follower]), &view);
-    struct peer_progress *p = mem_zalloc(sizeof *p);
-    struct peer_msg msg = {.type = PEER_PROGRESS, .progress = p};
-    uint64_t seq = 0;
-    ask(&g, follower, 1, 500);
-    assert_int_equal(questions(&g, follower, &seq), 1);
-    *p = (struct peer_progress){.seq = seq, .term = view.term, .last = 12, .members_count = 3};
-    for (uint32_t i = 0; i < 3; i++) {
-        p->members[i].id = i + 1;
-        p->members[i].contact_ms = i + 1 == frozen ? 5000 : 0;
-    }
-    node_message(g.nodes[follower], leader, &msg);
-    struct node_health h = health_of(&g, follower);
-    assert_int_equal(h.by, leader);
-    assert_int_equal(h.tally.reachable, 2);
-    assert_false(row_of(&h, frozen).answers);
-    assert_int_equal(row_of(&h, frozen).disk, PEER_DISK_UNKNOWN);
-
-    rig_run(&g, 20000); /* its own silence is not counted from its start */
-    msg.progress = p = mem_zalloc(sizeof *p);
-    msg.type = PEER_PROGRESS;
-    *p = (struct peer_progress){.seq = seq, .term = view.term, .last = 12, .members_count = 1};
-    p->members[0].id = follower;
-    p->members[0].contact_ms = UINT64_MAX;
-    node_message(g.nodes[follower], leader, &msg);
-    h = health_of(&g, follower);
-    assert_in_range(row_of(&h, follower).silent_ms, 1, 1000);
-    rig_done(&g);
-}
-
 static void every_node_knows_the_disks(void **state)
 {
     (void)state;
@@ -600,7 +558,6 @@ int main(void)
         cmocka_unit_test(a_new_leader_uses_its_earlier_knowledge),
         cmocka_unit_test(a_leader_has_a_quorum_in_the_turn_of_its_election),
         cmocka_unit_test(the_next_leader_knows_how_long_a_member_is_silent),
-        cmocka_unit_test(the_report_of_an_older_leader_is_enough),
         cmocka_unit_test(every_node_knows_the_disks),
         cmocka_unit_test(an_answer_to_an_earlier_process_is_not_fresh),
     };

@@ -180,7 +180,6 @@ static void without_a_leader_they_are_listed_while_they_run(void **state)
     rig_done(&g);
 }
 
-/* As a release before 0.9.0 does, which is silent after the refusal. */
 static void call_once(struct rig *g, uint64_t process)
 {
     node_refused(g->nodes[4], 1,
@@ -188,7 +187,7 @@ static void call_once(struct rig *g, uint64_t process)
                      .code = -RD_EREMOVED, .is_lost = true, .caller = {true, true, process}});
 }
 
-static void one_call_for_each_start_shows_no_leader_and_is_remembered(void **state)
+static void one_call_for_each_start_shows_no_leader(void **state)
 {
     (void)state;
     struct rig g;
@@ -198,9 +197,8 @@ static void one_call_for_each_start_shows_no_leader_and_is_remembered(void **sta
         call_once(&g, process);
         assert_reporting(&g, 0, 1000);
     }
-    rig_run(&g, 20000);
     assert_int_equal(lost_count(&g), 1);
-    rig_run(&g, 580000);
+    rig_run(&g, 20000);
     assert_int_equal(lost_count(&g), 0);
     rig_done(&g);
 }
@@ -234,7 +232,7 @@ int main(void)
         cmocka_unit_test(the_old_side_keeps_its_writes_and_outlasts_an_election),
         cmocka_unit_test(the_old_leader_does_not_hand_over_to_a_member_of_both_sides),
         cmocka_unit_test(without_a_leader_they_are_listed_while_they_run),
-        cmocka_unit_test(one_call_for_each_start_shows_no_leader_and_is_remembered),
+        cmocka_unit_test(one_call_for_each_start_shows_no_leader),
         cmocka_unit_test(a_member_that_is_slow_to_learn_of_its_removal_is_no_cluster),
     };
 

@@ -351,29 +351,6 @@ static void a_leader_does_not_give_way_to_a_low_disk(void **state)
     assert_stays(g, 1);
 }
 
-static raft_id earlier_release;
-
-static bool drop_links(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
-{
-    (void)g;
-    (void)to;
-    return from == earlier_release && msg->type == PEER_PROGRESS_ASK;
-}
-
-static void a_leader_stays_if_a_member_tells_no_links(void **state)
-{
-    struct rig *g = meshed(state, 3, 3);
-
-    g->drop = drop_links;
-    for (earlier_release = 2; earlier_release <= 3; earlier_release++) {
-        memset(is_blocked, 0, sizeof is_blocked);
-        rig_run(g, SLACK_MS);
-        link_reports_take(g->nodes[1], earlier_release, &(struct peer_links){0});
-        cut(g, 1, 3);
-        assert_stays(g, 1);
-    }
-}
-
 static void start_exec(struct rig *g, raft_id id)
 {
     node_set_drained(g->nodes[id], false);
@@ -481,7 +458,6 @@ int main(void)
         rig_test(a_leader_stays_for_a_member_that_is_down),
         rig_test(a_leader_stays_if_each_voter_lacks_another_member),
         rig_test(a_leader_does_not_give_way_to_a_low_disk),
-        rig_test(a_leader_stays_if_a_member_tells_no_links),
         rig_test(an_exec_is_no_reason_for_a_leader_without_a_majority),
         rig_test(the_application_counts_before_a_stranded_member),
         rig_test(nor_does_it_go_to_a_host_on_which_that_fails),

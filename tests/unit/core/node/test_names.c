@@ -96,7 +96,7 @@ static void corrupt_sites_do_not_cost_the_names(void **state)
     node_save_names(g.nodes[1], &names_only);
     set_site(&g, 2, "west");
     node_save_names(g.nodes[1], &saved);
-    assert_memory_equal(saved.data, names_only.data, names_only.size); /* which 0.8.0 reads */
+    assert_memory_equal(saved.data, names_only.data, names_only.size);
     rig_restart(&g, 1);
     for (size_t i = names_only.size; i < saved.size; i++) {
         assert_true(node_restore_names(g.nodes[1], saved.data, i));

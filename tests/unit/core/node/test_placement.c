@@ -6,7 +6,7 @@
  *                                or with `exits` it ends with 0, and its unit restarts it after 1 s or
  *                                after restart=MS. check=MS: it passes its check after so much work
  *   stop, fail, finish NODES NAME [root]
- *   drain, undrain, kill, restart, freeze, thaw, old NODES   `old` tells only counts, as 0.7.0 does
+ *   drain, undrain, kill, restart, freeze, thaw NODES
  *   expect NODES [NAME,...]      [cluster] applications
  *   step-down NODE, transfer NODE
  *   priority NODES NUMBER
@@ -35,7 +35,7 @@ struct copy {
 static struct rig g;
 static struct story {
     struct copy copies[COPIES_MAX];
-    uint32_t count, old, claims;
+    uint32_t count, claims;
     raft_term term;
     raft_id leader;
     uint32_t motive;
@@ -51,19 +51,12 @@ static void say(const char *text)
 
 static bool listen(struct rig *rig, raft_id from, raft_id to, const struct peer_msg *msg)
 {
-    struct peer_msg earlier = *msg;
-
+    (void)rig, (void)from, (void)to;
     if (msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW) {
         s.motive = msg->raft.motive;
     }
     s.has_voted |= msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_VOTE_REPLY;
-    if (msg->type != PEER_PROGRESS_ASK || !(s.old >> from & 1)) {
-        return false;
-    }
-    earlier.progress_ask.row = NULL;
-    earlier.progress_ask.host.priority = 0;
-    rig->woken[to] = true;
-    return node_message(rig->nodes[to], from, &earlier);
+    return false;
 }
 
 static void act(struct copy *c)
@@ -155,7 +148,7 @@ static void say_verdicts(void)
         "-",         "lacks",        "suspect",    "no-rights",    "learner",
         "silent",    "unable",       "drained",    "transfer",     "removal",
         "low-space", "stepped-down", "unheard",    "maintained",   "maintenance",
-        "earlier",   "fewer-links",  "has-failed", "failed-again", "repeats-job",
+        "unused",    "fewer-links",  "has-failed", "failed-again", "repeats-job",
         "unknown",   "no-better",    "paced",      "pauses",       "waits",
         "preferred", "try",          "better"};
     raft_id via = 1;
@@ -241,8 +234,6 @@ static void run_on(raft_id id, const char *name, const char *line)
         g.stopped[id] = has(line, "freeze");
     } else if (has(line, "priority")) {
         node_set_priority(g.nodes[id], (uint32_t)strtoul(name, NULL, 10));
-    } else if (has(line, "old")) {
-        s.old |= 1U << id;
     } else if (has(line, "expect")) {
         struct application_list list = {.is_set = true};
 

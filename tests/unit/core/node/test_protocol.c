@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/releases.h"
+
 static struct peer_hello offering(uint16_t min, uint16_t max)
 {
     return (struct peer_hello){.protocol_min = min, .protocol_max = max};
@@ -44,10 +46,37 @@ static void a_refusal_names_both_versions(void **state)
     (void)snprintf(hello.version, sizeof hello.version, "9.9");
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &refusal), -RD_EINVALID);
     assert_string_equal(refusal.why,
-                        "node 2 (raftd 9.9) speaks protocol 6 to 7, node 1 (raftd test) 2 to 5: "
-                        "upgrade the older one, a release at a time");
+                        "node 2 (raftd 9.9) speaks protocol 6 to 7, node 1 (raftd test) 5 to 5: "
+                        "upgrade the older one (see upgrading.md)");
     hello.protocol_min = PEER_PROTOCOL_MAX;
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &refusal), 0);
+    rig_done(&g);
+}
+
+/* 0.8.0 speaks the same protocol, and 0.10.0 would sort before 0.9.0 as text. */
+static void a_member_before_the_previous_release_is_refused(void **state)
+{
+    static const struct {
+        const char *version;
+        int code;
+    } cases[] = {{RELEASE_PREVIOUS, 0}, {RAFTD_VERSION, 0},      {"0.100.0", 0},
+                 {"1.0.0", 0},          {"0.1.0", -RD_EINVALID}, {"0.8.0", -RD_EINVALID}};
+    struct peer_hello hello;
+    struct peer_refusal refusal;
+    struct rig g;
+
+    (void)state;
+    rig_init(&g, 3, 3);
+    (void)rig_leader(&g);
+    node_hello_get(g.nodes[2], &hello);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        (void)snprintf(hello.version, sizeof hello.version, "%s", cases[i].version);
+        assert_int_equal(node_hello_check(g.nodes[1], &hello, &refusal), cases[i].code);
+    }
+    assert_string_equal(refusal.why,
+                        "node 2 runs raftd 0.8.0, but raftd test on node 1 needs " RELEASE_PREVIOUS
+                        " or later: stop all members, upgrade them, and start them again (see "
+                        "upgrading.md)");
     rig_done(&g);
 }
 
@@ -77,6 +106,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_highest_that_both_speak),
         cmocka_unit_test(a_refusal_names_both_versions),
+        cmocka_unit_test(a_member_before_the_previous_release_is_refused),
         cmocka_unit_test(hellos_of_strangers_do_not_displace_those_of_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -331,8 +331,7 @@ static void an_earlier_data_directory_replaces_no_addition(void **state)
     rig_done(&g);
 }
 
-/* The hello of a node 4 that a leader added after all that node 2 knows. Release 0.4.0 sends no
- * more than this. */
+/* The hello of a node 4 that a leader added after all that node 2 knows. */
 static struct peer_hello added_again(const struct rig *g)
 {
     struct peer_hello hello = outsider(g, REMOVED);
@@ -446,7 +445,7 @@ static void a_majority_without_a_later_change_refutes_an_addition(void **state)
     (void)state;
     assert_false(is_heard_beside(AS_IT_IS));
     assert_true(is_heard_beside(1000));
-    assert_true(is_heard_beside(0)); /* an earlier release */
+    assert_true(is_heard_beside(0)); /* the voter has no membership */
 }
 
 static void an_outsider_cannot_report_a_removal(void **state)

@@ -376,7 +376,6 @@ static void a_quiet_range_outlasts_crashes(void **unused)
     expect("", last + 1, "compacted");
 }
 
-/* An earlier raftd leaves the summary as it is, and goes on writing. */
 static void an_outdated_or_damaged_summary_is_not_used(void **unused)
 {
     (void)unused;

@@ -260,7 +260,7 @@ static void a_transaction_examines_100000_keys(void **unused)
     assert_too_large(apply(op_put("b", "")), 100000);
 }
 
-/* An entry counts the whole span all the same, because raftd 0.2.0 does. */
+/* An entry counts the whole span all the same, because stored logs were applied that way. */
 static void a_read_examines_only_what_it_may_return(void **unused)
 {
     static const struct state_op ranges[] = {

@@ -185,7 +185,6 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
         .hint = sample_number(p),
         .reject = prng_chance(p, 500000),
         .transfer = prng_chance(p, 500000),
-        .early = prng_chance(p, 500000),
     };
     if (type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT ||
         type == RAFT_MSG_VOTE_REPLY) {
@@ -255,7 +254,6 @@ static void sample_forward_reply(struct prng *p, struct peer_forward_reply *out)
         .disk_low = prng_chance(p, 500000),
         .free_bytes = sample_number(p),
         .reserve_bytes = sample_number(p),
-        .lacking = sample_lacking(p),
     };
 }
 
@@ -494,7 +492,6 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->motive, b->motive);
     assert_int_equal(a->subject, b->subject);
     assert_int_equal(a->moves, b->moves);
-    assert_int_equal(a->early, b->early);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
     assert_blob_equal(a->data, b->data);
@@ -608,8 +605,6 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_int_equal(a->forward_reply.disk_low, b->forward_reply.disk_low);
         assert_int_equal(a->forward_reply.free_bytes, b->forward_reply.free_bytes);
         assert_int_equal(a->forward_reply.reserve_bytes, b->forward_reply.reserve_bytes);
-        assert_memory_equal(&a->forward_reply.lacking, &b->forward_reply.lacking,
-                            sizeof(struct peer_lacking));
         return;
     case PEER_REFUSAL:
         assert_int_equal(a->refusal->code, b->refusal->code);

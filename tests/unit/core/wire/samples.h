@@ -23,7 +23,6 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out);
 /* The same. The type goes through all of them as `round` counts up. */
 void sample_any(struct prng *p, int round, struct peer_msg *out);
 enum { SAMPLE_TYPES = PEER_LEASES };
-struct peer_lacking sample_lacking(struct prng *p);
 struct peer_leases *sample_leases(struct prng *p);
 struct peer_host sample_host(struct prng *p);
 struct blob *sample_row(struct prng *p, uint32_t cells_max); /* may be NULL */

@@ -46,13 +46,3 @@ void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *
         assert_int_equal(a->items[i].remaining_ms, b->items[i].remaining_ms);
     }
 }
-
-struct peer_lacking sample_lacking(struct prng *p)
-{
-    struct peer_lacking lacking = {.count = (uint32_t)prng_range(p, 0, PEER_LACKING_MAX + 1)};
-
-    for (uint32_t i = 0; i < lacking.count; i++) {
-        lacking.ids[i] = (raft_id)sample_number(p) | 1U;
-    }
-    return lacking;
-}

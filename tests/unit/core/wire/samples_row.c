@@ -14,9 +14,7 @@ struct peer_host sample_host(struct prng *p)
 
     host.is_drained = host.is_told && prng_chance(p, 500000);
     host.has_exec = host.is_told && prng_chance(p, 500000);
-    host.is_counted = host.is_told && prng_chance(p, 500000);
-    host.applications[APPLICATION_OTHER] = host.has_exec;
-    if (host.is_counted) {
+    if (host.is_told) {
         for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
             host.applications[rank] = (uint32_t)sample_number(p);
         }

@@ -103,28 +103,12 @@ static void test_encode_asserts_the_items(void **arg)
     peer_msg_done(&msg);
 }
 
-static void test_lacking(void **arg)
-{
-    struct peer_msg out;
-    struct peer_msg msg = {.type = PEER_FORWARD_REPLY,
-                           .forward_reply = {.seq = 1, .lacking = {2, {3, 300}}}};
-
-    (void)arg;
-    assert_golden(&msg, "0d000000 01 00 0900 2207 1001 7203 03 ac02");
-    assert_int_equal(sample_decode_hex("220c 1001 7208 0102030405060708", &out), 0);
-    assert_int_equal(out.forward_reply.lacking.ids[7], 8);
-    assert_int_equal(sample_decode_hex("220d 1001 7209 010203040506070809", &out), -RD_EPROTOCOL);
-    msg.forward_reply.lacking.count = 9;
-    assert_true(sample_encode_fails(&msg));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_golden_leases),
         cmocka_unit_test(test_leases_fields),
         cmocka_unit_test(test_encode_asserts_the_items),
-        cmocka_unit_test(test_lacking),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
