@@ -96,7 +96,6 @@ static void dump_help(const struct option *o, FILE *out)
     (void)fprintf(out, "\n");
 }
 
-/* A line of its own: a comment after the value would change cluster_name_sent. */
 static void dump_origin(const struct option *o, const struct config_origin *origin,
                         const char *path, FILE *out)
 {

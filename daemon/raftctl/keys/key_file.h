@@ -6,7 +6,7 @@
 #include "raftctl/keys/key_list.h"
 
 struct quota {
-    uint64_t max, used; /* an older raftd does not report them: UINT64_MAX and 0 */
+    uint64_t max, used; /* in bytes */
 };
 
 /* 0, or a negative code and the error. */

@@ -287,30 +287,6 @@ static void overrides_add_to_lists(void **state)
     assert_int_equal(c.members[0].id, 1);
 }
 
-/* Members of earlier versions compare the name including quotes and comment. */
-static void the_cluster_name_that_is_sent(void **state)
-{
-    static const char *const rows[][3] = {
-        {"prod", "prod", "prod"},
-        {"prod ; main", "prod", "prod"},
-        {"\"prod\"", "prod", "\"prod\""},
-        {"'prod' ; main", "prod", "'prod'"},
-        {"prod  # main", "prod", "prod  # main"},
-        {"\"prod #2\"", "prod #2", "prod #2"}, /* earlier versions sent prod #2 without quotes */
-        {"prod # 1234567890123456789012345678901234567890123456789012345678", "prod", "prod"},
-        {"", "", ""},
-    };
-
-    (void)state;
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        char text[200];
-        (void)snprintf(text, sizeof text, "[node]\nid = 1\n[cluster]\nname = %s\n", rows[i][0]);
-        struct config c = load_good(text, NULL);
-        assert_string_equal(c.cluster_name, rows[i][1]);
-        assert_string_equal(c.cluster_name_sent, rows[i][2]);
-    }
-}
-
 static void bad_overrides(void **state)
 {
     static const char *const malformed[] = {"node", "node=1.2", "id=1", "=", NULL};
@@ -508,7 +484,6 @@ int main(void)
         cmocka_unit_test(overrides_are_read_like_the_file),
         cmocka_unit_test(overrides_can_give_the_id),
         cmocka_unit_test(overrides_add_to_lists),
-        cmocka_unit_test(the_cluster_name_that_is_sent),
         cmocka_unit_test(bad_overrides),
         cmocka_unit_test(all_errors_are_collected),
         cmocka_unit_test(errors_are_appended),

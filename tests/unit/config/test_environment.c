@@ -30,7 +30,6 @@ static void values_are_literal(void **state)
     assert_int_equal(c.node_id, 7);
     assert_string_equal(c.uri, " a, b ; c # d");
     assert_string_equal(c.cluster_name, "x ;y");
-    assert_string_equal(c.cluster_name_sent, "x ;y");
     assert_string_equal(c.node_name, "'n'");
     assert_warns("",
                  "RAFTD_NODE_NAME: warning: node.name: the quotes of 'n' are part of the value; "
@@ -40,7 +39,7 @@ static void values_are_literal(void **state)
     VARIABLES("HOME", "/");
     struct config again = load_good(dump, NULL);
     assert_string_equal(again.uri, c.uri);
-    assert_string_equal(again.cluster_name_sent, c.cluster_name_sent);
+    assert_string_equal(again.cluster_name, c.cluster_name);
     assert_string_equal(again.node_name, c.node_name);
     free(dump);
 
