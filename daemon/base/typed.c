@@ -6,13 +6,20 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "base/minmax.h"
+#include "base/text.h"
+
+#define NO_BREAK_SPACE "\xc2\xa0"
+#define LEFT_CURLY_QUOTE "\xe2\x80\x9c"
 
 struct quotes {
     const char *open, *close;
 };
 
-/* Word processors and web pages replace the first two by the others. */
+/* The scanner recognizes curly quotes and no-break spaces so that typed_check() can refuse them
+ * exactly where they act as syntax. typed_same() needs them too, because a member of 0.9.0 may send
+ * them around the cluster's name. */
 static const struct quotes quotes_table[] = {
     {"\"", "\""},
     {"'", "'"},
@@ -27,7 +34,7 @@ size_t typed_blank(const char *text)
     if (*text == ' ' || *text == '\t' || *text == '\r') {
         return 1;
     }
-    return strncmp(text, "\xc2\xa0", 2) == 0 ? 2 : 0; /* U+00A0, as in text from a web page */
+    return strncmp(text, NO_BREAK_SPACE, 2) == 0 ? 2 : 0;
 }
 
 const char *typed_skip_blanks(const char *text)
@@ -145,7 +152,7 @@ static bool is_end(const char *rest, unsigned how)
     return *text == 0 || (is_mark(*text) && (text > rest || begins_comment(text, how)));
 }
 
-/* `text` must not begin with a blank. */
+/* A blank at the beginning of `text` becomes part of the value. */
 static struct reading read_text(const char *text, unsigned how)
 {
     const struct quotes *q = quotes_at(text);
@@ -158,16 +165,60 @@ static struct reading read_text(const char *text, unsigned how)
     return read_bare(text, how);
 }
 
+/* ---- Look-alikes ---- */
+
+/* Returns whether the text has another value if the characters that begin with this byte are
+ * ordinary ones. */
+static bool depends_on(const char *text, unsigned how, char first_byte)
+{
+    char *masked = mem_strdup(text);
+
+    for (char *at = masked; (at = strchr(at, first_byte));) {
+        *at = '?';
+    }
+    const struct reading with = read_text(typed_skip_blanks(text), how);
+    const struct reading without = read_text(typed_skip_blanks(masked), how);
+    const bool differs = with.value - text != without.value - masked || with.size != without.size;
+    mem_free(masked);
+    return differs;
+}
+
+const char *typed_check(const char *text, unsigned how)
+{
+    static const char *const kinds[] = {NO_BREAK_SPACE, LEFT_CURLY_QUOTE};
+
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (depends_on(text, how, kinds[i][0])) {
+            return text_lookalike_at(kinds[i])->error;
+        }
+    }
+    text = typed_skip_blanks(text);
+    const struct reading r = read_text(text, how);
+    const bool is_bare_word = !(how & TYPED_TEXT) && r.value == text;
+    return is_bare_word ? text_find_invisible(r.value, r.size) : NULL;
+}
+
 /* ---- Doubts ---- */
+
+/* Returns the straight quotes that can enclose the value, or NULL if both kinds would end early. */
+static const struct quotes *quotes_for(const char *value)
+{
+    const struct quotes *doubles = &quotes_table[0], *singles = &quotes_table[1];
+
+    if (strchr(value, '"') && !find_close(value, singles, false)) {
+        return singles;
+    }
+    return find_close(value, doubles, false) ? NULL : doubles;
+}
 
 static void put_quoted(const char *value, size_t size, struct buf *out)
 {
-    const struct quotes *q = quotes_table;
+    struct buf copy = BUF_INIT;
 
-    while (q->open && memmem(value, size, q->close, strlen(q->close))) {
-        q++;
-    }
-    buf_printf(out, "%s%.*s%s", q->open ? q->open : "", (int)size, value, q->open ? q->close : "");
+    buf_put(&copy, value, size);
+    const struct quotes *q = quotes_for(buf_str(&copy));
+    buf_printf(out, "%s%s%s", q ? q->open : "\"", buf_str(&copy), q ? q->close : "\"");
+    buf_done(&copy);
 }
 
 static void doubt_reading(const char *text, unsigned how, const struct reading *r,
@@ -247,11 +298,10 @@ static bool is_in_use(char *text, const struct reading *r)
 
 static void doubt_path(const char *text, const struct reading *r, struct buf *doubt)
 {
-    buf_printf(
-        doubt,
-        "\"%.300s\" exists and is used, quotes and comment included, as in earlier versions; "
-        "stop raftd, rename it to \"%.*s\" and start raftd again",
-        text, (int)min_u64(r->size, 300), r->value);
+    buf_printf(doubt,
+               "\"%.300s\" exists and is used, quotes and comment included; "
+               "stop raftd, rename it to \"%.*s\" and start raftd again",
+               text, (int)min_u64(r->size, 300), r->value);
 }
 
 /* ---- Reading and writing ---- */
@@ -282,8 +332,9 @@ void typed_write(const char *value, struct buf *out)
 {
     const struct reading r = read_text(value, TYPED_TEXT);
     const bool reads_as_itself = !typed_blank(value) && r.value == value && r.size == strlen(value);
+    const bool has_lookalike = typed_check(value, TYPED_TEXT) || text_find_invisible(value, r.size);
 
-    if (reads_as_itself) {
+    if (reads_as_itself && !(has_lookalike && quotes_for(value))) {
         buf_put_str(out, value);
     } else {
         put_quoted(value, strlen(value), out);

@@ -1,15 +1,14 @@
 /* typed.h - reads values that people typed: in raftd.conf, after -o, and as options of raftctl.
  *
- * Blanks around the value are removed, no-break spaces included, and so is one pair of quotes
- * around the whole value.
+ * Blanks around the value are removed, and so is one pair of quotes around the whole value.
  *
  * A '#' or ';' after a blank begins a comment. In a text (TYPED_TEXT) it belongs to the value
  *   - between quotes or brackets: "password='x # y'"
  *   - if it is a '#' and a word follows directly: "node #1". In options of raftctl the same is
  *     true for ';'.
  *
- * No value is refused. If the user may have meant something else, the caller gets a sentence
- * about it (`doubt`) to report.
+ * If the user may have meant something else, the caller gets a sentence about it (`doubt`) to report.
+ * The only error is a look-alike (text.h) in place of a blank or a quote, which typed_check() finds.
  *
  * Threads: any. Ownership: the value points into the text. */
 #ifndef RAFTD_BASE_TYPED_H
@@ -25,13 +24,16 @@
 enum {
     TYPED_WORD = 0, /* a number, an address, a choice */
     TYPED_TEXT = 1, /* may contain blanks, quotes, '#' and ';' */
-    /* With TYPED_TEXT. If the whole text names a file, or a directory that is not empty, it is
-     * the value: earlier versions made directories whose names include the comment or the
-     * quotes. */
+    /* With TYPED_TEXT. If the whole text, with its quotes or comment, names a file or a directory
+     * that is not empty, it is the value, because that directory may hold a node's data. */
     TYPED_PATH = 2,
     TYPED_ARGUMENT = 4, /* an option of raftctl, where " ;x" is not a comment */
     TYPED_SECRET = 8,   /* it may contain a password, so no doubt repeats it */
 };
+
+/* Returns the cause and the remedy if the text has a curly quote or a no-break space where a quote
+ * or a blank would be syntax. Otherwise returns NULL. Between straight quotes, both are data. */
+const char *typed_check(const char *text, unsigned how);
 
 /* Changes `text` and returns the value. Appends a doubt for the user to `doubt`, which may be
  * NULL. Usually there is none. */

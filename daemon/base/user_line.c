@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/text.h"
 #include "base/typed.h"
 
 #define HASH_TAG "sha256:"
@@ -23,8 +24,26 @@ static bool is_word(const char *text, size_t size_max)
     return strlen(text) <= size_max && !begins_comment(text) && *text != '"' && *text != '\'';
 }
 
+/* A word that begins with a curly quote was meant to be quoted, and a no-break space was meant to
+ * end the word. Returns NULL or the error. */
+static const char *check_lookalikes(const char *word)
+{
+    const struct text_lookalike *first = text_lookalike_at(word);
+
+    return first && !first->is_invisible
+               ? "a word begins with a curly quote or an en dash; write the name and the prefix "
+                 "without quotes"
+               : text_find_invisible(word, strlen(word));
+}
+
 const char *user_line_init(struct user *out, const char *name, const char *prefix)
 {
+    const char *lookalike =
+        check_lookalikes(name) ? check_lookalikes(name) : check_lookalikes(prefix);
+
+    if (lookalike) {
+        return lookalike;
+    }
     if (!*name || !is_word(name, USER_NAME_MAX) || strchr(name, ':')) {
         return "the name is not valid; write 1 to 64 bytes without blanks and colons that do not "
                "begin with a quote, # or ;";
@@ -64,11 +83,14 @@ const char *user_line_read(char *line, struct user *out)
 
     memset(out, 0, sizeof *out);
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        const char *word = strtok_r(i ? NULL : line, " \t\r\n", &rest);
+        const char *word = strtok_r(i ? NULL : line, " \t", &rest);
 
         /* To take the prefix "#a" for a comment would give the user all keys. */
         if (!word || (begins_comment(word) && (i != 2 || !word[1]))) {
             break;
+        }
+        if (check_lookalikes(word)) {
+            return check_lookalikes(word);
         }
         words[i] = word;
     }

@@ -16,7 +16,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/minmax.h"
-#include "base/typed.h"
+#include "base/text.h"
 #include "config/load.h"
 
 enum {
@@ -25,15 +25,13 @@ enum {
     KEY_BYTES_MAX = 100,   /* that inih gets; no known key is that long */
 };
 
-#define SPACES " \t\n\v\f\r"
+#define BLANKS " \t"
+#define SPACES " \t\v\f"
 
 struct reader {
     struct load *load;
-    const char *at; /* the rest of the file */
-    size_t left;
-    char end_of_line; /* '\n', or '\r' in a file without '\n', as old Macs wrote them */
-    int line;
-    char text[LINE_BYTES_MAX + 1]; /* of that line */
+    struct text_reader lines;
+    char text[LINE_BYTES_MAX + 1]; /* of the current line */
     const char *value;             /* in `text` */
     char section[64];
     bool skip; /* the section is unknown or malformed: one error is enough */
@@ -41,19 +39,19 @@ struct reader {
 
 static struct place here(const struct reader *r)
 {
-    return (struct place){.line = r->line};
+    return (struct place){.line = (int)r->lines.number};
 }
 
 static bool is_blank_or_comment(const char *text)
 {
-    text = typed_skip_blanks(text);
+    text += strspn(text, BLANKS);
     return *text == 0 || *text == ';' || *text == '#';
 }
 
 /* `text` begins with '['. */
 static void enter_section(struct reader *r, const char *text)
 {
-    const char *name = typed_skip_blanks(text + 1);
+    const char *name = text + 1 + strspn(text + 1, BLANKS);
     size_t size = strcspn(name, "]");
 
     r->skip = true;
@@ -64,7 +62,7 @@ static void enter_section(struct reader *r, const char *text)
                    text);
         return;
     }
-    while (size && typed_blank(name + size - 1)) {
+    while (size && strchr(BLANKS, name[size - 1])) {
         size--;
     }
     (void)snprintf(r->section, sizeof r->section, "%.*s", (int)size, name);
@@ -77,7 +75,7 @@ static void enter_section(struct reader *r, const char *text)
     } else if (option_is_section(r->section)) {
         r->skip = false;
         if (option_is_named("node", r->section) && r->load->node_line == 0) {
-            r->load->node_line = r->line;
+            r->load->node_line = here(r).line;
         }
     } else {
         struct buf hint = BUF_INIT;
@@ -87,24 +85,17 @@ static void enter_section(struct reader *r, const char *text)
     }
 }
 
-/* Removes the indentation, and turns no-break spaces around the key into blanks. */
-static void mend_key(char *text)
-{
-    size_t size = strcspn(text, "=:");
-
-    for (size_t i = 0; i < size; i++) {
-        if (typed_blank(text + i) == 2) {
-            text[i] = text[i + 1] = ' ';
-        }
-    }
-    const char *start = typed_skip_blanks(text);
-    memmove(text, start, strlen(start) + 1);
-}
-
 /* Does this line set a key of a known section? Reports an error if it is malformed. */
 static bool accept_line(struct reader *r, const char *text)
 {
     if (is_blank_or_comment(text)) {
+        return false;
+    }
+    const size_t key_size = strcspn(text, "=:;#");
+    const char *lookalike = text_find_lookalike(text, key_size);
+    if (lookalike) {
+        load_error(r->load, here(r), "%s", lookalike);
+        r->skip |= memchr(text, '[', key_size) != NULL;
         return false;
     }
     if (*text == '[') {
@@ -119,32 +110,12 @@ static bool accept_line(struct reader *r, const char *text)
         r->skip = true;
         return false;
     }
-    size_t key_size = strcspn(text, "=:;#");
     if ((text[key_size] != '=' && text[key_size] != ':') || key_size == 0) {
         const char *advice = r->load->keys ? r->load->keys->advise(text) : NULL;
 
         load_error(r->load, here(r), "expected \"key = value\", found \"%.60s\"%s%s", text,
                    advice ? "; " : "", advice ? advice : "");
         return false;
-    }
-    return true;
-}
-
-/* The next line without its end, or false at the end of the file. */
-static bool next_line(struct reader *r, const char **line, size_t *size)
-{
-    if (r->left == 0) {
-        return false;
-    }
-    const char *end = memchr(r->at, r->end_of_line, r->left);
-
-    *line = r->at;
-    *size = end ? (size_t)(end - r->at) : r->left;
-    r->left -= *size + (end ? 1 : 0);
-    r->at = end ? end + 1 : r->at + *size;
-    r->line++;
-    if (*size && (*line)[*size - 1] == '\r') {
-        (*size)--;
     }
     return true;
 }
@@ -170,26 +141,20 @@ static void split_pair(struct reader *r, char *out, size_t out_size)
 static char *read_line(char *text, int text_size, void *arg)
 {
     struct reader *r = arg;
-    const char *line;
-    size_t size;
+    struct text_line line;
 
     rd_assert(text_size > 3);
     text[0] = 0;
-    if (!next_line(r, &line, &size)) {
+    if (!text_next_line(&r->lines, &line)) {
         return NULL;
     }
-    if (r->line == 1 && size >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0) {
-        line += 3; /* the byte order mark of some editors */
-        size -= 3;
-    }
-    if (size > LINE_BYTES_MAX) {
-        load_error(r->load, here(r), "line of %zu bytes; shorten it to at most %d", size,
+    if (line.size > LINE_BYTES_MAX) {
+        load_error(r->load, here(r), "line of %zu bytes; shorten it to at most %d", line.size,
                    LINE_BYTES_MAX);
     } else {
-        memcpy(r->text, line, size);
-        r->text[size] = 0;
-        mend_key(r->text);
-        if (accept_line(r, r->text)) {
+        memcpy(r->text, line.text, line.size);
+        r->text[line.size] = 0;
+        if (accept_line(r, r->text + strspn(r->text, BLANKS))) {
             split_pair(r, text, (size_t)text_size);
         }
     }
@@ -202,7 +167,7 @@ static void take_other_key(struct reader *r, const struct config_keys *keys, con
 
     for (uint32_t i = 0; keys->names[i]; i++) {
         if (option_is_named(keys->names[i], key)) {
-            const char *why = keys->take(keys->arg, i, r->value, (uint32_t)r->line);
+            const char *why = keys->take(keys->arg, i, r->value, (uint32_t)r->lines.number);
             if (why) {
                 load_error(r->load, here(r), "%s", why);
             }
@@ -244,12 +209,7 @@ static int take_pair(void *arg, const char *section, const char *key, const char
 
 static void parse(struct load *l, const struct buf *content)
 {
-    const char *text = (const char *)content->data;
-    struct reader r = {.load = l,
-                       .at = text,
-                       .left = content->size,
-                       .end_of_line =
-                           content->size && !memchr(text, '\n', content->size) ? '\r' : '\n'};
+    struct reader r = {.load = l, .lines = text_reader_of(content)};
     int rc = ini_parse_stream(read_line, &r, take_pair, &r);
 
     if (rc) { /* every line was checked, so this is a different inih */
@@ -257,35 +217,16 @@ static void parse(struct load *l, const struct buf *content)
     }
 }
 
-/* Windows programs save UTF-16 under names such as "Unicode". It begins with a byte order mark,
- * or every other byte of the first characters is 0. */
-static bool is_utf16(const struct buf *content)
-{
-    const uint8_t *p = content->data;
-
-    return content->size >= 2 && ((p[0] == 0xff && p[1] == 0xfe) ||
-                                  (p[0] == 0xfe && p[1] == 0xff) || (p[0] == 0) != (p[1] == 0));
-}
-
-/* One error for the whole file, because its lines cannot be read. */
+/* Reports only the first error of the encoding, because all other lines are likely to have it too. */
 static bool is_text(struct load *l, const struct buf *content)
 {
-    const uint8_t *nul = content->size ? memchr(content->data, 0, content->size) : NULL;
-    struct place place = {0};
+    uint64_t line;
+    const char *error = text_check(content, &line);
 
-    if (is_utf16(content)) {
-        load_error(l, place, "is saved as UTF-16; save it as UTF-8");
-        return false;
+    if (error) {
+        load_error(l, (struct place){.line = (int)line}, "%s", error);
     }
-    if (nul) {
-        place.line = 1;
-        for (const uint8_t *p = content->data; p < nul; p++) {
-            place.line += *p == '\n';
-        }
-        load_error(l, place, "contains a NUL byte; this is not a text file, or a damaged one");
-        return false;
-    }
-    return true;
+    return !error;
 }
 
 /* `fd` does not block, so that a signal ends the wait for a pipe. */

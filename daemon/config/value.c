@@ -382,7 +382,7 @@ static int set_format(const char *value, struct config *c, struct buf *why)
 static int check_writable(const char *value, struct buf *why)
 {
     if (!utf8_is_valid(value, strlen(value))) {
-        return buf_fail(why, -RD_EINVALID, "is not UTF-8; save the file in that encoding");
+        return buf_fail(why, -RD_EINVALID, "is not UTF-8; write it in that encoding");
     }
     for (const char *p = value; *p; p++) {
         if ((unsigned char)*p < 0x20 || *p == 0x7f) {

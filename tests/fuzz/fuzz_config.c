@@ -32,11 +32,10 @@ static int make_file(const void *data, size_t size, char path[PATH_SIZE])
 
 static uint32_t lines_of(const uint8_t *data, size_t size)
 {
-    const uint8_t end = size && memchr(data, '\n', size) ? '\n' : '\r';
     uint32_t lines = 1;
 
     for (size_t i = 0; i < size; i++) {
-        lines += data[i] == end;
+        lines += data[i] == '\n';
     }
     return lines;
 }

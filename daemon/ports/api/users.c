@@ -1,6 +1,7 @@
 #include "ports/api/users.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
@@ -13,8 +14,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 
-#define BOM "\xef\xbb\xbf"
 #define BASIC "Basic "
 #define BEARER "Bearer "
 
@@ -89,16 +90,15 @@ static FILE *open_private(const char *path, struct buf *errors)
 }
 
 /* NULL, or what is wrong. */
-static const char *add_line(struct users *users, char *line, size_t size)
+static const char *add_line(struct users *users, const struct text_line *line)
 {
-    const char *cr = strchr(line, '\r');
+    struct buf copy = BUF_INIT;
     struct user user;
 
-    if (strlen(line) != size || (cr && cr[strspn(cr, "\r\n")])) {
-        return "the line has a zero byte or a carriage return in it; save the file as UTF-8 with "
-               "Unix line ends";
-    }
-    const char *wrong = user_line_read(line + (strncmp(line, BOM, 3) == 0 ? 3 : 0), &user);
+    buf_put(&copy, line->text, line->size);
+    buf_put_u8(&copy, 0);
+    const char *wrong = user_line_read((char *)copy.data, &user);
+    buf_done(&copy);
     if (wrong || !user.name[0]) {
         return wrong;
     }
@@ -120,25 +120,44 @@ static const char *add_line(struct users *users, char *line, size_t size)
     return NULL;
 }
 
-int users_load(const char *path, struct buf *errors, struct users **out)
+/* Returns false if it has appended an error. */
+static bool read_private(const char *path, struct buf *content, struct buf *errors)
 {
     FILE *file = open_private(path, errors);
-    const char *wrong = NULL;
-    char *line = NULL;
-    size_t capacity = 0, number = 0;
+    char block[4096];
 
     if (!file) {
-        return -RD_ECONFIG;
+        return false;
     }
-    struct users *users = mem_zalloc(sizeof *users);
-    for (ssize_t size; !wrong && (size = getline(&line, &capacity, file)) >= 0; number++) {
-        wrong = add_line(users, line, (size_t)size);
+    while (!feof(file) && !ferror(file)) {
+        buf_put(content, block, fread(block, 1, sizeof block, file));
     }
-    wrong = ferror(file) || (!wrong && !feof(file)) ? "the rest of the file cannot be read" : wrong;
-    mem_free(line);
+    const bool is_read = !ferror(file);
+    if (!is_read) {
+        buf_printf(errors, "%s:0: api.users cannot be read: %s\n", path, err_text(-errno));
+    }
     (void)fclose(file);
-    if (wrong) {
-        buf_printf(errors, "%s:%zu: %s\n", path, number, wrong);
+    return is_read;
+}
+
+int users_load(const char *path, struct buf *errors, struct users **out)
+{
+    struct buf content = BUF_INIT;
+    struct text_reader lines = text_reader_of(&content);
+    struct text_line line;
+    struct users *users = mem_zalloc(sizeof *users);
+    bool is_valid = read_private(path, &content, errors);
+
+    while (is_valid && text_next_line(&lines, &line)) {
+        const char *wrong = line.error ? line.error : add_line(users, &line);
+
+        if (wrong) {
+            buf_printf(errors, "%s:%" PRIu64 ": %s\n", path, lines.number, wrong);
+            is_valid = false;
+        }
+    }
+    buf_done(&content);
+    if (!is_valid) {
         users_free(users);
         return -RD_ECONFIG;
     }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client/call.h"
 #include "client/client.h"
 #include "client/ctl.h"
@@ -15,7 +16,7 @@
 const char batch_details[] =
     "Lines are split into words as in a POSIX shell: quotes, backslashes and # comments "
     "work, and nothing is expanded. A ; after a blank also begins a comment if the line "
-    "would otherwise be refused. Input in UTF-16 is refused as a whole. "
+    "would otherwise be refused. The input is UTF-8. "
     "All commands use one connection. There is one line of "
     "output for each, in their order, also for an error, which has the number of its line. "
     "An error does not end the batch. Writes that are already in the input are sent "
@@ -26,79 +27,6 @@ enum {
     /* A value of 1 MiB with a backslash before each byte, and the rest of the command. */
     LINE_SIZE_MAX = 2 * STATE_VALUE_MAX + 64 * 1024,
 };
-
-/* ---- Lines ---- */
-
-struct lines {
-    struct buf in;
-    size_t at;      /* where the next line begins in `in` */
-    size_t scanned; /* no newline before here */
-    bool ended;
-    /* The current line: */
-    uint64_t number;  /* from 1 */
-    const char *text; /* points into `in` */
-    size_t size;
-    bool too_long;
-    bool is_cut; /* it is too long, and its end has not come yet */
-};
-
-static int lines_fill(struct lines *l, struct ctl_error *e)
-{
-    buf_drop(&l->in, l->at);
-    l->scanned -= l->at;
-    l->at = 0;
-    int code = ctl_read(&l->in, l->in.size + 1);
-    l->ended = code == 0;
-    if (l->is_cut) {
-        const uint8_t *newline = l->in.size ? memchr(l->in.data, '\n', l->in.size) : NULL;
-
-        l->is_cut = !newline;
-        l->at = l->scanned = newline ? (size_t)(newline + 1 - l->in.data) : l->in.size;
-    }
-    return code < 0 ? ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code))
-                    : 0;
-}
-
-/* The end of the next line. NULL: no whole line is in the buffer. */
-static const uint8_t *lines_find_end(const struct lines *l)
-{
-    return l->in.size > l->scanned ? memchr(l->in.data + l->scanned, '\n', l->in.size - l->scanned)
-                                   : NULL;
-}
-
-/* 1: a line; 0: no more; negative: error. A line that is too long is returned at once, because its
- * end may never come. */
-static int lines_next(struct lines *l, struct ctl_error *e)
-{
-    const uint8_t *newline;
-
-    while (!(newline = lines_find_end(l)) && !l->ended && l->in.size - l->at <= LINE_SIZE_MAX) {
-        l->scanned = l->in.size;
-        if (lines_fill(l, e)) {
-            return e->code;
-        }
-    }
-    l->number++;
-    l->text = (const char *)l->in.data + l->at;
-    l->size = (newline ? (size_t)(newline - l->in.data) : l->in.size) - l->at;
-    l->too_long = l->size > LINE_SIZE_MAX;
-    l->is_cut = !newline;
-    l->at = l->scanned = l->at + l->size + (newline != NULL);
-    return newline || l->size;
-}
-
-/* Call this after the first line. UTF-16 begins with a byte order mark, or every other byte is
- * 0. */
-static bool lines_are_utf16(const struct lines *l)
-{
-    const uint8_t *p = l->in.data;
-
-    if (l->in.size >= 2 && ((p[0] == 0xff && p[1] == 0xfe) || (p[0] == 0xfe && p[1] == 0xff))) {
-        return true;
-    }
-    return l->in.size >= 4 &&
-           ((p[0] && !p[1] && p[2] && !p[3]) || (!p[0] && p[1] && !p[2] && p[3]));
-}
 
 /* ---- Commands ---- */
 
@@ -153,8 +81,7 @@ static bool begins_command(const struct command *commands, const char *text, siz
  * comment and valid without it. In place of an optional argument it also needs a blank after it. */
 static size_t size_without_comment(const struct command *commands, const char *text, size_t size)
 {
-    if (size == 0 || !memchr(text, ';', size) || memchr(text, 0, size) ||
-        is_command(commands, text, size, false)) {
+    if (size == 0 || !memchr(text, ';', size) || is_command(commands, text, size, false)) {
         return size;
     }
     size_t at = words_find_semicolon(text, size, 0);
@@ -171,7 +98,8 @@ static size_t size_without_comment(const struct command *commands, const char *t
 struct batch {
     struct ctl *ctl;
     struct pipeline *pipeline;
-    struct lines lines;
+    struct buf in;
+    struct text_reader lines;
     bool lost;   /* the connection to raftd was lost */
     bool failed; /* one or more lines failed */
 };
@@ -218,8 +146,10 @@ static int run_words(struct batch *b, const struct words *words, struct ctl_erro
 {
     struct invocation inv;
     struct ctl_error why = {0};
+    const char *lookalike = text_find_lookalike(words->word[0], strlen(words->word[0]));
 
-    if (parse(b->ctl->commands, words, &inv, &why)) {
+    if (lookalike ? ctl_fail(&why, -RD_EINVALID, "%s", lookalike)
+                  : parse(b->ctl->commands, words, &inv, &why)) {
         return refuse(b, &why, e);
     }
     inv.is_line = true;
@@ -230,13 +160,17 @@ static int run_words(struct batch *b, const struct words *words, struct ctl_erro
     return code ? code : execute(b, &inv, e);
 }
 
-static int run_line(struct batch *b, const struct lines *line, struct ctl_error *e)
+static int run_line(struct batch *b, const struct text_line *line, struct ctl_error *e)
 {
     struct words words = {0};
     struct ctl_error why = {0};
     const char *split_why = NULL;
 
-    if (line->too_long) {
+    if (line->error) {
+        (void)ctl_fail(&why, -RD_EINVALID, "%s", line->error);
+        return refuse(b, &why, e);
+    }
+    if (line->is_too_long) {
         (void)ctl_fail(&why, -RD_ETOO_LARGE, "the line is longer than the limit, %d bytes",
                        LINE_SIZE_MAX);
         return refuse(b, &why, e);
@@ -251,31 +185,41 @@ static int run_line(struct batch *b, const struct lines *line, struct ctl_error 
     return code;
 }
 
+static int read_more(struct batch *b, struct ctl_error *e)
+{
+    text_drop_read_lines(&b->lines, &b->in);
+    const int code = ctl_read(&b->in, b->in.size + 1);
+
+    b->lines.has_ended = code == 0;
+    return code < 0 ? ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code))
+                    : 0;
+}
+
 static int run_all(struct batch *b, struct ctl_error *e)
 {
-    struct lines *lines = &b->lines;
+    struct text_line line;
     int code = 0;
 
     while (code == 0) {
-        /* A program may write the next line only after it has read the answer to this one. */
-        code = lines_find_end(lines) ? 0 : pipeline_drain(b->pipeline, e);
-        int found = code ? code : lines_next(lines, e);
-        if (found <= 0) {
-            return found ? found : pipeline_drain(b->pipeline, e);
+        if (text_next_line(&b->lines, &line)) {
+            code = run_line(b, &line, e);
+            continue;
         }
-        if (lines->number == 1 && !lines->too_long && lines_are_utf16(lines)) {
-            struct ctl_error why;
-            (void)ctl_fail(&why, -RD_EINVALID, "the input is UTF-16; save it as UTF-8");
-            return refuse(b, &why, e);
+        /* A program may write the next line only after it has read the answer to the last one. */
+        code = pipeline_drain(b->pipeline, e);
+        if (code || b->lines.has_ended) {
+            break;
         }
-        code = run_line(b, lines, e);
+        code = read_more(b, e);
     }
     return code;
 }
 
 int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct batch b = {.ctl = ctl, .pipeline = pipeline_new(ctl, print, &b)};
+    struct batch b = {.ctl = ctl,
+                      .pipeline = pipeline_new(ctl, print, &b),
+                      .lines = {.in = &b.in, .line_max = LINE_SIZE_MAX}};
 
     (void)inv;
     ctl->batch = true;
@@ -283,7 +227,7 @@ int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     code = code ? code : run_all(&b, e);
     bool lost = b.lost || pipeline_lost(b.pipeline);
     pipeline_free(b.pipeline);
-    buf_done(&b.lines.in);
+    buf_done(&b.in);
     if (code) {
         return code;
     }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
@@ -29,9 +30,7 @@ struct lines {
     uint64_t check_at; /* the size of the list at which check_list() looks again */
     struct buf key, value;
     struct buf lease; /* that the last comment has named */
-    uint64_t number;
-    char end;                  /* of a line; 0: not known yet */
-    bool is_skipping;          /* the rest of a line that is too long */
+    struct text_reader reader;
     uint64_t wide, first_wide; /* the lines with a third column, and the number of the first */
 };
 
@@ -88,10 +87,10 @@ static void look_for_spreadsheet(struct lines *l, const char *text, size_t size)
         ctl_warn("import",
                  "line %" PRIu64 " looks like a row of titles, and is taken as the key '%s'. To "
                  "skip it, put # before it",
-                 l->number, buf_str(&l->key));
+                 l->reader.number, buf_str(&l->key));
     }
     if (key_text_has_more_columns(text, size) && l->wide++ == 0) {
-        l->first_wide = l->number;
+        l->first_wide = l->reader.number;
     }
 }
 
@@ -117,20 +116,35 @@ static int refuse_long_line(struct lines *l, uint64_t number, struct ctl_error *
     return key_list_refuse(l->list, number, e);
 }
 
-static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+static int refuse_encoding(const struct lines *l, uint64_t number, const char *error,
+                           struct ctl_error *e)
 {
-    const char *why = NULL;
+    (void)ctl_fail(e, -RD_EINVALID, "line %" PRIu64 ": %s. Nothing was imported%s", number, error,
+                   l->list->count ? ""
+                                  : ". import cannot read a compressed file or a snapshot of etcd, "
+                                    "and a backup needs raftctl restore");
+    e->line = number;
+    return e->code;
+}
 
-    if (size > LINE_SIZE_MAX) {
-        return refuse_long_line(l, l->number, e);
+static int read_line(struct lines *l, const struct text_line *line, struct ctl_error *e)
+{
+    const char *text = line->text, *why = NULL;
+    const size_t size = line->size;
+
+    if (line->error) {
+        return refuse_encoding(l, l->reader.number, line->error, e);
+    }
+    if (line->is_too_long) {
+        return refuse_long_line(l, l->reader.number, e);
     }
     int found = key_text_read(text, size, &l->key, &l->value, &why);
 
     if (found < 0) {
         (void)ctl_fail(
-            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
+            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->reader.number, why,
             l->list->count ? "" : ". JSON, as from etcdctl get -w json, has to begin with { or [");
-        e->line = l->number;
+        e->line = l->reader.number;
         return found;
     }
     if (found == 0) {
@@ -143,42 +157,20 @@ static int read_line(struct lines *l, const char *text, size_t size, struct ctl_
         key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
         return 0;
     }
-    const int code = key_list_add(l->list, &l->key, &l->value, l->number, e);
+    const int code = key_list_add(l->list, &l->key, &l->value, l->reader.number, e);
     return code ? code : check_list(l, e);
 }
 
-/* A file of an old Mac has no \n at all. */
-static char end_of_line(struct lines *l, const char *text, size_t size)
-{
-    for (const char *end = "\n\r"; !l->end && *end; end++) {
-        l->end = (char)(memchr(text, *end, size) ? *end : 0);
-    }
-    return (char)(l->end ? l->end : '\n');
-}
-
 /* Takes the lines out of `in`. One without its end stays there if the rest may still follow. */
-static int read_lines(struct lines *l, struct buf *in, bool has_ended, struct ctl_error *e)
+static int read_lines(struct lines *l, struct buf *in, struct ctl_error *e)
 {
-    const char *text = buf_str(in), *at = text, *end = text + in->size;
-    const char separator = end_of_line(l, text, in->size);
+    struct text_line line;
     int code = 0;
 
-    if (l->number == 0 && in->size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
-        at += 3; /* the byte order mark of some editors */
+    while (code == 0 && text_next_line(&l->reader, &line)) {
+        code = read_line(l, &line, e);
     }
-    while (code == 0 && at < end) {
-        const char *newline = memchr(at, separator, (size_t)(end - at));
-        const size_t size = (size_t)((newline ? newline : end) - at);
-
-        if (!l->is_skipping && !newline && !has_ended && size <= LINE_SIZE_MAX) {
-            break;
-        }
-        l->number += !l->is_skipping;
-        code = l->is_skipping ? 0 : read_line(l, at, size, e);
-        l->is_skipping = !newline;
-        at += size + !!newline;
-    }
-    buf_drop(in, (size_t)(at - text));
+    text_drop_read_lines(&l->reader, in);
     return code;
 }
 
@@ -188,7 +180,11 @@ static int check_json(struct lines *l, struct buf *in, struct ctl_error *e)
     const char *text = buf_str(in);
     uint64_t number = 1;
 
-    if (l->list->force || strpbrk(text + in->size - LINE_SIZE_MAX - 1, "\"\r\n")) {
+    if (memchr(text, 0, in->size)) { /* binary input, which may be endless */
+        const char *error = text_check(in, &number);
+        return refuse_encoding(l, number, error, e);
+    }
+    if (l->list->force || strpbrk(text + in->size - LINE_SIZE_MAX - 1, "\"\n")) {
         return check_size(l, in->size, JSON_TIMES, e);
     }
     while ((text = strchr(text, '\n'))) {
@@ -221,16 +217,7 @@ static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl
 {
     const int code = ctl_read(in, size + 1);
 
-    if (code < 0) {
-        return fail_reading(name, code, e);
-    }
-    if (memchr(buf_str(in), 0, in->size)) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
-                        "needs raftctl restore, and a snapshot of etcd cannot be read",
-                        name);
-    }
-    return code;
+    return code < 0 ? fail_reading(name, code, e) : code;
 }
 
 /* Reads the input in steps, and takes the whole lines of a text out of `in` after each. So only the
@@ -241,9 +228,9 @@ static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
 
     while ((more = read_text(l->name, in->size + max_u64(LINE_SIZE_MAX, in->size / 2), in, e)) >
            0) {
-        const bool is_text = l->number || !key_json_may_be(buf_str(in), in->size);
+        const bool is_text = l->reader.number || !key_json_may_be(buf_str(in), in->size);
 
-        if (is_text ? read_lines(l, in, false, e) : check_json(l, in, e)) {
+        if (is_text ? read_lines(l, in, e) : check_json(l, in, e)) {
             return e->code;
         }
     }
@@ -255,18 +242,26 @@ static int read_rest(struct lines *l, struct buf *in, bool is_file, struct ctl_e
 {
     const char *text = buf_str(in);
 
-    if (l->number == 0 && is_file && in->size == 0 && !l->list->force) {
+    if (l->reader.number == 0 && is_file && in->size == 0 && !l->list->force) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s is empty: check that the command that wrote it has succeeded", l->name);
     }
-    return l->number == 0 && key_json_is(text, in->size) ? key_json_read(text, in->size, l->list, e)
-                                                         : read_lines(l, in, true, e);
+    if (l->reader.number || !key_json_is(text, in->size)) {
+        l->reader.has_ended = true;
+        return read_lines(l, in, e);
+    }
+    uint64_t number;
+    const char *error = text_check(in, &number);
+    return error ? refuse_encoding(l, number, error, e) : key_json_read(text, in->size, l->list, e);
 }
 
 int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e)
 {
-    struct lines l = {.ctl = ctl, .name = path ? path : "standard input", .list = out};
     struct buf in = BUF_INIT;
+    struct lines l = {.ctl = ctl,
+                      .name = path ? path : "standard input",
+                      .list = out,
+                      .reader = {.in = &in, .line_max = LINE_SIZE_MAX}};
     int code = path ? open_as_input(path) : 0;
 
     code = code ? fail_reading(l.name, code, e) : read_steps(&l, &in, e);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/text.h"
 #include "client/answer.h"
 #include "client/output.h"
 
@@ -277,12 +278,15 @@ static size_t next_byte(void *out, size_t size, void *arg)
     return 1;
 }
 
-/* Also skips the byte order marks of files that were joined. False: the text has ended. */
+/* Each document may come from a file of its own, and so may have a BOM before it. Returns false if
+ * the text has ended. */
 static bool skip_blanks(struct rest *rest)
 {
     for (;;) {
-        if (rest->end - rest->at >= 3 && memcmp(rest->at, "\xef\xbb\xbf", 3) == 0) {
-            rest->at += 3;
+        const size_t bom = text_bom_size(rest->at, (size_t)(rest->end - rest->at));
+
+        if (bom) {
+            rest->at += bom;
         } else if (rest->at < rest->end && isspace((unsigned char)*rest->at)) {
             rest->line += *rest->at++ == '\n';
         } else {
@@ -361,7 +365,7 @@ bool key_json_is(const char *text, size_t size)
         return false;
     }
     const char *tab = rest.at;
-    while (tab < rest.end && *tab != '\t' && *tab != '\n' && *tab != '\r') {
+    while (tab < rest.end && *tab != '\t' && *tab != '\n') {
         tab++;
     }
     if (tab == rest.end || *tab != '\t') {

@@ -66,7 +66,7 @@ static struct piece trim(const char *at, const char *end)
     while (at < end && (*at == ' ' || *at == '\t')) {
         at++;
     }
-    while (at < end && (end[-1] == ' ' || end[-1] == '\t' || end[-1] == '\r')) {
+    while (at < end && (end[-1] == ' ' || end[-1] == '\t')) {
         end--;
     }
     return (struct piece){at, end};

@@ -17,7 +17,7 @@ void key_text_put(const struct buf *key, const struct buf *value, struct buf *ou
 /* Append the comment that names the lease of the next key. NULL: nothing is appended. */
 void key_text_put_lease(const char *lease, struct buf *out);
 
-/* Read a line without its newline. 1: it has a key, of any size; 0: a blank line or a comment;
+/* Read a line without its end. 1: it has a key, of any size; 0: a blank line or a comment;
  * -RD_EINVALID: *why is the reason. Replaces the content of `key` and `value`. */
 int key_text_read(const char *line, size_t size, struct buf *key, struct buf *value,
                   const char **why);

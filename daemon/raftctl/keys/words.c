@@ -13,7 +13,7 @@ struct splitter {
 
 static bool is_blank(char c)
 {
-    return c == ' ' || c == '\t' || c == '\r';
+    return c == ' ' || c == '\t';
 }
 
 /* Can a backslash escape this character inside double quotes (POSIX shell, 2.2.3)? */
@@ -60,14 +60,6 @@ int words_split(const char *line, size_t size, struct words *out, const char **w
 {
     struct words w = {0};
 
-    if (memchr(line, 0, size)) {
-        *why = "the line contains a NUL byte; save the file as UTF-8";
-        return -RD_EINVALID;
-    }
-    if (size >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0) {
-        line += 3; /* the byte order mark of some editors */
-        size -= 3;
-    }
     w.storage = mem_alloc(size + WORDS_MAX + 1);
     struct splitter s = {.at = line, .end = line + size, .to = w.storage};
     while (skip_blanks(&s) && *s.at != '#' && (*s.at != ';' || w.count)) {

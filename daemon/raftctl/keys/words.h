@@ -25,8 +25,8 @@ struct words {
     char *storage;
 };
 
-/* 0; -RD_EINVALID: an open quote, a backslash at the end, a NUL byte or too many words. Then *why
- * is a constant text that says which, and `out` is unchanged. */
+/* Splits a valid line from base/text.h. Returns 0, or -RD_EINVALID for an open quote, a backslash at
+ * the end or too many words. Then *why is a constant text that says which, and `out` is unchanged. */
 int words_split(const char *line, size_t size, struct words *out, const char **why);
 void words_done(struct words *w);
 

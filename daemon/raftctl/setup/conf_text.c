@@ -4,9 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/typed.h"
-
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 /* Offsets in the text. The end of a line is before its line break. */
 struct found {
@@ -16,19 +15,12 @@ struct found {
     size_t section_end;      /* of the section's last setting, or its heading; 0: there is none */
 };
 
-static bool has(const struct buf *text, char c)
-{
-    return text->size && memchr(text->data, c, text->size);
-}
-
+/* New lines end as the file's first line does. */
 static const char *line_break(const struct buf *text)
 {
-    const uint8_t *first = has(text, '\n') ? memchr(text->data, '\n', text->size) : NULL;
+    const uint8_t *first = text->size ? memchr(text->data, '\n', text->size) : NULL;
 
-    if (!first) {
-        return has(text, '\r') ? "\r" : "\n";
-    }
-    return first > text->data && first[-1] == '\r' ? "\r\n" : "\n";
+    return first && first > text->data && first[-1] == '\r' ? "\r\n" : "\n";
 }
 
 /* If the text is the name and then one of `ends`, returns what follows. Otherwise NULL. */
@@ -46,17 +38,17 @@ static const char *after_name(const char *text, const char *name, const char *en
 
 static struct found find(const struct buf *text, const char *section, const char *key)
 {
-    const char *separator = has(text, '\n') ? "\n" : "\r";
+    struct text_reader lines = text_reader_of(text);
+    struct text_line next;
     struct buf copy = BUF_INIT;
     struct found f = {0};
     bool is_inside = false;
 
     buf_put(&copy, text->data, text->size);
-    size_t at = strncmp(buf_str(&copy), BYTE_ORDER_MARK, 3) == 0 ? 3 : 0;
+    buf_put_u8(&copy, 0);
     char *all = (char *)copy.data;
-    for (unsigned number = 1; at < copy.size; number++) {
-        const size_t next = at + strcspn(all + at, separator);
-        const size_t end = next - (next > at && all[next - 1] == '\r');
+    while (text_next_line(&lines, &next)) {
+        const size_t at = (size_t)(next.text - (const char *)text->data), end = at + next.size;
         all[end] = 0;
         const char *line = typed_skip_blanks(all + at);
         const bool is_comment = *line == '#' || *line == ';';
@@ -66,11 +58,11 @@ static struct found find(const struct buf *text, const char *section, const char
         if (is_inside && is_comment) {
             f.example_end = value ? end : f.example_end;
         } else if (is_inside && value) {
-            f = (struct found){.line = number, .value = (size_t)(value - all), .value_end = end};
+            f = (struct found){
+                .line = (unsigned)lines.number, .value = (size_t)(value - all), .value_end = end};
         } else if (is_inside && *line) {
             f.section_end = end;
         }
-        at = next + 1;
     }
     buf_done(&copy);
     return f;
@@ -130,8 +122,7 @@ void conf_text_set(struct buf *text, const char *section, const char *key, const
     if (!f.line && at) {
         buf_printf(&with, "%s%s =", eol, key);
     } else if (!f.line) {
-        const bool is_open =
-            text->size && text->data[text->size - 1] != (uint8_t)eol[strlen(eol) - 1];
+        const bool is_open = text->size && text->data[text->size - 1] != '\n';
         buf_printf(&with, "%s%s[%s]%s%s =", is_open ? eol : "", text->size ? eol : "", section, eol,
                    key);
     }

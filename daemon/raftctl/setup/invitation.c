@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/entropy.h"
+#include "base/text.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 #include "raftctl/setup/pem.h"
@@ -384,6 +385,21 @@ static int refuse(enum finding found, const struct scan *s, struct ctl_error *e)
     return ctl_fail(e, -RD_EINVALID, "%s", messages[found]);
 }
 
+/* The encoding may be the reason why the prefix was not found. It does not matter otherwise, because
+ * an invitation is ASCII and has a checksum. */
+static void explain_encoding(const char *text, size_t size, struct ctl_error *e)
+{
+    struct buf copy = BUF_INIT;
+    uint64_t line;
+
+    buf_put(&copy, text, size);
+    const char *error = text_check(&copy, &line);
+    if (error) {
+        (void)ctl_fail(e, e->code, "%s. Line %" PRIu64 ": %s", e->message, line, error);
+    }
+    secret_done(&copy);
+}
+
 /* ---- Decoding ---- */
 
 static void take_text(struct cursor *c, char *text, size_t text_size)
@@ -495,6 +511,9 @@ int invitation_decode(const char *text, size_t size, struct invitation *out, str
     *out = (struct invitation){0};
     enum finding found = scan(&s);
     int code = found == WHOLE ? 0 : refuse(found, &s, e);
+    if (found == FOREIGN) {
+        explain_encoding(text, size, e);
+    }
     if (code == 0) {
         secret_reserve(&bytes);
         rd_assert(base64_decode((const char *)s.digits.data, s.digits.size, &bytes));

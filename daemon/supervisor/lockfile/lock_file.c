@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/typed.h"
 #include "client/command.h"
 #include "config/config.h"
@@ -16,7 +17,7 @@
 #define EXAMPLE                                                                                    \
     ", with lines such as:\n  address = 10.0.0.101/24\n  unit = var-lib-redis.mount\n"             \
     "  unit = redis-server.service\n  check = redis-cli -e ping"
-#define SEPARATORS ", \t\xc2\xa0"
+#define SEPARATORS ", \t"
 
 enum { LINKS_MAX = 40 };
 
@@ -140,6 +141,11 @@ static char *join_names(struct buf *address, char **rest)
 static int take_list(struct invocation *inv, enum option_id id, char *list, uint32_t line,
                      struct ctl_error *e)
 {
+    const char *lookalike = text_find_lookalike(list, strlen(list));
+
+    if (lookalike) { /* no address or unit has one in its name */
+        return ctl_fail(e, -RD_EUSAGE, "%s: %s", ctl_options[id].name, lookalike);
+    }
     char *rest;
     char *item = strtok_r(list, SEPARATORS, &rest);
     int code;
@@ -164,8 +170,8 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
                          : id == OPT_SOCKET ? TYPED_TEXT
                                             : TYPED_WORD;
     struct buf warning = BUF_INIT;
-    char *text = ctl_options[id].script ? read_script(typed_skip_blanks(typed))
-                                        : typed_read(keep(typed), how, &warning);
+    char *text =
+        ctl_options[id].script ? read_script(typed) : typed_read(keep(typed), how, &warning);
     int code;
 
     if (!r->continued && *typed && typed[strlen(typed) - 1] == '\\') {
@@ -178,7 +184,10 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
         lock_file_warn(inv, id, line, buf_str(&warning));
     }
     buf_done(&warning);
-    if (options_values(inv, id)) {
+    const char *lookalike = typed_check(typed, ctl_options[id].script ? TYPED_TEXT : how);
+    if (lookalike) {
+        code = ctl_fail(&r->error, -RD_EUSAGE, "%s: %s", ctl_options[id].name, lookalike);
+    } else if (options_values(inv, id)) {
         code = take_list(inv, id, text, line, &r->error);
     } else if (inv->line[id]) {
         code = ctl_fail(&r->error, -RD_EUSAGE,

@@ -46,7 +46,6 @@ def test_import_of_a_text_edited_by_hand(single):
     text = "\ufeff# limits\r\n\r\napp/limit\t\t20\r\n  app/name\t n 1  \r\napp/none\t\r\napp/limit\t30"
     assert single[1].ok("import", stdin=text.encode())["imported"] == 4
     assert single[1].run("list").stdout == b"app/limit\t30\napp/name\tn 1\napp/none\t\n"
-    assert single[1].ok("import", stdin=b"app/limit\t40\rapp/none\t1\r")["imported"] == 2, "line ends of old Macs"
 
 
 def test_import_warns_of_a_spreadsheet(single):
@@ -63,8 +62,13 @@ def test_a_mistake_prevents_the_whole_import(single):
                        ("a\t" + "v" * (VALUE_MAX + 1), "line 1: a value has at most 1 MiB")]:
         answer = node.ctl("import", stdin=text.encode())
         assert answer.code == 1 and what in answer.message and "nothing was imported" in answer.message, answer
-    answer = node.ctl("import", stdin="a\t1\n".encode("utf-16"))
-    assert answer.code == 1 and "UTF-8" in answer.message
+    for data, what in [("a\t1\n".encode("utf-16"), "line 1: the text is UTF-16"),
+                       ('{"kvs":[]}'.encode("utf-16-le"), "line 1: the text is UTF-16"),
+                       (b"a\t1\nb\tcaf\xe9\n", "line 2: found bytes that are not UTF-8"),
+                       (b"a\t1\rb\t2\r", "line 1: found a carriage return"),
+                       (b"a\t1\r" * 2000000, "line 1: found a carriage return")]:
+        answer = node.ctl("import", "--force", stdin=data)
+        assert answer.code == 1 and what in answer.message, answer
     assert node.ok("list")["kvs"] == []
 
 
@@ -115,8 +119,8 @@ def test_import_refuses_an_endless_input(make_cluster, source, words):
     assert done.stdout.split() == ["141", "1"] and node.ok("list")["kvs"] == []
 
 
-@pytest.mark.parametrize("start, line", [("", 1), ("a\\t1\\nb\\t", 2), ("a\\t1\\rb\\t", 2), ("[", 1),
-                                         ('{\\n"key": "', 2)], ids=["text", "value", "mac", "bracket", "json"])
+@pytest.mark.parametrize("start, line", [("", 1), ("a\\t1\\nb\\t", 2), ("[", 1),
+                                         ('{\\n"key": "', 2)], ids=["text", "value", "bracket", "json"])
 def test_import_refuses_an_endless_line_whatever_the_quota(single, start, line):
     script = f"""{{ printf '{start}'; yes | tr -d '\\n'; }} | head -c 20M | "$@"; echo "${{PIPESTATUS[@]: -2}}" """
     done = single[1].run("import", prefix=("bash", "-c", script, "bash"), text=True)
@@ -136,7 +140,7 @@ def test_import_by_force_skips_a_long_line_without_storing_it(single):
     assert [kv["key"] for kv in single[1].ok("list")["kvs"]] == ["a", "c"]
 
 
-@pytest.mark.parametrize("end", [b"\n", b"\r"])
+@pytest.mark.parametrize("end", [b"\n", b"\r\n"])
 def test_import_counts_only_the_keys_that_it_keeps(make_cluster, end):
     """Each line needs far more memory than its text. The lines cross the steps in which the input is read."""
     node = make_cluster(1, options={"storage.state_max_bytes": "1M"}).formed()[1]

@@ -22,6 +22,7 @@ static void assert_reads(unsigned how, const struct row *row)
     char *text = mem_strdup(row->typed);
     struct buf doubt = BUF_INIT;
     const char *value = typed_read(text, how, &doubt);
+    assert_null(typed_check(row->typed, how));
     bool as_expected = row->doubt ? strstr(buf_str(&doubt), row->doubt) != NULL : doubt.size == 0;
 
     if (strcmp(value, row->value) != 0 || !as_expected) {
@@ -36,13 +37,9 @@ static const struct row common[] = {
     {"", "", NULL},
     {"7", "7", NULL},
     {" \t 7 \t\r", "7", NULL},
-    {"\xc2\xa0"
-     "7\xc2\xa0",
-     "7", NULL},
     /* comments */
     {"/srv/raftd  # fast disk", "/srv/raftd", NULL},
     {"/srv/raftd\t; fast disk", "/srv/raftd", NULL},
-    {"/srv/raftd\xc2\xa0# fast disk", "/srv/raftd", NULL},
     {"/srv/raftd #", "/srv/raftd", NULL},
     {"/srv/raftd ## fast", "/srv/raftd", NULL},
     {"prod # the \"main\" one, isn't it", "prod", NULL},
@@ -67,9 +64,6 @@ static const struct row common[] = {
     {"'it's'", "it's", NULL},
     {"'a \"b\"'", "a \"b\"", NULL},
     {"\"a\\\"", "a\\", NULL}, /* a backslash has no special meaning */
-    {"\xe2\x80\x9cprod\xe2\x80\x9d", "prod", NULL},
-    {"\xe2\x80\x98prod\xe2\x80\x99", "prod", NULL},
-    {"\xe2\x80\x9eprod\xe2\x80\x9c", "prod", NULL},
     /* quotes inside a value are part of it */
     {"it's", "it's", NULL},
     {"a \"b\"", "a \"b\"", NULL},
@@ -86,6 +80,39 @@ static void every_kind(void **state)
             assert_reads(kinds[k], &common[i]);
         }
     }
+}
+
+#define NBSP "\xc2\xa0"
+#define CURLY(text) "\xe2\x80\x9c" text "\xe2\x80\x9d"
+
+static void lookalikes_in_place_of_syntax_are_refused(void **state)
+{
+    static const char *const refused[][2] = {
+        {NBSP "7", "no-break space"},
+        {"it\xe2\x80\x99s" NBSP, "no-break space"},
+        {"/srv" NBSP "# fast", "no-break space"},
+        {"\"a\"" NBSP, "no-break space"},
+        {CURLY("prod"), "curly quote"},
+        {CURLY("prod") " # main", "curly quote"},
+        {"\xe2\x80\x98prod\xe2\x80\x99", "curly quote"},
+        {"\xe2\x80\x9eprod\xe2\x80\x9c", "curly quote"},
+    };
+    static const char *const data[] = {"it\xe2\x80\x99s", "a " CURLY("b"), "'" CURLY("a") NBSP "'",
+                                       "a # " CURLY("b") NBSP};
+
+    (void)state;
+    for (unsigned how = TYPED_WORD; how <= TYPED_TEXT; how++) {
+        for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+            assert_non_null(strstr(typed_check(refused[i][0], how), refused[i][1]));
+        }
+        for (size_t i = 0; i < sizeof data / sizeof data[0]; i++) {
+            assert_null(typed_check(data[i], how));
+        }
+    }
+    assert_non_null(typed_check("500" NBSP "ms", TYPED_WORD));
+    assert_null(typed_check("web" NBSP "1", TEXT));
+    assert_non_null(typed_check("pw=" CURLY("x # y"), TEXT));
+    assert_non_null(typed_check("web #" NBSP "main", TEXT));
 }
 
 /* In a text, "#1" may be part of the value. In a number it cannot. */
@@ -191,6 +218,7 @@ static void assert_reads_back(const char *value, const char *written)
         assert_string_equal(buf_str(&out), written);
     }
     char *text = mem_strdup(buf_str(&out));
+    assert_null(typed_check(text, TEXT));
     assert_string_equal(typed_read(text, TEXT, NULL), value);
     mem_free(text);
     buf_done(&out);
@@ -211,7 +239,9 @@ static void written_values_read_back(void **state)
         {"a ", "\"a \""},
         {"\"a\"", "'\"a\"'"},
         {"'a'", "\"'a'\""},
-        {"\"it's\"", "\xe2\x80\x9c\"it's\"\xe2\x80\x9d"},
+        {"\"it's\"", "'\"it's\"'"},
+        {CURLY("a"), "\"" CURLY("a") "\""},
+        {"a" NBSP "b", "\"a" NBSP "b\""},
         {"\xe2\x80\x9c", "\xe2\x80\x9c"},
     };
 
@@ -224,31 +254,41 @@ static void written_values_read_back(void **state)
 /* Random texts of special characters. */
 static void every_value_can_be_written(void **state)
 {
-    static const char characters[] = "a1 #;'\"\\(){}";
+    static const char *const characters[] = {
+        "a",           "1", " ", "#", ";", "'",  "\"",
+        "\\",          "(", ")", "{", "}", NBSP, "\xe2\x80\x9c",
+        "\xe2\x80\x9d"};
     struct prng random;
 
     (void)state;
     prng_seed(&random, 1);
     for (int round = 0; round < 200000; round++) {
-        char text[16];
-        size_t size = prng_range(&random, 0, sizeof text);
-        for (size_t i = 0; i < size; i++) {
-            text[i] = characters[prng_range(&random, 0, sizeof characters - 1)];
+        struct buf text = BUF_INIT;
+        for (size_t left = prng_range(&random, 0, 16); left; left--) {
+            buf_put_str(&text,
+                        characters[prng_range(&random, 0, sizeof characters / sizeof *characters)]);
         }
-        text[size] = 0;
-        assert_reads_back(typed_read(text, TEXT, NULL), NULL);
+        if (!typed_check(buf_str(&text), TEXT)) {
+            assert_reads_back(typed_read((char *)text.data, TEXT, NULL), NULL);
+        }
+        buf_done(&text);
     }
 }
 
 static void the_same_value(void **state)
 {
     static const char *const same[][2] = {
-        {"prod", "prod"},         {"prod", "\"prod\""},       {"'prod'", "\"prod\""},
-        {"prod", "prod  # main"}, {"prod #2", "\"prod #2\""}, {"\"prod", "\"prod"},
+        {"prod", "prod"},
+        {"prod", "\"prod\""},
+        {"'prod'", "\"prod\""},
+        {"prod", "prod  # main"},
+        {"prod #2", "\"prod #2\""},
+        {"\"prod", "\"prod"},
+        {"prod", CURLY("prod") NBSP}, /* as a member of 0.9.0 may send it */
     };
     static const char *const other[][2] = {
         {"prod", "prod2"},      {"prod", "Prod"},   {"prod", ""},
-        {"prod #2", "prod #3"}, {"prod", "\"prod"},
+        {"prod #2", "prod #3"}, {"prod", "\"prod"}, {"prod", " prod"},
     };
 
     (void)state;
@@ -266,6 +306,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind),
+        cmocka_unit_test(lookalikes_in_place_of_syntax_are_refused),
         cmocka_unit_test(marks_without_a_blank),
         cmocka_unit_test(released_values),
         cmocka_unit_test(paths_that_are_in_use),

@@ -25,9 +25,9 @@ static void assert_reads(const char *text, const char *expected)
 static void blanks_and_comments_are_ignored(void **state)
 {
     (void)state;
-    assert_reads(" \t\r", "");
+    assert_reads(" \t", "");
     assert_reads("#a " HASH, "");
-    assert_reads("\ta  " HASH "\t/p#/ ;note\r", "a " HASH " /p#/");
+    assert_reads("\ta  " HASH "\t/p#/ ;note", "a " HASH " /p#/");
     assert_reads("a SHA256:000102030405060708090A0B0C0D0EFF" HALF " # all keys", "a " HASH);
 }
 

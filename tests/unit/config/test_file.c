@@ -31,8 +31,35 @@ static void line_ends_and_byte_order_mark(void **state)
     (void)state;
     assert_int_equal(c.node_id, 3);
     assert_string_equal(c.node_name, "x");
-    assert_refused("[node]\nid = 1\n\xef\xbb\xbfname = x\n",
-                   "F:3: unknown key \"\xef\xbb\xbfname\" in [node]; did you mean \"name\"?\n");
+    assert_refused(
+        "[node]\nid = 1\n\xef\xbb\xbfname = x\n",
+        "F:3: found a byte order mark (U+FEFF) that does not begin the file; delete it\n");
+    assert_refused("[node]\rid = 1\r", "F:1: found a carriage return (CR) without a line feed; "
+                                       "save the text with LF or CRLF line endings\n");
+    assert_refused("[node]\nid = 1\n# caf\xe9\n# \xe0\n",
+                   "F:3: found bytes that are not UTF-8; save the text as UTF-8\n");
+}
+
+#define NBSP "\xc2\xa0"
+#define CURLY(text) "\xe2\x80\x9c" text "\xe2\x80\x9d"
+#define FOUND_NBSP "found a no-break space (U+00A0); replace it with an ordinary space\n"
+
+static void lookalikes_are_data_but_not_syntax(void **state)
+{
+    struct config c = load_good("[node] #" NBSP "\nid = 1 # " CURLY("x") "\nname = a" NBSP CURLY(
+                                    "b") "\nuri = '" CURLY("u") NBSP "'\n",
+                                NULL);
+
+    (void)state;
+    assert_string_equal(c.node_name, "a" NBSP CURLY("b"));
+    assert_string_equal(c.uri, CURLY("u") NBSP);
+    assert_refused("[node]" NBSP "\nid = 1\n", "F:1: " FOUND_NBSP);
+    assert_refused("[node]\nid" NBSP "= 1\n", "F:2: " FOUND_NBSP);
+    assert_refused("[node]\nid = 1\n" NBSP "# c\n", "F:3: " FOUND_NBSP);
+    assert_refused("[node]\nid = 1\nname = a" NBSP "\n", "F:3: node.name: " FOUND_NBSP);
+    assert_refused(
+        "[node]\nid = 1\nname = " CURLY("a") "\n",
+        "F:3: node.name: found a curly quote; replace it with a straight quote (\" or ')\n");
 }
 
 static void a_section_may_appear_twice(void **state)
@@ -128,11 +155,8 @@ static const char *const spellings[] = {
     "[node] # c\nid = 7 # c\nname = n1 # c\n[log] ; c\nlevel = debug ; c\n",
     "[node]\r\nid = 7\r\nname = n1\r\n[log]\r\nlevel = debug\r\n",
     "[node]\r\nid = 7\nname = n1\n[log]\r\nlevel = debug\n",
-    "[node]\rid = 7\rname = n1\r[log]\rlevel = debug\r",
     "\xef\xbb\xbf[node]\nid = 7\nname = n1\n[log]\nlevel = debug\n",
     "\xef\xbb\xbf  [node]\nid = 7\nname = n1\n[log]\nlevel = debug\n",
-    ("[node]\xc2\xa0\nid\xc2\xa0=\xc2\xa0"
-     "7\xc2\xa0\n\xc2\xa0name = n1\n[log]\nlevel = debug\n"),
     "[node]  \nid = 7  \nname = n1\t\n[log]\nlevel = debug\n\n\n\n",
 };
 
@@ -340,7 +364,7 @@ static void nul_bytes(void **state)
 
     (void)state;
     assert_bytes_refused(text, sizeof text - 1,
-                         "F:3: contains a NUL byte; this is not a text file, or a damaged one\n");
+                         "F:3: found a NUL byte, so this is not plain text; save it as UTF-8\n");
 }
 
 static void utf16(void **state)
@@ -356,7 +380,7 @@ static void utf16(void **state)
         for (const char *p = text; *p; p++) {
             buf_put(&bytes, big ? (char[]){0, *p} : (char[]){*p, 0}, 2);
         }
-        assert_bytes_refused(bytes.data, bytes.size, "F:0: is saved as UTF-16; save it as UTF-8\n");
+        assert_bytes_refused(bytes.data, bytes.size, "F:1: the text is UTF-16; save it as UTF-8\n");
         buf_done(&bytes);
     }
 }
@@ -365,7 +389,7 @@ static void utf16(void **state)
 static void messages_are_printable(void **state)
 {
     (void)state;
-    assert_refused("[node]\nid = 1\n\x1b[2Jx\n\xff\xfe = 1\n",
+    assert_refused("[node]\nid = 1\n\x1b[2Jx\n\xc2\x9b = 1\n",
                    "F:3: expected \"key = value\", found \"?[2Jx\"\n"
                    "F:4: unknown key \"??\" in [node]; the keys of [node] are id name data_dir "
                    "listen advertise uri priority site\n");
@@ -497,6 +521,7 @@ int main(void)
         cmocka_unit_test(no_limit_of_inih_applies),
         cmocka_unit_test(nul_bytes),
         cmocka_unit_test(utf16),
+        cmocka_unit_test(lookalikes_are_data_but_not_syntax),
         cmocka_unit_test(messages_are_printable),
         cmocka_unit_test(empty_files),
         cmocka_unit_test(huge_files),

@@ -179,7 +179,7 @@ static void unwritable_texts(void **state)
     assert_refuses("node", "uri", "a\x01", "holds the control character 0x01; remove it");
     assert_refuses("node", "uri", "a\tb", "holds the control character 0x09; remove it");
     assert_refuses("node", "uri", "a\x7f", "holds the control character 0x7f; remove it");
-    assert_refuses("node", "uri", "a\xff", "is not UTF-8; save the file in that encoding");
+    assert_refuses("node", "uri", "a\xff", "is not UTF-8; write it in that encoding");
 }
 
 #define NOT_AN_ADDRESS(value)                                                                      \

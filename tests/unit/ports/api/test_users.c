@@ -49,8 +49,14 @@ static void mistakes_name_their_line(void **state)
     LOAD("ann" HASH "\nann" HASH " /p", ":2: an earlier line has the same name");
     LOAD("ann" HASH "\nann" HASH "\nann" HASH, ":3: two earlier lines have the same name");
     LOAD("ann" EMPTY_HASH, ":1: this is the hash of an empty secret");
-    LOAD("ann" HASH "\0 /p", ":1: the line has a zero byte");
-    LOAD("# users\rann" HASH, "carriage return");
+    LOAD("ann" HASH "\0 /p", ":1: found a NUL byte");
+    LOAD("# users\rann" HASH, ":1: found a carriage return");
+    LOAD("ann" HASH " /caf\351", ":1: found bytes that are not UTF-8");
+    LOAD("ann" HASH "\n\357\273\277bob" HASH, ":2: found a byte order mark");
+    LOAD("ann" HASH "\302\240/p", ":1: found a no-break space");
+    LOAD("ann" HASH " /p\302\240", ":1: found a no-break space");
+    LOAD("ann" HASH " \342\200\234/p\342\200\235", ":1: a word begins with a curly quote");
+    users_free(LOAD("o\342\200\231neil" HASH " /caf\303\251 # a\302\240note", NULL));
     load("", 0, 0644, ":0: every local user");
     load("", 0, 0602, ":0: every local user");
 }

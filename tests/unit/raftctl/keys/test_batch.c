@@ -211,6 +211,19 @@ static void long_lines(void **state)
     buf_done(&in);
 }
 
+static void a_line_that_is_not_plain_utf8_is_refused(void **state)
+{
+    (void)state;
+    fake_start("leader");
+    expect_batch("\xef\xbb\xbf# c\r\nput a \xe9\r\nput\xc2\xa0"
+                 "a 1\n# c\rput a 1\n",
+                 1,
+                 BAD("2", "found bytes that are not UTF-8; save the text as UTF-8")
+                     BAD("3", "found a no-break space (U+00A0); replace it with an ordinary space")
+                         BAD("4", "found a carriage return (CR) without a line feed; save the text "
+                                  "with LF or CRLF line endings"));
+}
+
 static void utf16_is_one_error(void **state)
 {
     static const char inputs[][11] = {"\xff\xfex\0\n\0y\0\n\0", "\xfe\xff\0x\0\n\0y\0\n",
@@ -221,7 +234,7 @@ static void utf16_is_one_error(void **state)
     fake_start("leader");
     for (size_t i = 0; i < sizeof inputs / sizeof inputs[0]; i++) {
         ctl_run_input(&r, "batch", inputs[i], sizeof inputs[i] - 1);
-        assert_string_equal(buf_str(&r.out), BAD("1", "the input is UTF-16; save it as UTF-8"));
+        assert_string_equal(buf_str(&r.out), BAD("1", "the text is UTF-16; save it as UTF-8"));
         assert_int_equal(r.status, 1);
         run_done(&r);
     }
@@ -258,6 +271,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_semicolon_after_a_command_begins_a_comment),
+        cmocka_unit_test(a_line_that_is_not_plain_utf8_is_refused),
         cmocka_unit_test(utf16_is_one_error),
         cmocka_unit_test(each_line_is_answered_in_order),
         cmocka_unit_test(bad_lines_are_answered_too),

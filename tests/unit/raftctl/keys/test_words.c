@@ -41,9 +41,9 @@ static void splits_at_blanks(void **state)
 {
     (void)state;
     expect("", "");
-    expect(" \t \r", "");
+    expect(" \t ", "");
     expect("put a 1", "[put][a][1]");
-    expect("\tput   a\t1 \r", "[put][a][1]");
+    expect("\tput   a\t1 ", "[put][a][1]");
 }
 
 static void quotes_keep_and_join(void **state)
@@ -76,14 +76,6 @@ static void comments_end_the_line(void **state)
     expect("put a ; 1", "[put][a][;][1]"); /* data */
 }
 
-static void a_byte_order_mark_is_no_word(void **state)
-{
-    (void)state;
-    expect("\xef\xbb\xbf", "");
-    expect("\xef\xbb\xbfput a 1", "[put][a][1]");
-    expect("put \xef\xbb\xbf", "[put][\xef\xbb\xbf]");
-}
-
 static void refuses_lines_that_cannot_be_split(void **state)
 {
     char many[2 * (WORDS_MAX + 1)];
@@ -93,7 +85,6 @@ static void refuses_lines_that_cannot_be_split(void **state)
     expect_refused("get \"a", 6, "double quote");
     expect_refused("get \"a\\", 7, "double quote");
     expect_refused("get a\\", 6, "backslash");
-    expect_refused("get a\0b", 7, "NUL");
     memset(many, ' ', sizeof many);
     for (size_t i = 0; i < sizeof many; i += 2) {
         many[i] = 'w';
@@ -125,7 +116,6 @@ int main(void)
         cmocka_unit_test(quotes_keep_and_join),
         cmocka_unit_test(backslash_escapes),
         cmocka_unit_test(comments_end_the_line),
-        cmocka_unit_test(a_byte_order_mark_is_no_word),
         cmocka_unit_test(refuses_lines_that_cannot_be_split),
         cmocka_unit_test(takes_the_maximum_of_words),
     };

@@ -159,6 +159,7 @@ static void other_texts_are_named(void **state)
     expect_refused(NULL, 0, "is empty");
     expect_refused(" \r\n", 3, "is empty");
     expect_refused("hello\n", 6, "no invitation");
+    expect_refused("\xff\xfer\0", 4, "Line 1: the text is UTF-16");
     expect_refused(line.data + 1, line.size - 1, "no invitation");
     buf_printf(&text, "%sA", line.data);
     expect_refused(text.data, text.size, "was altered");

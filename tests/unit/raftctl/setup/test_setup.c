@@ -24,7 +24,6 @@ static void sets_one_key_and_keeps_the_rest(void **state)
         {"[node]\nid = \"1\" ; first\r\n", "[node]\nid = 7 ; first\r\n"},
         {BOM "[node]\r\nname = a\r\n\r\n[log]\r\n",
          BOM "[node]\r\nname = a\r\nid = 7\r\n\r\n[log]\r\n"},
-        {"[node]\rname = a\r", "[node]\rname = a\rid = 7\r"},
         {"[node]\nname = a", "[node]\nname = a\nid = 7"},
         {"[log]\nid = 1", "[log]\nid = 1\n\n[node]\nid = 7\n"},
         {"# x\r\n", "# x\r\n\r\n[node]\r\nid = 7\r\n"},

@@ -141,7 +141,6 @@ static void scripts_reach_the_shell(void **state)
         {"\"killall -0 haproxy\"", "killall -0 haproxy"},
         {"'a; b' # c", "a; b"},
         {"\"a b\" # c; d", "a b"},
-        {"\xe2\x80\x9ctest -e x\xe2\x80\x9d", "test -e x"},
     };
     char text[200];
 
@@ -197,7 +196,11 @@ static void errors_name_the_line(void **state)
     bad("unit = a b c d e f g h i j k l m n o p\nunit = q\n", "f:2: unit: 'q' is one too many");
     bad("[node]\n", "f:1: unknown section [node]; write [lock]");
     bad("unit a\n", "f:1: expected \"key = value\"");
-    bad("\xff\xfeu", "UTF-16");
+    bad("\xff\xfeu", "f:1: the text is UTF-16");
+    bad("check = \xe2\x80\x9ctest -e x\xe2\x80\x9d\n", "f:1: check: found a curly quote");
+    bad("check = true\xc2\xa0# why\n", "f:1: check: found a no-break space");
+    bad("unit = x\xc2\xa0y\n", "f:1: unit: found a no-break space");
+    bad("unit = x, \xe2\x80\x9cy\xe2\x80\x9d\n", "f:1: unit: found a curly quote");
     expect_path("none", "none does not exist. Create it, with lines such as:\n  address = ");
     expect_path("d", "d is not a regular file");
     expect_path("/dev/null", "is not a regular file");
