@@ -22,12 +22,6 @@ static const char *after_brackets(const char *at)
     return at;
 }
 
-static bool is_web_character(const char *at)
-{
-    return strncmp(at, "\xc2\xa0", 2) == 0 ||
-           (strncmp(at, "\xe2\x80", 2) == 0 && at[2] && strchr("\x8b\x93\x98\x99\x9c\x9d", at[2]));
-}
-
 /* Between double quotes, a backslash stays before most characters, as in "a\.b". */
 static bool is_escape(const char *at, char quote)
 {
@@ -48,7 +42,6 @@ static const char *read_plain(const char *at, struct script_word *w)
             quote = (char)(quote ^ *at++);
         } else {
             w->is_expanded |= strchr(quote == '\'' ? "" : quote ? "$`" : "$*?~", *at) != NULL;
-            w->has_web_character |= !quote && is_web_character(at);
             buf_put(&w->value, at++, 1);
         }
     }

@@ -10,7 +10,6 @@ struct script_word {
     const char *start, *end; /* as it is written */
     bool is_operator;        /* such as && or > */
     bool is_expanded;        /* only the shell knows its value, as with $HOME or * */
-    bool has_web_character;  /* a no-break space, a curly quote or a dash, outside of quotes */
     struct buf value;        /* without quotes. The caller frees it */
 };
 

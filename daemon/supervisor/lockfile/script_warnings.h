@@ -1,7 +1,8 @@
-/* script_warnings.h - finds why a script of a lock would not do what it seems to do.
+/* script_warnings.h - checks the syntax of a lock's script, and that its programs can be executed.
  *
- * It runs no script: /bin/sh only checks the syntax, and says which names are its own. It does not
- * judge a program whose name the shell has to expand. Threads: one. */
+ * It never runs the script: /bin/sh only parses it, and reports which names are built in. Programs
+ * are checked only in a line of simple commands, and only if their names need no expansion.
+ * Threads: one. */
 #ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_WARNINGS_H
 #define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_WARNINGS_H
 
