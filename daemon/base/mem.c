@@ -44,9 +44,7 @@ static void note_taken(size_t bytes)
 void mem_give_back(void)
 {
     set_unused(0);
-#ifdef __GLIBC__
     (void)malloc_trim(0);
-#endif
 }
 
 static void *mem_checked(void *p, size_t size)

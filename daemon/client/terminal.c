@@ -8,7 +8,6 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "base/linkage.h"
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
@@ -32,7 +31,7 @@ void terminal_use_locale(void)
         (void)setlocale(LC_CTYPE, "C.UTF-8"); /* NOLINT(concurrency-mt-unsafe): one thread */
     }
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
-    if (linkage_is_static() && strcmp(nl_langinfo(CODESET), "UTF-8") != 0) {
+    if (RAFTD_STATIC && strcmp(nl_langinfo(CODESET), "UTF-8") != 0) {
         (void)setlocale(LC_CTYPE, "C"); /* NOLINT(concurrency-mt-unsafe): one thread */
     }
 }

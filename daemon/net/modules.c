@@ -8,7 +8,6 @@
 #include <openssl/ssl.h>
 
 #include "base/check.h"
-#include "base/linkage.h"
 
 /* These two sources are part of glibc. */
 static const struct {
@@ -20,7 +19,7 @@ static const struct {
 
 void modules_exclude(void)
 {
-    if (!linkage_is_static()) {
+    if (!RAFTD_STATIC) {
         return;
     }
     for (size_t i = 0; i < sizeof lookups / sizeof lookups[0]; i++) {

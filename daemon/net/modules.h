@@ -6,9 +6,10 @@
 
 #include "base/buf.h"
 
-/* Call this before the first use of OpenSSL, and before a name is looked up. Then a static program finds users and
- * groups in /etc, hosts there and in DNS, and does not read openssl.cnf. It does nothing in a dynamic program
- * (base/linkage.h). */
+/* Keeps a static program from loading the host's modules, which are built for the host's glibc and OpenSSL and crash
+ * with another version. The program then finds users and groups in /etc, finds hosts there and in DNS, and does not
+ * read openssl.cnf. Call it before the first use of OpenSSL, and before a name is looked up. It does nothing in a
+ * dynamic program. */
 void modules_exclude(void);
 
 /* A broken openssl.cnf leaves OpenSSL without algorithms. Call these before the first use of them. If the answer is

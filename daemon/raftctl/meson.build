@@ -26,6 +26,5 @@ raftctl_lib = static_library('raftctl_parts',
   'commands.c', 'help.c', 'once.c',
   include_directories: inc, dependencies: [raftctl_needs, ncurses, openssl], c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc, dependencies: raftctl_needs)
-is_static = '-static-pie' in get_option('c_link_args') or '-static' in get_option('c_link_args')
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings,
   install: true, link_args: is_static ? ['-Wl,-T,' + pin_script] : [], link_depends: pin_script)

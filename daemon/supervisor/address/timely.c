@@ -15,7 +15,8 @@ static void spoil(int number)
     pending.msg_iov = NULL;
 }
 
-/* Not sendmsg(), which may copy the header: musl does. */
+/* The kernel has to read `pending` itself, so that spoil() works until the last moment. sendmsg()
+ * does not take a volatile header. */
 static int send_before(int fd, timer_t timer, uint64_t deadline)
 {
     const struct itimerspec at = {.it_value = {.tv_sec = (time_t)(deadline / 1000),
