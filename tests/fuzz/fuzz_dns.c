@@ -1,4 +1,4 @@
-/* A packet, through libevent's parser and the zone. The first byte says what the daemon finds, the
+/* A packet, through the parser and the zone. The first byte says what the daemon finds, the
  * second how many of the following bytes, times four, are the holder's value. The rest is the
  * packet. Asserted: only a query gets an answer, and libresolv reads that answer to its end. It has
  * the id and the question of the query, has no record if it is truncated, and all its TTLs are
@@ -56,7 +56,6 @@ static void check(const struct dns_packet *query, const struct dns_packet *answe
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const addresses[] = {"10.0.0.1:7400", "[::1]:7400", "n1.example:7400", ""};
-    static struct dns_codec *codec;
     struct cursor in = cursor_over(data, size);
     uint8_t choice = cursor_u8(&in);
     size_t value_size = (size_t)cursor_u8(&in) * 4;
@@ -66,7 +65,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (in.bad) {
         return 0;
     }
-    rd_assert(codec || dns_codec_open(&codec) == 0);
     const struct dns_holder holder = {
         .finding = choice & 64U   ? (choice & 32U ? DNS_ONLY_BELOW : DNS_NO_HOLDER)
                    : choice & 32U ? DNS_UNSURE
@@ -78,15 +76,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .ip = choice & 4U ? "10.0.0.2" : ""};
     struct dns_packet query = {.size = min_u64(in.left, DNS_PACKET_MAX)};
     memcpy(query.bytes, in.data, query.size);
-    struct dns_packet packet = query;
-    struct evdns_server_request *request = dns_codec_parse(codec, &packet);
-    if (request) {
-        int rcode = dns_zone_begin(request, !(choice & 128U), &subject);
+    struct dns_request request = {.packet = query};
+    if (dns_codec_parse(&request)) {
+        const int rcode = dns_zone_begin(&request, !(choice & 128U), &subject);
 
-        dns_codec_write(codec, request,
-                        rcode == DNS_ZONE_ASK ? dns_zone_finish(request, &subject, &holder) : rcode,
-                        &packet);
+        dns_codec_set_rcode(
+            &request, rcode == DNS_ZONE_ASK ? dns_zone_finish(&request, &subject, &holder) : rcode);
     }
-    check(&query, &packet);
+    check(&query, &request.packet);
     return 0;
 }

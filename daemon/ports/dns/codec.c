@@ -1,57 +1,13 @@
+/* Only the header and the question of a query are parsed. ns_initparse() is not used, because it
+ * rejects a query whose other sections were cut off at DNS_PACKET_MAX. */
 #include "ports/dns/internal.h"
 
-#include <errno.h>
-#include <event2/dns.h>
-#include <event2/dns_struct.h>
-#include <event2/event.h>
+#include <arpa/inet.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include "base/check.h"
-#include "base/mem.h"
 
 enum { FLAGS_AT = 2, RCODE_AT = 3, COUNTS_AT = 4 };            /* in the header */
 enum { IS_ANSWER = 0x80, OPCODE = 0x78, WANTS_RECURSION = 1 }; /* in the byte at FLAGS_AT */
-
-struct dns_codec {
-    struct event_base *base; /* of the port alone */
-    struct evdns_server_port *port;
-    int fd; /* the other end of its socket */
-    struct evdns_server_request *parsed;
-};
-
-static void on_request(struct evdns_server_request *request, void *codec)
-{
-    ((struct dns_codec *)codec)->parsed = request;
-}
-
-int dns_codec_open(struct dns_codec **out)
-{
-    int fds[2];
-
-    if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds)) {
-        return -errno;
-    }
-    struct dns_codec *c = mem_zalloc(sizeof *c);
-    c->fd = fds[0];
-    c->base = event_base_new();
-    rd_assert(c->base);
-    c->port = evdns_add_server_port_with_base(c->base, fds[1], 0, on_request, c);
-    rd_assert(c->port);
-    *out = c;
-    return 0;
-}
-
-void dns_codec_close(struct dns_codec *c)
-{
-    if (c) {
-        evdns_close_server_port(c->port);
-        event_base_free(c->base);
-        (void)close(c->fd);
-        mem_free(c);
-    }
-}
+enum { CHECKING_DISABLED = 0x10 };                             /* in the byte at RCODE_AT */
 
 void dns_put_name(struct buf *out, const char *name)
 {
@@ -65,82 +21,95 @@ void dns_put_name(struct buf *out, const char *name)
     buf_put_u8(out, 0);
 }
 
-/* libevent would split a label at a dot. As a slash, it still separates the parts of a lock's name. */
-static struct dns_packet without_dots(struct dns_packet packet)
+/* Converts the labels of a name to text. A dot within a label becomes a slash, which still
+ * separates the parts of a lock's name. Each label keeps its offset. */
+static void name_to_text(const uint8_t *labels, char *text)
 {
-    size_t left = 0; /* of the label */
-
-    for (size_t i = DNS_HEADER_SIZE; i < packet.size && packet.bytes[i]; i++) {
-        if (left && packet.bytes[i] == '.') {
-            packet.bytes[i] = '/';
+    for (const uint8_t *label = labels; *label; label += 1 + *label) {
+        if (label > labels) {
+            *text++ = '.';
         }
-        left = left ? left - 1 : packet.bytes[i];
+        for (size_t i = 1; i <= *label; i++) {
+            *text++ = (char)(label[i] == '.' ? '/' : label[i]);
+        }
     }
-    return packet;
+    *text = 0;
 }
 
-/* libevent's text of a name ends at a zero byte, and does not show compression. */
-static bool is_faithful(const char *name, const struct dns_packet *packet)
+/* Returns the size of the question, or 0 if it is malformed. The name must not be compressed,
+ * because records point into it, and must not contain a zero byte, because it is used as text. */
+static size_t parse_question(struct dns_request *request)
 {
-    struct buf labels = BUF_INIT;
+    const uint8_t *message = request->packet.bytes, *end = message + request->packet.size;
+    const uint8_t *question = message + DNS_HEADER_SIZE;
+    uint8_t labels[NS_MAXCDNAME] = {0};
+    const int size = ns_name_unpack(message, end, question, labels, sizeof labels);
 
-    dns_put_name(&labels, name);
-    bool is_same = strlen(name) <= DNS_NAME_MAX && name[0] != '.' && !strstr(name, "..") &&
-                   DNS_HEADER_SIZE + labels.size <= packet->size &&
-                   memcmp(labels.data, packet->bytes + DNS_HEADER_SIZE, labels.size) == 0;
-    buf_done(&labels);
-    return is_same;
+    if (size < 0 || end - question < size + NS_QFIXEDSZ ||
+        strlen((const char *)labels) + 1 != (size_t)size ||
+        memcmp(labels, question, (size_t)size) != 0) {
+        return 0;
+    }
+    name_to_text(labels, request->name);
+    const uint8_t *numbers = question + size;
+    NS_GET16(request->type, numbers);
+    NS_GET16(request->class, numbers);
+    return (size_t)size + NS_QFIXEDSZ;
 }
 
-/* Makes the packet its own refusal: a header without records. */
-static struct evdns_server_request *refuse(struct dns_packet *packet, uint8_t rcode)
+bool dns_codec_parse(struct dns_request *request)
 {
-    packet->bytes[FLAGS_AT] = IS_ANSWER | (packet->bytes[FLAGS_AT] & (OPCODE | WANTS_RECURSION));
-    packet->bytes[RCODE_AT] = rcode;
-    memset(packet->bytes + COUNTS_AT, 0, DNS_HEADER_SIZE - COUNTS_AT);
-    packet->size = DNS_HEADER_SIZE;
-    return NULL;
+    uint8_t *header = request->packet.bytes;
+
+    if (request->packet.size < DNS_HEADER_SIZE || header[FLAGS_AT] & IS_ANSWER) {
+        request->packet.size = 0;
+        return false;
+    }
+    const bool is_query = !(header[FLAGS_AT] & OPCODE);
+    const bool has_one_question = header[COUNTS_AT] == 0 && header[COUNTS_AT + 1] == 1;
+    const size_t question_size = is_query && has_one_question ? parse_question(request) : 0;
+
+    header[FLAGS_AT] = IS_ANSWER | (header[FLAGS_AT] & (OPCODE | WANTS_RECURSION));
+    memset(header + COUNTS_AT, 0, DNS_HEADER_SIZE - COUNTS_AT);
+    request->packet.size = DNS_HEADER_SIZE + question_size;
+    if (question_size == 0) {
+        dns_codec_set_rcode(request, is_query ? ns_r_formerr : ns_r_notimpl);
+        return false;
+    }
+    header[COUNTS_AT + 1] = 1;
+    return true;
 }
 
-struct evdns_server_request *dns_codec_parse(struct dns_codec *c, struct dns_packet *packet)
+void dns_codec_add_flags(struct dns_request *request, uint8_t flags)
 {
-    const uint8_t *header = packet->bytes;
-
-    if (packet->size < DNS_HEADER_SIZE || header[FLAGS_AT] & IS_ANSWER) {
-        packet->size = 0;
-        return NULL;
-    }
-    if (header[FLAGS_AT] & OPCODE) {
-        return refuse(packet, DNS_ERR_NOTIMPL);
-    }
-    if (header[COUNTS_AT] != 0 || header[COUNTS_AT + 1] != 1) {
-        return refuse(packet, DNS_ERR_FORMAT);
-    }
-    const struct dns_packet plain = without_dots(*packet);
-    c->parsed = NULL;
-    if (send(c->fd, plain.bytes, plain.size, 0) < 0) {
-        return refuse(packet, DNS_ERR_SERVERFAILED);
-    }
-    (void)event_base_loop(c->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-    if (c->parsed && !is_faithful(c->parsed->questions[0]->name, &plain)) {
-        (void)evdns_server_request_drop(c->parsed);
-        c->parsed = NULL;
-    }
-    return c->parsed ? c->parsed : refuse(packet, DNS_ERR_FORMAT);
+    request->packet.bytes[FLAGS_AT] |= flags;
 }
 
-/* If libevent fails, it frees nothing and must not send the answer later, to another client. */
-void dns_codec_write(struct dns_codec *c, struct evdns_server_request *request, int rcode,
-                     struct dns_packet *packet)
+void dns_codec_set_rcode(struct dns_request *request, int rcode)
 {
-    const struct dns_packet query = *packet;
-    size_t name_size = strlen(request->questions[0]->name) + 1;
+    uint8_t *byte = &request->packet.bytes[RCODE_AT];
 
-    if (evdns_server_request_respond(request, rcode) != 0) {
-        (void)evdns_server_request_drop(request);
+    *byte = (uint8_t)((*byte & CHECKING_DISABLED) | rcode);
+}
+
+bool dns_codec_add_record(struct dns_request *request, ns_sect section, const char *name, int type,
+                          const struct buf *data)
+{
+    struct dns_packet *packet = &request->packet;
+    const size_t name_at = DNS_HEADER_SIZE + (size_t)(name - request->name);
+    const uint16_t fields[] = {htons((uint16_t)(NS_CMPRSFLGS << 8 | name_at)), /* a pointer */
+                               htons((uint16_t)type),
+                               htons(ns_c_in),
+                               0, /* the TTL has 32 bits */
+                               0,
+                               htons((uint16_t)data->size)};
+
+    if (sizeof fields + data->size > sizeof packet->bytes - packet->size) {
+        return false;
     }
-    ssize_t size = recv(c->fd, packet->bytes, sizeof packet->bytes, 0);
-    packet->size = size > 0 ? (size_t)size : 0;
-    memcpy(packet->bytes + DNS_HEADER_SIZE, query.bytes + DNS_HEADER_SIZE,
-           name_size); /* with its dots */
+    memcpy(packet->bytes + packet->size, fields, sizeof fields);
+    memcpy(packet->bytes + packet->size + sizeof fields, data->data, data->size);
+    packet->size += sizeof fields + data->size;
+    packet->bytes[COUNTS_AT + NS_INT16SZ * section + 1]++; /* fewer than 256 records fit */
+    return true;
 }

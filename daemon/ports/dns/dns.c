@@ -1,7 +1,6 @@
 /* The sockets of the [dns] port, and the queries that wait. */
 #include "ports/dns/dns.h"
 
-#include <event2/dns.h>
 #include <event2/event.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -9,8 +8,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/err.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "net/listener.h"
 #include "ports/dns/internal.h"
@@ -34,14 +31,12 @@ struct dns_query {
     LIST_ENTRY(dns_query) link;
     struct dns *dns;
     struct client client;
-    struct dns_packet packet;
-    struct evdns_server_request *request;
+    struct dns_request request;
     struct dns_subject subject;
 };
 
 struct dns {
     struct dns_config config; /* listen[] is not kept */
-    struct dns_codec *codec;
     struct dns_socket sockets[DNS_LISTEN_MAX * LISTENER_SOCKETS_MAX];
     uint32_t sockets_count;
     LIST_HEAD(, dns_query) waiting;
@@ -105,17 +100,17 @@ static void reply(struct client *c, struct dns_packet *packet)
 
 static void respond(struct dns_query *q, int rcode)
 {
-    q->dns->stats.failed += rcode == DNS_ERR_SERVERFAILED;
-    dns_codec_write(q->dns->codec, q->request, rcode, &q->packet);
-    reply(&q->client, &q->packet);
+    q->dns->stats.failed += rcode == ns_r_servfail;
+    dns_codec_set_rcode(&q->request, rcode);
+    reply(&q->client, &q->request.packet);
 }
 
 static void begin(struct dns *d, struct dns_query *q)
 {
-    int rcode = dns_zone_begin(q->request, d->config.shows_locks, &q->subject);
+    int rcode = dns_zone_begin(&q->request, d->config.shows_locks, &q->subject);
 
     if (rcode != DNS_ZONE_ASK || d->waiting_count == DNS_WAITING_MAX) {
-        respond(q, rcode == DNS_ZONE_ASK ? DNS_ERR_SERVERFAILED : rcode);
+        respond(q, rcode == DNS_ZONE_ASK ? ns_r_servfail : rcode);
         return;
     }
     struct dns_query *kept = mem_dup(q, sizeof *q);
@@ -128,13 +123,12 @@ static void read_queries(struct dns *d, int fd)
 {
     struct dns_query q = {.dns = d};
 
-    for (int i = 0; i < DNS_READS_MAX && receive(fd, &q.client, &q.packet); i++) {
+    for (int i = 0; i < DNS_READS_MAX && receive(fd, &q.client, &q.request.packet); i++) {
         d->stats.queries++;
-        q.request = dns_codec_parse(d->codec, &q.packet);
-        if (q.request) {
+        if (dns_codec_parse(&q.request)) {
             begin(d, &q);
         } else {
-            reply(&q.client, &q.packet);
+            reply(&q.client, &q.request.packet);
         }
     }
 }
@@ -156,7 +150,7 @@ const char *dns_lock_name(const struct dns_query *query)
 
 void dns_answer(struct dns_query *query, const struct dns_holder *holder)
 {
-    respond(query, dns_zone_finish(query->request, &query->subject, holder));
+    respond(query, dns_zone_finish(&query->request, &query->subject, holder));
     LIST_REMOVE(query, link);
     query->dns->waiting_count--;
     mem_free(query);
@@ -196,12 +190,8 @@ static int listen_on(struct dns *d, struct event_base *base, const char *address
 int dns_open(struct event_base *base, const struct dns_config *config, struct dns **out)
 {
     struct dns *d = mem_zalloc(sizeof *d);
-    int code = config->listen_count ? dns_codec_open(&d->codec) : 0;
+    int code = 0;
 
-    if (code) {
-        log_error("dns", "cannot open a pair of sockets", LOG_ERR(code));
-        code = -RD_ECONFIG;
-    }
     d->config = *config;
     for (uint32_t i = 0; i < config->listen_count && code == 0; i++) {
         code = listen_on(d, base, config->listen[i]);
@@ -227,6 +217,5 @@ void dns_close(struct dns *d)
         event_free(d->sockets[i].readable);
         (void)close(d->sockets[i].fd);
     }
-    dns_codec_close(d->codec);
     mem_free(d);
 }

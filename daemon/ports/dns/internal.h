@@ -1,18 +1,11 @@
-/* internal.h - for this directory and its tests. Threads: one.
- *
- * codec.c uses libevent's DNS server as a parser of queries and a writer of answers.
- *
- * It gets one packet at a time through a socket pair. On the real socket it would read for as long
- * as packets arrive, so a flood would stop the heartbeats. It would also answer from any address of
- * a wildcard, take an update for a query, and keep answers that it cannot send. */
+/* internal.h - for this directory and its tests. Threads: one. */
 #ifndef RAFTD_PORTS_DNS_INTERNAL_H
 #define RAFTD_PORTS_DNS_INTERNAL_H
 
+#include <arpa/nameser.h>
+
 #include "base/buf.h"
 #include "ports/dns/dns.h"
-
-struct dns_codec;
-struct evdns_server_request;
 
 enum {
     DNS_PACKET_MAX = 512,
@@ -25,15 +18,25 @@ struct dns_packet {
     uint8_t bytes[DNS_PACKET_MAX];
 };
 
-int dns_codec_open(struct dns_codec **out); /* 0, or -errno */
-void dns_codec_close(struct dns_codec *c);  /* NULL is allowed. No request may be open */
+/* ---- codec.c: parses a query, and turns it into its answer ---- */
 
-/* A request with one question, in whose name a dot within a label is a slash. Or NULL, and then
- * `packet` is the refusal, or is empty if there is none to send. */
-struct evdns_server_request *dns_codec_parse(struct dns_codec *c, struct dns_packet *packet);
-/* Frees the request. `packet` is its query, and becomes the answer, or empty if that is lost. */
-void dns_codec_write(struct dns_codec *c, struct evdns_server_request *request, int rcode,
-                     struct dns_packet *packet);
+enum { DNS_AUTHORITATIVE = 4, DNS_TRUNCATED = 2 }; /* flags of an answer */
+
+struct dns_request {
+    struct dns_packet packet;    /* the query, which becomes the answer */
+    char name[DNS_NAME_MAX + 1]; /* of the question. A dot within a label is a slash here */
+    uint16_t type, class;
+};
+
+/* Parses the query in `packet`, and replaces it by an answer that has the question and no record.
+ * Returns false for a bad query. `packet` is then the refusal, or is empty if none is to be sent. */
+bool dns_codec_parse(struct dns_request *request);
+void dns_codec_add_flags(struct dns_request *request, uint8_t flags);
+void dns_codec_set_rcode(struct dns_request *request, int rcode);
+/* Appends a record with a TTL of 0, or returns false if it does not fit. `name` points at a label
+ * in request->name. Records have to be added in the order of their sections. */
+bool dns_codec_add_record(struct dns_request *request, ns_sect section, const char *name, int type,
+                          const struct buf *data);
 
 /* Appends a name as labels. Each label has 1 to 63 bytes. */
 void dns_put_name(struct buf *out, const char *name);
@@ -62,8 +65,8 @@ struct dns_subject {
 
 /* Both add records to the request, and return the code of its answer. The first one returns
  * DNS_ZONE_ASK if the answer depends on the holder of the subject. */
-int dns_zone_begin(struct evdns_server_request *request, bool shows_locks, struct dns_subject *out);
-int dns_zone_finish(struct evdns_server_request *request, const struct dns_subject *subject,
+int dns_zone_begin(struct dns_request *request, bool shows_locks, struct dns_subject *out);
+int dns_zone_finish(struct dns_request *request, const struct dns_subject *subject,
                     const struct dns_holder *holder);
 
 #endif

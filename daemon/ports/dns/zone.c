@@ -1,7 +1,5 @@
 
 #include <ctype.h>
-#include <event2/dns.h>
-#include <event2/dns_struct.h>
 #include <string.h>
 #include <strings.h>
 
@@ -12,82 +10,67 @@
 #define LOCKS "lock." ZONE
 #define LEADER "leader." ZONE
 
-enum {
-    TYPE_SRV = 33,
-    TYPE_IXFR = 251,
-    QUESTION_BYTES = 6, /* beside the text of the name */
-    RECORD_BYTES = 12,  /* beside the data, if the name is a pointer to the question */
-    STRING_MAX = 255,
-    FLAG_TRUNCATED = 0x200,
-};
+enum { STRING_MAX = 255 };
 
 /* ---- Records. Their TTL is 0, and their name is the question's or an end of it ---- */
 
 struct answer {
-    struct evdns_server_request *request;
+    struct dns_request *request;
     const char *name;
-    size_t size; /* of the packet so far */
     uint32_t records;
     bool is_cut;
     struct buf data; /* of the next record */
 };
 
-static struct answer answer_begin(struct evdns_server_request *request)
+static struct answer answer_begin(struct dns_request *request)
 {
-    const char *name = request->questions[0]->name;
-
-    evdns_server_request_set_flags(request, EVDNS_FLAGS_AA);
-    return (struct answer){
-        .request = request, .name = name, .size = DNS_HEADER_SIZE + strlen(name) + QUESTION_BYTES};
+    dns_codec_add_flags(request, DNS_AUTHORITATIVE);
+    return (struct answer){.request = request, .name = request->name};
 }
 
 /* An answer without a record would say that none exists. */
 static void cut(struct answer *a)
 {
-    evdns_server_request_set_flags(a->request, EVDNS_FLAGS_AA | FLAG_TRUNCATED);
+    dns_codec_add_flags(a->request, DNS_TRUNCATED);
     a->is_cut = true;
 }
 
-static void add(struct answer *a, int section, const char *name, int type)
+static void add(struct answer *a, ns_sect section, const char *name, int type)
 {
-    size_t size = a->size + RECORD_BYTES + a->data.size;
-
-    if (size <= DNS_PACKET_MAX &&
-        evdns_server_request_add_reply(a->request, section, name, type, EVDNS_CLASS_INET, 0,
-                                       (int)a->data.size, 0, (const char *)a->data.data) == 0) {
-        a->size = size;
+    if (dns_codec_add_record(a->request, section, name, type, &a->data)) {
         a->records++;
-    } else if (section == EVDNS_ANSWER_SECTION) {
+    } else if (section == ns_s_an) {
         cut(a);
     }
     buf_done(&a->data);
 }
 
 /* All its times are 0. So it also tells resolvers not to cache a negative answer. */
-static void add_soa(struct answer *a, int section)
+static void add_soa(struct answer *a, ns_sect section)
 {
     static const uint8_t numbers[20];
 
     dns_put_name(&a->data, ZONE);
     dns_put_name(&a->data, "");
     buf_put(&a->data, numbers, sizeof numbers);
-    add(a, section, a->name + strlen(a->name) - strlen(ZONE), EVDNS_TYPE_SOA);
+    add(a, section, a->name + strlen(a->name) - strlen(ZONE), ns_t_soa);
 }
 
 static int answer_end(struct answer *a, int rcode)
 {
     if (a->records == 0 && !a->is_cut) {
-        add_soa(a, EVDNS_AUTHORITY_SECTION);
+        add_soa(a, ns_s_ns);
     }
     return rcode;
 }
 
 static int type_of(const struct dns_host *host)
 {
-    return host->ip_size == 4 ? EVDNS_TYPE_A : host->ip_size ? EVDNS_TYPE_AAAA : EVDNS_TYPE_CNAME;
+    return host->ip_size == 4 ? ns_t_a : host->ip_size ? ns_t_aaaa : ns_t_cname;
 }
 
-static void add_host(struct answer *a, int section, const char *name, const struct dns_host *host)
+static void add_host(struct answer *a, ns_sect section, const char *name,
+                     const struct dns_host *host)
 {
     if (host->ip_size) {
         buf_put(&a->data, host->ip, host->ip_size);
@@ -105,9 +88,9 @@ static void add_srv(struct answer *a, const char *name, const struct dns_host *h
 
     buf_put(&a->data, numbers, sizeof numbers);
     dns_put_name(&a->data, host->ip_size ? name : host->text);
-    add(a, EVDNS_ANSWER_SECTION, a->name, TYPE_SRV);
+    add(a, ns_s_an, a->name, ns_t_srv);
     if (host->ip_size && a->records) {
-        add_host(a, EVDNS_ADDITIONAL_SECTION, name, host);
+        add_host(a, ns_s_ar, name, host);
     }
 }
 
@@ -123,7 +106,7 @@ static void add_txt(struct answer *a, struct cursor text)
         buf_put_u8(&a->data, (uint8_t)size);
         buf_put(&a->data, cursor_bytes(&text, size), size);
     }
-    add(a, EVDNS_ANSWER_SECTION, a->name, EVDNS_TYPE_TXT);
+    add(a, ns_s_an, a->name, ns_t_txt);
 }
 
 /* ---- Names ---- */
@@ -153,35 +136,33 @@ static size_t service_size(const char *name)
 }
 
 /* The zone itself, names that only have others below them, and names that do not exist. */
-static int answer_other(struct evdns_server_request *request)
+static int answer_other(struct dns_request *request)
 {
     struct answer a = answer_begin(request);
     bool is_zone = strcasecmp(a.name, ZONE) == 0;
     const char *rest = dns_after_protocol(a.name);
     bool exists =
         is_zone || strcasecmp(a.name, LOCKS) == 0 || (rest && strcasecmp(rest, LEADER) == 0);
-    int type = request->questions[0]->type;
+    int type = request->type;
 
-    if (is_zone && (type == EVDNS_TYPE_SOA || type == EVDNS_QTYPE_ALL)) {
-        add_soa(&a, EVDNS_ANSWER_SECTION);
-    } else if (is_zone && type == EVDNS_TYPE_NS) { /* itself, as in the local zones of RFC 6303 */
+    if (is_zone && (type == ns_t_soa || type == ns_t_any)) {
+        add_soa(&a, ns_s_an);
+    } else if (is_zone && type == ns_t_ns) { /* itself, as in the local zones of RFC 6303 */
         dns_put_name(&a.data, ZONE);
-        add(&a, EVDNS_ANSWER_SECTION, a.name, type);
+        add(&a, ns_s_an, a.name, type);
     }
-    return answer_end(&a, exists ? DNS_ERR_NONE : DNS_ERR_NOTEXIST);
+    return answer_end(&a, exists ? ns_r_noerror : ns_r_nxdomain);
 }
 
-int dns_zone_begin(struct evdns_server_request *request, bool shows_locks, struct dns_subject *out)
+int dns_zone_begin(struct dns_request *request, bool shows_locks, struct dns_subject *out)
 {
-    const struct evdns_server_question *q = request->questions[0];
-
-    *out = (struct dns_subject){.service_size = service_size(q->name)};
-    const char *name = q->name + out->service_size;
+    *out = (struct dns_subject){.service_size = service_size(request->name)};
+    const char *name = request->name + out->service_size;
     bool is_lock = is_below(name, LOCKS);
-    if (q->dns_question_class != EVDNS_CLASS_INET || q->type == EVDNS_QTYPE_AXFR ||
-        q->type == TYPE_IXFR || (!is_below(q->name, ZONE) && strcasecmp(q->name, ZONE) != 0) ||
+    if (request->class != ns_c_in || request->type == ns_t_axfr || request->type == ns_t_ixfr ||
+        (!is_below(request->name, ZONE) && strcasecmp(request->name, ZONE) != 0) ||
         (is_lock && !shows_locks)) {
-        return DNS_ERR_REFUSED;
+        return ns_r_refused;
     }
     for (size_t i = 0; is_lock && i < strlen(name) - strlen("." LOCKS); i++) {
         out->lock[i] = (char)tolower((unsigned char)name[i]);
@@ -207,31 +188,30 @@ static struct dns_host host_of(const char *name, struct dns_holder holder, bool 
  * A query for all types gets only the address, so that a small query has no large answer. */
 static bool asks_for(int type, const struct dns_host *host, bool is_service)
 {
-    return host->ip_size ? type == type_of(host) || type == EVDNS_QTYPE_ALL
-                         : host->text[0] && !is_service;
+    return host->ip_size ? type == type_of(host) || type == ns_t_any : host->text[0] && !is_service;
 }
 
-int dns_zone_finish(struct evdns_server_request *request, const struct dns_subject *subject,
+int dns_zone_finish(struct dns_request *request, const struct dns_subject *subject,
                     const struct dns_holder *holder)
 {
     if (holder->finding == DNS_UNSURE) {
-        return DNS_ERR_SERVERFAILED;
+        return ns_r_servfail;
     }
     struct answer a = answer_begin(request);
     bool is_service = subject->service_size > 0;
     if (holder->finding != DNS_FOUND) {
-        return answer_end(&a, holder->finding == DNS_ONLY_BELOW && !is_service ? DNS_ERR_NONE
-                                                                               : DNS_ERR_NOTEXIST);
+        return answer_end(&a, holder->finding == DNS_ONLY_BELOW && !is_service ? ns_r_noerror
+                                                                               : ns_r_nxdomain);
     }
     const char *name = a.name + subject->service_size;
     const struct dns_host host = host_of(name, *holder, !subject->lock[0]);
-    int type = request->questions[0]->type;
+    int type = request->type;
     if (asks_for(type, &host, is_service)) {
-        add_host(&a, EVDNS_ANSWER_SECTION, a.name, &host);
-    } else if ((type == TYPE_SRV || type == EVDNS_QTYPE_ALL) && host.text[0]) {
+        add_host(&a, ns_s_an, a.name, &host);
+    } else if ((type == ns_t_srv || type == ns_t_any) && host.text[0]) {
         add_srv(&a, name, &host);
-    } else if (type == EVDNS_TYPE_TXT && (holder->value.left || host.text[0])) {
+    } else if (type == ns_t_txt && (holder->value.left || host.text[0])) {
         add_txt(&a, holder->value.left ? holder->value : cursor_over(host.text, strlen(host.text)));
     }
-    return answer_end(&a, DNS_ERR_NONE);
+    return answer_end(&a, ns_r_noerror);
 }

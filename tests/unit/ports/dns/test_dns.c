@@ -139,8 +139,8 @@ static const char *query(const char *name, uint8_t type)
 #define NO_RECORD "85 0 0/1/0"
 #define NO_NAME "85 3 0/1/0"
 #define TRUNCATED "87 0 0/0/0"
-#define REFUSED "81 5 0/0/0"
-#define SERVFAIL "81 2 0/0/0"
+#define REFUSAL "81 5 0/0/0"
+#define FAILURE "81 2 0/0/0"
 
 static void test_records(void **state)
 {
@@ -206,7 +206,7 @@ static void test_answers_without_a_record(void **state)
     assert_string_equal(query("m.lock.raftd", A), NO_RECORD);
     assert_string_equal(query("_a._tcp.m.lock.raftd", SRV), NO_NAME);
     room.holder.finding = DNS_UNSURE;
-    assert_string_equal(query("m.lock.raftd", A), SERVFAIL);
+    assert_string_equal(query("m.lock.raftd", A), FAILURE);
     room.asked = 0;
     assert_string_equal(query("raftd", SOA), FOUND);
     assert_string_equal(query("raftd", ANY), FOUND);
@@ -220,10 +220,10 @@ static void test_answers_without_a_record(void **state)
     assert_string_equal(query("lock.raftd", A), NO_RECORD);
     assert_string_equal(query("mlock.raftd", A), NO_NAME);
     assert_string_equal(query("_a._tcp.raftd", SRV), NO_NAME);
-    assert_string_equal(query("m.lock.raftd.example", A), REFUSED);
-    assert_string_equal(query("xraftd", A), REFUSED);
-    assert_string_equal(query("", A), REFUSED);
-    assert_string_equal(query("raftd", AXFR), REFUSED);
+    assert_string_equal(query("m.lock.raftd.example", A), REFUSAL);
+    assert_string_equal(query("xraftd", A), REFUSAL);
+    assert_string_equal(query("", A), REFUSAL);
+    assert_string_equal(query("raftd", AXFR), REFUSAL);
     assert_int_equal(room.asked, 0);
 }
 
@@ -262,6 +262,9 @@ static void test_odd_packets(void **state)
         ROW(HEADER("\0", "\2") LEADER_A LEADER_A, "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\6lead", "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\xc0\x0c\0\1\0\1", "80 1 0/0/0"),
+        ROW(HEADER("\0", "\1") "\1a\xc0\x05\0\1\0\1", "80 1 0/0/0"),
+        ROW(HEADER("\0", "\1") "\xc0\x12\0\1\0\1" LEADER_A, "80 1 0/0/0"),
+        ROW(HEADER("\0", "\1") "\6leader\5raftd\0\0\1\0", "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\14leader.raftd\0\0\1\0\1", "80 5 0/0/0"),
         ROW(HEADER("\0", "\1") "\3a.b\5raftd\0\0\1\0\1", "84 3 0/1/0"),
         ROW(HEADER("\0", "\1") "\2a\0\5raftd\0\0\1\0\1", "80 1 0/0/0"),
@@ -293,6 +296,19 @@ static void test_a_dot_within_a_label(void **state)
     assert_ends("\5db.eu\4lock\5raftd\0\0\1\0\1\xc0\x0c\0\1" IN_TTL_0 "\0\4\12\0\0\1");
 }
 
+static void test_the_longest_name(void **state)
+{
+    char name[DNS_NAME_MAX + 2];
+
+    (void)state;
+    for (int size = DNS_NAME_MAX; size <= DNS_NAME_MAX + 1; size++) {
+        (void)snprintf(name, sizeof name, "%063d.%063d.%063d.%0*d.lock.raftd", 0, 0, 0, size - 203,
+                       0);
+        assert_int_equal(strlen(name), size);
+        assert_string_equal(query(name, A), size == DNS_NAME_MAX ? FOUND : "81 1 0/0/0");
+    }
+}
+
 static void test_a_turn_and_the_waiting_queries_are_bounded(void **state)
 {
     (void)state;
@@ -309,7 +325,7 @@ static void test_a_turn_and_the_waiting_queries_are_bounded(void **state)
         send_query("m.lock.raftd", A);
         turn();
     }
-    assert_string_equal(query("m.lock.raftd", A), SERVFAIL);
+    assert_string_equal(query("m.lock.raftd", A), FAILURE);
     assert_int_equal(dns_stats_get(room.dns).queries, DNS_WAITING_MAX + 1);
     assert_int_equal(dns_stats_get(room.dns).failed, 1);
 }
@@ -317,7 +333,7 @@ static void test_a_turn_and_the_waiting_queries_are_bounded(void **state)
 static void test_hidden_locks(void **state)
 {
     (void)state;
-    assert_string_equal(query("m.lock.raftd", A), REFUSED);
+    assert_string_equal(query("m.lock.raftd", A), REFUSAL);
     assert_string_equal(query("leader.raftd", A), FOUND);
 }
 
@@ -331,6 +347,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_answers_without_a_record, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_value_is_sent_whole_or_not_at_all, setup, teardown),
         cmocka_unit_test_setup_teardown(test_odd_packets, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_longest_name, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_dot_within_a_label, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_turn_and_the_waiting_queries_are_bounded, setup,
                                         teardown),
