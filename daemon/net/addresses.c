@@ -46,18 +46,6 @@ void address_list_add(struct address_list *list, const union ip_address *a)
     }
 }
 
-void address_list_add_all(struct address_list *list, const struct addrinfo *found)
-{
-    for (; found; found = found->ai_next) {
-        union ip_address a = {.in6 = {0}};
-
-        if (found->ai_addrlen <= sizeof a) {
-            memcpy(&a, found->ai_addr, found->ai_addrlen);
-            address_list_add(list, &a);
-        }
-    }
-}
-
 int address_list_look_up(struct address_list *list, const char *host, uint16_t port, int flags)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags};
@@ -66,9 +54,17 @@ int address_list_look_up(struct address_list *list, const char *host, uint16_t p
 
     (void)snprintf(service, sizeof service, "%u", port);
     const int code = getaddrinfo(host, service, &hints, &found);
-    if (code == 0) {
-        address_list_add_all(list, found);
-        freeaddrinfo(found);
+    if (code) {
+        return code;
     }
-    return code;
+    for (const struct addrinfo *each = found; each; each = each->ai_next) {
+        union ip_address a = {.in6 = {0}};
+
+        if (each->ai_addrlen <= sizeof a) {
+            memcpy(&a, each->ai_addr, each->ai_addrlen);
+            address_list_add(list, &a);
+        }
+    }
+    freeaddrinfo(found);
+    return 0;
 }

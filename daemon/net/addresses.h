@@ -27,9 +27,8 @@ void ip_address_set_port(union ip_address *a, uint16_t port);
 bool ip_address_same(const union ip_address *a, const union ip_address *b);
 
 bool address_list_has(const struct address_list *list, const union ip_address *a);
-/* These append what the list lacks, as far as there is space. */
+/* Appends the address, unless the list has it already or is full. */
 void address_list_add(struct address_list *list, const union ip_address *a);
-void address_list_add_all(struct address_list *list, const struct addrinfo *found);
 /* Asks the resolver of the system, which blocks unless `flags` has AI_NUMERICHOST. 0, or an error of
  * getaddrinfo(). */
 int address_list_look_up(struct address_list *list, const char *host, uint16_t port, int flags);

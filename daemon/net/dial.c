@@ -13,16 +13,14 @@ static const struct conn_ops address_ops;
 
 static bool is_winner(const struct dial *d, const struct dial_address *a)
 {
-    return !a->is_recalled && ip_address_same(&a->to, &d->winner);
+    return ip_address_same(&a->to, &d->winner);
 }
 
 /* Ranks an address; the lowest is dialled next. The last winner is first, and then the families
- * take turns. A recalled address is last. An address gets a second dial only after each other one has had its first. */
+ * take turns. An address gets a second dial only after each other one has had its first. */
 static uint32_t rank_of(const struct dial *d, const struct dial_address *a)
 {
-    const uint32_t group = is_winner(d, a) ? 0 : a->is_recalled ? 2 : 1;
-
-    return 6 * a->dials + 2 * group + (a->to.any.sa_family == d->family);
+    return 4 * a->dials + (is_winner(d, a) ? 0U : 2U) + (a->to.any.sa_family == d->family);
 }
 
 /* The address to dial next, or NULL. */
@@ -63,9 +61,9 @@ bool dial_take(struct dial *d, const struct address_list *list, bool recalls)
     for (d->count = 0; d->count < list->count && d->count < DIAL_ADDRESSES_MAX; d->count++) {
         d->addresses[d->count] = (struct dial_address){.dial = d, .to = list->items[d->count]};
     }
-    if (recalls && d->winner.any.sa_family != AF_UNSPEC && !has_address(d, &d->winner)) {
-        d->addresses[d->count++] =
-            (struct dial_address){.dial = d, .to = d->winner, .is_recalled = true};
+    d->is_recalled = recalls && d->count == 0;
+    if (d->is_recalled) {
+        d->addresses[d->count++] = (struct dial_address){.dial = d, .to = d->winner};
     }
     return d->count > 0;
 }
@@ -74,6 +72,16 @@ bool dial_lacks(const struct dial *d, const struct address_list *list)
 {
     for (uint32_t i = 0; i < list->count && i < DIAL_ADDRESSES_MAX; i++) {
         if (!has_address(d, &list->items[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool dial_exceeds(const struct dial *d, const struct address_list *list)
+{
+    for (uint32_t i = 0; i < d->count; i++) {
+        if (!address_list_has(list, &d->addresses[i].to)) {
             return true;
         }
     }
@@ -190,7 +198,7 @@ static void address_failed(void *arg, int code, const char *why)
     struct dial *d = a->dial;
     const bool goes_plain = a->conn->speaks_plain && d->manner.plain_too;
 
-    if (a->is_recalled) { /* its signs may be those of another host */
+    if (d->is_recalled) { /* its signs may be those of another host */
         d->has_met_stranger |= a->conn->signs.foreign != 0;
     } else {
         d->signs.is_mute |= code == -ETIMEDOUT && a->conn->has_begun;
@@ -270,12 +278,7 @@ void dial_reject(struct dial *d, int code, const char *why)
 
 bool dial_may_be_astray(const struct dial *d)
 {
-    for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
-        if (is_winner(d, a)) {
-            return a != d->given;
-        }
-    }
-    return d->given->is_recalled;
+    return d->is_recalled || (has_address(d, &d->winner) && !is_winner(d, d->given));
 }
 
 bool dial_is_answered(const struct dial *d)

@@ -39,7 +39,6 @@ struct dial_manner {
 struct dial_address {
     struct dial *dial;
     union ip_address to;
-    bool is_recalled;  /* it has won last, but the name does not lead to it now */
     struct conn *conn; /* NULL: it is not being dialled */
     mono_ms began;     /* of its last dial */
     uint32_t dials;    /* since dial_start() */
@@ -51,9 +50,10 @@ struct dial {
     const struct dial_ops *ops;
     void *arg;
     struct dial_manner manner;
-    struct event timer;                                    /* for the next address */
-    struct dial_address addresses[DIAL_ADDRESSES_MAX + 1]; /* of the name, and a recalled one */
+    struct event timer; /* for the next address */
+    struct dial_address addresses[DIAL_ADDRESSES_MAX];
     uint32_t count;
+    bool is_recalled;           /* the name has no address, so the only one is the last winner */
     sa_family_t family;         /* of the address that was dialled last */
     struct dial_address *given; /* the owner has its connection */
     bool is_hurried;            /* that connection has a short deadline, because others wait */
@@ -66,10 +66,12 @@ struct dial {
 };
 
 void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops, void *arg);
-/* Copies the addresses for the next starts. With `recalls`, the last winner is dialled after them
- * if it is not among them. False: there is no address. */
+/* Copies the addresses for the next starts. If the list is empty and `recalls` is set, the last
+ * winner is dialed. Returns false if there is no address. */
 bool dial_take(struct dial *d, const struct address_list *list, bool recalls);
 bool dial_lacks(const struct dial *d, const struct address_list *list); /* would that add one? */
+/* Returns true if the dial has an address that the list lacks. */
+bool dial_exceeds(const struct dial *d, const struct address_list *list);
 void dial_start(struct dial *d, const struct dial_manner *manner);
 void dial_stop(struct dial *d);
 void dial_accept(struct dial *d); /* the address of the owner's connection wins */

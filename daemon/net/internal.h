@@ -7,7 +7,7 @@
  * inbound.c   a connection that another node has dialled
  * duplicates.c  which of two processes with the same id counts
  * renew.c     replaces connections after a reload of certificates
- * trial.c     finds out whether a link could be made again
+ * trial.c     finds out whether a link could be made again; probes
  * Links and inbound connections carry their frames on conn.c.
  *
  * Threads:   loop thread only. */
@@ -25,11 +25,12 @@
 #include "net/resolver.h"
 
 enum {
-    NET_HELLO_MS = 3000, /* for the peer's hello */
-    NET_TRIAL_MS = 5000, /* for a member to dial back */
-    NET_RESOLVE_MS = 3000,
-    NET_RECALL_MS = 250, /* for the name servers, if the peer has been reached before */
-    NET_PROBE_MS = 1000, /* for this long a probe dials again, because the node may be starting */
+    NET_HELLO_MS = 3000,   /* for the peer's hello */
+    NET_TRIAL_MS = 5000,   /* for a member to dial back */
+    NET_RESOLVE_MS = 3000, /* how long an attempt waits for a lookup */
+    NET_RECALL_MS = 500,   /* the same if the peer has been reached before */
+    NET_RECHECK_MS = 1000, /* between the lookups of a link that is up, while they fail */
+    NET_PROBE_MS = 1000,   /* for this long a probe dials again, because the node may be starting */
     NET_STALE_CONNECT_MS = 100, /* when a peer dials us, an older dial to it is repeated */
     NET_REDIAL_MS = 10, /* for the peer's kernel to acknowledge the dial after a lost link */
     NET_BACKOFF_MIN_MS = 50,
@@ -92,12 +93,12 @@ struct link {
     bool name_valid;
     enum link_state state;
     mono_ms since; /* in this state */
-    /* WAITING: until the next attempt; RESOLVING: until the wait ends; later: see is_urgent */
+    /* WAITING: until the next attempt; RESOLVING: until the wait ends; UP: until the next lookup;
+     * otherwise see is_urgent */
     struct event timer;
     struct conn *conn; /* HELLO, UP */
     /* A link keeps it beyond RESOLVING, so that the answer of a slow name server still counts. */
     struct resolver_request *request;
-    mono_ms asked;                 /* when that request began */
     struct resolver_answer answer; /* to the last request that has ended */
     struct dial dial;              /* CONNECTING, HELLO */
     struct verdict verdict;        /* it counts if no other address of the name wins */
@@ -158,8 +159,9 @@ const char *recall_name_trouble(const struct link *l); /* why the name has not l
 /* Has the member taken another name, and the old one has left DNS? The link to the old name has to
  * fail then, because only that brings the new one into the membership. */
 bool recall_is_renamed(const struct link *l, const struct peer_hello *hello);
-void recall_note_success(struct link *l); /* after dial_accept() */
-void recall_note_failure(struct link *l); /* all addresses have failed */
+void recall_note_addresses(struct link *l); /* a lookup has found addresses */
+void recall_note_success(struct link *l);   /* after dial_accept() */
+void recall_note_failure(struct link *l);   /* all addresses have failed */
 
 /* ---- Accepted side (inbound.c) ---- */
 

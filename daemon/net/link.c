@@ -146,7 +146,7 @@ static void link_lost(struct link *l, int code)
 /* Is the end of the connection only the end of one of several addresses, or of a recalled one? */
 static bool link_has_choice(const struct link *l)
 {
-    return l->state != LINK_UP && (l->dial.count > 1 || l->dial.addresses[0].is_recalled);
+    return l->state != LINK_UP && (l->dial.count > 1 || l->dial.is_recalled);
 }
 
 static void link_try_next_address(struct link *l, int code, const char *sentence)
@@ -196,7 +196,7 @@ static void link_refused(struct link *l, const struct verdict *v, const char *se
         link_end_refused(l, v, sentence);
         return;
     }
-    l->dial.has_met_stranger |= l->dial.given->is_recalled;
+    l->dial.has_met_stranger |= l->dial.is_recalled;
     if (!l->verdict.refusal.code && !dial_may_be_astray(&l->dial)) {
         l->verdict = *v;
     }
@@ -264,6 +264,15 @@ static void link_log_silent(struct link *l)
     }
 }
 
+/* A link that is up although its name does not resolve repeats the lookup, because it has to end if
+ * the name gets another address. */
+static void link_plan_recheck(struct link *l)
+{
+    if (l->state == LINK_UP && l->answer.why && !l->request) {
+        link_arm(l, NET_RECHECK_MS);
+    }
+}
+
 static void link_up(struct link *l, const struct peer_hello *hello)
 {
     dial_accept(&l->dial);
@@ -271,6 +280,7 @@ static void link_up(struct link *l, const struct peer_hello *hello)
     link_log_silent(l);
     link_set_state(l, LINK_UP);
     (void)event_del(&l->timer);
+    link_plan_recheck(l);
     l->is_urgent = false;
     l->net->stats.outbound++;
     l->backoff_ms = NET_BACKOFF_MIN_MS;
@@ -494,7 +504,7 @@ static void link_dial_failed(void *arg, int code, const char *why)
 {
     struct link *l = arg;
 
-    if (l->dial.addresses[0].is_recalled) {
+    if (l->dial.is_recalled) {
         link_set_why(l, "resolving %s: %s; at its last address: %s", l->name.host,
                      recall_name_trouble(l), why);
     } else {
@@ -529,7 +539,7 @@ static void link_connect(struct link *l)
     dial_start(&l->dial, &manner);
 }
 
-/* Dials the addresses of the last answer, and the recalled one. */
+/* Dials the addresses of the last answer, or the recalled one if that answer has none. */
 static void link_use_answer(struct link *l)
 {
     (void)event_del(&l->timer);
@@ -556,34 +566,68 @@ static bool link_is_unanswered(const struct link *l)
     return l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
 }
 
-/* A late answer with a new address begins another attempt, because the peer may have moved. */
+/* Returns true if an answer with addresses makes the link or its attempt obsolete. */
+static bool link_is_outdated(const struct link *l)
+{
+    const struct address_list *list = &l->answer.list;
+
+    if (l->state == LINK_UP) {
+        return !address_list_has(list, &l->dial.given->to);
+    }
+    if (l->state == LINK_WAITING) {
+        return dial_lacks(&l->dial, list);
+    }
+    return l->state != LINK_RESOLVING &&
+           (dial_exceeds(&l->dial, list) || (link_is_unanswered(l) && dial_lacks(&l->dial, list)));
+}
+
+/* Ends the link or its attempt, and begins another attempt. */
+static void link_start_over(struct link *l)
+{
+    if (l->state == LINK_UP) {
+        link_set_why(l, "%s resolves to other addresses than %s", l->name.host, l->conn->peer);
+        link_log(l, "link down", -RD_ENOT_FOUND);
+        link_owe_down(l);
+    }
+    link_let_go(l);
+    link_begin_attempt(l);
+}
+
+/* Takes the answer of a lookup, which may come after the link has stopped waiting for it. */
 static void link_resolved(void *arg, const struct resolver_answer *answer)
 {
     struct link *l = arg;
 
     l->request = NULL;
     l->answer = *answer;
-    if ((l->state == LINK_WAITING || link_is_unanswered(l)) &&
-        dial_lacks(&l->dial, &answer->list)) {
-        link_let_go(l);
-        link_begin_attempt(l);
+    if (answer->list.count) {
+        recall_note_addresses(l);
+        if (link_is_outdated(l)) {
+            link_start_over(l);
+        }
     }
     if (l->state == LINK_RESOLVING) {
         link_use_answer(l);
     }
+    link_plan_recheck(l);
 }
 
-/* The dial after a lost link waits for no name server, because it shows whether the peer is gone. */
+static void link_look_up(struct link *l)
+{
+    if (!l->request) {
+        l->request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
+    }
+}
+
+/* The dial after a lost link waits for no lookup, because it shows whether the peer is gone. It goes
+ * to the address that was in use a moment ago. */
 void link_dial(struct link *l)
 {
     if (l->state != LINK_WAITING || !l->name_valid) {
         return;
     }
     link_begin_attempt(l);
-    if (!l->request) {
-        l->asked = l->since;
-        l->request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
-    }
+    link_look_up(l);
     if (l->request) { /* NULL: it was answered, and the state has changed */
         link_arm(l, !recall_is_possible(l) ? NET_RESOLVE_MS : l->is_urgent ? 0 : NET_RECALL_MS);
     }
@@ -610,6 +654,8 @@ static void link_timer(evutil_socket_t fd, short what, void *arg)
         link_dial(l);
     } else if (l->state == LINK_RESOLVING) {
         link_use_answer(l);
+    } else if (l->state == LINK_UP) {
+        link_look_up(l);
     } else {
         link_repeat_lost_dial(l);
     }
@@ -631,7 +677,6 @@ void link_renew(struct link *l)
 
 void link_restart(struct link *l)
 {
-    link_cancel_request(l);
     link_let_go(l);
     link_set_state(l, LINK_WAITING);
     link_dial(l);
@@ -642,7 +687,7 @@ void link_poke(struct link *l, uint64_t incarnation)
     bool stale_link = l->state == LINK_UP && incarnation > l->hello->incarnation;
     bool is_silent = link_is_unanswered(l);
     bool is_old = mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
-    bool stale_dial = l->state == LINK_RESOLVING ? is_old : is_silent && (is_old || l->dial.code);
+    bool stale_dial = is_silent && (is_old || l->dial.code);
     bool is_dialling = l->state == LINK_CONNECTING || l->state == LINK_HELLO;
 
     /* The peer may be at an address that has failed. Only once, or two nodes that dial each other
@@ -655,10 +700,7 @@ void link_poke(struct link *l, uint64_t incarnation)
         link_set_why(l, "node %" PRIu32 " has restarted", l->id);
         link_lost(l, -ECONNRESET);
     }
-    if (l->state == LINK_WAITING && mono_now_ms() - l->asked >= NET_STALE_CONNECT_MS) {
-        link_cancel_request(l);
-    }
-    if (stale_dial) { /* it began when the peer was down, or its name was not known */
+    if (stale_dial) { /* it began when the peer was down */
         link_restart(l);
     } else {
         link_dial(l);
@@ -739,60 +781,4 @@ void link_close(struct link *l)
     link_end_trial(&l->asking);
     link_end_trial(&l->answering);
     link_bury(l);
-}
-
-/* ---- Probes and trials ---- */
-
-static struct link *link_beside(struct net *n, const char *address)
-{
-    struct node_target target = {0};
-
-    (void)snprintf(target.address, sizeof target.address, "%s", address);
-    struct link *l = link_new(n, &target);
-    l->opened = l->since;
-    return l;
-}
-
-void link_try(const struct link *l, struct link **trial, const struct errand *errand)
-{
-    link_end_trial(trial);
-    *trial = link_beside(l->net, l->address);
-    (*trial)->errand = *errand;
-    (*trial)->errand.tls = errand->tls ? tls_context_ref(errand->tls) : NULL;
-    (*trial)->dial.winner = l->dial.winner;
-    link_dial(*trial);
-}
-
-void link_hear_trial(struct link *l, enum peer_trial kind)
-{
-    const struct conn_env *env = &l->net->conns;
-
-    if (kind == PEER_TRIAL_ASK) {
-        link_try(l, &l->answering,
-                 &(struct errand){PEER_TRIAL_ANSWER, l->id, env->tls, env->plain_too});
-    } else if (l->asking) {
-        l->asking->is_answered = true;
-    }
-}
-
-struct link *net_probe_open(struct net *n, const char *address)
-{
-    struct link *l = link_beside(n, address);
-
-    link_dial(l);
-    return l;
-}
-
-struct net_found net_probe_result(const struct link *probe)
-{
-    const bool has_failed =
-        probe->refused || (probe->unreachable && probe->since >= probe->opened + NET_PROBE_MS);
-
-    return (struct net_found){probe->found, has_failed ? probe->failed_code : 0, probe->failed,
-                              probe->failed_signs};
-}
-
-void net_probe_close(struct link *probe)
-{
-    link_close(probe);
 }

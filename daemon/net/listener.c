@@ -182,16 +182,14 @@ static int find_addresses(const struct host_port *address, const char *option,
     } else {
         look_up(&found);
     }
-    if (!can_recall || has_own_address(&found.list)) {
+    if (!can_recall || found.code == 0) {
         *out = found.list;
         return found.code;
     }
-    log_warning(
-        "net",
-        "the host to listen on does not resolve to this host, so its last addresses are used",
-        LOG_STR("option", option), LOG_STR("host", address->host),
-        LOG_STR("why", found.code ? gai_strerror(found.code) : "it has other addresses"),
-        LOG_STR("do", "repair the name server, or /etc/hosts"));
+    log_warning("net", "the host to listen on does not resolve, so its last addresses are used",
+                LOG_STR("option", option), LOG_STR("host", address->host),
+                LOG_STR("why", gai_strerror(found.code)),
+                LOG_STR("do", "repair the name server, or /etc/hosts"));
     *out = last;
     return 0;
 }

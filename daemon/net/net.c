@@ -71,7 +71,7 @@ int net_open(struct event_base *base, const struct net_config *config, const str
     n->conns.tls = config->tls ? tls_context_ref(config->tls) : NULL;
     n->conns.plain_too = config->plain_too;
     n->trouble = mem_alloc(NET_TROUBLE_SIZE);
-    n->resolver = resolver_new(base, "/etc/resolv.conf", "/etc/hosts");
+    n->resolver = resolver_new(base);
     prng_seed(&n->prng, mono_now_us() ^ ((uint64_t)getpid() << 32));
     TAILQ_INIT(&n->links);
     SLIST_INIT(&n->dead_links);

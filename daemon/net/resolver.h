@@ -1,12 +1,10 @@
-/* resolver.h - resolves names to addresses without blocking the loop.
+/* resolver.h - resolves host names with getaddrinfo(), without blocking the loop.
  *
- * Numeric addresses are answered at once; names come from /etc/hosts, then from the name servers
- * of resolv.conf (libevent's evdns). The names of the search list are asked in their order, each of
- * all servers at once, and the address wins that glibc would find. Where glibc would give up, the
- * search goes on. A silent server or domain is passed over after 0.5 s. After an address of one
- * family, the other family gets 50 ms (RFC 8305). Both files are read again when they have changed.
+ * A numeric address is answered at once. Each lookup of a name runs on its own thread, so that a
+ * slow name does not delay the others. Nothing is cached.
  *
- * Threads:   loop thread only.
+ * Threads:   loop thread only. No function waits for a lookup.
+ * Limits:    one lookup runs for each name. A request joins the lookup that is already running.
  * Ownership: the answer given to the callback is borrowed for the call. */
 #ifndef RAFTD_NET_RESOLVER_H
 #define RAFTD_NET_RESOLVER_H
@@ -27,17 +25,15 @@ struct resolver_answer {
 
 typedef void resolver_cb(void *arg, const struct resolver_answer *answer);
 
-/* The paths have to stay valid as long as the resolver. */
-struct resolver *resolver_new(struct event_base *base, const char *resolv_conf, const char *hosts);
-/* Cancels all requests. libevent completes them in the next pass of the loop, and frees the rest
- * then. */
+struct resolver *resolver_new(struct event_base *base);
+/* Cancels all requests. The threads of their lookups end by themselves. */
 void resolver_free(struct resolver *r);
 
 /* The callback may run before this returns; then this returns NULL. The request belongs to the
  * resolver and ends with its callback. */
 struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
                                       resolver_cb *cb, void *arg);
-/* The callback will not be called. */
+/* The callback will not be called. The lookup continues, because it cannot be interrupted. */
 void resolver_cancel(struct resolver_request *request);
 
 #endif

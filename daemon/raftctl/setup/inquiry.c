@@ -223,7 +223,6 @@ static void ask(const struct ctl *ctl, struct inquiry *q, struct tls_context *tl
     dial(net, q);
     await(ctl, base, net, q);
     net_close(net);
-    (void)event_base_loop(base, EVLOOP_NONBLOCK); /* frees the resolver */
     event_base_free(base);
 }
 

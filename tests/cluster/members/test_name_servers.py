@@ -1,6 +1,8 @@
 """Members that are known by name. Each test has a network of its own, with name servers that it scripts."""
 import contextlib
 import os
+import pathlib
+import shutil
 import socket
 import struct
 import subprocess
@@ -18,6 +20,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make na
 
 A, AAAA = 1, 28
 SERVFAIL, NXDOMAIN, REFUSED = 2, 3, 5
+EXIT_NO_ADDRESS = 81
 RIGHT, WRONG = "127.0.0.1", "127.0.0.99"
 DEBIANS_HOSTS = "127.0.0.1\tlocalhost\n127.0.1.1\thost.lan\thost\n\n# IPv6\n::1     localhost ip6-localhost\n"
 
@@ -78,10 +81,20 @@ def serving(server: Server, address: str) -> Iterator[None]:
                 reply.join()
 
 
+def use_files(cluster: Any, resolv_conf: str, hosts: str) -> None:
+    """Gives the nodes their own files in /etc for the resolution of names."""
+    files = {"resolv.conf": resolv_conf, "hosts": DEBIANS_HOSTS + hosts, "nsswitch.conf": "hosts: files dns\n"}
+    for name, text in files.items():
+        (cluster.dir / name).write_text(text)
+    mounts = "".join(f"mount --bind {cluster.dir / name} /etc/{name} && " for name in files)
+    for node in cluster:
+        node.wrapper = ["unshare", "--mount", "--fork", "--kill-child", "sh", "-c", mounts + 'exec "$@"', "sh"]
+
+
 @contextlib.contextmanager
 def named(make_cluster: Any, servers: list[Server | None], domain: str = ".members.test", search: str = "",
-          hosts: str = "", listen: str = RIGHT, more: str = "") -> Iterator[Any]:
-    """Three nodes, not started yet."""
+          hosts: str = "", listen: str = RIGHT, more: str = "", timeout_s: int = 1) -> Iterator[Any]:
+    """Three nodes, not started yet. `timeout_s` is how long glibc waits for a name server."""
     with new_network(), contextlib.ExitStack() as stack:
         cluster = make_cluster(3)
         addresses = [f"127.0.53.{number}" for number, _ in enumerate(servers, 1)]
@@ -89,13 +102,8 @@ def named(make_cluster: Any, servers: list[Server | None], domain: str = ".membe
             if server:
                 stack.enter_context(serving(server, address))
         lines = "".join(f"nameserver {address}\n" for address in addresses)
-        files = {"resolv.conf": f"{lines}search {search or '.'}\n{more}",
-                 "hosts": DEBIANS_HOSTS + hosts, "nsswitch.conf": "hosts: files dns\n"}
-        for name, text in files.items():
-            (cluster.dir / name).write_text(text)
-        mounts = "".join(f"mount --bind {cluster.dir / name} /etc/{name} && " for name in files)
+        use_files(cluster, f"{lines}search {search or '.'}\noptions timeout:{timeout_s}\n{more}", hosts)
         for node in cluster:
-            node.wrapper = ["unshare", "--mount", "--fork", "--kill-child", "sh", "-c", mounts + 'exec "$@"', "sh"]
             node.options = {"node.listen": f"{listen}:740{node.id}",
                             "node.advertise": f"n{node.id}{domain}:740{node.id}"}
         cluster.member_list[:] = [f"{node.id}@{node.options['node.advertise']}" for node in cluster]
@@ -105,8 +113,8 @@ def named(make_cluster: Any, servers: list[Server | None], domain: str = ".membe
 def getent(cluster: Any) -> str:
     """The address that glibc finds for node 2, or nothing."""
     name = cluster[2].options["node.advertise"].split(":")[0]
-    return subprocess.run([*cluster[1].wrapper, "getent", "ahosts", name], capture_output=True, text=True, check=False,
-                          env={**os.environ, "RES_OPTIONS": "timeout:1"}).stdout.partition(" ")[0]
+    return subprocess.run([*cluster[1].wrapper, "getent", "ahosts", name], capture_output=True, text=True,
+                          check=False).stdout.partition(" ")[0]
 
 
 def behind(lan: Server, address: str = RIGHT) -> Server:
@@ -116,12 +124,12 @@ def behind(lan: Server, address: str = RIGHT) -> Server:
 
 SLOW_RIGHT = Server(RIGHT, delay_s=0.05)
 SHORT = {"domain": "", "search": "lan members.test"}
-CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the servers, what glibc finds, other settings
+CASES: dict[str, tuple[list[Server | None], str, dict[str, Any]]] = {  # the servers, what glibc finds, other settings
     "the first is slower": ([SLOW_RIGHT, Server(WRONG)], RIGHT, {}),
     "the first is very slow": ([Server(RIGHT, delay_s=0.7), Server(WRONG)], RIGHT, {}),
     "the second denies": ([SLOW_RIGHT, Server(code=NXDOMAIN)], RIGHT, {}),
     "the second is silent": ([SLOW_RIGHT, SILENT], RIGHT, {}),
-    "the first is silent": ([SILENT, Server(RIGHT)], RIGHT, {}),
+    "the first is silent": ([SILENT, Server(RIGHT)], RIGHT, {"timeout_s": 5}),
     "the first is closed": ([CLOSED, Server(RIGHT)], RIGHT, {}),
     "the first fails": ([Server(code=SERVFAIL), SLOW_RIGHT, Server(WRONG)], RIGHT, {}),
     "the first refuses": ([Server(code=REFUSED), SLOW_RIGHT, Server(WRONG)], RIGHT, {}),
@@ -133,7 +141,7 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the ser
     "AAAA is dropped": ([Server(RIGHT, drops=(AAAA,))], RIGHT, {}),
     "A is dropped": ([Server("::1", drops=(A,))], "", {"listen": "[::1]"}),
     "hosts": ([Server(WRONG)], RIGHT, {"hosts": "".join(f"{RIGHT}\tn{i}.members.test\tn{i}\n" for i in (1, 2, 3))}),
-    "the only one needs 4 s": ([Server(RIGHT, delay_s=4)], "", {}),  # getent waits for 1 s here
+    "the only one needs 4 s": ([Server(RIGHT, delay_s=4)], RIGHT, {"timeout_s": 5}),
     "a domain fails": ([behind(Server(code=SERVFAIL))], RIGHT, SHORT),
     "a domain fails late": ([behind(Server(code=SERVFAIL, delay_s=0.7))], RIGHT, SHORT),
     "a domain fails on two servers": ([behind(Server(code=SERVFAIL))] * 2, RIGHT, SHORT),
@@ -156,12 +164,26 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the ser
 
 @pytest.mark.slow
 @pytest.mark.parametrize("case", CASES)
-def test_members_find_each_other(make_cluster, case):
+def test_members_find_each_other_if_glibc_does(make_cluster, case):
     servers, of_glibc, settings = CASES[case]
     with named(make_cluster, servers, **settings) as cluster:
         cluster.start()
         assert getent(cluster) == of_glibc
-        cluster.leader(seconds=30)
+        if of_glibc:
+            cluster.leader(seconds=30)
+        else:
+            wait_until(lambda: all("resolving n" in node.log_text() for node in cluster), 30, "the logs say why")
+
+
+@needs_program("ip")
+def test_a_server_is_added_while_the_first_name_server_is_silent(make_cluster):
+    """This needs the `options timeout:1` that raftd.conf(5) recommends."""
+    with named(make_cluster, [SILENT, Server(RIGHT)], timeout_s=1) as cluster:
+        new = cluster.add_node(start=False)
+        new.wrapper = cluster[1].wrapper
+        new.options |= {"node.listen": f"{RIGHT}:7404", "node.advertise": "n4.members.test:7404"}
+        leader = cluster.start().leader(among=cluster.others(new), seconds=30)
+        assert leader.ok("add-server", "n4.members.test:7404", timeout="60s")["role"] == "voter"
 
 
 @pytest.mark.smoke
@@ -177,8 +199,7 @@ def test_a_changed_resolv_conf_is_read_while_queries_wait(make_cluster):
 # ---- The last address ----
 
 FIRST = "127.0.53.1"
-OUTAGES = {"closed": CLOSED, "silent": SILENT, "SERVFAIL": Server(code=SERVFAIL), "NXDOMAIN": Server(code=NXDOMAIN),
-           "wrong": Server("192.0.2.9")}  # the test's network has no route to it
+OUTAGES = {"closed": CLOSED, "silent": SILENT, "SERVFAIL": Server(code=SERVFAIL), "NXDOMAIN": Server(code=NXDOMAIN)}
 
 
 def outage(kind: str) -> contextlib.AbstractContextManager[None]:
@@ -189,6 +210,13 @@ def outage(kind: str) -> contextlib.AbstractContextManager[None]:
 def form(cluster: Any) -> None:
     with serving(Server(RIGHT), FIRST):
         cluster.formed().linked()
+    wait_until(lambda: all(remembers(node, other) for node in cluster for other in cluster.others(node)), 20,
+               "the addresses are saved")
+
+
+def remembers(node: Any, other: Any) -> bool:
+    path = node.data / "log/addresses"
+    return path.exists() and f"{other.options['node.advertise']} {RIGHT}".encode() in path.read_bytes()
 
 
 def troubles(node: Any) -> dict[int, str | None]:
@@ -219,9 +247,6 @@ def test_all_members_restart_without_a_name_server(make_cluster, kind):
         cluster[1].options["node.listen"] = cluster[1].options["node.advertise"]
         cluster[2].options["http.listen"] = "n2.members.test:7480"
         form(cluster)
-        wait_until(lambda: all((node.data / "log/addresses").exists() and all(
-            f"n{other.id}.members.test:740{other.id} {RIGHT}".encode() in (node.data / "log/addresses").read_bytes()
-            for other in cluster.others(node)) for node in cluster), 20, "the addresses are saved")
         cluster.kill()
         with outage(kind):
             cluster.start()
@@ -229,6 +254,89 @@ def test_all_members_restart_without_a_name_server(make_cluster, kind):
         assert cluster[1].status()["node"]["listen"] == f"{RIGHT}:7401"
         socket.create_connection((RIGHT, 7480), timeout=5).close()
         assert all("so its last address is used" in node.log_text() for node in cluster)
+
+
+@needs_program("ip")
+def test_a_copied_cluster_does_not_dial_the_original(make_cluster):
+    """The data of two members is copied to test hosts. Their /etc/hosts has other addresses for all members, and
+    nothing listens at that of the third member."""
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        copy = make_cluster(2)
+        copy.member_list[:] = cluster.member_list
+        use_files(copy, f"nameserver {FIRST}\n", "".join(f"{WRONG} n{node.id}.members.test\n" for node in cluster))
+        for node in copy:
+            cluster[node.id].stop()
+            shutil.copytree(cluster[node.id].data, node.data)
+            node.options = cluster[node.id].options | {"node.listen": f"{WRONG}:740{node.id}"}
+        copy.start()
+        wait_until(lambda: all(f"refused by {WRONG}:7403, " in (troubles(node)[3] or "") for node in copy), 20,
+                   "the copies have dialed the third member several times, and only at its test host")
+        copy.leader().ok("put", "k", "copy")
+        assert not any(f"{RIGHT}:7403" in node.log_text() for node in copy)
+        for node in copy:
+            cluster[node.id].start()
+        works(cluster)
+        assert cluster[3].run("get", "k", text=True).stdout.strip() == "v"
+
+
+def moved(name: str, delay_s: float = 0) -> contextlib.AbstractContextManager[None]:
+    """A name server that has another address for one name. Nothing listens there."""
+    return serving(Server(RIGHT, zones=((name, Server(WRONG, delay_s=delay_s)),)), FIRST)
+
+
+def await_refusal(node: Any, peer: int) -> None:
+    wait_until(lambda: f"refused by {WRONG}:740{peer}" in (troubles(node)[peer] or ""), 20,
+               "the link to the last address is closed, and the new address is dialed")
+
+
+@needs_program("ip")
+def test_a_late_answer_closes_the_link_to_the_last_address(make_cluster):
+    with named(make_cluster, [CLOSED], timeout_s=5) as cluster:
+        form(cluster)
+        with moved("n3.members.test", delay_s=3):
+            cluster[1].restart()
+            await_refusal(cluster[1], 3)
+        assert "so its last address is used" in cluster[1].log_text()
+
+
+@needs_program("ip")
+def test_a_name_server_that_returns_closes_the_link_to_the_last_address(make_cluster):
+    """The last address is then forgotten, so the next outage does not bring it back."""
+    with named(make_cluster, [CLOSED]) as cluster:
+        form(cluster)
+        cluster[1].restart()
+        works(cluster)
+        with moved("n3.members.test"):
+            await_refusal(cluster[1], 3)
+        wait_until(lambda: not remembers(cluster[1], cluster[3]), 20, "the address is forgotten")
+        cluster[1].restart()
+        wait_until(lambda: "resolving n3" in (troubles(cluster[1])[3] or ""), 20, "the name does not resolve")
+        with serving(Server(RIGHT), FIRST):
+            works(cluster)
+
+
+@needs_program("ip")
+def test_a_node_does_not_listen_on_its_last_address_if_its_name_has_another(make_cluster):
+    with named(make_cluster, [CLOSED]) as cluster:
+        cluster[1].options["node.listen"] = cluster[1].options["node.advertise"]
+        form(cluster)
+        cluster[1].stop()
+        with serving(Server("192.0.2.9"), FIRST):  # only bound, in a network that has nothing but loopback
+            cluster[1].start(wait=False).wait_exit(expect=EXIT_NO_ADDRESS)
+        assert "this machine does not have that address" in cluster[1].log_text()
+
+
+def lookup_threads(node: Any) -> int:
+    return sum(path.read_text() == "raftd-name\n" for path in pathlib.Path(f"/proc/{node.pid}/task").glob("*/comm"))
+
+
+@needs_program("ip")
+def test_a_stop_does_not_wait_for_a_name_server(make_cluster):
+    with named(make_cluster, [SILENT], more="options attempts:5\n", timeout_s=30) as cluster:
+        cluster[1].start()
+        wait_until(lambda: lookup_threads(cluster[1]) == 2, 20, "each of the other names has a thread")
+        cluster[1].stop()
 
 
 @needs_program("ip")

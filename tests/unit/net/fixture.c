@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "fixture.h"
 
-static int fds_before;
+static int fds_before, fds_with_loop;
 
 int fds_open(void)
 {
@@ -56,6 +56,7 @@ void world_init(struct world *w)
     assert_non_null(w->base);
     assert_int_equal(event_assign(&w->tick, w->base, -1, EV_PERSIST, tick_cb, NULL), 0);
     assert_int_equal(event_add(&w->tick, &often), 0);
+    fds_with_loop = fds_open();
     w->with_tls = getenv("RAFTD_TEST_TLS") != NULL;
     w->backoff_max_ms = 400;
     w->queue_bytes_max = 32U * 1024 * 1024;
@@ -68,9 +69,9 @@ void world_done(struct world *w)
             world_close(w, id);
         }
     }
-    for (int i = 0; i < 3; i++) {
-        world_turn(w); /* libevent completes some things in the next turn */
-    }
+    names_release();
+    until(w, fds_open() <= fds_with_loop); /* the thread of a lookup closes its pipe last */
+    names_reset_counts();
     (void)event_del(&w->tick);
     event_base_free(w->base);
     assert_int_equal(fds_open(), fds_before);

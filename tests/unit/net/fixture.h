@@ -145,6 +145,19 @@ int stage_accept(struct stage *s);
 int stage_up(struct stage *s, uint64_t incarnation);
 bool trouble_has(struct stage *s, const char *text);
 
+/* ---- Names (names.c) ---- */
+
+/* Sets what a lookup of `host` finds, in place of getaddrinfo(): numeric addresses that are
+ * separated by blanks, or an error code. Names that were not set go to getaddrinfo(). */
+void names_set(const char *host, const char *addresses);
+void names_fail(const char *host, int code);
+/* Makes lookups of `host` wait until the next names_set() or names_fail() for it. */
+void names_hang(const char *host);
+uint32_t names_lookups(const char *host); /* the number of lookups that have begun */
+/* For world_done(): the first lets all lookups fail, and the second needs them to have ended. */
+void names_release(void);
+void names_reset_counts(void);
+
 /* ---- Certificates ---- */
 
 /* The path of a file that tests/lib/make-certs has made: an authority and the nodes 1 to 4 of the

@@ -15,27 +15,16 @@
 #include "base/err.h"
 #include "fixture.h"
 
-static const char right_first[] = "127.0.0.2 two\n127.0.0.1 two\n";
-static const char wrong_first[] = "127.0.0.1 two\n127.0.0.2 two\n";
-static char hosts[32], address[32];
+static const char right_first[] = "127.0.0.2 127.0.0.1";
+static const char wrong_first[] = "127.0.0.1 127.0.0.2";
+static char address[32];
 
 static void open_stage(struct stage *s, const char *names)
 {
-    (void)snprintf(hosts, sizeof hosts, "/tmp/raftd-test-net-XXXXXX");
-    const int file = mkstemp(hosts);
-
-    assert_true(dprintf(file, "%s", names) > 0 && close(file) == 0);
+    names_set("two", names);
     world_init(&s->w);
     s->m = world_open(&s->w, 1);
     s->listener = -1;
-    resolver_free(s->m->net->resolver);
-    s->m->net->resolver = resolver_new(s->w.base, "/nonexistent", hosts);
-}
-
-static void close_stage(struct stage *s)
-{
-    assert_int_equal(unlink(hosts), 0);
-    stage_done(s);
 }
 
 static void use_port(struct stage *s, uint16_t port)
@@ -99,7 +88,7 @@ static void the_node_itself_does_not_win(void **state)
     assert_int_equal(s.m->refusals[2] + world_stats(&s.w, 1).refused_hellos, 0);
     start_member(&s);
     assert_int_equal(close(stage_up(&s, 2)), 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 static void the_certificate_of_the_node_itself_does_not_win(void **state)
@@ -115,7 +104,7 @@ static void the_certificate_of_the_node_itself_does_not_win(void **state)
     until(&s.w, s.m->fails[2] >= 2);
     assert_int_equal(s.m->fail_code, -RD_EUNREACHABLE);
     assert_true(trouble_has(&s, " is this node itself; connection refused by 127.0.0.2:"));
-    close_stage(&s);
+    stage_done(&s);
 }
 
 /* The hello for node 2 must not replace our connection to node 3. */
@@ -134,7 +123,7 @@ static void another_member_does_not_win_and_keeps_its_link(void **state)
     assert_true(trouble_has(&s, "answers as node 3, not as node 2; connection refused by"));
     start_member(&s);
     assert_int_equal(close(stage_up(&s, 1)), 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 static void another_cluster_counts_only_until_the_member_has_answered(void **state)
@@ -159,7 +148,7 @@ static void another_cluster_counts_only_until_the_member_has_answered(void **sta
     assert_int_equal(s.m->fail_code, -RD_EUNREACHABLE);
     assert_int_equal(s.m->refusals[2], 1);
     assert_int_equal(close(other), 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 /* raftctl join gets such an answer. */
@@ -177,7 +166,7 @@ static void a_refusal_that_only_a_member_gives_ends_the_attempt(void **state)
     refuse(&s, s.listener, -RD_ENOT_READY);
     assert_int_equal(s.m->refusals[2], 1);
     assert_int_equal(close(silent), 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 static void a_silent_listener_does_not_win(void **state)
@@ -203,7 +192,7 @@ static void a_silent_listener_does_not_win(void **state)
     const int fd = stage_up(&s, 2);
     assert_int_equal(s.m->fails[2], fails);
     assert_int_equal(close(fd) | close(inbound) | close(silent), 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 static void a_slow_member_gets_a_second_dial(void **state)
@@ -223,7 +212,7 @@ static void a_slow_member_gets_a_second_dial(void **state)
     until(&s.w, world_is_up(&s.w, 1, 2));
     assert_int_equal(s.m->fails[2], 0);
     assert_int_equal(close(first) | close(second), 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 static struct net_found probe_name(struct stage *s, bool is_started)
@@ -251,7 +240,7 @@ static void a_probe_looks_behind_the_node_itself(void **state)
     assert_int_equal(probe_name(&s, false).code, -RD_EUNREACHABLE);
     start_member(&s);
     assert_int_equal(probe_name(&s, true).id, 2);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 static void a_probe_looks_behind_a_member(void **state)
@@ -267,7 +256,7 @@ static void a_probe_looks_behind_a_member(void **state)
     start_member(&s);
     assert_int_equal(probe_name(&s, true).id, 2);
     assert_int_equal(s.m->downs[3], 0);
-    close_stage(&s);
+    stage_done(&s);
 }
 
 int main(void)

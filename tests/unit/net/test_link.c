@@ -567,16 +567,13 @@ static void a_dial_without_an_answer_is_given_up(void **state)
 
 /* ---- Names ---- */
 
-static void use_names(struct stage *s, const char *host, const char *resolv_conf,
-                      const char *hosts_file)
+static void use_names(struct stage *s, const char *host)
 {
     struct node_target target = {.id = 2};
 
     world_init(&s->w);
     s->m = world_open(&s->w, 1);
     s->listener = raw_listen(&s->port);
-    resolver_free(s->m->net->resolver);
-    s->m->net->resolver = resolver_new(s->w.base, resolv_conf, hosts_file);
     (void)snprintf(target.address, sizeof target.address, "%s:%u", host, s->port);
     net_set_targets(s->m->net, &target, 1);
 }
@@ -584,17 +581,11 @@ static void use_names(struct stage *s, const char *host, const char *resolv_conf
 static void every_address_of_a_name_is_tried(void **state)
 {
     struct stage s;
-    char path[] = "/tmp/raftd-test-net-XXXXXX";
-    int file = mkstemp(path);
 
     (void)state;
-    assert_true(file >= 0);
-    assert_int_equal(write(file, "127.0.0.2 two\n127.0.0.1 two\n", 28), 28);
-    assert_int_equal(close(file), 0);
-    use_names(&s, "two", "/nonexistent", path);
-    int fd = stage_up(&s, 1); /* 127.0.0.2 refuses */
-    assert_int_equal(close(fd), 0);
-    assert_int_equal(unlink(path), 0);
+    names_set("two", "127.0.0.2 127.0.0.1");
+    use_names(&s, "two");
+    assert_int_equal(close(stage_up(&s, 1)), 0); /* 127.0.0.2 refuses */
     stage_done(&s);
 }
 
@@ -603,34 +594,27 @@ static void unknown_name(void **state)
     struct stage s;
 
     (void)state;
-    use_names(&s, "unknown.test", "/nonexistent", "/nonexistent");
-    until_ms(&s.w, 2 * NET_RESOLVE_MS, trouble_has(&s, "resolving unknown.test: "));
+    names_fail("two", EAI_NONAME);
+    use_names(&s, "two");
+    until(&s.w, trouble_has(&s, "resolving two: no such name"));
     stage_done(&s);
 }
 
-/* The name of a container exists only while it runs. A query from before may get no answer. */
-static void a_hello_ends_the_wait_for_a_name_server(void **state)
+static void a_lookup_that_hangs_is_not_repeated(void **state)
 {
     struct stage s;
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof at;
-    char path[] = "/tmp/raftd-test-net-XXXXXX";
-    int file = mkstemp(path);
-    int silent = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
     (void)state;
-    assert_int_equal(bind(silent, (struct sockaddr *)&at, size), 0);
-    assert_int_equal(getsockname(silent, (struct sockaddr *)&at, &size), 0);
-    assert_true(dprintf(file, "nameserver 127.0.0.1:%u\n", ntohs(at.sin_port)) > 0);
-    use_names(&s, "two.test", path, "/nonexistent");
-    until(&s.w, stage_link(&s)->state == LINK_RESOLVING &&
-                    mono_now_ms() > stage_link(&s)->since + NET_STALE_CONNECT_MS);
-    uint32_t tries = stage_link(&s)->tries;
-    int inbound = say_hello(&s, 1);
-    assert_int_equal(stage_link(&s)->tries, tries + 1);
-    assert_int_equal(close(inbound), 0);
+    names_hang("two");
+    use_names(&s, "two");
+    until_ms(&s.w, 2 * NET_RESOLVE_MS, stage_link(&s)->tries > 1);
+    assert_true(trouble_has(&s, "resolving two: no name server answers"));
+    const int inbound = say_hello(&s, 1);
+    names_set("two", "127.0.0.1");
+    const int fd = stage_up(&s, 1);
+    assert_int_equal(names_lookups("two"), 1);
+    assert_int_equal(close(fd) | close(inbound), 0);
     stage_done(&s);
-    assert_int_equal(close(silent) | close(file) | unlink(path), 0);
 }
 
 /* A label of more than 63 letters is never valid, so no name server is asked. */
@@ -641,8 +625,8 @@ static void impossible_name(void **state)
 
     (void)state;
     memset(host, 'a', 70);
-    use_names(&s, host, "/nonexistent", "/nonexistent");
-    until_ms(&s.w, 1000, trouble_has(&s, "resolving aaaa"));
+    use_names(&s, host);
+    until(&s.w, trouble_has(&s, "resolving aaaa"));
     assert_int_equal(stage_link(&s)->state, LINK_WAITING);
     stage_done(&s);
 }
@@ -708,7 +692,8 @@ static void closed_while_resolving(void **state)
     struct stage s;
 
     (void)state;
-    use_names(&s, "unknown.test", "/nonexistent", "/nonexistent");
+    names_hang("two");
+    use_names(&s, "two");
     assert_int_equal(stage_link(&s)->state, LINK_RESOLVING);
     net_set_targets(s.m->net, NULL, 0);
     world_turn(&s.w);
@@ -760,7 +745,7 @@ int main(void)
         cmocka_unit_test(a_dial_without_an_answer_is_given_up),
         cmocka_unit_test(every_address_of_a_name_is_tried),
         cmocka_unit_test(unknown_name),
-        cmocka_unit_test(a_hello_ends_the_wait_for_a_name_server),
+        cmocka_unit_test(a_lookup_that_hangs_is_not_repeated),
         cmocka_unit_test(impossible_name),
         cmocka_unit_test(unreachable_address),
         cmocka_unit_test(an_added_server_is_dialled_without_a_wait),
