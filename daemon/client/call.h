@@ -18,7 +18,8 @@ int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
 call_fn command_ask_plain;
 
 /* Send a request and wait for its last reply. Its id and command are set here. The JSON text of the
- * reply is appended to `out`. 0, or a negative code. */
+ * reply is appended to `out`. 0, or a negative code. The answers to `status` and `overview` also
+ * have to pass command_check_release(). */
 int command_ask(struct ctl *ctl, const struct command *command, struct admin_request *req,
                 struct buf *out, struct ctl_error *e);
 
@@ -53,6 +54,10 @@ int command_refused(const struct command *command, const struct admin_reply *rep
  * outcome is unknown, and closes the client if raftd is gone. Returns the code of `e`. */
 int command_unanswered(struct ctl *ctl, const struct command *command, int code,
                        struct ctl_error *e);
+
+/* Fails if this status comes from a raftd that is older than RELEASE_PREVIOUS, or that is connected
+ * to such a member. Their answers lack fields on which raftctl's decisions depend. */
+int command_check_release(const json_t *status, struct ctl_error *e);
 
 /* raftd sent an answer that is not JSON. Returns the code of the error. */
 int command_unreadable(const struct ctl *ctl, struct ctl_error *e);

@@ -31,6 +31,7 @@ struct ctl {
     bool quiet;                     /* no notes on stderr, only results and errors */
     bool streams;                   /* stdout is for a backup, so JSON goes to stderr */
     bool batch;                     /* stdin holds commands, so no command may read it */
+    bool allows_old_raftd;          /* skips command_check_release() */
     uint64_t warned;                /* a hash of the last warning of raftd that was printed */
     struct client *client;          /* owned; NULL: not connected */
     const struct command *commands; /* borrowed: the table of all commands */

@@ -1,5 +1,4 @@
-/* lock_view.h - the list of all locks, decoded for the code that decides on it. Only this file
- * knows what an older raftd leaves out. Threads: one. */
+/* lock_view.h - the list of all locks, decoded for the code that decides on it. Threads: one. */
 #ifndef RAFTD_CLIENT_LOCK_VIEW_H
 #define RAFTD_CLIENT_LOCK_VIEW_H
 

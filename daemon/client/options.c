@@ -273,9 +273,7 @@ static const struct {
      "go on if this host lacks the invited address, if no member answers, if a renewed "
      "certificate has fewer names, or if another member has not done the previous step of a "
      "change of the authority"},
-    {"new-authority", OPT_FORCE,
-     "go on even if an earlier change of the authority is not finished, or a member is older "
-     "than 0.6.0"},
+    {"new-authority", OPT_FORCE, "continue even if an earlier change of the CA is not finished"},
     {"new-authority", OPT_NAME, "the name of the cluster, if it has none yet"},
     {"maintain", OPT_CHECK,
      "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},

@@ -91,7 +91,7 @@ static int fail_to_connect(const char *name, int code, struct ctl_error *e)
     }
     return ctl_fail(e, -RD_ENOT_READY,
                     "no raftctl of raftd-lock@%s takes a reload (%s), so nothing has changed. One "
-                    "from before an upgrade, or with a command, needs systemctl restart "
+                    "that runs a command needs systemctl restart "
                     "raftd-lock@%s. That moves the lock if this host holds it",
                     name, err_text(code), name);
 }

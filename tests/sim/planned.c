@@ -1,5 +1,5 @@
 /* The operator of planned work. It takes random steps without force, and does not ask whether they
- * are safe. Half of its changes go straight to the node, as with an earlier raftctl. */
+ * are safe. Half of its changes go straight to the node, as from a client other than raftctl. */
 #include "planned.h"
 
 #include "contestants.h"

@@ -166,7 +166,6 @@ void request_view(const struct site *site, struct cluster_view *out)
                                  .leader = public.leader,
                                  .is_voter = public.role == RAFT_VOTER,
                                  .is_learner = public.role == RAFT_LEARNER,
-                                 .can_drain_others = true,
                                  .in_maintenance = node_in_maintenance(n, &(struct permit){0}),
                                  .is_settled = health.by && !links.is_unsettled,
                                  .voters = membership_voters(m),

@@ -101,7 +101,7 @@ static const char *advice_on(const struct ctl_error *e)
         return ". But if that member still runs on another host, keep it, and give the new node "
                "another id in its raftd.conf";
     }
-    return e->facts.is_unknown ? ", or give the id before the address" : "";
+    return "";
 }
 
 int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)

@@ -62,7 +62,7 @@ void render_reload(const struct result *r, struct buf *out)
     }
 }
 
-/* Does a raftd that compares settings still lack the hello of this member? */
+/* Returns true if raftd has not received this member's hello yet, which has its settings. */
 static bool awaits_hello(const json_t *status, uint64_t id)
 {
     bool is_heard = false;
@@ -70,7 +70,7 @@ static bool awaits_hello(const json_t *status, uint64_t id)
     ANSWER_FOREACH (m, json_object_get(status, "members")) {
         is_heard = is_heard || (answer_number(m, "id", 0) == id && answer_text(m, "version"));
     }
-    return !is_heard && json_object_get(json_object_get(status, "health"), "differences");
+    return status && !is_heard;
 }
 
 /* A follower dials the new member only after the change, so it gets a moment for that. */

@@ -248,7 +248,6 @@ static int await_chosen(struct wait *w, const struct invocation *inv, json_t *mo
     return code;
 }
 
-/* The request has a name of its own, because an earlier raftd would move the leadership. */
 static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
                      struct buf *answer, struct ctl_error *e)
 {

@@ -6,8 +6,8 @@
 #include "client/command.h"
 #include "core/health/health.h"
 
-/* The verdict in an answer to `status`. Its sentence is appended to `line`. An older raftd sends no
- * verdict: then it is made here from the other fields. */
+/* Returns the health that raftd reports in an answer to `status`, and appends its sentence to
+ * `line`. A word that this raftctl does not know counts as degraded. */
 struct health verdict_of(const json_t *status, struct buf *line);
 
 /* The same for a line above the list of problems, which does not repeat them. */

@@ -11,6 +11,8 @@ int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     const struct admin_request req = {.timeout_ms = inv->set[OPT_TIMEOUT] ? 0 : PATIENCE_MS};
     struct ctl_error why = {0};
     struct buf out = BUF_INIT;
+
+    ctl->allows_old_raftd = true;
     json_t *status = command_query(ctl, "status", req, &why);
     const char *running = answer_text(status, "version");
 

@@ -240,7 +240,7 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
 /* ---- What raftd learns of a series ---- */
 
 /* Sends `note-backup`, and waits briefly for the answer. The backup does not depend on that. False:
- * raftd has refused it, because it is older or this user has no rights. */
+ * raftd has refused it, because it does not know the request or this user is unprivileged. */
 static bool note(const struct ctl *ctl, const char *step, const char *why)
 {
     const uint64_t deadline = ctl_deadline(min_u64(ctl->timeout_ms, NOTE_WAIT_MS));

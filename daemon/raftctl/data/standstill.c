@@ -39,7 +39,10 @@ static enum raftd_kind kind_of(const json_t *status)
 
 struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket)
 {
-    struct ctl own = {.socket = socket, .timeout_ms = ctl->timeout_ms, .commands = ctl->commands};
+    struct ctl own = {.socket = socket,
+                      .timeout_ms = ctl->timeout_ms,
+                      .allows_old_raftd = true,
+                      .commands = ctl->commands};
     struct ctl_error ignored = {0};
 
     if (client_open(socket, ctl_deadline(ctl->timeout_ms), &own.client, &ignored)) {

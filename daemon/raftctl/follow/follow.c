@@ -97,7 +97,7 @@ static bool hooks_know_the_loss(const struct follow *f)
  * leadership. */
 static void take_lost(struct follow *f, const struct ctl_error *e)
 {
-    /* The path cannot be a socket, or raftd is too old for --lock or does not show locks. */
+    /* The path cannot be a socket, or raftd refuses to show the lock. */
     if (e->code == -RD_EUSAGE || (f->stream.is_refused && hooks_know_the_loss(f))) {
         f->code = e->code;
         *f->error = *e;

@@ -181,7 +181,7 @@ static uint32_t view_timeout(const struct report *r)
     return (uint32_t)options_number(r->inv, OPT_TIMEOUT, VIEW_MS);
 }
 
-static bool write_view(struct report *r, const char *title, const char *const *words)
+static void write_view(struct report *r, const char *title, const char *const *words)
 {
     struct part p = {.title = title};
     char timeout[sizeof "4294967295ms"];
@@ -189,7 +189,7 @@ static bool write_view(struct report *r, const char *title, const char *const *w
     (void)snprintf(timeout, sizeof timeout, "%ums", view_timeout(r));
     add_words(&p, WORDS(r->self, "--socket", r->ctl->socket, "--timeout", timeout));
     add_words(&p, words);
-    return write_part(r, &p);
+    (void)write_part(r, &p);
 }
 
 /* Adds the unit of a process to the list. That is the first service in its control group. */
@@ -237,13 +237,11 @@ static bool find_units(struct report *r)
 /* The table of the locks has their values, which can be hidden only in JSON. */
 static void write_views(struct report *r)
 {
-    (void)write_view(r, "raftctl version", WORDS("version"));
-    (void)write_view(r, "raftctl status", WORDS("status"));
-    if (!write_view(r, "raftctl history --all", WORDS("history", "--all"))) {
-        (void)write_view(r, "raftctl history", WORDS("history"));
-    }
-    (void)write_view(r, "raftctl status --json", WORDS("status", "--json"));
-    (void)write_view(r, "raftctl locks --json", WORDS("locks", "--json"));
+    write_view(r, "raftctl version", WORDS("version"));
+    write_view(r, "raftctl status", WORDS("status"));
+    write_view(r, "raftctl history --all", WORDS("history", "--all"));
+    write_view(r, "raftctl status --json", WORDS("status", "--json"));
+    write_view(r, "raftctl locks --json", WORDS("locks", "--json"));
 }
 
 /* ---- The host ---- */

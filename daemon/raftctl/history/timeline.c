@@ -9,7 +9,6 @@
 #include "raftctl/top/lists.h"
 #include "raftctl/top/top.h"
 
-/* An earlier raftd would answer `history` without the problems, as if there had been none. */
 int timeline_fill(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     if (!inv->set[OPT_ALL]) {

@@ -45,10 +45,15 @@ static const char *label_of(const struct client_group *g)
 
 /* ---- Counting ---- */
 
+/* Returns true if this member has an instance of the application. An empty label matches any. */
 static bool has_application(const struct cluster_view *v, const char *label)
 {
     const struct applications_view view = applications_view_of(v);
+    const struct member_view *self = cluster_view_find(v, v->self);
 
+    if (!label[0]) {
+        return self && self->has_application;
+    }
     return applications_view_find(&view, label)->copies & cluster_view_bit(v, v->self);
 }
 

@@ -700,7 +700,7 @@ static int begin(struct run *r)
     return carry_out(r);
 }
 
-/* A soft reboot keeps the boot id. In doubt, there was none. A record of 0.5.0 has no count. */
+/* A soft reboot keeps the boot id. In doubt, there was none. A stored record may lack the count. */
 static bool has_booted_since(const json_t *record)
 {
     return !record_is_of_this_boot(record) ||

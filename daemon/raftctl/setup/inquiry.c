@@ -53,13 +53,13 @@ static void on_greeting(void *arg, struct peer_hello *out)
     *out = ((const struct inquiry *)arg)->hello;
 }
 
-/* Only a node that is in no cluster, or an earlier version, accepts the hello. */
+/* Only a node that is in no cluster accepts the hello. */
 static int on_check(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
 {
     (void)arg;
+    (void)hello;
     (void)snprintf(refusal->why, sizeof refusal->why,
-                   "it knows no invitations: it is no member, or its raftd (%s) is too old",
-                   hello->version);
+                   "it knows no invitations, because it is not a member of a cluster");
     return -RD_EINVALID;
 }
 

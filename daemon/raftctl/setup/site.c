@@ -622,7 +622,7 @@ bool site_was_joining(const struct site *s)
     struct ctl_error ignored;
     const bool was = site_read(s->files[SITE_MARK], &text, NULL, &ignored) == 0 &&
                      (strstr(buf_str(&text), "\ncommand=join\n") ||
-                      strstr(buf_str(&text), "raftctl join")); /* 0.7.0 */
+                      strstr(buf_str(&text), "raftctl join")); /* as 0.7.0 stored it */
 
     secret_done(&text);
     return was;

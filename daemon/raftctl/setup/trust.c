@@ -78,7 +78,8 @@ int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct c
                         "would refuse it. Nothing was changed. %s, or add --force to join",
                         roster_label(m).text,
                         m->is_silent ? "does not answer" : "has not reported its certificate",
-                        m->is_silent ? "Start it and renew it" : "Upgrade its raftd to 0.6.0");
+                        m->is_silent ? "Start it and renew it"
+                                     : "Wait until it connects to this node");
     }
     return ctl_fail(e, -RD_ENOT_READY,
                     "%s has no certificate of this authority yet, and this node would refuse it. "

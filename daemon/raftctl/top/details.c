@@ -22,12 +22,9 @@ static bool is_under(const struct view_cursor *cursor, const json_t *row)
     return is_same;
 }
 
-/* -1: the lock is not listed. An earlier raftd may give two odd names the same text. */
+/* Returns the row of the lock under the cursor, or -1 if that lock is not listed. */
 static int64_t find(const struct view_cursor *cursor, const json_t *rows)
 {
-    if (is_under(cursor, json_array_get(rows, cursor->row))) {
-        return cursor->row;
-    }
     for (size_t i = 0; i < json_array_size(rows); i++) {
         if (is_under(cursor, json_array_get(rows, i))) {
             return (int64_t)i;

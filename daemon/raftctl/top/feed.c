@@ -32,7 +32,7 @@ static int ask_history(struct feed *f, uint64_t now, struct ctl_error *e)
     return code ? code : 1;
 }
 
-/* A refusal, as by an earlier raftd, does not make the overview old. */
+/* If raftd refuses to show the history of a lock, the overview still counts as current. */
 static int take_history(struct feed *f, const struct admin_reply *reply)
 {
     json_decref(f->lock_history);
@@ -50,6 +50,10 @@ static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, s
     json_t *overview = client_json(reply);
     if (!overview) {
         return command_unreadable(f->ctl, e);
+    }
+    if (command_check_release(json_object_get(overview, "status"), e)) {
+        json_decref(overview);
+        return e->code;
     }
     json_decref(f->overview);
     f->overview = overview;

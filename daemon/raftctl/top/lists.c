@@ -20,9 +20,7 @@ static bool was_away(const json_t *change)
            answer_is(change, "cause", "paused") || answer_is(change, "cause", "removed");
 }
 
-/* A raftd before 0.6.0 has the name only among the members. */
-static void leader_cell(struct table *t, const json_t *overview, const json_t *change,
-                        bool for_scripts)
+static void leader_cell(struct table *t, const json_t *change, bool for_scripts)
 {
     const char *name = answer_text(change, "leader_name");
     uint64_t id = answer_number(change, "leader", 0);
@@ -32,9 +30,7 @@ static void leader_cell(struct table *t, const json_t *overview, const json_t *c
     } else if (for_scripts) {
         table_cell(t, "%" PRIu64, id);
     } else {
-        table_cell(t, "%s",
-                   name ? human_node_text(id, name).text
-                        : answer_member(json_object_get(overview, "status"), id).text);
+        table_cell(t, "%s", human_node_text(id, name).text);
     }
 }
 
@@ -87,7 +83,7 @@ static void fill_history(const json_t *overview, const json_t *rows, bool for_sc
     ANSWER_FOREACH (change, rows) {
         table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         answer_number_cell(t, change, "term");
-        leader_cell(t, overview, change, for_scripts);
+        leader_cell(t, change, for_scripts);
         answer_duration_cell(t, change, "gap_ms");
         reason_cell(t, change, for_scripts);
     }

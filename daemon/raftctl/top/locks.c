@@ -154,28 +154,23 @@ static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
     buf_printf(out, " %s", verbs[count > 1]);
 }
 
-/* An overview may have only some locks, but its status counts all. */
 void locks_put_troubles(const json_t *answer, struct buf *out)
 {
-    static const struct {
-        const char *count_field;
-        const char *verbs[2];
-    } troubles[] = {[ABANDONED] = {"abandoned_locks", {"has no holder", "have no holder"}},
-                    [STUCK] = {"stuck_locks", {"is stuck", "are stuck"}},
-                    [LEFTOVER] = {"leftover_locks", {"has a leftover", "have leftovers"}},
-                    [FLAPPING] = {"flapping_locks", {"is flapping", "are flapping"}},
-                    [PAUSED] = {"paused_locks", {"is paused", "are paused"}},
-                    [NO_STANDBY] = {"no_standby_locks", {"has no standby", "have no standby"}}};
-    const json_t *status = json_object_get(answer, "status");
+    static const char *const verbs[][2] = {[ABANDONED] = {"has no holder", "have no holder"},
+                                           [STUCK] = {"is stuck", "are stuck"},
+                                           [LEFTOVER] = {"has a leftover", "have leftovers"},
+                                           [FLAPPING] = {"is flapping", "are flapping"},
+                                           [PAUSED] = {"is paused", "are paused"},
+                                           [NO_STANDBY] = {"has no standby", "have no standby"}};
     json_t *rows = locks_rows(answer);
     size_t begin = out->size;
 
     for (int state = 0; state <= NO_STANDBY; state++) {
-        uint64_t listed = count_flagged(rows, states[state].flag);
-        uint64_t count = answer_number(status, troubles[state].count_field, listed);
+        const uint64_t count = count_flagged(rows, states[state].flag);
+
         if (count) {
             buf_put_str(out, out->size > begin ? "; " : "");
-            put_trouble(rows, states[state].flag, count, troubles[state].verbs, out);
+            put_trouble(rows, states[state].flag, count, verbs[state], out);
         }
     }
     json_decref(rows);

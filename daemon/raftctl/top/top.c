@@ -206,7 +206,6 @@ void render_locks(const struct result *r, struct buf *out)
 
 /* ---- history ---- */
 
-/* An earlier raftd would ignore the name in `history`, and answer about the leader. */
 int fill_history(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     static const char command[] = "lock-history";

@@ -124,13 +124,10 @@ static mono_ms next_note_at(const struct step *x)
     return x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS);
 }
 
-/* The note is only for people, so a refusal does not matter. raftd 0.3.0 does not know the
- * request. */
+/* The note is only for people, so a refusal does not matter. */
 static enum deadline_verdict take_note(const struct step *x)
 {
-    const int refusal = x->in->trouble.code;
-
-    if (!refusal || refusal == -RD_EINVALID) {
+    if (!x->in->trouble.code) {
         standing_take_orders(x);
     }
     x->t->deadline.open = false;

@@ -293,7 +293,7 @@ static void mind_standing(const struct step *x)
     }
 }
 
-/* Decides on a failed check, when raftd has answered. An earlier raftd names no last resort. */
+/* Decides on a failed check, when raftd has answered. */
 static void mind_failure(const struct step *x)
 {
     if (x->t->failure != FAILURE_IS_SENT || x->in->answer.to != QUERY_HOLD_LOCK ||

@@ -247,17 +247,6 @@ def test_a_gate_in_the_local_place_is_enough_if_that_has_become_read_only(hosts)
     assert done.returncode == 0 and "the gates are in /usr/local/lib/systemd/system" in done.stderr, done.stderr
 
 
-@pytest.mark.parametrize("lock", ["m", "other"])
-def test_a_gate_of_0_4_0_is_replaced_unless_it_is_of_another_lock(hosts, lock):
-    old = hosts[0].dir / "lib/systemd/system/db.service.d/zz-raftd-lock.conf"
-    old.parent.mkdir(parents=True)
-    old.write_text(f"[Unit]\nConditionPathExists=/run/raftd-lock/{lock}/held\n")
-    job = hosts[0].lock()
-    job.said("the lock is acquired" if lock == "m" else "another lock has db.service", 30)
-    new = hosts[0].dir / "etc/system.attached/db.service.d/zz-raftd-lock@m.conf"
-    assert (old.exists(), new.exists()) == (lock != "m", lock == "m")
-
-
 def test_a_dry_run_lists_the_gates_of_units_that_have_left_the_file(hosts):
     gates = [f"system.attached/{unit}.d/zz-raftd-lock@m.conf" for unit in ("db.service", "old.service")]
     for gate in gates:

@@ -76,17 +76,3 @@ def test_long_bounds_alone_do_not_raise_the_level(api_node):
     assert client.ok("kv/txn", {"compare": [named(LONGEST, target="VERSION", version=0)], "success": [
         {"request_delete_range": named("p/", range_end=b64(LONGEST))}]})["succeeded"]
     assert listed(api_node) == [] and api_node.status()["level"] == 2
-
-
-def test_an_import_changes_nothing_if_its_long_key_is_refused(make_cluster, tmp_path):
-    cluster = make_cluster(3).formed()
-    node = cluster.leader()
-    away = cluster.others(node)[0]
-    away.stop()
-    file = tmp_path / "keys.txt"
-    file.write_text(f"p/a\t1\n{LONGEST}\t2\np/z\t3\n")
-    answer = node.ctl("import", file)
-    assert answer.error == "too_large" and "No other key was imported" in answer.message and listed(node) == []
-    away.start()
-    cluster.linked()
-    assert node.ok("import", file)["imported"] == 3 and listed(node) == ["p/a", LONGEST, "p/z"]

@@ -2,7 +2,6 @@
 import json
 
 import pytest
-from harness import CALM
 
 
 def raise_level(node, *words):
@@ -33,8 +32,7 @@ def test_it_raises_the_level_once_and_changes_no_key(trio):
     before = leader.ok("list")
     done = follower.run("raise-level", text=True)
     assert (done.returncode, done.stdout.splitlines()) == (0, [
-        "raised the cluster from level 2 to level 3", "level 3 allows keys above 480 bytes",
-        "this is permanent: a raftd before 0.4.0 can no longer join the cluster"])
+        "raised the cluster from level 2 to level 3", "level 3 allows keys above 480 bytes"])
     assert levels(trio) == {3} and leader.ok("list") == before
 
     last = leader.status()["last_index"]
@@ -47,17 +45,9 @@ def test_it_raises_the_level_once_and_changes_no_key(trio):
     assert leader.status()["last_index"] == last
 
 
-@pytest.mark.slow
-def test_it_names_the_members_that_are_down(make_cluster):
-    cluster = make_cluster(3, options=CALM).formed()
-    leader = cluster.leader()
-    follower, away = cluster.others(leader)
+def test_it_needs_only_a_majority(trio):
+    follower, away = trio.others(trio.leader())
     away.stop()
-    for node in (leader, follower):
-        assert refusal(node) == (
-            1, "not_ready", "level 3 needs all members to be up and to run 0.4.0 or later, but "
-            f"n{away.id} (node {away.id}) does not answer. Start, upgrade or remove each such member")
-    assert raise_level(follower, 2) == raised(2, 2) and levels(cluster) == {2}
+    assert raise_level(follower) == raised(2, 3)
     away.start()
-    cluster.linked()
-    assert raise_level(away) == raised(2, 3)
+    assert levels(trio) == {3}

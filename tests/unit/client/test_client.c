@@ -156,7 +156,8 @@ static void raftd_that_does_not_answer(void **state)
     assert_ptr_equal(strstr(buf_str(&r.out), "{\"error\":{\"code\":\"unknown_outcome\""),
                      buf_str(&r.out));
     run_done(&r);
-    expect("bootstrap --timeout 50ms", 5, "", "check before you repeat it");
+    expect("bootstrap --force --timeout 50ms", 5, "", "check before you repeat it");
+    expect("bootstrap --timeout 50ms", 5, "", "did not answer in time");
     expect("status --timeout 50ms", 5, "", "did not answer in time");
 }
 

@@ -10,7 +10,8 @@
  * chatty is put with a reply that more follow, late gets its answer ("too late") when the next
  * request comes, exit ends the process. Modes refusing and cut-off: permission_denied, no_quorum to
  * everything. Mode doubtful: a put is done, and answered with unknown_outcome. Mode starting: a lock
- * moves to node 2, whose program never becomes ready.
+ * moves to node 2, whose program never becomes ready. Mode old: it runs an unsupported
+ * release. Mode old-member: node 3 does, and is connected. Mode degraded: node 3 did, and is down.
  *
  * `hold` gets its claims in the modes of `holds`, and after some of them what the mode is about.
  *
@@ -34,6 +35,7 @@
 #include "base/jw.h"
 #include "base/mem.h"
 #include "base/mono.h"
+#include "base/releases.h"
 #include "core/wire/admin.h"
 
 enum { CONNS_MAX = 64, KEYS_MAX = 2048, LATE_MS = 150, RUNNING_MAX = 4, SAID_MAX = 8 };
@@ -129,8 +131,23 @@ static void answer_buf(struct conn *c, const struct admin_request *r, struct buf
 
 static const char *const node_1 = "{\"id\":1,\"address\":\"10.0.0.1:7400\",\"uri\":\"amqp://1\"}";
 
+#define UNSUPPORTED "0.8.0"
+
+static const char *health(void)
+{
+    if (mode_is("alone")) {
+        return "\"no_quorum\",\"summary\":\"NO QUORUM\",\"tolerates\":0";
+    }
+    return mode_is("degraded")
+               ? "\"degraded\",\"summary\":\"degraded: 2 of 3 voters reachable\",\"tolerates\":0"
+               : "\"healthy\",\"summary\":\"healthy: 3 voters, tolerates 1 failure\","
+                 "\"tolerates\":1";
+}
+
+/* Answers `status`, and `overview` with only the status in it. */
 static void status(struct conn *c, const struct admin_request *r)
 {
+    const bool is_overview = strcmp(r->command, "overview") == 0;
     struct buf out = BUF_INIT;
     bool leader = mode_is("leader") || mode_is("degraded");
     bool led = !mode_is("alone");
@@ -138,17 +155,19 @@ static void status(struct conn *c, const struct admin_request *r)
                        : mode_is("late") ? 60 + 10 * ++fake.status_asked
                                          : 100;
 
+    buf_put_str(&out, is_overview ? "{\"status\":" : "");
     buf_printf(&out,
-               "{\"schema\":\"raftd/1\",\"version\":\"0.1.0\",\"cluster\":{\"id\":"
+               "{\"schema\":\"raftd/1\",\"version\":\"%s\",\"cluster\":{\"id\":"
                "\"00112233445566778899aabbccddeeff\",\"name\":\"prod\"},\"node\":{\"id\":%d,"
                "\"name\":\"n%d\",\"address\":\"10.0.0.%d:7400\"},\"state\":\"%s\",\"is_leader\":%s,"
                "\"role\":\"voter\",\"reason\":null,\"term\":7,\"fence\":7,\"leader\":%s,"
                "\"lease_remaining_ms\":%d,\"leader_contact_ms\":%d,\"commit_index\":100,"
                "\"applied_index\":%" PRIu64
                ",\"first_index\":1,\"last_index\":100,\"revision\":90,",
-               leader ? 1 : 2, leader ? 1 : 2, leader ? 1 : 2,
-               leader ? "leader" : (led ? "follower" : "candidate"), leader ? "true" : "false",
-               led ? node_1 : "null", leader ? 790 : 0, leader ? 0 : 41, applied);
+               mode_is("old") ? UNSUPPORTED : RELEASE_PREVIOUS, leader ? 1 : 2, leader ? 1 : 2,
+               leader ? 1 : 2, leader ? "leader" : (led ? "follower" : "candidate"),
+               leader ? "true" : "false", led ? node_1 : "null", leader ? 790 : 0, leader ? 0 : 41,
+               applied);
     buf_printf(&out,
                "\"membership\":{\"index\":3,\"pending\":false},\"quorum\":{\"voters\":3,\"need\":2,"
                "\"reachable\":%d,\"failure_tolerance\":1},\"members\":[",
@@ -159,14 +178,18 @@ static void status(struct conn *c, const struct admin_request *r)
             &out,
             "%s{\"id\":%d,\"name\":\"n%d\",\"address\":\"10.0.0.%d:7400\",\"role\":\"voter\","
             "\"match_index\":%d,\"lag\":%d,\"contact_ms\":%d,\"connected\":%s,"
-            "\"version\":\"0.1.0\"}",
+            "\"version\":\"%s\"}",
             i > 1 ? "," : "", i, i, i, up ? 100 : 40, up ? 0 : 60, up ? 3 * i : 65000,
-            up ? "true" : "false");
+            up ? "true" : "false",
+            i == 3 && (mode_is("old-member") || mode_is("degraded")) ? UNSUPPORTED
+                                                                     : RELEASE_PREVIOUS);
     }
     buf_put_str(&out,
                 "],\"disk\":{\"state\":\"ok\",\"log_commit_p99_us\":410,\"log_bytes\":1572864,"
                 "\"state_bytes\":4096},\"process\":{\"rss_bytes\":1,\"fds\":9,\"uptime_ms\":"
-                "83000}}");
+                "83000},");
+    buf_printf(&out, "\"health\":{\"status\":%s},\"problems\":[]}%s", health(),
+               is_overview ? "}" : "");
     answer_buf(c, r, &out);
 }
 
@@ -385,7 +408,7 @@ static void list(struct conn *c, const struct admin_request *r)
     struct buf out = BUF_INIT;
     struct jw j = jw_begin(&out);
     uint64_t count = 0;
-    bool more = false;
+    const struct pair *next = NULL;
 
     buf_printf(&out, "{\"revision\":%" PRIu64 ",\"kvs\":[", fake.revision);
     for (uint32_t i = 0; i < fake.pairs_count; i++) {
@@ -394,8 +417,8 @@ static void list(struct conn *c, const struct admin_request *r)
                        memcmp(p->key->data, r->key->data, r->key->size) != 0)) {
             continue;
         }
-        more = r->limit && count == r->limit;
-        if (more) {
+        if (r->limit && count == r->limit) {
+            next = p;
             break;
         }
         count++;
@@ -408,7 +431,12 @@ static void list(struct conn *c, const struct admin_request *r)
             buf_printf(&out, "{\"revision\":%" PRIu64 ",\"kvs\":[", fake.revision);
         }
     }
-    buf_printf(&out, "]%s}", more ? ",\"more\":true" : "");
+    buf_put_u8(&out, ']');
+    if (next) {
+        buf_printf(&out, ",\"more\":true,\"next\":\"%.*s\"", (int)next->key->size,
+                   (const char *)next->key->data);
+    }
+    buf_put_u8(&out, '}');
     answer_buf(c, r, &out);
 }
 
@@ -558,6 +586,7 @@ static void handle(struct conn *c, const struct admin_request *r)
         const char *name;
         void (*run)(struct conn *, const struct admin_request *);
     } commands[] = {{"status", status},
+                    {"overview", status},
                     {"watch", watch},
                     {"hold", hold},
                     {"release", release},

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/releases.h"
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/output.h"
@@ -163,16 +164,12 @@ static void health(void **state)
     expect("health", 0, "healthy: 3 voters, tolerates 1 failure\n", NULL);
     expect("health --json", 0,
            "{\"status\":\"healthy\",\"summary\":\"healthy: 3 voters, tolerates 1 failure\","
-           "\"tolerates\":1,\"told_by\":null,\"age_ms\":null}\n",
+           "\"tolerates\":1,\"problems\":[]}\n",
            NULL);
     expect("health --tolerates 2", 1, NULL, NULL);
     expect("health --tolerates 5", 2, "", "above the limit");
     fake_start("degraded");
-    expect(
-        "health", 1,
-        "degraded: 2 of 3 voters reachable, tolerates no failure; n3 (node 3) has not answered for "
-        "1m05s\n",
-        NULL);
+    expect("health", 1, "degraded: 2 of 3 voters reachable\n", NULL);
     expect("health --tolerates 0", 0, NULL, NULL);
     expect("health --tolerates 1", 1, NULL, NULL);
     fake_start("alone");
@@ -184,6 +181,34 @@ static void health(void **state)
     expect("health --timeout 100ms --json", 1, NULL, NULL);
     fake_start("closing");
     expect("health", 1, NULL, NULL);
+}
+
+#define TOO_OLD                                                                                    \
+    " runs raftd 0.8.0, but raftctl " RAFTD_VERSION " needs " RELEASE_PREVIOUS " or later. Stop "  \
+    "raftd and each raftctl lock and exec on all members, upgrade all of them, and start them "    \
+    "again. See upgrading.md\n"
+
+static void an_unsupported_release_is_refused(void **state)
+{
+    static const char *const lines[] = {
+        "status",          "top",      "drain",       "drain --dry-run",
+        "remove-server 3", "demote 3", "raise-level", "step-down --if-leader",
+        "bootstrap"};
+
+    (void)state;
+    fake_start("old");
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        expect(lines[i], 1, "", "this host" TOO_OLD);
+    }
+    expect("maintain --dry-run", 125, "", "this host" TOO_OLD);
+    expect("health", 1, "invalid: this host" TOO_OLD, NULL);
+    expect("health --plugin", 3, "RAFTD UNKNOWN - this host" TOO_OLD, NULL);
+    expect("version", 0, "raftctl " RAFTD_VERSION "\nraftd 0.8.0\n", NULL);
+    expect("put k v", 0, NULL, NULL);
+    fake_start("old-member");
+    expect("status", 1, "", "n3 (node 3)" TOO_OLD);
+    fake_start("degraded"); /* the old member is down, so it can still be removed */
+    expect("status", 0, NULL, NULL);
 }
 
 static void views_without_a_leader(void **state)
@@ -224,8 +249,7 @@ static void keys(void **state)
     expect("list", 0, "a\t2\nb\t\n-c\t-d\n", NULL);
     expect("list a", 0, "a\t2\n", NULL);
     expect("list --limit 3", 0, "a\t2\nb\t\n-c\t-d\n", NULL);
-    expect("list --limit 2", 0, "a\t2\nb\t\n",
-           "more keys follow: raise --limit, or give a longer prefix\n");
+    expect("list --limit 2", 0, "a\t2\nb\t\n", "more keys follow: go on with --from '-c'\n");
     expect("list --limit 2 -q", 0, "a\t2\nb\t\n", NULL);
     expect("list zz", 0, "", "no keys begin with zz");
     expect("list zz --json", 0, "{\"revision\":4,\"kvs\":[]}\n", NULL);
@@ -397,6 +421,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(other_answers_are_not_a_backup),
         cmocka_unit_test(views),
         cmocka_unit_test(health),
+        cmocka_unit_test(an_unsupported_release_is_refused),
         cmocka_unit_test(views_without_a_leader),
         cmocka_unit_test(keys),
         cmocka_unit_test(an_answer_in_pages_is_refused),

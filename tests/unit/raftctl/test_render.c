@@ -66,10 +66,10 @@ static const char status_json[] =
     "\"last_index\":18232,\"revision\":9120,\"membership\":{\"index\":18102,\"pending\":true},"
     "\"quorum\":{\"voters\":2,\"need\":2,\"reachable\":2,\"failure_tolerance\":0},"
     "\"members\":[{\"id\":2,\"name\":\"n2\",\"address\":\"10.0.0.2:7400\",\"role\":\"voter\","
-    "\"match_index\":null,\"lag\":null,\"contact_ms\":null,\"connected\":true,\"version\":\"0.1."
+    "\"match_index\":null,\"lag\":null,\"contact_ms\":null,\"connected\":true,\"version\":\"0.9."
     "0\",\"answers\":true,\"silent_ms\":0,\"disk\":\"ok\"},"
     "{\"id\":10,\"name\":\"gr\\u00fcn\",\"address\":\"10.0.0.10:7400\",\"role\":\"voter\","
-    "\"lag\":0,\"contact_ms\":41,\"connected\":true,\"version\":\"0.1.0\",\"trouble\":null,"
+    "\"lag\":0,\"contact_ms\":41,\"connected\":true,\"version\":\"0.9.0\",\"trouble\":null,"
     "\"answers\":true,\"silent_ms\":0,\"disk\":\"stalled\"},"
     "{\"id\":11,\"name\":\"evil\\u001b[2J\",\"address\":\"10.0.0.11:7400\",\"role\":\"learner\","
     "\"lag\":512,\"contact_ms\":9000,\"connected\":false,\"version\":null,"
@@ -79,6 +79,8 @@ static const char status_json[] =
     "\"disk\":{\"state\":\"ok\",\"log_commit_p99_us\":1410,\"log_bytes\":512,"
     "\"state_bytes\":3221225472,\"log_commit_p50_us\":380,\"free_bytes\":5368709120,"
     "\"reserve_bytes\":1572864,\"state_used_bytes\":3072,\"state_max_bytes\":2097152},"
+    "\"health\":{\"status\":\"degraded\",\"summary\":\"degraded: 2 voters, tolerates no failure; "
+    "evil\\u001b[2J (node 11) has not answered for 9.0s; gr\\u00fcn (node 10): disk stalled\"},"
     "\"process\":{\"uptime_ms\":90061000}}";
 
 static void status_is_one_screen(void **state)
@@ -89,8 +91,6 @@ static void status_is_one_screen(void **state)
         "cluster   prod  00112233445566778899aabbccddeeff\n"
         "health    degraded: 2 voters, tolerates no failure; evil?[2J (node 11) has not answered "
         "for 9.0s; gr\xc3\xbcn (node 10): disk stalled\n"
-        "links     not reported by gr\xc3\xbcn (node 10), n2 (node 2) (before 0.5.0): run raftctl "
-        "health on each host\n"
         "node      n2 (node 2)  10.0.0.2:7400  follower, voter, up 1d01h\n"
         "leader    gr\xc3\xbcn (node 10)  10.0.0.10:7400  term 7, heard 41ms ago\n"
         "log       committed 18231, applied 18230, holds 8231..18232, revision 9120\n"
@@ -105,8 +105,8 @@ static void status_is_one_screen(void **state)
         "   NAME      ID  ROLE     ADDRESS         LAG  CONTACT  ANSWERS       DISK     VERSION\n"
         "   evil?[2J  11  learner  10.0.0.11:7400  512     9.0s  NO, for 9.0s  -        -\n"
         "   gr\xc3\xbcn      10  leader   10.0.0.10:7400    0     41ms  yes           stalled  "
-        "0.1.0\n"
-        "*  n2         2  voter    10.0.0.2:7400     -        -  yes           ok       0.1.0\n"
+        "0.9.0\n"
+        "*  n2         2  voter    10.0.0.2:7400     -        -  yes           ok       0.9.0\n"
         "evil?[2J (node 11): refused: it ?[2J has another store, 4 tries\n");
 }
 
@@ -139,7 +139,9 @@ static void status_of_a_node_in_no_cluster(void **state)
     expect(
         render_status,
         "{\"cluster\":{\"id\":null,\"name\":null},\"node\":{\"id\":1,\"name\":\"n1\",\"address\":"
-        "\"10.0.0.1:7400\"},\"state\":\"unconfigured\",\"role\":null,\"leader\":null,\"term\":0}",
+        "\"10.0.0.1:7400\"},\"state\":\"unconfigured\",\"role\":null,\"leader\":null,\"term\":0,"
+        "\"health\":{\"status\":\"not_member\",\"summary\":"
+        "\"unconfigured: this node is in no cluster yet\"}}",
         "cluster   none\n"
         "health    unconfigured: this node is in no cluster yet\n"
         "node      n1 (node 1)  10.0.0.1:7400  unconfigured\n"
@@ -156,7 +158,9 @@ static void status_of_a_removed_node(void **state)
            "\"id\":3,\"name\":\"n3\",\"address\":\"10.0.0.3:7400\"},\"state\":\"removed\","
            "\"role\":null,\"reason\":\"removed from the cluster: stop it, or reset and add it "
            "again\",\"leader\":null,\"term\":7,\"commit_index\":40,\"applied_index\":40,"
-           "\"first_index\":1,\"last_index\":41,\"revision\":9,\"members\":[]}",
+           "\"first_index\":1,\"last_index\":41,\"revision\":9,\"members\":[],"
+           "\"health\":{\"status\":\"not_member\",\"summary\":"
+           "\"removed from the cluster: stop it, or reset and add it again\"}}",
            "cluster   00112233445566778899aabbccddeeff\n"
            "health    removed from the cluster: stop it, or reset and add it again\n"
            "node      n3 (node 3)  10.0.0.3:7400  removed\n"
@@ -175,7 +179,9 @@ static void status_while_leadership_moves(void **state)
            "{\"id\":1,\"address\":\"a:1\",\"role\":\"voter\"},"
            "{\"id\":2,\"address\":\"b:1\",\"role\":\"learner\",\"auto_promote\":true},"
            "{\"id\":3,\"address\":\"c:1\",\"role\":\"learner\",\"auto_promote\":false},"
-           "{\"id\":4,\"address\":\"d:1\",\"role\":\"voter\",\"auto_promote\":true}]}",
+           "{\"id\":4,\"address\":\"d:1\",\"role\":\"voter\",\"auto_promote\":true}],"
+           "\"health\":{\"status\":\"fragile\",\"summary\":"
+           "\"2 voters, tolerates no failure\"}}",
            "cluster   prod  c\n"
            "health    2 voters, tolerates no failure\n"
            "node      n1 (node 1)  a:1  handing over, voter\n"
@@ -261,61 +267,6 @@ static void the_state_after_a_wait_has_the_reason(void **state)
                  "this node is follower in term 3, node 2 leads");
 }
 
-/* An older raftd gives no verdict: it is judged by what it tells, and when a member answered the
- * leader last says more than how many its followers are connected to. */
-static void health_of_an_older_raftd(void **state)
-{
-    (void)state;
-    expect_health("{" LED "," QUORUM(3, 2, 3) "}",
-                  "health    healthy: 3 voters, tolerates 1 failure");
-    expect_health("{" LED "," QUORUM(3, 2, 3) ",\"members\":[{\"id\":1,\"role\":\"voter\","
-                                              "\"contact_ms\":0},{\"id\":2,\"role\":\"voter\"},"
-                                              "{\"id\":3,\"role\":\"voter\",\"name\":\"c\","
-                                              "\"contact_ms\":65000}]}",
-                  "health    degraded: 2 of 3 voters reachable, tolerates no failure; c (node 3) "
-                  "has not answered for 1m05s");
-    expect_health("{" LED "," QUORUM(3, 2, 1) "}",
-                  "health    NO QUORUM: 1 of 3 voters reachable, 2 needed");
-    expect_health("{" LED ",\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":null}}",
-                  "health    degraded: a leader is known, but has not reported on the members yet");
-    expect_health("{" LED
-                  "," QUORUM(3, 2, 3) ",\"node\":{\"id\":1},\"disk\":{\"state\":\"stalled\"}}",
-                  "health    degraded: 3 voters, tolerates 1 failure; node 1: disk stalled");
-    expect_health("{\"state\":\"follower\",\"leader\":null," QUORUM(3, 2, 2) ",\"reason\":\"y\"}",
-                  "health    NO LEADER: 2 of 3 voters reachable; y");
-    expect_health("{\"state\":\"removed\",\"reason\":\"removed from x: stop it\"}",
-                  "health    removed from x: stop it");
-    expect_health("{\"state\":\"leader\",\"is_leader\":false,\"node\":{\"id\":1},"
-                  "\"leader\":{\"id\":1},\"reason\":\"not yet\"," QUORUM(3, 2, 3) "}",
-                  "health    healthy: 3 voters, tolerates 1 failure; not yet");
-    expect_health("{\"state\":\"handing_over\",\"leader\":null," QUORUM(3, 2, 3) "}",
-                  "health    healthy: 3 voters, tolerates 1 failure");
-}
-
-/* The status of node 3, which runs 0.4.0. */
-#define OF_0_4_0(to_1, to_2)                                                                       \
-    "{" LED ",\"node\":{\"id\":3},\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":3},"           \
-    "\"health\":{\"status\":\"healthy\",\"summary\":\"healthy\",\"tolerates\":1},\"members\":["    \
-    "{\"id\":1,\"role\":\"voter\",\"answers\":true,\"version\":\"0.10.0\",\"connected\":" #to_1    \
-    "},{\"id\":2,\"role\":\"voter\",\"answers\":true,\"connected\":" #to_2 "},"                    \
-    "{\"id\":3,\"role\":\"voter\",\"answers\":true,\"version\":\"0.4.0\",\"connected\":true}]}"
-
-static void the_links_of_an_older_raftd_count(void **state)
-{
-    json_t *value = parse(OF_0_4_0(true, true));
-    struct buf out = BUF_INIT;
-
-    (void)state;
-    expect_health(OF_0_4_0(true, true), "health    healthy");
-    expect_health(OF_0_4_0(true, false),
-                  "health    degraded: 3 voters, tolerates no failure; node 3 cannot reach node 2");
-    expect_health(OF_0_4_0(false, true), "health    CUT OFF: node 3 cannot reach node 1");
-    render_status(&(struct result){&quiet, &none, value}, &out);
-    assert_non_null(strstr(buf_str(&out), "\nlinks     not reported by node 3 (before 0.5.0)"));
-    json_decref(value);
-    buf_done(&out);
-}
-
 static void the_verdict_of_raftd_is_shown_as_it_is(void **state)
 {
     (void)state;
@@ -323,7 +274,7 @@ static void the_verdict_of_raftd_is_shown_as_it_is(void **state)
                                               "\"all is \\u001b well\",\"tolerates\":1}}",
                   "health    all is ? well");
     expect_health("{" LED "," QUORUM(3, 2, 3) ",\"health\":{\"status\":\"not known here\"}}",
-                  "health    healthy: 3 voters, tolerates 1 failure");
+                  "health    degraded");
 }
 
 static void watch_says_states_as_words(void **state)
@@ -531,7 +482,7 @@ static void the_member_table_fits_a_terminal(void **state)
                "\n  NAME     ID ROLE    ADDRESS               LAG ANSWERS      DISK    VERSION\n"));
     assert_non_null(
         strstr(buf_str(&out),
-               "\n* n2        2 voter   192.168.100.101:17400   - yes          ok      0.1.0\n"));
+               "\n* n2        2 voter   192.168.100.101:17400   - yes          ok      0.9.0\n"));
     json_decref(value);
     buf_done(&out);
 }
@@ -548,8 +499,6 @@ int main(void)
         cmocka_unit_test(status_while_leadership_moves),
         cmocka_unit_test(members_are_sorted_by_name_and_then_by_id),
         cmocka_unit_test(status_survives_nonsense),
-        cmocka_unit_test(health_of_an_older_raftd),
-        cmocka_unit_test(the_links_of_an_older_raftd_count),
         cmocka_unit_test(the_verdict_of_raftd_is_shown_as_it_is),
         cmocka_unit_test(the_state_after_a_wait_has_the_reason),
         cmocka_unit_test(watch_says_states_as_words),

@@ -44,7 +44,7 @@ static enum departure_state of_holder(struct departure *d, const struct departur
 }
 
 /* A removal does not wait until a contestant leaves. It passes the contestant, and only once,
- * because a member of 0.4.0 lets it enter again. */
+ * so that a contestant that is still listed cannot hold up the removal. */
 static enum departure_state pass_waiting(struct departure *d, const struct departure_facts *f)
 {
     if (d->was_passed || (!f->can_ask && !f->is_drained)) {

@@ -184,8 +184,8 @@ static enum maintenance_act begin_work(struct maintenance *m)
                                          : MAINTENANCE_LEAVE_OPEN;
 }
 
-/* A leader of 0.6.0 cannot tell a job that is done from a service that has died. But a job ends
- * here, too. */
+/* Tries an application on this member after it has not lasted on another leader (M12). If it ends
+ * here too, it does not need this member, and the maintenance continues. */
 static enum maintenance_act try_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
     rd_assert(!m->force);

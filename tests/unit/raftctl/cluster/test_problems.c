@@ -12,14 +12,12 @@
 #include "raftctl/cluster/verdict.h"
 
 #define HEALTH(word, tolerates)                                                                    \
-    "'health':{'status':'" word "','summary':'" word ": line; the worst','tolerates':" #tolerates
-#define NEW(word, tolerates) HEALTH(word, tolerates) ",'headline':'" word ": line'},"
-#define OLD(word, tolerates) HEALTH(word, tolerates) "},"
+    "'health':{'status':'" word "','summary':'" word ": line; the worst','tolerates':" #tolerates  \
+    ",'headline':'" word ": line'},"
 #define PROBLEM(severity, summary, advice)                                                         \
     "{'severity':'" severity "','summary':'" summary "','advice':'" advice "','age_ms':285000}"
 #define DOWN PROBLEM("critical", "billing is down", "Repair billing.")
 #define SILENT(name) PROBLEM("warning", name " does not answer", "Start it.")
-#define EXPIRES "'tls':{'cert_expires_in_s':86400,'ca_expires_in_s':86400000}"
 
 static struct buf out;
 
@@ -66,8 +64,8 @@ static int check(const char *fields, uint64_t tolerates)
 static void status_says_each_sentence_once(void **state)
 {
     (void)state;
-    expect_in(status_text(NEW("degraded", 0) "'problems_left_out':1,'problems':[" DOWN
-                                             "," SILENT("web2") "," SILENT("web3\\u001b") "]"),
+    expect_in(status_text(HEALTH("degraded", 0) "'problems_left_out':1,'problems':[" DOWN
+                                                "," SILENT("web2") "," SILENT("web3\\u001b") "]"),
               "\nhealth    degraded: line\n"
               "CRITICAL  for 4m45s: billing is down\n"
               "          Repair billing.\n"
@@ -77,28 +75,16 @@ static void status_says_each_sentence_once(void **state)
               "more      1 problem did not fit into the list\n"
               "node ");
     expect_in(
-        status_text(NEW("not_member", 0) "'problems':[{'code':'not_member','summary':'line'}]"),
+        status_text(HEALTH("not_member", 0) "'problems':[{'code':'not_member','summary':'line'}]"),
         "not_member: line\nwarning   for 0ms: this node is in no cluster\n");
 
-    const char *text = status_text(NEW(
+    const char *text = status_text(HEALTH(
         "degraded", 1) "'node':{'name':'web1','drained':true},'applications':["
                        "{'label':'billing','summary':'fails'},{'label':'mail','summary':'runs'}],"
                        "'problems':[{'code':'application_down','subject':'billing'},"
                        "{'code':'member_drained','subject':'web1'}]");
     expect_in(text, "app       billing is down: see its problem\napp       mail runs\n");
     assert_null(strstr(text, "\ndrained"));
-}
-
-static void raftctl_judges_only_a_raftd_without_a_list(void **state)
-{
-    (void)state;
-    const char *text = status_text(OLD("healthy", 1) EXPIRES ",'stuck_locks':1,'paused_locks':2");
-
-    expect_in(text, "the worst\nlocks     1 stuck, 2 paused: see raftctl locks\nnode ");
-    expect_in(text, "renew it");
-    text = status_text(NEW("healthy", 1) EXPIRES ",'stuck_locks':1,'problems':[]");
-    expect_in(text, "healthy: line\nnode ");
-    assert_null(strstr(text, "renew it"));
 }
 
 static enum tone tone_of(const char *fields)
@@ -114,18 +100,19 @@ static enum tone tone_of(const char *fields)
 static void a_critical_problem_is_never_green(void **state)
 {
     (void)state;
-    assert_int_equal(tone_of(NEW("healthy", 1) "'problems':[" SILENT("a") "]"), TONE_GOOD);
-    assert_int_equal(tone_of(NEW("healthy", 1) "'problems':[" DOWN "]"), TONE_BAD);
-    assert_int_equal(tone_of(NEW("degraded", 1) "'problems':[" DOWN "]"), TONE_BAD);
+    assert_int_equal(tone_of(HEALTH("healthy", 1) "'problems':[" SILENT("a") "]"), TONE_GOOD);
+    assert_int_equal(tone_of(HEALTH("healthy", 1) "'problems':[" DOWN "]"), TONE_BAD);
+    assert_int_equal(tone_of(HEALTH("degraded", 1) "'problems':[" DOWN "]"), TONE_BAD);
 }
 
 static void the_plugin_has_a_line_for_each_problem(void **state)
 {
     (void)state;
-    assert_int_equal(check(NEW("healthy", 1) "'quorum':{'voters':3,'reachable':2},'problems':[" DOWN
-                                             "," SILENT("web2") "]",
-                           0),
-                     2);
+    assert_int_equal(
+        check(HEALTH("healthy", 1) "'quorum':{'voters':3,'reachable':2},'problems':[" DOWN
+                                   "," SILENT("web2") "]",
+              0),
+        2);
     assert_string_equal(buf_str(&out), "RAFTD CRITICAL - billing is down (and 1 more) | tolerates=1"
                                        " voters=3 reachable=2 critical=1 warnings=1\n"
                                        "CRITICAL  for 4m45s: billing is down. Repair billing.\n"
@@ -139,19 +126,13 @@ static void the_status_of_the_plugin(void **state)
         uint64_t tolerates;
         int status;
     } cases[] = {
-        {NEW("healthy", 1) "'problems':[]", 1, 0},
-        {NEW("healthy", 1) "'problems':[]", 2, 1},
-        {NEW("fragile", 0) "'problems':[]", 0, 0},
-        {NEW("healthy", 1) "'problems':[" SILENT("a") "]", 0, 1},
-        {NEW("degraded", 0) "'problems':[]", 0, 1},
-        {NEW("no_leader", 0) "'problems':[" SILENT("a") "]", 0, 1},
-        {NEW("no_quorum", 0) "'problems':[" SILENT("a") "]", 0, 2},
-        {OLD("healthy", 1) "'stuck_locks':0", 0, 0},
-        {OLD("healthy", 1) "'paused_locks':1", 0, 1},
-        {OLD("healthy", 1) "'abandoned_locks':1", 0, 2},
-        {OLD("degraded", 0) "'applications':[{'down':false}]", 0, 1},
-        {OLD("degraded", 1) "'applications':[{'down':true}]", 0, 2},
-        {OLD("no_leader", 0) "'term':1", 0, 2},
+        {HEALTH("healthy", 1) "'problems':[]", 1, 0},
+        {HEALTH("healthy", 1) "'problems':[]", 2, 1},
+        {HEALTH("fragile", 0) "'problems':[]", 0, 0},
+        {HEALTH("healthy", 1) "'problems':[" SILENT("a") "]", 0, 1},
+        {HEALTH("degraded", 0) "'problems':[]", 0, 1},
+        {HEALTH("no_leader", 0) "'problems':[" SILENT("a") "]", 0, 1},
+        {HEALTH("no_quorum", 0) "'problems':[" SILENT("a") "]", 0, 2},
     };
 
     (void)state;
@@ -169,7 +150,8 @@ static void the_first_line_ends_with_a_whole_word(void **state)
     (void)state;
     buf_printf(
         &fields,
-        NEW("healthy", 1) "'problems':[" PROBLEM("warning", "%0186d is down because", "") "]", 0);
+        HEALTH("healthy", 1) "'problems':[" PROBLEM("warning", "%0186d is down because", "") "]",
+        0);
     assert_int_equal(check(buf_str(&fields), 0), 1);
     expect_in(buf_str(&out), "0 is down .. | ");
     buf_done(&fields);
@@ -181,7 +163,8 @@ static void a_name_cannot_pose_as_performance_data(void **state)
 
     (void)state;
     buf_printf(&fields,
-               NEW("healthy", 1) "'problems':[" PROBLEM("warning", "a|b=1\\n%2000s", "|") "]", "");
+               HEALTH("healthy", 1) "'problems':[" PROBLEM("warning", "a|b=1\\n%2000s", "|") "]",
+               "");
     assert_int_equal(check(buf_str(&fields), 0), 1);
     const char *text = buf_str(&out);
 
@@ -195,7 +178,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(status_says_each_sentence_once),
-        cmocka_unit_test(raftctl_judges_only_a_raftd_without_a_list),
         cmocka_unit_test(a_critical_problem_is_never_green),
         cmocka_unit_test(the_plugin_has_a_line_for_each_problem),
         cmocka_unit_test(the_status_of_the_plugin),

@@ -11,6 +11,7 @@
 #include "client/terminal.h"
 #include "core/state/span.h"
 #include "raftctl/top/layout.h"
+#include "raftctl/top/locks.h"
 #include "raftctl/top/top.h"
 
 _Static_assert((int)VIEW_NAME_MAX >= (int)STATE_SHORT_KEY_MAX, "the cursor holds each name");
@@ -28,7 +29,8 @@ static const char frame[] =
     "\"now_ms\":180000000,\"lease_ms\":380,\"locks\":[],\"leases_count\":1,"
     "\"leases\":[{\"lease\":\"a1\",\"ttl_ms\":10000,\"keys\":1}],\"history\":["
     "{\"at_ms\":90000000,\"term\":6,\"leader\":null,\"reason\":\"no quorum\"},"
-    "{\"at_ms\":179999000,\"term\":7,\"leader\":1,\"reason\":\"elected\",\"gap_ms\":600}]}";
+    "{\"at_ms\":179999000,\"term\":7,\"leader\":1,\"leader_name\":\"db1\","
+    "\"reason\":\"elected\",\"gap_ms\":600}]}";
 
 static json_t *part(const char *name)
 {
@@ -47,7 +49,7 @@ static void make(int members, int locks, const char *name)
                                         json_sprintf("%s%d", name, i), "role", "voter", "address",
                                         json_sprintf("10.0.0.%d:7400", i), "lag", i - 1,
                                         "contact_ms", 20, "answers", 1, "disk", "ok", "version",
-                                        "0.1.0"));
+                                        "0.9.0"));
     }
     for (int i = 1; i <= locks; i++) {
         json_array_append_new(
@@ -130,9 +132,9 @@ static void the_usual_window(void **state)
         "load      - writes/s, - reads/s on this node; keys 9, leases 1\n"
         "-- Members: 3, by name ---------------------------------------------------------\n"
         "   NAME  ID  ROLE    ADDRESS        LAG  CONTACT  ANSWERS  DISK  VERSION\n"
-        "*  db1    1  leader  10.0.0.1:7400    0     20ms  yes      ok    0.1.0\n"
-        "   db2    2  voter   10.0.0.2:7400    1     20ms  yes      ok    0.1.0\n"
-        "   db3    3  voter   10.0.0.3:7400    2     20ms  yes      ok    0.1.0\n"
+        "*  db1    1  leader  10.0.0.1:7400    0     20ms  yes      ok    0.9.0\n"
+        "   db2    2  voter   10.0.0.2:7400    1     20ms  yes      ok    0.9.0\n"
+        "   db3    3  voter   10.0.0.3:7400    2     20ms  yes      ok    0.9.0\n"
         "-- Locks: 2, by state ----------------------------------------------------------\n"
         "LOCK  STATE  MEMBER  HOLDER  SINCE     WAITING  NEXT   FENCE    TTL  LEASE\n"
         "job1  held   db1     db      01:59:00        2  db2,?      1  10.0s  a1\n"
@@ -272,16 +274,17 @@ static void locks_in_trouble_come_first(void **state)
     add(json_array_get(part("locks"), 97), "{\"evicted\":true,\"since_bound\":true}");
     add(overview, "{\"free_locks\":[{\"name\":\"a\"},{\"name\":\"mail\",\"abandoned\":true}],"
                   "\"free_locks_count\":2,\"locks_count\":200}");
-    add(part("status"), "{\"abandoned_locks\":1,\"flapping_locks\":2}");
-    expect("2", "\nlocks     mail has no holder; job99 and 1 more are flapping\n-- Locks: 1-18 of "
-                "the first 102 of 202,");
+    expect("2", "\n-- Locks: 1-19 of the first 102 of 202,");
     expect("", "\nmail   NO HOLDER         -      -      -               - -         -     - -\n"
                "job99  FLAPPING,starting db1    db     01:59:00        2 db2,?    99 10.0s a63\n"
                "job98  evicted           db1    db     <01:59:00 ");
-    assert_int_equal(style_of(6), STYLE_FAULTY);
-    assert_int_equal(style_of(7), STYLE_DOUBTFUL);
-    assert_int_equal(style_of(8), STYLE_PLAIN);
+    assert_int_equal(style_of(5), STYLE_FAULTY);
+    assert_int_equal(style_of(6), STYLE_DOUBTFUL);
+    assert_int_equal(style_of(7), STYLE_PLAIN);
     expect_cursor("G", "a      free ");
+    shown.size = 0;
+    locks_put_troubles(overview, &shown);
+    assert_string_equal(buf_str(&shown), "mail has no holder; job99 is flapping");
 }
 
 static void nine_services_fit_the_usual_window(void **state)
@@ -293,7 +296,6 @@ static void nine_services_fit_the_usual_window(void **state)
     add(json_array_get(part("locks"), 2),
         "{\"no_standby\":true,\"unready\":[{\"member\":2,\"state\":\"unfit\",\"place\":1},"
         "{\"member\":3,\"state\":\"out\",\"why\":\"no\\ncarrier\"}]}");
-    expect("", "\nlocks     job1 is stuck; job2 is flapping; job3 has no standby\n");
     expect("", "-- Locks: 9, by state");
     expect("", "\njob1 STUCK             db1 ");
     expect("", "\njob2 FLAPPING,stopping db1 ");
@@ -364,7 +366,6 @@ static void old_locks_without_a_holder_leave_room(void **state)
     add(overview, "{\"free_locks\":[{\"name\":\"a\",\"abandoned\":true,\"since_ms\":1},"
                   "{\"name\":\"b\",\"abandoned\":true,\"since_ms\":3},"
                   "{\"name\":\"c\",\"abandoned\":true,\"since_ms\":2}],\"free_locks_count\":3}");
-    expect("", "\nlocks     a, b, c have no holder\n");
     expect("", "\njob2 ");
     expect_cursor("j", "b ");
     expect_cursor("j", "job1 ");

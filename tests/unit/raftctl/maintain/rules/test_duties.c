@@ -34,12 +34,11 @@ static void begin(uint32_t leader, const char *first, const char *second)
     for (uint32_t i = 0; i < 3; i++) {
         cluster.members[i] = (struct member_view){.id = i + 1, .is_voter = true, .can_write = true};
     }
-    facts = (struct duty_facts){
-        .cluster = &cluster,
-        .member = 1,
-        .proof_ms = 5000,
-        .waited_ms = 1000,
-        .applications = {.is_known = true, .moves_by_itself = true, .count = 2}};
+    facts = (struct duty_facts){.cluster = &cluster,
+                                .member = 1,
+                                .proof_ms = 5000,
+                                .waited_ms = 1000,
+                                .applications = {.count = 2}};
     duties = (struct duties){0};
     set(0, first);
     set(1, second);
@@ -55,7 +54,7 @@ static void lead(uint32_t id)
 static enum exec_verdict
 watch(enum exec_verdict (*judge)(struct duties *, const struct duty_facts *), uint32_t looks)
 {
-    enum exec_verdict verdict = EXEC_UNKNOWN;
+    enum exec_verdict verdict = EXEC_PROVING;
 
     while (looks--) {
         facts.now += 500;
@@ -74,6 +73,22 @@ static void hand_over(const char *first, const char *second)
     lead(2);
 }
 
+/* Returns the obstacle if the leader's verdict on each follower names the first application that it
+ * lacks, or that has failed there. */
+static enum obstacle obstacle_with_verdicts(void)
+{
+    for (uint32_t row = 1; row < cluster.count; row++) {
+        cluster.members[row].lacked = NULL;
+        APPLICATION_VIEW_EACH (a, &facts.applications) {
+            if (!cluster.members[row].lacked && a->copies & 1 &&
+                !((a->copies & ~a->failed) >> row & 1)) {
+                cluster.members[row].lacked = a->name.label;
+            }
+        }
+    }
+    return duties_outlook(&facts).obstacle;
+}
+
 static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
 {
     static const struct {
@@ -89,29 +104,28 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         begin(1, cases[i].first, cases[i].second);
-        assert_int_equal(duties_outlook(&facts).obstacle, cases[i].obstacle);
+        assert_int_equal(obstacle_with_verdicts(), cases[i].obstacle);
         lead(2);
-        assert_int_equal(duties_outlook(&facts).obstacle,
+        assert_int_equal(obstacle_with_verdicts(),
                          cases[i].second[0] != '-' && strncmp(cases[i].second + 1, "--", 2) == 0
                              ? OBSTACLE_LAST_COPY
                              : OBSTACLE_NONE);
     }
     begin(1, "ccc", "---");
     cluster.members[1].is_drained = cluster.members[2].is_silent = true;
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_APPLICATION);
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_APPLICATION);
     begin(1, "---", "---");
     set(0, "fff")->age_ms = 5000;
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_FAILED);
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_FAILED);
     set(0, "c--?")->has_finished = true;
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_NONE);
 }
 
-/* The leader may know better than the rules for an earlier one, in both directions. */
+/* The verdicts count even if the rows of the applications suggest something else. */
 static void m14_reads_the_verdicts_of_the_leader(void **state)
 {
     (void)state;
     begin(1, "cff", "ccc");
-    facts.applications.has_verdicts = true;
     assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
     cluster.members[1].lacked = "a";
     assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
@@ -257,7 +271,7 @@ static void m14_a_copy_that_is_starting_after_a_failure_has_not_lasted(void **st
     struct application_view *a = set(0, "fff");
     a->age_ms = 30000;
     a->is_starting = true;
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_NONE);
 }
 
 int main(void)

@@ -506,8 +506,7 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
 /* Looks twice a second for this long, and returns the last verdict. */
 static enum exec_verdict watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
 {
-    struct exec_facts f = {
-        .now = p->last.now, .proof_ms = 5000, .term = term, .is_known = true, .runs = runs};
+    struct exec_facts f = {.now = p->last.now, .proof_ms = 5000, .term = term, .runs = runs};
     enum exec_verdict verdict = exec_proof_judge(p, f);
 
     for (const uint64_t end = f.now + ms; f.now < end;) {
@@ -534,14 +533,13 @@ static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
     later.now += 60000;
     assert_int_equal(exec_proof_judge(&p, later), EXEC_PROVING);
     assert_int_equal(watch(&p, 2, false, 0), EXEC_RESTARTS);
-    assert_int_equal(exec_proof_judge(&p, (struct exec_facts){.term = 3}), EXEC_UNKNOWN);
-    struct exec_facts told = {.term = 4, .is_known = true, .runs = true, .has_just_failed = true};
+    struct exec_facts told = {.term = 4, .runs = true, .has_just_failed = true};
     assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
     told.keeps_failing = true;
     assert_int_equal(exec_proof_judge(&p, told), EXEC_RESTARTS);
     told.has_standby = true;
     assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
-    told = (struct exec_facts){.term = 4, .is_known = true, .has_finished = true};
+    told = (struct exec_facts){.term = 4, .has_finished = true};
     assert_int_equal(exec_proof_judge(&p, told), EXEC_FINISHED);
 }
 

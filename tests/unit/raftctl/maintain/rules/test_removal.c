@@ -34,7 +34,6 @@ static struct cluster_view view_in(const char *line)
 {
     struct cluster_view v = {.leader = 1,
                              .in_maintenance = (uint32_t)number(line, "absent=", 0),
-                             .can_drain_others = !has(line, "old-raftd"),
                              .is_settled = !has(line, "unsettled"),
                              .count = (uint32_t)number(line, "voters=", voters)};
 
@@ -47,7 +46,7 @@ static struct cluster_view view_in(const char *line)
                                  .is_silent = is_dead,
                                  .can_write = !is_dead,
                                  .match = id == number(line, "lags=", 0) ? 9 : 10,
-                                 .added_at = has(line, "old-raftd") ? 0 : id,
+                                 .added_at = id,
                                  .lacks = id == number(line, "cut=", 0) ? 1U << 1 : 0};
         v.voters += v.members[id - 1].is_voter;
     }
