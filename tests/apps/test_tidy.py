@@ -95,14 +95,18 @@ def test_a_cited_document_has_to_be_in_the_repository(tree):
     assert tidy(tree) == [f"daemon/planted.c:1: {document} is not in this repository: cite a page that is, or none"]
 
 
-def test_a_message_is_searched_only_for_an_earlier_release(tree):
+def test_a_message_is_not_searched(tree):
     refused = ['strstr(e->message, "a; b");', 'strstr(answer_text(status, "reason"), PHRASE);',
                'strncmp(why, phrase, 4);', 'strcmp("no reason", r->why);', 'memcmp(r->message->data, "a", 1);',
-               'strstr(last_why, "/"); /* since 0.7.0 */']
-    allowed = ['strstr(e->message,\n"a; b"); /* 0.7.0 */', 'strstr(url, "://");', 'strcmp(key, "reason");',
-               'strcmp(why, last->why);', '/* strstr(why, "a") */']
+               'strstr(last_why, "/"); /* 0.9.0 */']
+    allowed = ['strstr(url, "://");', 'strcmp(key, "reason");', 'strcmp(why, last->why);', '/* strstr(why, "a") */']
     (tree / "daemon/planted.c").write_text("\n".join(refused + allowed) + "\n")
     assert [int(line.split(":")[1]) for line in tidy(tree)] == [*range(1, len(refused) + 1)]
+
+
+def test_only_one_header_names_a_release(tree):
+    (tree / "daemon/planted.c").write_text('const char *old = "0.9.0";\n')
+    assert tidy(tree) == ['daemon/planted.c:1: the version "0.9.0" belongs in daemon/base/releases.h']
 
 
 @pytest.mark.parametrize("name, text, expected", [
