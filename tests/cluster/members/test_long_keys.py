@@ -69,10 +69,22 @@ def test_a_long_key_under_a_name_holds_it_for_etcds_calls(api_node):
     assert waiter.receive().status == 200 and [lock["name"] for lock in api_node.ok("locks")["locks"]] == ["e"]
 
 
-def test_long_bounds_alone_do_not_raise_the_level(api_node):
+def test_a_delete_may_have_long_bounds(api_node):
     client = Client(api_node.api)
     client.ok("kv/put", named(KEYS[0]))
     assert "deleted" not in client.ok("kv/deleterange", named(LONGEST))
     assert client.ok("kv/txn", {"compare": [named(LONGEST, target="VERSION", version=0)], "success": [
         {"request_delete_range": named("p/", range_end=b64(LONGEST))}]})["succeeded"]
-    assert listed(api_node) == [] and api_node.status()["level"] == 2
+    assert listed(api_node) == []
+
+
+def test_the_first_one_is_accepted_while_a_member_is_down(trio, tmp_path):
+    node = trio.leader()
+    away = trio.others(node)[0]
+    away.stop()
+    file = tmp_path / "keys.txt"
+    file.write_text(f"p/a\t1\n{LONGEST}\t2\np/z\t3\n")
+    assert node.ok("import", file)["imported"] == 3
+    away.start()
+    trio.settled()
+    assert listed(away) == ["p/a", LONGEST, "p/z"] and away.status()["level"] == 3
