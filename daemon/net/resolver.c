@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <resolv.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/queue.h>
@@ -44,12 +45,23 @@ struct resolver {
     LIST_HEAD(, lookup) lookups;
 };
 
+/* By default, glibc waits 5 s for a silent name server before it asks the next one, which is longer
+ * than raftd dials a new member. This thread asks the next one after 1 s, for the same total time. */
+static void shorten_server_wait(void)
+{
+    if (res_init() == 0 && _res.retrans > 1) {
+        _res.retry *= _res.retrans;
+        _res.retrans = 1;
+    }
+}
+
 /* The thread of a lookup. Its write fails if the lookup was abandoned; SIGPIPE is blocked here. */
 static void *lookup_run(void *arg)
 {
     struct lookup_job *job = arg;
     struct lookup_result result = {0};
 
+    shorten_server_wait();
     result.code = address_list_look_up(&result.list, job->host, 0, 0);
     (void)!write(job->fd, &result, sizeof result);
     fd_close(job->fd);

@@ -177,8 +177,8 @@ def test_members_find_each_other_if_glibc_does(make_cluster, case):
 
 @needs_program("ip")
 def test_a_server_is_added_while_the_first_name_server_is_silent(make_cluster):
-    """This needs the `options timeout:1` that raftd.conf(5) recommends."""
-    with named(make_cluster, [SILENT, Server(RIGHT)], timeout_s=1) as cluster:
+    """By default, glibc waits 5 s for that server, which is longer than raftd dials a new member."""
+    with named(make_cluster, [SILENT, Server(RIGHT)], timeout_s=5) as cluster:
         new = cluster.add_node(start=False)
         new.wrapper = cluster[1].wrapper
         new.options |= {"node.listen": f"{RIGHT}:7404", "node.advertise": "n4.members.test:7404"}
