@@ -261,19 +261,19 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
 
     if (survivor) {
         (void)snprintf(text + used, size - used,
-                       "%s" PEER_TWO_CLUSTERS "node %" PRIu32
+                       "%stwo clusters: node %" PRIu32
                        " %s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, survivor, survivor_text(n, survivor));
     } else if (now < estranged->until &&
                membership_find(raft_membership(n->raft), estranged->peer)) {
         (void)snprintf(text + used, size - used,
-                       "%s" PEER_TWO_CLUSTERS "node %" PRIu32
+                       "%stwo clusters: node %" PRIu32
                        " answers for another cluster. Stop the "
                        "clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, estranged->peer);
     } else if (has_displaced_member(n, now)) {
         (void)snprintf(text + used, size - used,
-                       "%s" PEER_TWO_CLUSTERS
+                       "%stwo clusters: "
                        "this is unproven, but %s keeps calling this host as a member of another "
                        "cluster would. If raftd runs there, stop the clients, and keep one of the "
                        "two: see " NODE_RECOVERY_PAGE,

@@ -206,6 +206,17 @@ static void a_renewal_that_was_never_committed_is_not_restored(void **state)
     rig_forget_answers(g);
 }
 
+/* A stored log may have such an entry, from a leader that renewed leases without logging that. */
+static void a_noop_without_a_payload_clears_the_stopwatches(void **state)
+{
+    struct rig *g = single_heir(state);
+    const struct state_lease *lease = state_lease(state_at(g, 1), 1);
+
+    assert_non_null(stopwatch_of(g->nodes[1], lease));
+    stopwatches_on_noop(g->nodes[1], &(struct raft_entry){.type = RAFT_ENTRY_NOOP});
+    assert_null(stopwatch_of(g->nodes[1], lease));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +231,7 @@ int main(void)
         rig_test(a_leader_continues_the_readings_of_the_last_one),
         rig_test(a_member_gets_readings_after_its_snapshot),
         rig_test(a_renewal_that_was_never_committed_is_not_restored),
+        rig_test(a_noop_without_a_payload_clears_the_stopwatches),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
