@@ -131,7 +131,7 @@ void net_probe_close(struct link *probe);
  * these two of net_config. The links themselves stay. */
 void net_try(struct net *n, struct tls_context *tls, bool plain_too);
 enum net_trial {
-    NET_TRIAL_PASSED, /* or none is possible: there is no link, or the peer is older than 0.6.0 */
+    NET_TRIAL_PASSED, /* or none is possible, because there is no link */
     NET_TRIAL_OPEN,
     NET_TRIAL_UNREACHED,  /* our dial has failed, and `why` is a borrowed sentence */
     NET_TRIAL_UNRESOLVED, /* the same, because the peer's name has no address */

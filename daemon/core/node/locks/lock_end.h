@@ -1,7 +1,7 @@
 /* lock_end.h - why a holder has left. Only waiting times depend on it.
  *
  * A revocation carries the reason as a compare that always holds. So each node learns it from the
- * entry, nothing is stored, and earlier versions ignore it. Threads: any. */
+ * entry, and nothing is stored. Threads: any. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_END_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_END_H
 

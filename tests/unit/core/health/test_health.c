@@ -128,7 +128,7 @@ static void all_members_report_a_disk_that_does_not_work(void **state)
     expect(&own, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 1: disk stalled; late");
     others.members[1].disk = "stalled";
-    others.members[2].disk = NULL; /* an older raftd does not report it */
+    others.members[2].disk = NULL; /* not reported */
     expect(&others, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 2: disk stalled");
     silence(&others, 2, 700);
