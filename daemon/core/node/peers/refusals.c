@@ -267,8 +267,7 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
     } else if (now < estranged->until &&
                membership_find(raft_membership(n->raft), estranged->peer)) {
         (void)snprintf(text + used, size - used,
-                       "%stwo clusters: node %" PRIu32
-                       " answers for another cluster. Stop the "
+                       "%stwo clusters: node %" PRIu32 " answers for another cluster. Stop the "
                        "clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, estranged->peer);
     } else if (has_displaced_member(n, now)) {
