@@ -49,6 +49,7 @@ struct resolver {
  * than raftd dials a new member. This thread asks the next one after 1 s, for the same total time. */
 static void shorten_server_wait(void)
 {
+    _res.retrans = _res.retry = 0; /* glibc may hand this thread the state of an earlier one */
     if (res_init() == 0 && _res.retrans > 1) {
         _res.retry *= _res.retrans;
         _res.retrans = 1;

@@ -94,7 +94,7 @@ def use_files(cluster: Any, resolv_conf: str, hosts: str) -> None:
 @contextlib.contextmanager
 def named(make_cluster: Any, servers: list[Server | None], domain: str = ".members.test", search: str = "",
           hosts: str = "", listen: str = RIGHT, more: str = "", timeout_s: int = 1) -> Iterator[Any]:
-    """Three nodes, not started yet. `timeout_s` is how long glibc waits for a name server."""
+    """Three nodes, not started yet. `timeout_s` is how long glibc waits for a name server; 0: its default."""
     with new_network(), contextlib.ExitStack() as stack:
         cluster = make_cluster(3)
         addresses = [f"127.0.53.{number}" for number, _ in enumerate(servers, 1)]
@@ -102,7 +102,8 @@ def named(make_cluster: Any, servers: list[Server | None], domain: str = ".membe
             if server:
                 stack.enter_context(serving(server, address))
         lines = "".join(f"nameserver {address}\n" for address in addresses)
-        use_files(cluster, f"{lines}search {search or '.'}\noptions timeout:{timeout_s}\n{more}", hosts)
+        lines += f"options timeout:{timeout_s}\n" if timeout_s else ""
+        use_files(cluster, f"{lines}search {search or '.'}\n{more}", hosts)
         for node in cluster:
             node.options = {"node.listen": f"{listen}:740{node.id}",
                             "node.advertise": f"n{node.id}{domain}:740{node.id}"}
@@ -178,12 +179,14 @@ def test_members_find_each_other_if_glibc_does(make_cluster, case):
 @needs_program("ip")
 def test_a_server_is_added_while_the_first_name_server_is_silent(make_cluster):
     """By default, glibc waits 5 s for that server, which is longer than raftd dials a new member."""
-    with named(make_cluster, [SILENT, Server(RIGHT)], timeout_s=5) as cluster:
+    with named(make_cluster, [SILENT, Server(RIGHT)], timeout_s=0) as cluster:
         new = cluster.add_node(start=False)
         new.wrapper = cluster[1].wrapper
         new.options |= {"node.listen": f"{RIGHT}:7404", "node.advertise": "n4.members.test:7404"}
         leader = cluster.start().leader(among=cluster.others(new), seconds=30)
         assert leader.ok("add-server", "n4.members.test:7404", timeout="60s")["role"] == "voter"
+        for _ in range(4):  # a later lookup may run on the stack of an earlier one
+            assert "refused" in leader.ctl("add-server", "n4.members.test:7405", timeout="60s").message
 
 
 @pytest.mark.smoke
