@@ -126,7 +126,6 @@ struct link {
 };
 
 struct link *link_new(struct net *n, const struct node_target *target);
-struct link *link_find(const struct net *n, raft_id id); /* NULL: no such target */
 /* Dials now if the link waits for its next attempt. Call it when there is a hello to send. */
 void link_dial(struct link *l);
 /* Gives up the attempt that is under way, and dials again. */
@@ -141,6 +140,7 @@ bool link_review(struct link *l);
 /* Replaces the connection of a link that is up. What is queued on the old one is still
  * delivered. */
 void link_renew(struct link *l);
+struct link *link_beside(struct net *n, const char *address); /* it is in no list, and not dialed */
 /* Replaces `asking` or `answering` of `l` by a new trial (trial.c). */
 void link_try(const struct link *l, struct link **trial, const struct errand *errand);
 void link_end_trial(struct link **trial);
@@ -263,5 +263,18 @@ void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
  * reason. */
 void net_log_peer(struct net *n, const char *message, raft_id id, const struct conn *c, int code,
                   const char *why);
+
+/* NULL: there is no link to this node. */
+static inline struct link *link_find(const struct net *n, raft_id id)
+{
+    struct link *l;
+
+    TAILQ_FOREACH (l, &n->links, entry) {
+        if (l->id == id) {
+            return l;
+        }
+    }
+    return NULL;
+}
 
 #endif

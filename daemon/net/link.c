@@ -709,25 +709,6 @@ void link_poke(struct link *l, uint64_t incarnation)
 
 /* ---- Creation ---- */
 
-struct link *link_find(const struct net *n, raft_id id)
-{
-    struct link *l;
-
-    TAILQ_FOREACH (l, &n->links, entry) {
-        if (l->id == id) {
-            return l;
-        }
-    }
-    return NULL;
-}
-
-bool net_is_connected(const struct net *n, raft_id id)
-{
-    const struct link *l = link_find(n, id);
-
-    return l && l->state == LINK_UP;
-}
-
 struct link *link_new(struct net *n, const struct node_target *target)
 {
     static const struct dial_ops ops = {link_dialled, link_dial_failed};
@@ -781,4 +762,38 @@ void link_close(struct link *l)
     link_end_trial(&l->asking);
     link_end_trial(&l->answering);
     link_bury(l);
+}
+
+/* ---- Short connections beside a link: see trial.c ---- */
+
+struct link *link_beside(struct net *n, const char *address)
+{
+    struct node_target target = {0};
+
+    (void)snprintf(target.address, sizeof target.address, "%s", address);
+    struct link *l = link_new(n, &target);
+    l->opened = l->since;
+    return l;
+}
+
+void link_try(const struct link *l, struct link **trial, const struct errand *errand)
+{
+    link_end_trial(trial);
+    *trial = link_beside(l->net, l->address);
+    (*trial)->errand = *errand;
+    (*trial)->errand.tls = errand->tls ? tls_context_ref(errand->tls) : NULL;
+    (*trial)->dial.winner = l->dial.winner;
+    link_dial(*trial);
+}
+
+void link_hear_trial(struct link *l, enum peer_trial kind)
+{
+    const struct conn_env *env = &l->net->conns;
+
+    if (kind == PEER_TRIAL_ASK) {
+        link_try(l, &l->answering,
+                 &(struct errand){PEER_TRIAL_ANSWER, l->id, env->tls, env->plain_too});
+    } else if (l->asking) {
+        l->asking->is_answered = true;
+    }
 }

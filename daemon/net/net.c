@@ -257,9 +257,24 @@ bool net_may_connect(const struct net *n, raft_id id)
     return !l || l->state == LINK_UP || !l->has_failed;
 }
 
+/* NULL: no link to this node is up. */
+static const struct conn *linked_conn(const struct net *n, raft_id id)
+{
+    const struct link *l = link_find(n, id);
+
+    return l && l->state == LINK_UP ? l->conn : NULL;
+}
+
+bool net_is_connected(const struct net *n, raft_id id)
+{
+    return linked_conn(n, id) != NULL;
+}
+
 bool net_is_plain(const struct net *n, raft_id id)
 {
-    return net_is_connected(n, id) && !link_find(n, id)->conn->tls;
+    const struct conn *c = linked_conn(n, id);
+
+    return c && !c->tls;
 }
 
 const char *net_address(const struct net *n, raft_id id)
@@ -275,7 +290,7 @@ static const struct conn *conn_to(const struct net *n, raft_id id, bool is_self)
     if (is_self) {
         return in ? in->conn : NULL;
     }
-    return net_is_connected(n, id) ? link_find(n, id)->conn : NULL;
+    return linked_conn(n, id);
 }
 
 void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HOST_SIZE])
