@@ -185,8 +185,8 @@ static void health(void **state)
 
 #define TOO_OLD                                                                                    \
     " runs raftd 0.8.0, but raftctl " RAFTD_VERSION " needs " RELEASE_PREVIOUS " or later. Stop "  \
-    "raftd and each raftctl lock and exec on all members, upgrade all of them, and start them "    \
-    "again. See upgrading.md\n"
+    "the services and raftd on all members, upgrade them, and start them again: see \"From an "    \
+    "older release\" in upgrading.md\n"
 
 static void an_unsupported_release_is_refused(void **state)
 {

@@ -73,10 +73,11 @@ static void a_member_before_the_previous_release_is_refused(void **state)
         (void)snprintf(hello.version, sizeof hello.version, "%s", cases[i].version);
         assert_int_equal(node_hello_check(g.nodes[1], &hello, &refusal), cases[i].code);
     }
-    assert_string_equal(refusal.why,
-                        "node 2 runs raftd 0.8.0, but raftd test on node 1 needs " RELEASE_PREVIOUS
-                        " or later: stop all members, upgrade them, and start them again (see "
-                        "upgrading.md)");
+    assert_string_equal(
+        refusal.why,
+        "node 2 runs raftd 0.8.0, but raftd test on node 1 needs " RELEASE_PREVIOUS
+        " or later: upgrade that node. If other members are as old, stop them all first (see "
+        "upgrading.md)");
     rig_done(&g);
 }
 
