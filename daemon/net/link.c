@@ -309,7 +309,8 @@ static void probe_end(struct link *l, raft_id found)
 /* Ends a probe or a trial at this node. A probe first looks for a new node at the other addresses. */
 static void probe_meet(struct link *l, raft_id id)
 {
-    const bool is_new = id != l->net->id && !net_is_connected(l->net, id);
+    const struct link *other = link_find(l->net, id);
+    const bool is_new = id != l->net->id && !(other && other->state == LINK_UP);
 
     if (!link_has_choice(l) || (l->errand.kind ? id == l->errand.id : is_new)) {
         probe_end(l, id);
