@@ -16,6 +16,7 @@
 
 static const char *const wait_choices[] = {"has-leader", "leader", "voter", "caught-up", NULL};
 static const char *const op_choices[] = {"put", "get", NULL};
+static const char *const barrier_choices[] = {"none", NULL};
 static const char *const revision_choices[] = {"short", NULL};
 
 #define DAY_MS CTL_TIMEOUT_MAX_MS
@@ -97,6 +98,10 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_FORCE] = {"force", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "do it although it is unsafe; first read the error that comes without --force",
                    KEY_FIXED},
+    [OPT_STOP_SERVICES] = {"stop-services", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                           "continue even if a running service will have nowhere to run"},
+    [OPT_UNSUPERVISED] = {"unsupervised", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                          "run CMD although raftctl cannot stop what it starts", KEY_FIXED},
     [OPT_MEMBERS] = {"members", 0, OPTION_TEXT, "ID[@HOST:PORT][,...]", 0, 0, NULL,
                      "the remaining members of the cluster, which all become voters"},
     [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N|short", 1, INT64_MAX, revision_choices,
@@ -121,6 +126,9 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_FORCE_UNMOUNT] = {"force-unmount", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                            "kill the processes that keep a mount of --unit busy when it stops",
                            KEY_LIVE},
+    [OPT_BARRIER] = {"barrier", 0, OPTION_CHOICE, "none", 0, 0, barrier_choices,
+                     "mount a block device although no barrier keeps other hosts from it",
+                     KEY_LIVE},
     [OPT_RESET_AFTER] = {"reset-after", 0, OPTION_DURATION, "D", 1000, DAY_MS, NULL,
                          "reset this host if a --unit has not stopped this long after SIGKILL "
                          "(default: never)",

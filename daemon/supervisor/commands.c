@@ -20,6 +20,7 @@
 #include "supervisor/reload_socket.h"
 #include "supervisor/route.h"
 #include "supervisor/units/units.h"
+#include "supervisor/unsupervised.h"
 #include "supervisor/warnings.h"
 
 enum {
@@ -60,32 +61,6 @@ static int without_usage(int code, struct ctl_error *e)
     return code;
 }
 
-/* The program would only ask a daemon for the work, which then outlasts the claim. */
-static void warn_of_remote_control(const struct invocation *inv)
-{
-    static const struct {
-        const char *program, *safe_way;
-    } remotes[] = {
-        {"systemctl", "Name the unit"},
-        {"docker", "Run the container with Podman in a unit, with --cgroups=split, and name that"},
-        {"podman", "Run it in a unit, with --cgroups=split, and name that"}};
-    char *const *argv = inv->rest;
-    const bool is_shell = argv[0] && argv[1] && argv[2] && strcmp(argv[1], "-c") == 0;
-
-    for (size_t i = 0; argv[0] && i < sizeof remotes / sizeof remotes[0]; i++) {
-        const char *name = remotes[i].program, *found = is_shell ? strstr(argv[2], name) : NULL;
-
-        /* NOLINTNEXTLINE(concurrency-mt-unsafe): that of string.h keeps nothing */
-        if (strcmp(basename(argv[0]), name) == 0 || (found && found[strlen(name)] == ' ')) {
-            ctl_warn(
-                inv->command->name,
-                "raftctl cannot stop what %s starts, so two hosts may run it at once. %s with "
-                "unit = in a file for raftd-lock@.service: see raftctl(1), SERVICES UNDER A LOCK",
-                name, remotes[i].safe_way);
-        }
-    }
-}
-
 /* The name is a copy, because the keeper overwrites its command line. */
 static int describe_exec(const struct invocation *inv, struct exec_facts *out, struct ctl_error *e)
 {
@@ -111,8 +86,8 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     ctl_never_block();
     int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
     code = code ? code : describe_exec(inv, &plan.exec, e);
+    code = code ? code : unsupervised_check(inv, e);
     if (code == 0) {
-        warn_of_remote_control(inv);
         warnings_print_at_start(inv);
         loop_plan_add(&plan, inv->set[OPT_CHECK] ? &check.resource : NULL);
         code = loop_run(&plan, e);
@@ -217,7 +192,8 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
                         "unit = billing.service",
                         inv->text[OPT_LOCK_FILE]);
     }
-    return route_check_options(inv, e);
+    const int code = route_check_options(inv, e);
+    return code ? code : unsupervised_check(inv, e);
 }
 
 /* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. The parts
@@ -363,7 +339,6 @@ static int hold(struct holding *h, struct ctl_error *e)
         (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->left.lease);
         plan->left.revision = inv->number[OPT_FENCE];
     }
-    warn_of_remote_control(inv);
     return contend(h, e);
 }
 

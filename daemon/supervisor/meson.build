@@ -12,7 +12,7 @@ supervisor_lib = static_library('supervisor',
   'units/reset.c', 'units/systemctl.c', 'units/unit_manager.c', 'units/units.c',
   'check.c', 'commands.c', 'details.c', 'dry_run.c', 'free_units.c', 'loop.c', 'notifier.c', 'once.c', 'program.c',
   'reader.c', 'record.c', 'reload.c', 'reload_socket.c', 'route.c', 'route_memo.c', 'service.c', 'uplink.c',
-  'warnings.c',
+  'unsupervised.c', 'warnings.c',
   include_directories: inc, dependencies: [supervisor_needs, libmnl], c_args: warnings)
 supervisor = declare_dependency(link_with: supervisor_lib, include_directories: inc, dependencies: supervisor_needs)
 pin_script = meson.current_source_dir() / 'process/pin.ld'

@@ -1,0 +1,10 @@
+/* unsupervised.h - recognizes a program whose work raftctl could not stop. */
+#ifndef RAFTD_SUPERVISOR_UNSUPERVISED_H
+#define RAFTD_SUPERVISOR_UNSUPERVISED_H
+
+#include "client/options.h"
+
+/* Checks the program of `exec` or `lock` before it starts. Returns 0, or an error. */
+int unsupervised_check(const struct invocation *inv, struct ctl_error *e);
+
+#endif
