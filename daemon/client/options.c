@@ -105,8 +105,8 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_MEMBERS] = {"members", 0, OPTION_TEXT, "ID[@HOST:PORT][,...]", 0, 0, NULL,
                      "the remaining members of the cluster, which all become voters"},
     [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N|short", 1, INT64_MAX, revision_choices,
-                      "continue with this revision; short: a revision of at most 14 digits, for "
-                      "APISIX (default: the microseconds since 1970)"},
+                      "continue with this revision; short: at most 14 digits, also for data of "
+                      "0.9.0 or earlier (default: from the clock)"},
     [OPT_TERM] = {"term", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
                   "continue with this term (default: the hundredths of a second since 1970)"},
     [OPT_ID] = {"id", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,

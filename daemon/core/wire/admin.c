@@ -151,6 +151,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.replaces = r->replaces;
     m.keys_only = r->keys_only;
     m.lease = r->lease;
+    m.unless_held = r->unless_held;
     m.ttl_ms = r->ttl_ms;
     m.prefix = r->prefix;
     m.progress = r->progress;
@@ -215,6 +216,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .cgroup = field_copy_blob(cgroup->data, cgroup->len),
         .linger_ms = m->linger_ms,
         .lease = m->lease,
+        .unless_held = m->unless_held != 0,
         .ttl_ms = m->ttl_ms,
         .prefix = m->prefix != 0,
         .progress = m->progress != 0,

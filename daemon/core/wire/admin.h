@@ -72,6 +72,7 @@ struct admin_request {
     bool learner, no_wait, force, will_force;
     char text[65];            /* log-level; a member's name; a cluster id; remove-lease: why */
     uint64_t lease;           /* 0: none */
+    bool unless_held;         /* remove-lease: refuse it if the lease holds a lock */
     uint64_t ttl_ms;          /* of a new lease; 0: none */
     struct blob *cgroup;      /* the client's control group, whose end ends the lease; NULL: none */
     uint32_t linger_ms;       /* from the end of that group to the end of the lease */
@@ -87,7 +88,7 @@ struct admin_request {
     bool starting;       /* hold: its program has not passed its check yet */
     uint32_t start_ms;   /* hold: the program has so long for that */
     uint32_t failing_ms; /* hold, release: its check has failed for so long, so it stops */
-    uint64_t after;      /* watch-key: a revision. leases: an id */
+    uint64_t after;      /* watch-key, list: a revision. leases: an id */
     struct admin_run run;
 };
 void admin_request_done(struct admin_request *r);
