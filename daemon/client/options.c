@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -414,6 +415,22 @@ const char *options_text(const struct invocation *inv, enum option_id id, uint32
         return NULL;
     }
     return ctl_options[id].kind == OPTION_FLAG ? "yes" : inv->text[id];
+}
+
+bool options_allow_unsupervised(const struct invocation *inv)
+{
+    const char *text = getenv("RAFTCTL_UNSUPERVISED"); /* NOLINT(concurrency-mt-unsafe) */
+    bool is_allowed = false;
+
+    return inv->set[OPT_UNSUPERVISED] ||
+           (text && units_parse_yes_no(text, &is_allowed) == 0 && is_allowed);
+}
+
+bool options_waive_barrier(const struct invocation *inv)
+{
+    const char *text = getenv("RAFTCTL_BARRIER"); /* NOLINT(concurrency-mt-unsafe) */
+
+    return inv->set[OPT_BARRIER] || (text && strcasecmp(text, barrier_choices[0]) == 0);
 }
 
 bool options_differ(const struct invocation *a, const struct invocation *b, enum option_id id)

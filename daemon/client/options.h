@@ -189,4 +189,8 @@ bool options_differ(const struct invocation *a, const struct invocation *b, enum
 /* The help of an option, as this command means it. */
 const char *options_help(const struct command *command, enum option_id id);
 
+/* These two overrides can also be set by RAFTCTL_UNSUPERVISED=yes and RAFTCTL_BARRIER=none. */
+bool options_allow_unsupervised(const struct invocation *inv);
+bool options_waive_barrier(const struct invocation *inv);
+
 #endif

@@ -396,7 +396,9 @@ static const struct invocation *try_file(void *holding, bool is_asked, struct ct
         h->inv.number[OPT_TTL] = running.number[OPT_TTL];
     }
     h->inv.set[OPT_DRY_RUN] = is_asked;
-    if (h->reload.mistake[0] || reload_list_changes(&running, &h->inv, KEY_FIXED, NULL)) {
+    /* Without `barrier = none`, this host may be unable to take the lock again. */
+    if (h->reload.mistake[0] || reload_list_changes(&running, &h->inv, KEY_FIXED, NULL) ||
+        (running.set[OPT_BARRIER] && !h->inv.set[OPT_BARRIER])) {
         e->code = open_resources(h, e);
     }
     if (is_asked && e->code == 0) {

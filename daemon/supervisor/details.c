@@ -5,7 +5,7 @@
 #define ABOUT_SIGNALS                                                                              \
     "The signals HUP, INT, QUIT, USR1, USR2, ALRM, TERM and WINCH are passed on to CMD. If ^Z "    \
     "stops CMD, raftctl keeps running. Without a terminal, TSTP is passed on as STOP, and CONT "   \
-    "as it is. This user has to be allowed to signal CMD, so sudo does not work. If raftctl is "   \
+    "as it is. A CMD whose work raftctl could not stop is refused. If raftctl is "                 \
     "killed, CMD is killed at once. Processes that CMD leaves behind are ended, too.\n\n"
 #define ABOUT_CHECKS                                                                               \
     "If --check fails, CMD is stopped and the exit status is 75. By default a frozen CMD gets "    \

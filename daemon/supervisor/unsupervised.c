@@ -1,39 +1,394 @@
+/* The scan follows the command line through wrappers such as env, sudo and sh -c, and opens no
+ * script. A wrong refusal would stop a working service, so whatever is unknown is accepted. */
 #include "supervisor/unsupervised.h"
 
+#include <linux/capability.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
-#include "client/command.h"
-#include "client/output.h"
+#include "supervisor/lockfile/script_text.h"
 
-/* The program would only ask a daemon for the work, which then outlasts the claim. */
-static void warn_of_remote_control(const struct invocation *inv)
+#define USE_A_UNIT                                                                                 \
+    "Name the service with unit = in a lock file: see SERVICES UNDER A LOCK in raftctl(1)"
+#define USE_A_CONTAINER                                                                            \
+    "Run raftctl inside the container, or run Podman with --cgroups=split in a unit and name "     \
+    "that unit in a lock file"
+#define RUN_IT_THERE "Run raftctl in the place where the program runs"
+#define USE_SETPRIV "Run raftctl as the program's user, or as root with setpriv before the program"
+#define OUTSIDE "starts its work outside the processes of raftctl"
+
+/* The options whose value may be the next word. One list serves all programs. */
+static const char long_options[] =
+    "--adjustment --chdir --class --classdata --config --configuration --connect --context "
+    "--env-file --file --group --groups --host --kill-after --kubeconfig --log-level --machine "
+    "--namespace --profile --project-directory --project-name --regid --reuid --signal --timeout "
+    "--unit --unset --user";
+
+enum { DEPTH_MAX = 16 }; /* of wrappers and shells inside each other */
+
+struct scan {
+    bool is_service;  /* the command is meant to keep running */
+    bool may_kill;    /* raftctl may signal the processes of other users */
+    bool has_systemd; /* which moves a login session to a control group of its own */
+    uint32_t depth;
+    struct buf stopped; /* the names of the services that the shell line has stopped so far */
+    struct buf refusal; /* the first one */
+};
+
+struct words { /* one command */
+    char *const *argv;
+    bool is_main; /* it is the program itself, and no preparation or cleanup in a shell line */
+};
+
+/* ---- Words ---- */
+
+/* The lists in this file have blanks between their words. */
+static bool is_in(const char *list, const char *word)
 {
-    static const struct {
-        const char *program, *safe_way;
-    } remotes[] = {
-        {"systemctl", "Name the unit"},
-        {"docker", "Run the container with Podman in a unit, with --cgroups=split, and name that"},
-        {"podman", "Run it in a unit, with --cgroups=split, and name that"}};
-    char *const *argv = inv->rest;
-    const bool is_shell = argv[0] && argv[1] && argv[2] && strcmp(argv[1], "-c") == 0;
+    const size_t size = word ? strlen(word) : 0;
 
-    for (size_t i = 0; argv[0] && i < sizeof remotes / sizeof remotes[0]; i++) {
-        const char *name = remotes[i].program, *found = is_shell ? strstr(argv[2], name) : NULL;
-
-        /* NOLINTNEXTLINE(concurrency-mt-unsafe): that of string.h keeps nothing */
-        if (strcmp(basename(argv[0]), name) == 0 || (found && found[strlen(name)] == ' ')) {
-            ctl_warn(
-                inv->command->name,
-                "raftctl cannot stop what %s starts, so two hosts may run it at once. %s with "
-                "unit = in a file for raftd-lock@.service: see raftctl(1), SERVICES UNDER A LOCK",
-                name, remotes[i].safe_way);
+    for (const char *at = list; size && (at = strstr(at, word)); at++) {
+        if ((at == list || at[-1] == ' ') && (at[size] == ' ' || !at[size])) {
+            return true;
         }
     }
+    return false;
+}
+
+static const char *name_of(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash ? slash + 1 : path;
+}
+
+/* Returns the first operand. `letters` are the short options that take a value. */
+static char *const *skip_options(char *const *word, const char *letters)
+{
+    while (*word && **word == '-') {
+        const char *option = *word++, *letter = strpbrk(option, letters);
+
+        if (strcmp(option, "--") == 0) {
+            break;
+        }
+        word += *word && (option[1] == '-' ? is_in(long_options, option) : letter && !letter[1]);
+    }
+    return word;
+}
+
+/* Returns the first word before `end` that has one of the short options or is one of the long ones,
+ * or NULL. If `end` is NULL, all words are searched. */
+static char *const *find_option(char *const *word, char *const *end, const char *letters,
+                                const char *long_forms)
+{
+    for (; *word && word != end; word++) {
+        if (is_in(long_forms, *word) ||
+            (**word == '-' && (*word)[1] != '-' && strpbrk(*word, letters))) {
+            return word;
+        }
+    }
+    return NULL;
+}
+
+static bool is_assignment(const char *word)
+{
+    return word[strcspn(word, "=/ ")] == '=';
+}
+
+static void refuse(struct scan *s, const char *program, const char *verb, const char *reason,
+                   const char *remedy)
+{
+    if (!s->refusal.size) {
+        buf_printf(&s->refusal,
+                   "'%s%s%s' %s, so raftctl cannot stop it, and two hosts could run it at once. %s",
+                   program, verb ? " " : "", verb ? verb : "", reason, remedy);
+    }
+}
+
+/* ---- Clients of a daemon ---- */
+
+static const struct client {
+    const char *names, *letters; /* as for skip_options() */
+    const char *starts;          /* the verbs that start a service */
+    const char *runs;            /* the verbs that run any command, which a job may do */
+    const char *remedy;
+    bool has_verb_last; /* as in `service NAME start` */
+} clients[] = {
+    {"systemctl machinectl", "HMnopst", "start", "", USE_A_UNIT, false},
+    {"service invoke-rc.d rc-service", "", "start", "", USE_A_UNIT, true},
+    {"supervisorctl sv pm2 snap virsh lxc incus", "cpsuw", "start", "", USE_A_UNIT, false},
+    {"docker docker-compose podman podman-compose nerdctl", "Hcflnp", "run start up", "exec",
+     USE_A_CONTAINER, false},
+    {"kubectl", "ns", "", "exec run", RUN_IT_THERE, false},
+    {"reboot poweroff shutdown", "", "", "", "", false},
+};
+
+/* A job that stops a service and starts it again only restarts it. */
+static bool is_restart(struct scan *s, const char *verb, const char *service)
+{
+    if (service && is_in("stop", verb)) {
+        buf_printf(&s->stopped, " %s", service);
+    }
+    return !s->is_service && is_in("start", verb) && is_in(buf_str(&s->stopped), service);
+}
+
+/* Returns true if the command is a request that ends at once. */
+static bool scan_client(struct scan *s, struct words c, const struct client *client)
+{
+    char *const *word = c.argv + 1;
+    const char *last = NULL;
+
+    /* The --user of systemctl takes no value. */
+    word = skip_options(word + is_in("--user", *word), client->letters);
+    if (is_in("container compose pod", *word)) {
+        word = skip_options(word + 1, client->letters);
+    }
+    if (!*word) {
+        return true;
+    }
+    for (char *const *operand = word + 1; *operand; operand++) {
+        last = **operand == '-' ? last : *operand;
+    }
+    const char *verb = client->has_verb_last ? word[1] : word[0];
+    const bool enables = is_in("enable", verb) && find_option(c.argv, NULL, "", "--now");
+    const bool runs = is_in(client->runs, verb);
+
+    if (is_restart(s, verb, client->has_verb_last ? word[0] : last)) {
+        return true;
+    }
+    if (enables || is_in(client->starts, verb)) {
+        refuse(s, name_of(*c.argv), enables ? "enable --now" : verb, OUTSIDE, client->remedy);
+    } else if (runs && c.is_main && s->is_service) {
+        refuse(s, name_of(*c.argv), verb, OUTSIDE, RUN_IT_THERE);
+    }
+    return !runs;
+}
+
+/* A tunnel ends with the ssh process, so only a remote command is refused. */
+static void scan_ssh(struct scan *s, struct words c)
+{
+    static const char letters[] = "BDEFIJLOQRSWbceilmopw";
+    char *const *host = skip_options(c.argv + 1, letters);
+    char *const *command = *host ? skip_options(host + 1, letters) : host;
+    bool is_tunnel = false;
+
+    for (char *const *word = c.argv + 1; word < command; word++) {
+        is_tunnel |= **word == '-' && strcspn(*word, "DLNRWw") <= strcspn(*word, letters) &&
+                     strpbrk(*word, "DLNRWw");
+    }
+    if (*command && !is_tunnel && c.is_main && s->is_service) {
+        refuse(s, "ssh", NULL, OUTSIDE, RUN_IT_THERE);
+    }
+}
+
+/* ---- Shell lines ---- */
+
+/* NOLINTBEGIN(misc-no-recursion): DEPTH_MAX limits it */
+static bool scan_command(struct scan *s, struct words c);
+
+/* Fills `argv` with the program and its arguments. Returns false at a here-document, after which
+ * the text is data. */
+static bool read_arguments(struct script_step *step, char *argv[SCRIPT_WORDS_MAX + 1])
+{
+    uint32_t count = 0;
+    bool has_document = false;
+
+    for (uint32_t i = 0; i < step->count; i++) {
+        char *word = step->words[i];
+
+        if (is_in("< > >> >& <& &> << >|", word)) {
+            has_document |= is_in("<<", word);
+            i++;
+        } else if (count ||
+                   !(is_assignment(word) || is_in("! { do elif else if then until while", word))) {
+            argv[count++] = word;
+        }
+    }
+    argv[count] = NULL;
+    return !has_document;
+}
+
+/* Returns false for the commands that usually surround the program of a shell line. */
+static bool does_work(char *const *argv)
+{
+    return argv[0] && !(is_in("exec", argv[0]) && !argv[1]) &&
+           !is_in(". : [ } cd done echo exit export fi for logger mkdir printf set sleep source "
+                  "tee test trap true ulimit umask wait",
+                  name_of(argv[0]));
+}
+
+/* The main command of a line is the only one that does any work, or the one after `exec`. */
+static bool scan_line(struct scan *s, const char *line, bool is_main)
+{
+    struct script_step step;
+    char *argv[SCRIPT_WORDS_MAX + 1];
+    uint32_t working = 0;
+    bool is_request = true, is_code = true;
+
+    for (const char *at = line; *at;) {
+        at = script_read_step(at, &step);
+        (void)read_arguments(&step, argv);
+        working += does_work(argv);
+    }
+    for (const char *at = line; *at && is_code;) {
+        at = script_read_step(at, &step);
+        is_code = read_arguments(&step, argv);
+        if (does_work(argv)) {
+            is_request &= scan_command(
+                s, (struct words){argv, is_main && (working == 1 || is_in("exec", argv[0]))});
+        }
+    }
+    return is_request && working > 0;
+}
+
+static bool scan_shell(struct scan *s, struct words c)
+{
+    char *const *line = skip_options(c.argv + 1, "oO");
+
+    return *line && find_option(c.argv + 1, line, "c", "") && scan_line(s, *line, c.is_main);
+}
+
+/* ---- Programs that run another command ---- */
+
+static const struct wrapper {
+    const char *names, *letters; /* as for skip_options() */
+    uint32_t operands;           /* before the command */
+    bool changes_user;           /* also for an unprivileged caller */
+} wrappers[] = {
+    {"command dumb-init exec nohup prlimit setpriv setsid systemd-inhibit time tini unshare", "", 0,
+     false},
+    {"env", "Cu", 0, false},
+    {"nice ionice", "cn", 0, false},
+    {"stdbuf", "eio", 0, false},
+    {"systemd-cat", "pt", 0, false},
+    {"systemd-run", "EHMpu", 0, false},
+    {"timeout", "ks", 1, false},
+    {"flock", "Ew", 1, false},
+    {"chroot chrt gosu su-exec taskset", "", 1, false},
+    {"runuser", "Ggu", 0, false},
+    {"su", "Gcgsw", 1, true},
+    {"sudo doas pkexec run0", "CDRTUghprtu", 0, true},
+};
+
+/* systemd moves a scope and a login session out of raftctl's control group, where they would
+ * survive a kill of raftctl's unit. `runuser -u` and sudo open no such session. */
+static bool leaves_group(char *const *argv, char *const *command)
+{
+    const char *name = name_of(*argv);
+
+    return is_in("su pkexec", name) ||
+           (is_in("runuser", name) && find_option(argv, command, "l", "- --login")) ||
+           (is_in("systemd-run", name) && find_option(argv, command, "", "--scope"));
+}
+
+static bool scan_wrapper(struct scan *s, struct words c, const struct wrapper *wrapper)
+{
+    const char *name = name_of(*c.argv);
+    char *const *command = skip_options(c.argv + 1, wrapper->letters);
+
+    for (uint32_t i = 0; *command && (i < wrapper->operands || is_assignment(*command)); i++) {
+        command++;
+    }
+    const bool takes_line =
+        is_in("su", name) || (is_in("flock", name) && is_in("-c", *command)) ||
+        (is_in("runuser", name) && !find_option(c.argv, command, "u", "--user"));
+    char *const *option = takes_line ? find_option(c.argv, NULL, "c", "--command") : NULL;
+    const char *line = option ? option[1] : NULL;
+
+    if (!line && !*command) {
+        return true;
+    }
+    const bool is_request =
+        line ? scan_line(s, line, c.is_main) : scan_command(s, (struct words){command, c.is_main});
+    if (is_request || !c.is_main) {
+        return is_request;
+    }
+    if (wrapper->changes_user && !s->may_kill) {
+        refuse(s, name, NULL, "runs its command as a user whom this user may not signal",
+               USE_SETPRIV);
+    } else if (leaves_group(c.argv, line ? option : command)) {
+        if (s->is_service && s->has_systemd) {
+            refuse(s, name, NULL, "moves its command out of the control group of raftctl",
+                   USE_SETPRIV);
+        }
+    } else if (is_in("systemd-run run0", name)) {
+        refuse(s, name, NULL, OUTSIDE, USE_A_UNIT);
+    }
+    return false;
+}
+
+/* ---- Any command ---- */
+
+static bool scan_program(struct scan *s, struct words c)
+{
+    const char *name = name_of(*c.argv);
+
+    if (is_in("sh ash bash dash ksh zsh", name)) {
+        return scan_shell(s, c);
+    }
+    for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
+        if (is_in(wrappers[i].names, name)) {
+            return scan_wrapper(s, c, &wrappers[i]);
+        }
+    }
+    for (size_t i = 0; i < sizeof clients / sizeof clients[0]; i++) {
+        if (is_in(clients[i].names, name)) {
+            return scan_client(s, c, &clients[i]);
+        }
+    }
+    if (strstr(*c.argv, "/etc/init.d/") == *c.argv) {
+        static const struct client script = {"", "", "start", "", USE_A_UNIT, false};
+
+        return scan_client(s, (struct words){(char *[]){*c.argv, c.argv[1], *c.argv, NULL}, true},
+                           &script);
+    }
+    if (is_in("ssh", name)) {
+        scan_ssh(s, c);
+    }
+    return false;
+}
+
+/* Returns true if the command is known to be a request that ends at once, such as `systemctl
+ * restart`. Nothing of such a command has to be stopped, whichever user runs it. */
+static bool scan_command(struct scan *s, struct words c)
+{
+    s->depth++;
+    const bool is_request = s->depth <= DEPTH_MAX && *c.argv && scan_program(s, c);
+    s->depth--;
+    return is_request;
+}
+/* NOLINTEND(misc-no-recursion) */
+
+/* ---- The facts ---- */
+
+static bool may_kill_others(void)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
+
+    return syscall(SYS_capget, &header, sets) != 0 || sets[0].effective & 1U << CAP_KILL;
 }
 
 int unsupervised_check(const struct invocation *inv, struct ctl_error *e)
 {
-    (void)e;
-    warn_of_remote_control(inv);
-    return 0;
+    if (!inv->rest[0] || options_allow_unsupervised(inv)) {
+        return 0;
+    }
+    struct scan s = {.is_service = inv->set[OPT_APPLICATION] || inv->set[OPT_CHECK] ||
+                                   inv->set[OPT_LOCK_FILE] || inv->addresses.count,
+                     .may_kill = may_kill_others(),
+                     .has_systemd = access("/run/systemd/system", F_OK) == 0};
+    int code = 0;
+
+    (void)scan_command(&s, (struct words){inv->rest, true});
+    if (s.refusal.size) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s. To run the command anyway, add --unsupervised or set "
+                        "RAFTCTL_UNSUPERVISED=yes",
+                        buf_str(&s.refusal));
+    }
+    buf_done(&s.stopped);
+    buf_done(&s.refusal);
+    return code;
 }

@@ -42,7 +42,7 @@ def dry_run(host, text):
 @needs_cgroups
 def test_no_file_of_a_lock_gets_a_warning(hosts):
     assert len(LOCK_FILES) > 10
-    assert "(1 warning)" in dry_run(hosts[0], "unit = var-lib-redis.mount\nunit = redis-server.service\n").stdout
+    assert "without a barrier" in dry_run(hosts[0], "unit = var-lib-redis.mount\nunit = redis-server.service\n").stderr
     runs = {place: dry_run(hosts[0], text) for place, text in LOCK_FILES.items()}
     faults = [f"{place}: {done.stderr}" for place, done in runs.items() if done.returncode or "warning" in done.stderr]
     assert not faults, "\n".join(faults)

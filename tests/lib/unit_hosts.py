@@ -24,6 +24,7 @@ for unit; do
         [ "$unit" = "$1" ] || echo
         printf 'Id=%s\nSlice=system.slice\nLoadState=loaded\nResult=success\nJob=\n' "$unit"
         case $unit in *.socket | *.timer) echo "Triggers=${unit%.*}.service" ;; esac
+        case $unit in raftd-*@*) printf 'Type=oneshot\nRemainAfterExit=yes\n' ;; esac
         [ ! -e "$HOST/properties" ] || cat "$HOST/properties"
         if runs "$unit"; then echo ActiveState=active; else echo ActiveState=inactive; fi
         if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then

@@ -98,7 +98,8 @@ class Database:
         on_each(self.pair, self.install)
         self.pair[0].shell(self.example(self.storage.copy))
         for guest in self.pair:
-            guest.shell(lock if has_barrier else self.storage.substitute + re.sub(self.storage.barrier, "", lock))
+            guest.shell(lock if has_barrier else
+                        self.storage.substitute + re.sub(self.storage.barrier, "barrier = none\n", lock))
             guest.shell("sync")
             wait_until(lambda: self.sql(self.pair[0], "create table if not exists rows (n bigint); select 1"),
                        PATIENCE_S, "PostgreSQL runs on the first host")

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <regex.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,13 +10,7 @@
 #include "supervisor/lockfile/lock_file.h"
 #include "supervisor/lockfile/script_text.h"
 
-enum { WORDS_MAX = 32, WORD_SIZE = 256, SCRIPT_SIZE = 65536 };
-
-struct step { /* a simple command of the shell, without its quotes */
-    char words[WORDS_MAX][WORD_SIZE];
-    uint32_t count;
-    bool feeds_next; /* through a pipe */
-};
+enum { SCRIPT_SIZE = 65536 };
 
 struct subject {
     struct invocation *inv;
@@ -27,59 +20,8 @@ struct subject {
 
 /* ---- Simple commands. More of the shell's grammar is a task for ShellCheck ---- */
 
-/* Where another command begins within the word: at "$(", at a backtick, or in the next line after
- * an open quote. NULL: nowhere. */
-static const char *inner_command(const struct script_word *w)
-{
-    for (const char *at = w->start; at < w->end; at++) {
-        if (*at == '\n' || (w->is_expanded && (*at == '`' || strncmp(at, "$(", 2) == 0))) {
-            return at;
-        }
-    }
-    return NULL;
-}
-
-/* Adds the word that is written from `start` to `end`, unless it is the 2 of "2>". A word with "${"
- * stays as it is written, because a part of its value is unknown. */
-static void add_word(struct step *s, const char *start, const char *end)
-{
-    const bool is_descriptor = *end == '>' && start + strspn(start, "0123456789") == end;
-    struct script_word w = {0};
-    char written[WORD_SIZE];
-
-    (void)snprintf(written, sizeof written, "%.*s", (int)(end - start), start);
-    if (!is_descriptor && s->count < WORDS_MAX && script_next_word(written, &w)) {
-        (void)snprintf(s->words[s->count++], WORD_SIZE, "%s",
-                       strstr(written, "${") ? written : buf_str(&w.value));
-    }
-    buf_done(&w.value);
-}
-
-/* Returns the text after the step. A redirection is a part of it. */
-static const char *read_step(const char *text, struct step *s)
-{
-    struct script_word w = {.end = text};
-    const char *rest = NULL;
-
-    s->count = 0;
-    s->feeds_next = false;
-    while (!rest && script_next_word(w.end, &w)) {
-        if (w.is_operator && !strpbrk(buf_str(&w.value), "<>")) {
-            s->feeds_next = strcmp(buf_str(&w.value), "|") == 0;
-            rest = w.end;
-        } else {
-            const char *inner = inner_command(&w);
-
-            add_word(s, w.start, inner ? inner : w.end);
-            rest = inner ? inner + 1 : NULL;
-        }
-    }
-    buf_done(&w.value);
-    return rest ? rest : "";
-}
-
 /* The index after the word that names this program. 0: there is none. */
-static uint32_t after(const struct step *s, const char *program)
+static uint32_t after(const struct script_step *s, const char *program)
 {
     for (uint32_t i = 0; i < s->count && strcmp(s->words[0], "echo") != 0; i++) {
         const char *slash = strrchr(s->words[i], '/');
@@ -91,7 +33,8 @@ static uint32_t after(const struct step *s, const char *program)
     return 0;
 }
 
-static bool has_option(const struct step *s, uint32_t from, char letter, const char *long_form)
+static bool has_option(const struct script_step *s, uint32_t from, char letter,
+                       const char *long_form)
 {
     for (uint32_t i = from; i < s->count; i++) {
         const char *word = s->words[i];
@@ -107,7 +50,7 @@ static bool has_option(const struct step *s, uint32_t from, char letter, const c
 /* ---- The mistakes ---- */
 
 /* The pattern is the last word that is neither an option nor a part of a redirection. */
-static bool pattern_matches(const struct step *s, uint32_t from, const char *line)
+static bool pattern_matches(const struct script_step *s, uint32_t from, const char *line)
 {
     const int flags = has_option(s, from, 'i', "--ignore-case") ? REG_ICASE : 0;
     const char *pattern = "";
@@ -124,13 +67,13 @@ static bool pattern_matches(const struct step *s, uint32_t from, const char *lin
     return matches;
 }
 
-static bool is_for_other_user(const struct step *s, uint32_t from)
+static bool is_for_other_user(const struct script_step *s, uint32_t from)
 {
     return (has_option(s, from, 'u', "--euid") || has_option(s, from, 'U', "--uid")) &&
            !after(s, "root") && !after(s, "0");
 }
 
-static bool pgrep_finds(const struct step *s, const char *line)
+static bool pgrep_finds(const struct script_step *s, const char *line)
 {
     const uint32_t from = after(s, "pgrep") ? after(s, "pgrep") : after(s, "pkill");
 
@@ -139,7 +82,7 @@ static bool pgrep_finds(const struct step *s, const char *line)
 }
 
 /* `ps -e` and `ps -C NAME` show no command line of raftctl. */
-static bool lists_command_lines(const struct step *s)
+static bool lists_command_lines(const struct script_step *s)
 {
     const uint32_t from = after(s, "ps");
     bool lists = false;
@@ -153,7 +96,7 @@ static bool lists_command_lines(const struct step *s)
     return lists && !has_option(s, from, 'C', "--pid") && !has_option(s, from, 'p', "--pid");
 }
 
-static bool stops_keepalived(const struct step *s)
+static bool stops_keepalived(const struct script_step *s)
 {
     const bool kills = (after(s, "killall") || after(s, "pkill")) && !after(s, "-0");
 
@@ -167,13 +110,13 @@ struct sieve {
     bool is_chosen; /* by a grep without -v */
 };
 
-static uint32_t after_grep(const struct step *s)
+static uint32_t after_grep(const struct script_step *s)
 {
     return after(s, "grep") ? after(s, "grep") : after(s, "egrep");
 }
 
 /* True: the pipeline ends here, and has chosen the process with this command line. */
-static bool sift(struct sieve *v, const struct step *s, const char *line)
+static bool sift(struct sieve *v, const struct script_step *s, const char *line)
 {
     const uint32_t grep = after_grep(s);
 
@@ -189,7 +132,7 @@ static bool sift(struct sieve *v, const struct step *s, const char *line)
     return finds;
 }
 
-static void put_words(const struct step *s, struct buf *line)
+static void put_words(const struct script_step *s, struct buf *line)
 {
     line->size = 0;
     for (uint32_t i = 0; i < s->count; i++) {
@@ -212,13 +155,13 @@ static void warn(const struct subject *x, const char *place, const char *fault, 
 static void examine(const struct subject *x, const char *text, const char *place)
 {
     static const char better[] = "Use pidof or pgrep -x, or send the service a request";
-    static struct step s; /* large */
+    static struct script_step s; /* large */
     struct sieve own = {0}, of_grep = {0};
     struct buf grep_line = BUF_INIT;
     bool finds = false, finds_grep = false, stops = false;
 
     while (*text) {
-        text = read_step(text, &s);
+        text = script_read_step(text, &s);
         const uint32_t grep = after_grep(&s);
         if (grep && !of_grep.is_chosen) { /* the grep that chooses is the one to be found */
             put_words(&s, &grep_line);
@@ -241,7 +184,7 @@ static void examine(const struct subject *x, const char *text, const char *place
 }
 
 /* As in `sh FILE`, `bash -e FILE` and `. FILE`. */
-static bool has_shell(const struct step *s)
+static bool has_shell(const struct script_step *s)
 {
     static const char *const shells[] = {"sh", "bash", "dash", ".", "source"};
 
@@ -318,7 +261,7 @@ static void examine_attach(struct invocation *inv)
 void script_lint(struct invocation *inv)
 {
     static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
-    static struct step s; /* large */
+    static struct script_step s; /* large */
     struct buf line = BUF_INIT;
 
     if (inv->set[OPT_ATTACH]) {
@@ -331,7 +274,7 @@ void script_lint(struct invocation *inv)
 
         examine(&x, text, "it");
         while (*text) {
-            text = read_step(text, &s);
+            text = script_read_step(text, &s);
             for (uint32_t word = 0; word < s.count; word++) {
                 examine_file(&x, s.words[word], has_shell(&s));
             }

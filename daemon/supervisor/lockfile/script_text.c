@@ -1,5 +1,6 @@
 #include "supervisor/lockfile/script_text.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define OPERATORS ";&|()<>\n"
@@ -71,6 +72,56 @@ bool script_next_word(const char *at, struct script_word *w)
         w->end = read_plain(at, w);
     }
     return true;
+}
+
+/* Where another command begins within the word: at "$(", at a backtick, or in the next line after
+ * an open quote. NULL: nowhere. */
+static const char *inner_command(const struct script_word *w)
+{
+    for (const char *at = w->start; at < w->end; at++) {
+        if (*at == '\n' || (w->is_expanded && (*at == '`' || strncmp(at, "$(", 2) == 0))) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+/* Adds the word that is written from `start` to `end`, unless it is the 2 of "2>". A word with "${"
+ * stays as it is written, because a part of its value is unknown. */
+static void add_word(struct script_step *s, const char *start, const char *end)
+{
+    const bool is_descriptor = *end == '>' && start + strspn(start, "0123456789") == end;
+    struct script_word w = {0};
+    char written[SCRIPT_WORD_SIZE];
+
+    (void)snprintf(written, sizeof written, "%.*s", (int)(end - start), start);
+    if (!is_descriptor && s->count < SCRIPT_WORDS_MAX && script_next_word(written, &w)) {
+        (void)snprintf(s->words[s->count++], SCRIPT_WORD_SIZE, "%s",
+                       strstr(written, "${") ? written : buf_str(&w.value));
+    }
+    buf_done(&w.value);
+}
+
+const char *script_read_step(const char *text, struct script_step *s)
+{
+    struct script_word w = {.end = text};
+    const char *rest = NULL;
+
+    s->count = 0;
+    s->feeds_next = false;
+    while (!rest && script_next_word(w.end, &w)) {
+        if (w.is_operator && !strpbrk(buf_str(&w.value), "<>")) {
+            s->feeds_next = strcmp(buf_str(&w.value), "|") == 0;
+            rest = w.end;
+        } else {
+            const char *inner = inner_command(&w);
+
+            add_word(s, w.start, inner ? inner : w.end);
+            rest = inner ? inner + 1 : NULL;
+        }
+    }
+    buf_done(&w.value);
+    return rest ? rest : "";
 }
 
 static bool names_arguments(const char *script, const char *end)

@@ -16,6 +16,19 @@ struct script_word {
 /* Reads the word at or after `at`. False: only blanks or a comment are left. */
 bool script_next_word(const char *at, struct script_word *w);
 
+enum { SCRIPT_WORDS_MAX = 32, SCRIPT_WORD_SIZE = 256 };
+
+/* A simple command of the shell, with its redirections and without its quotes. Longer commands and
+ * words are cut. */
+struct script_step {
+    char words[SCRIPT_WORDS_MAX][SCRIPT_WORD_SIZE];
+    uint32_t count;
+    bool feeds_next; /* through a pipe */
+};
+
+/* Reads the first simple command of the text, and returns the text after it. */
+const char *script_read_step(const char *text, struct script_step *s);
+
 /* Appends the script without the comment at its end. With `has_arguments`, it also appends "$@",
  * as keepalived does, unless the script names its arguments. Returns whether it has done so. */
 bool script_put_command(const char *script, bool has_arguments, struct buf *out);

@@ -286,10 +286,13 @@ static void stop(struct resource *r, struct resource_context *c)
 
 static struct agenda_settings settings_of(const struct invocation *inv, uint64_t grace_ms)
 {
-    return (struct agenda_settings){.grace_ms = grace_ms,
-                                    .start_ms = options_number(inv, OPT_CHECK_START, 0),
-                                    .ends_users = inv->set[OPT_FORCE_UNMOUNT],
-                                    .is_dry = inv->set[OPT_DRY_RUN]};
+    return (struct agenda_settings){
+        .grace_ms = grace_ms,
+        .start_ms = options_number(inv, OPT_CHECK_START, 0),
+        .ends_users = inv->set[OPT_FORCE_UNMOUNT],
+        .is_dry = inv->set[OPT_DRY_RUN],
+        .overrides = {.needs_no_barrier = options_waive_barrier(inv),
+                      .is_unsupervised = options_allow_unsupervised(inv)}};
 }
 
 /* A stop that has begun keeps its grace. */

@@ -53,10 +53,11 @@ def test_exec_starts_its_program_and_exits_after_a_loss(make_cluster, full, opti
 
 @pytest.mark.skipif(not as_nobody() or os.geteuid() != 0, reason="needs root")
 def test_the_pipe_of_another_user(single):
-    """raftctl cannot open it again. Its first line is the warning about systemctl."""
+    """raftctl cannot open it again. Its first line is the warning about the check."""
     reader = Reader("pipe")
     reader.fill()
-    with Exec(single[1], "sh", "-c", ": systemctl start x; exit 3", prefix=as_nobody(), stderr=reader.write_fd) as job:
+    with Exec(single[1], "sh", "-c", "exit 3", options=("--check", "true || no-such-tool"), prefix=as_nobody(),
+              stderr=reader.write_fd) as job:
         assert job.wait() == 3
     reader.close()
 

@@ -171,18 +171,6 @@ def test_contestants_that_differ_get_a_warning(site):
     assert site.enter(3, *ADDRESS).err.count("the holder has other addresses or units than this host") == 1
 
 
-def test_a_remote_control_gets_a_warning(make_cluster):
-    def warning(*command):
-        done = node.run("lock", "m", "--dry-run", "--", *command, text=True)
-        assert done.returncode == 0
-        return done.stderr
-
-    node = make_cluster(1)[1]
-    assert "cannot stop what systemctl starts" in warning("/bin/systemctl", "start", "db")
-    assert "cannot stop what docker starts" in warning("sh", "-c", "cd /; docker run db")
-    assert "--cgroups=split" in warning("podman", "run", "db") and not warning("echo", "docker", "run")
-
-
 def test_a_dry_run_takes_nothing_and_runs_nothing(site):
     ran, revision = site.cluster.dir / "ran", site.node.status()["revision"]
     scripts = [f"{key} = touch {ran}" for key in ("check", "ready", "notify")]

@@ -274,6 +274,56 @@ def test_units_are_refused_outside_the_template(hosts):
     assert job.wait() == FAILED and "enable --now raftd-lock@m" in job.err
 
 
+DISK = "unit = data.mount\nunit = db.service\nttl = 1h\n"
+
+
+def test_a_block_device_without_a_barrier_is_refused(hosts):
+    a = hosts[0]
+    (a.dir / "properties").write_text("What=/dev/sda1\nRequiresMountsFor=/ /dev/sda1\n")
+    done = a.dry_run(DISK)
+    assert done.returncode == FAILED and "data.mount mounts a block device without a barrier" in done.stderr
+    for done in (a.dry_run(DISK + "barrier = none\n"), a.dry_run(DISK, ("env", "RAFTCTL_BARRIER=none"))):
+        assert done.returncode == 0 and "barrier" not in done.stderr.replace("barrier = none", ""), done.stderr
+    a.write(DISK)
+    a.serve().said("waiting outside the queue: data.mount mounts a block device without a barrier", 30)
+    assert "start data.mount" not in a.orders()
+    a.write(DISK + "barrier = none\n")
+    assert a.reload().returncode == 0
+    a.until_it_runs()
+
+
+def test_a_reload_without_the_override_changes_nothing(hosts):
+    a = hosts[0]
+    (a.dir / "properties").write_text("What=/dev/sda1\n")
+    a.write(DISK + "barrier = none\n")
+    job = a.serve()
+    a.until_it_runs()
+    a.write(DISK)
+    done = a.reload()
+    assert done.returncode == FAILED and "has changed nothing: data.mount mounts a block device" in done.stderr
+    assert a.runs() and "stop db.service" not in a.orders()
+    job.process.kill()
+    a.clean_up()
+    assert not a.runs() and "stop data.mount" in a.orders()
+
+
+def test_an_active_bind_mount_needs_no_barrier(hosts):
+    """systemd then reports the device below the source."""
+    (hosts[0].dir / "properties").write_text('What=/dev/sda1\nRequiresMountsFor=/ "/srv/my data"\n')
+    assert hosts[0].dry_run(DISK).returncode == 0
+
+
+def test_a_unit_that_runs_a_docker_container_is_refused(hosts):
+    a = hosts[0]
+    for program, is_refused in (("podman", False), ("docker", True)):
+        (a.dir / "properties").write_text(
+            f"Type=simple\nExecStart={{ path=/usr/bin/{program} ; argv[]={program} run db ; ignore_errors=no }}\n")
+        done = a.dry_run("unit = db.service\n")
+        assert (done.returncode == FAILED) == ("db.service runs a Docker container" in done.stderr) == is_refused
+    assert a.dry_run("unit = db.service\nunsupervised = yes\n").returncode == 0
+    assert a.dry_run("unit = db.service\n", ("env", "RAFTCTL_UNSUPERVISED=yes")).returncode == 0
+
+
 def test_a_unit_that_has_left_the_file_gets_a_warning(hosts):
     host = hosts[0]
     host.lock()

@@ -106,6 +106,7 @@ struct agenda_settings {
     uint64_t start_ms; /* 0: a start has no limit */
     bool ends_users;   /* of a mount that is busy */
     bool is_dry;       /* no unit is stopped, and the gates are only tried */
+    struct team_overrides overrides;
 };
 
 enum agenda_phase { AGENDA_STANDS_BY, AGENDA_HOLDS, AGENDA_IS_STOPPING };

@@ -37,6 +37,9 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
     if (team_is_named(x->t, s) && team_refuses(x->t, s, why)) {
         return true;
     }
+    if (team_is_unsafe(x->t, s, &x->a->settings.overrides, why)) {
+        return true;
+    }
     if (x->a->settings.is_dry) {
         return false;
     }

@@ -84,4 +84,14 @@ bool team_is_triggered(const struct team *t, const struct slot *s, const char *b
 bool team_refuses(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 bool team_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 
+struct team_overrides {
+    bool needs_no_barrier; /* barrier = none */
+    bool is_unsupervised;  /* unsupervised = yes */
+};
+
+/* Returns true, with the reason, if a guarded unit could continue its work beside the next holder,
+ * and the user has not accepted that. Call needs_plan() first. */
+bool team_is_unsafe(const struct team *t, const struct slot *s,
+                    const struct team_overrides *overrides, char why[UNIT_WHY_SIZE]);
+
 #endif

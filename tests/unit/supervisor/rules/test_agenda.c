@@ -123,7 +123,9 @@ static void run_line(const char *line, const char *text, struct buf *right)
         const struct agenda_settings settings = {.grace_ms = number(line, "grace=", 90000),
                                                  .start_ms = number(line, "check-start=", 0),
                                                  .ends_users = has(line, "force-unmount"),
-                                                 .is_dry = has(line, "dry-run")};
+                                                 .is_dry = has(line, "dry-run"),
+                                                 .overrides.needs_no_barrier =
+                                                     has(line, "barrier=none")};
 
         world_begin(&w, &settings, has(line, "leftovers"));
         take_words(line, true);
