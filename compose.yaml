@@ -17,6 +17,9 @@ x-node: &node
 
 # Members know each other by the names of the services, because a new container gets a new address.
 x-environment: &environment
+  # Each container of this network can act as a member.
+  RAFTD_NODE_OPEN: "yes"
+  RAFTD_CLUSTER_NAME: dev
   RAFTD_CLUSTER_MEMBER: 1@raftd1:7400,2@raftd2:7400,3@raftd3:7400
   RAFTD_HTTP_LISTEN: 0.0.0.0:7480
   RAFTD_API_LISTEN: 0.0.0.0:2379

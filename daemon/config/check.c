@@ -172,7 +172,7 @@ static void fill_advertise(struct load *l)
     }
     if (!units_is_wildcard(&c->listen)) {
         set_computed(l, "node", "advertise");
-        address_text(&c->listen, c->advertise);
+        config_address_text(&c->listen, c->advertise);
         return;
     }
     if (c->members_count) {
@@ -180,7 +180,7 @@ static void fill_advertise(struct load *l)
             is_given(l, "node", "listen") ? place_of(l, "node", "listen") : l->member_places[0];
         char listen[UNITS_ADDRESS_SIZE];
 
-        address_text(&c->listen, listen);
+        config_address_text(&c->listen, listen);
         load_error(l, place,
                    "node.listen is %s, which the other members cannot dial; %s, the address of "
                    "this node in the member list",
@@ -345,6 +345,19 @@ static void check_optional(struct load *l)
     }
 }
 
+/* Without certificates, only the name keeps a node out of the wrong cluster. */
+static void check_open(struct load *l)
+{
+    if (l->config.node_open && !l->config.cluster_name[0] && !is_refused(l, "cluster", "name")) {
+        const struct place place = place_of(l, "node", "open");
+
+        load_error(l, place,
+                   "node.open is yes and cluster.name is not set, so any cluster could add this "
+                   "node; %s, the same on every node",
+                   remedy(place, "cluster", "name", "NAME").text);
+    }
+}
+
 static bool is_unix(const char *address)
 {
     return strncmp(address, "unix:", strlen("unix:")) == 0;
@@ -370,7 +383,7 @@ static void check_port(struct load *l, const char *section, const struct config_
     char listen[UNITS_ADDRESS_SIZE];
     char admin[sizeof c->admin_socket + sizeof "unix:"];
 
-    address_text(&c->listen, listen);
+    config_address_text(&c->listen, listen);
     (void)snprintf(admin, sizeof admin, "unix:%s", c->admin_socket);
     check_unused(l, section, list, listen, "[node] listen");
     check_unused(l, section, list, admin, "[admin] socket");
@@ -421,7 +434,7 @@ void config_api_url(const struct config *c, const char *node_address, char *url,
         (void)units_parse_host_port(node_address, &node);
     }
     node.port = port.port;
-    address_text(units_is_wildcard(&port) ? &node : &port, text);
+    config_address_text(units_is_wildcard(&port) ? &node : &port, text);
     (void)snprintf(url, size, "%s://%s", c->api_https ? "https" : "http", text);
 }
 
@@ -444,12 +457,64 @@ static void check_api_url(struct load *l)
     }
 }
 
+static void refuse_unrestricted(struct load *l, const char *address)
+{
+    const struct place place = place_of(l, "api", "listen");
+
+    if (units_is_loopback(address)) {
+        load_error(l, place,
+                   "api.listen: through %s, every local user could read and change all keys; %s "
+                   "with the accounts of your applications, or %s to accept that",
+                   address, remedy(place, "api", "allow", "USER").text,
+                   remedy(place, "api", "open", "yes").text);
+    } else {
+        load_error(l, place,
+                   "api.listen: through %s, other hosts could read and change all keys; listen on "
+                   "127.0.0.1, or set %s",
+                   address,
+                   place.variable ? "RAFTD_API_USERS, RAFTD_API_CLIENT_CA or RAFTD_API_OPEN=yes"
+                                  : "users, client_ca or \"open = yes\" in [api]");
+    }
+}
+
+/* For a TCP address, the configuration has to say who may use it. */
+static void check_api_access(struct load *l)
+{
+    static const char *const keys[] = {"allow", "open", "users", "client_ca", "https"};
+    const struct config *c = &l->config;
+    const char *address = widest(&c->api_listen);
+    const bool is_remote = !units_is_loopback(address);
+
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (is_refused(l, "api", keys[i]) || !*address || is_unix(address)) {
+            return;
+        }
+    }
+    if (c->api_allow.is_set && is_remote) {
+        load_error(l, place_of(l, "api", "allow"),
+                   "api.allow is only for loopback, but api.listen has %s; listen on 127.0.0.1, "
+                   "or replace allow by users or client_ca",
+                   address);
+    } else if (c->api_allow.is_set && c->api_open) {
+        load_error(l, place_of(l, "api", "open"),
+                   "api.open is yes, but api.allow admits only some accounts; remove one of them");
+    } else if (!c->api_allow.is_set && !config_api_may_be_remote(c)) {
+        refuse_unrestricted(l, address);
+    } else if (c->api_users[0] && !c->api_client_ca[0] && is_remote &&
+               !is_given(l, "api", "https")) {
+        const struct place place = place_of(l, "api", "users");
+
+        load_error(l, place,
+                   "api.users: through %s, the secrets would cross the network as plain text; %s, "
+                   "or %s to accept that",
+                   address, remedy(place, "api", "https", "yes").text,
+                   remedy(place, "api", "https", "no").text);
+    }
+}
+
 static void check_api(struct load *l)
 {
     const struct config *c = &l->config;
-    const char *address = widest(&c->api_listen);
-    bool is_unclear = is_refused(l, "api", "open") || is_refused(l, "api", "users") ||
-                      is_refused(l, "api", "client_ca");
 
     check_port(l, "api", &c->api_listen, c->api_https);
     for (uint32_t i = 0; i < c->http_listen.count; i++) {
@@ -462,17 +527,7 @@ static void check_api(struct load *l)
                    "api.client_ca is set, but clients show certificates only over HTTPS; %s",
                    remedy(place, "api", "https", "yes").text);
     }
-    if (*address && !is_unix(address) && !units_is_loopback(address) &&
-        !config_api_may_be_remote(c) && !is_unclear) {
-        const struct place place = place_of(l, "api", "listen");
-
-        load_error(l, place,
-                   "api.listen: through %s, other hosts could read and change all keys; listen on "
-                   "127.0.0.1, or set %s",
-                   address,
-                   place.variable ? "RAFTD_API_USERS, RAFTD_API_CLIENT_CA or RAFTD_API_OPEN=yes"
-                                  : "users, client_ca or \"open = yes\" in [api]");
-    }
+    check_api_access(l);
     check_api_url(l);
 }
 
@@ -489,6 +544,7 @@ void load_check(struct load *l)
     check_members(l);
     check_tls(l);
     check_optional(l);
+    check_open(l);
     check_port(l, "http", &l->config.http_listen, l->config.http_https);
     check_api(l);
 }

@@ -31,8 +31,13 @@ const struct option option_table[OPTIONS] = {
      "service needs permission in its unit: systemd.md.",
      0, 0, FIELD(data_dir), OPTION_TEXT, OPTION_FILE},
     {"node", "listen", "0.0.0.0:7400",
-     "Address and port on which the other members connect. [::]:7400 listens on IPv6.",
-     0, 0, FIELD(listen), OPTION_LISTEN, 0},
+     "Address and port on which the other members connect. [::]:7400 listens on IPv6. Without "
+     "[tls] and open, the default is loopback until the node has an address for other hosts.",
+     0, 0, FIELD(listen), OPTION_LISTEN, OPTION_ACCESS},
+    {"node", "open", "no",
+     "yes: other hosts may reach the address in listen without mandatory TLS. Each of them can "
+     "then act as a member, so a firewall has to protect the port. Needs [cluster] name.",
+     0, 0, FIELD(node_open), OPTION_YES_NO, OPTION_RELOADABLE},
     {"node", "advertise", "",
      "HOST:PORT at which the other members reach this node. Default: the value of listen. "
      "Required if listen is a wildcard (0.0.0.0 or [::]) and there are members.",
@@ -54,7 +59,8 @@ const struct option option_table[OPTIONS] = {
 
     {"cluster", "name", "",
      "Protects against mixing up clusters: if it is set, raftd refuses nodes whose cluster has "
-     "another name. Required with [tls].",
+     "another name, and a node without data joins only a cluster of this name. Required with "
+     "[tls] and with [node] open.",
      0, 0, FIELD(cluster_name), OPTION_TEXT, OPTION_EMPTY_OK},
     {"cluster", "member", "",
      "ID@HOST:PORT of a founding member, one line for each, at most 9, this node included. The "
@@ -72,7 +78,7 @@ const struct option option_table[OPTIONS] = {
      "Names of the locks whose services have to be up, such as db, vip: at most 16, and the same "
      "on all nodes. If one of these services is down for 10s, the cluster is degraded, even if "
      "you have stopped the service on purpose.",
-     0, 0, FIELD(locks), OPTION_LOCKS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
+     0, 0, FIELD(locks), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"raft", "heartbeat_interval", "100ms",
      "Time between two heartbeats of the leader.",
@@ -124,11 +130,11 @@ const struct option option_table[OPTIONS] = {
     {"admin", "mode", "0666",
      "Permissions of the socket, in octal. Each local user who can open it may ask for the "
      "leader. Keys, values and changes need root, the user of the daemon, or the group below.",
-     0, 0, FIELD(admin_mode), OPTION_MODE, 0},
+     0, 0, FIELD(admin_mode), OPTION_MODE, OPTION_ACCESS},
     {"admin", "group", "raftd",
      "Members of this group, a name or a number, may see data and make changes. Empty: no group. "
      "If the group is missing, raftd looks for it again every 3 s.",
-     0, 0, FIELD(admin_group), OPTION_TEXT, OPTION_EMPTY_OK},
+     0, 0, FIELD(admin_group), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_ACCESS},
     {"admin", "max_sidecars", "4096",
      "Number of sidecars: clients that stay connected to the socket, such as raftctl lock, exec, "
      "once, follow and watch. Other commands have 256 further connections. One user may have "
@@ -142,7 +148,8 @@ const struct option option_table[OPTIONS] = {
      "authentication. Or a Unix socket, such as unix:/run/raftd/http.sock. One line for each, at "
      "most 8. A line with an empty value removes the addresses of the earlier lines. If no "
      "address follows it, HTTP is off.",
-     0, 0, FIELD(http_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},
+     0, 0, FIELD(http_listen), OPTION_HTTP,
+     OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_ACCESS},
     {"http", "max_watchers", "1024",
      "Number of clients that may wait or stream over HTTP at the same time. Further clients get "
      "status 503.",
@@ -151,39 +158,45 @@ const struct option option_table[OPTIONS] = {
      "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls]. Unix sockets "
      "stay plain. Clients must trust an authority in tls.ca. They need no certificate of their "
      "own.",
-     0, 0, FIELD(http_https), OPTION_YES_NO, 0},
+     0, 0, FIELD(http_https), OPTION_YES_NO, OPTION_ACCESS},
     {"http", "show_locks", "",
      "yes: the status page, /v1/overview and DNS show the names and values of locks to every "
      "client and local user. Default: yes, unless [api] has users or client_ca.",
-     0, 0, FIELD(http_show_locks), OPTION_YES_NO, 0},
+     0, 0, FIELD(http_show_locks), OPTION_YES_NO, OPTION_ACCESS},
 
     {"api", "listen", "",
      "Address and port for keys, leases and locks: raftd's own HTTP paths under /v1/, and etcd's "
      "v3 protocol in gRPC and JSON for clients such as etcdctl and Patroni, which expect "
      "127.0.0.1:2379. Or a Unix socket for the group of [admin], such as "
-     "unix:/run/raftd/api.sock. One line for each, at most 8. Without the key users, every local "
-     "user can write through a loopback address.",
-     0, 0, FIELD(api_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},
+     "unix:/run/raftd/api.sock. One line for each, at most 8. A TCP address needs allow, users, "
+     "client_ca or open.",
+     0, 0, FIELD(api_listen), OPTION_HTTP,
+     OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_ACCESS},
+    {"api", "allow", "",
+     "Accounts that may use a loopback address, by name or uid, such as postgres, lavinmq: at "
+     "most 16. Root, the user of the daemon and the group of [admin] may always use it.",
+     0, 0, FIELD(api_allow), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_ACCESS},
     {"api", "advertise", "",
      "URL of this port in the list of members, which Patroni connects to. Default: the address "
      "in listen. If that address is a wildcard, the URL has the host of [node] advertise.",
      0, 0, FIELD(api_advertise), OPTION_TEXT, OPTION_EMPTY_OK},
     {"api", "https", "no",
-     "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls].",
-     0, 0, FIELD(api_https), OPTION_YES_NO, 0},
+     "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls]. With users and "
+     "an address beyond loopback, this key has to be set.",
+     0, 0, FIELD(api_https), OPTION_YES_NO, OPTION_ACCESS},
     {"api", "client_ca", "",
      "PEM file with authorities. With https, raftd accepts only clients with a certificate from "
      "one of them. A reload reads the file again.",
-     0, 0, FIELD(api_client_ca), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE},
+     0, 0, FIELD(api_client_ca), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE | OPTION_ACCESS},
     {"api", "users", "",
      "File with one line from `raftctl new-user` for each user. Clients then need a name and a "
      "secret. The file is the same on all nodes, and must not be readable by every local user. A "
      "reload reads it again.",
-     0, 0, FIELD(api_users), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE},
+     0, 0, FIELD(api_users), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE | OPTION_ACCESS},
     {"api", "open", "no",
-     "yes: allow an address beyond loopback without users and client_ca. Each host that reaches "
-     "it can then read and change all keys.",
-     0, 0, FIELD(api_open), OPTION_YES_NO, 0},
+     "yes: allow a TCP address without allow, users and client_ca. Each local user, and each host "
+     "that reaches the address, can then read and change all keys.",
+     0, 0, FIELD(api_open), OPTION_YES_NO, OPTION_ACCESS},
     {"api", "max_streams", "32768",
      "Number of streams, campaigns and lock requests that may be open at the same time. The "
      "limits for connections and watches follow from this number: see LIMITS in raftd-api(7).",
@@ -202,7 +215,7 @@ const struct option option_table[OPTIONS] = {
      "Address and UDP port on which raftd answers DNS queries for NAME.lock.raftd and "
      "leader.raftd, without authentication, such as 127.0.0.1:7453. One line for each, at most 8. "
      "For port 53, the service needs permission in its unit: systemd.md.",
-     0, 0, FIELD(dns_listen), OPTION_DNS, OPTION_EMPTY_OK | OPTION_REPEATABLE},
+     0, 0, FIELD(dns_listen), OPTION_DNS, OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_ACCESS},
 
     {"tls", "cert", "",
      "PEM file with the certificate of this node, followed by the intermediate certificates up "
@@ -355,6 +368,7 @@ struct config_option_info option_info(const struct option *o)
         .help = o->help,
         .repeatable = o->flags & OPTION_REPEATABLE,
         .reloadable = o->flags & OPTION_RELOADABLE,
+        .restricts_access = o->flags & OPTION_ACCESS,
     };
 
     (void)snprintf(info.variable, sizeof info.variable, "RAFTD_%s_%s", o->section, o->key);

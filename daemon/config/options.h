@@ -27,7 +27,7 @@ enum option_kind {
     OPTION_DNS,       /* the same, without Unix sockets */
     OPTION_CGROUP,    /* the same, with control groups */
     OPTION_NAMES,     /* struct application_list */
-    OPTION_LOCKS,     /* the same, with the names of locks */
+    OPTION_WORDS,     /* the same, with the names of locks or accounts */
     OPTION_LEVEL,     /* enum log_level */
     OPTION_FORMAT,    /* enum log_format */
     OPTION_YES_NO,    /* bool */
@@ -39,6 +39,7 @@ enum {
     OPTION_EMPTY_OK = 4,   /* "key =" is allowed: not set, none, or off */
     OPTION_FILE = 8,       /* the path of an existing file, or of one that raftd creates */
     OPTION_SECRET = 16,    /* it may contain a password, so no message repeats it */
+    OPTION_ACCESS = 32,    /* it restricts who may use a port or socket */
 };
 
 struct option {
@@ -51,7 +52,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 44 };
+enum { OPTIONS = 46 };
 extern const struct option option_table[OPTIONS];
 _Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 
@@ -81,8 +82,5 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
  * option), and the text of one. */
 uint32_t option_lines(const struct option *o, const struct config *c);
 void option_print(const struct option *o, const struct config *c, uint32_t nth, struct buf *out);
-
-/* The canonical text of an address: "host:port" in lower case, IPv6 in short form in brackets. */
-void address_text(const struct host_port *address, char text[UNITS_ADDRESS_SIZE]);
 
 #endif

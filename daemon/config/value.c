@@ -23,7 +23,7 @@ static const void *field_in(const struct option *o, const struct config *c)
     return (const char *)c + o->offset;
 }
 
-void address_text(const struct host_port *address, char text[UNITS_ADDRESS_SIZE])
+void config_address_text(const struct host_port *address, char text[UNITS_ADDRESS_SIZE])
 {
     struct in6_addr v6;
     char host[UNITS_HOST_SIZE];
@@ -83,7 +83,7 @@ static int parse_dialled(const char *value, char text[UNITS_ADDRESS_SIZE], struc
             "which the other members reach the node",
             value);
     }
-    address_text(&address, text);
+    config_address_text(&address, text);
     return 0;
 }
 
@@ -158,7 +158,7 @@ static int parse_listen(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     if (parse_address(value, &address, why)) {
         return -RD_EINVALID;
     }
-    address_text(&address, text);
+    config_address_text(&address, text);
     return 0;
 }
 
@@ -246,7 +246,7 @@ static int set_list(const struct option *o, const char *value, struct config *c,
 static int add_name(const struct option *o, struct application_list *list, const char *name,
                     int size, struct buf *why)
 {
-    if (o->kind == OPTION_LOCKS && (size == 0 || size >= APPLICATION_NAME_SIZE)) {
+    if (o->kind == OPTION_WORDS && (size == 0 || size >= APPLICATION_NAME_SIZE)) {
         return buf_fail(why, -RD_EINVALID, "a name has %d bytes; write one of 1 to %d", size,
                         APPLICATION_NAME_SIZE - 1);
     }
@@ -426,7 +426,7 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_CGROUP:
         return set_list(o, value, c, why);
     case OPTION_NAMES:
-    case OPTION_LOCKS:
+    case OPTION_WORDS:
         return set_names(o, value, c, why);
     case OPTION_LEVEL:
         return log_level_by_name(value, &c->log_level)
@@ -474,7 +474,7 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
         buf_put_str(out, field_in(o, c));
         break;
     case OPTION_LISTEN:
-        address_text(&c->listen, address);
+        config_address_text(&c->listen, address);
         buf_put_str(out, address);
         break;
     case OPTION_MEMBER:
@@ -486,7 +486,7 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
         buf_put_str(out, ((const struct config_list *)field_in(o, c))->items[nth]);
         break;
     case OPTION_NAMES:
-    case OPTION_LOCKS:
+    case OPTION_WORDS:
         print_names((const void *)((const char *)c + o->offset), out);
         break;
     case OPTION_LEVEL:

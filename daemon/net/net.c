@@ -20,8 +20,14 @@ static bool net_is_full(const struct net *n)
 
 static bool net_accepted(void *arg, int fd, const struct sockaddr *from)
 {
-    inbound_new(arg, fd, from);
-    return !net_is_full(arg);
+    struct net *n = arg;
+
+    if (n->ops.admits && !n->ops.admits(n->ops.arg, fd)) {
+        (void)close(fd);
+    } else {
+        inbound_new(n, fd, from);
+    }
+    return !net_is_full(n);
 }
 
 /* Called as an event, not inside net_send() or another function that ended the link, because the

@@ -79,6 +79,8 @@ struct net_ops {
     /* A member of a cluster has dialled us from this host. `cluster` is NULL if it has sent no hello,
      * because it trusts no certificate of ours. Nothing of this is proven. May be NULL. */
     void (*called)(void *arg, const char *host, const struct uuid *cluster);
+    /* False: this accepted connection is closed before it is read. May be NULL. */
+    bool (*admits)(void *arg, int fd);
 };
 
 struct net_config {

@@ -37,7 +37,9 @@ struct admin_group {
     struct look look;
     mono_ms look_at;       /* the next one begins then */
     mono_ms awaited_until; /* a reload waits for it until then; 0: none does */
-    bool was_reported;     /* that the group is missing */
+    bool is_found;         /* then `id` is in force */
+    gid_t id;
+    bool was_reported; /* that the group is missing */
 };
 
 /* ---- The errand ---- */
@@ -92,7 +94,9 @@ static void take_look(struct server *s)
     struct admin_group *g = s->group;
 
     if (g->look.is_new) {
-        admin_set_group(s->admin, g->look.id);
+        g->is_found = true;
+        g->id = g->look.id;
+        admin_set_group(s->admin, g->id);
         log_write(s->ready_at ? LOG_NOTICE : LOG_DEBUG, "admin",
                   "found the group of [admin]: its members may change things",
                   LOG_STR("group", g->look.name), LOG_U64("gid", g->look.id), LOG_END);
@@ -145,6 +149,13 @@ void raftd_group_open(struct server *s)
                        "change things",
                        -ETIMEDOUT);
     }
+}
+
+struct credentials_policy raftd_group_policy(const struct server *s)
+{
+    const struct admin_group *g = s->group;
+
+    return (struct credentials_policy){geteuid(), g && g->is_found, g ? g->id : 0};
 }
 
 void raftd_group_refresh(struct server *s)

@@ -125,6 +125,12 @@ int raftd_api_open(struct server *s)
         buf_done(&errors);
         return -RD_ECONFIG;
     }
+    /* Also without the key, because a socket of systemd may be TCP although `listen` is not. */
+    if (c->api_listen.count && (c->api_allow.is_set || !config.is_open)) {
+        raftd_allow_open(s);
+        config.screen = (struct http_screen){raftd_allow_screen, s};
+    }
+    config.host_names = config.is_open ? NULL : &s->host_names;
     s->api_is_of_systemd = config.listen.fds_count > 0;
     tell_users(s, access.users);
     config.users = access.users;

@@ -197,6 +197,7 @@ struct net_ops raftd_inbox_ops(struct server *s)
                             .gone = peer_gone_cb,
                             .refused = peer_refused_cb,
                             .called = peer_called_cb,
+                            .admits = server_peer_port_admits,
                             .failed = peer_failed_cb};
 }
 

@@ -55,6 +55,16 @@ bool raftd_group_is_awaited(const struct server *s); /* that look has neither en
 void raftd_group_turn(struct server *s);
 mono_ms raftd_group_due(const struct server *s); /* UINT64_MAX: no time is set */
 void raftd_group_close(struct server *s);
+struct credentials_policy raftd_group_policy(const struct server *s); /* who is privileged now */
+
+/* api_allow.c */
+void raftd_allow_open(struct server *s);
+void raftd_allow_screen(void *server, int fd); /* as struct http_screen */
+void raftd_allow_turn(struct server *s);
+mono_ms raftd_allow_due(const struct server *s); /* UINT64_MAX: no time is set */
+void raftd_allow_close(struct server *s);
+/* Appends a warning for each listed account that does not exist. It may wait for a directory. */
+void raftd_allow_advise(const struct config *config, const char *path, struct buf *out);
 
 /* drain.c */
 extern const struct admin_command raftd_drain_commands[];

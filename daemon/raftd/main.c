@@ -256,6 +256,7 @@ static int run(struct options *o)
     raftd_certs_advise(&config, name, &warnings);
     raftd_users_advise(&config, &warnings);
     if (o->check) {
+        raftd_allow_advise(&config, name, &warnings);
         raftd_locks_advise(&config, name, &warnings);
         server_address_advise(&config, name, &warnings);
         server_groups_advise(&config, name, &warnings);

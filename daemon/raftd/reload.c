@@ -143,6 +143,7 @@ static void reload(struct server *s, struct config *fresh, struct tls_context *c
     tell_changes(&r, said);
     take(s, fresh, r.tls_waits);
     raftd_certs_tell(s);
+    server_peer_port_review(s);
 }
 
 void raftd_config_warn(struct buf *warnings)

@@ -186,6 +186,7 @@ static int turn(struct server *s)
     calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
     raftd_file_turn(s);   /* begins the read for them */
+    raftd_allow_turn(s);
     api_take(s->api);
     owners_take(s->owners);
     dns_turn(s->dns);
@@ -256,6 +257,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, shared_read_due(&s->shared_read));
     at = mono_earlier(at, commands_lock_states_due(s));
     at = mono_earlier(at, api_due(s->api));
+    at = mono_earlier(at, raftd_allow_due(s));
     at = mono_earlier(at, owners_due(s->owners));
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));

@@ -47,7 +47,7 @@ def announce(stack, node, name=""):
     """Opens the stream of a sidecar."""
     stream = stack.enter_context(socket.socket(socket.AF_UNIX))
     stream.connect(str(node.http_sock))
-    stream.sendall(f"GET /v1/watch?application{name and '&name='}{name} HTTP/1.1\r\nHost: here\r\n\r\n".encode())
+    stream.sendall(f"GET /v1/watch?application{name and '&name='}{name} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
     assert stream.recv(15) == b"HTTP/1.1 200 OK"
     wait_until(lambda: told_of(node)["applications"], 10, f"the leader knows of the sidecar on n{node.id}")
     return stream

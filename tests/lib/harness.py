@@ -239,6 +239,19 @@ class Node:
 
     # ---- Configuration ----
 
+    def risks_of(self, options):
+        """The settings that open the ports of these options without TLS and users. 0.9.0 lacks node.open."""
+        def has(*names):
+            return any(name in options for name in names)
+
+        accepted = {}
+        if options.get("api.listen") and not has("api.open", "api.allow", "api.users", "api.client_ca"):
+            accepted["api.open"] = "yes"
+        is_local = str(options["node.listen"]).startswith(("127.", "[::1]", "localhost:"))
+        if not is_local and self.build == BUILD and options["cluster.name"] and not has("node.open"):
+            accepted["node.open"] = "yes"
+        return accepted
+
     def write_conf(self):
         options = {"node.id": self.id, "node.name": f"n{self.id}", "node.data_dir": self.data,
                    "node.listen": self.address, "cluster.name": "test",
@@ -248,6 +261,8 @@ class Node:
                    "raft.heartbeat_interval": f"{int(200 * ELECTION_TIMEOUT_S)}ms",
                    **({"api.listen": self.api} if self.cluster.api else {}),
                    **self.cluster.options, **self.options}
+        if self.cluster.accepts_risks:
+            options = {**options, **self.risks_of(options)}
         sections = {}
         for name, value in options.items():
             section, key = name.split(".")
@@ -563,6 +578,7 @@ class Cluster:
         self.address = free_address()
         self.options = options or {}
         self.api = api
+        self.accepts_risks = True  # see Node.risks_of()
         self.complaints = []
         self.has_led = False  # a leader was seen: its log has to name it, too
         self.ports = set()

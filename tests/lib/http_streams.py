@@ -19,7 +19,7 @@ PRINT_S = 0.05
 class Stream:
     def __init__(self, address):
         self.sock = socket.create_connection(address, timeout=10)
-        self.sock.sendall(b"GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n")
+        self.sock.sendall(b"GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n")
         self.sock.setblocking(False)
         self.pending = b""
         self.etag = None

@@ -15,6 +15,11 @@ def await_health(host: Host) -> None:
     wait_until(lambda: host.run("raftctl", "health", check=False).startswith("healthy: "), 60, "the cluster is healthy")
 
 
+def open_without_tls(host: Host) -> None:
+    """The line of docs/cluster.md that lets other hosts reach a new node."""
+    host.shell(re.findall(r"^web2# (sed .*open = yes.*)$", (ROOT / "docs/cluster.md").read_text(), re.M)[0])
+
+
 def web3_dies(hosts: Hosts) -> None:
     await_health(hosts[0])
     hosts[2].run("systemctl", "stop", "raftd")
@@ -83,11 +88,13 @@ def readme_transcript(hosts: Hosts) -> str:
     of web1."""
     web1, web2, web3, web4 = hosts
     install_anew([web3])
+    open_without_tls(web3)
     web3.run("systemctl", "start", "raftd")
     web1.ctl("replace-server", "web4", web3.address)
     install_anew([web4])
+    open_without_tls(web4)
     web4.shell("ip address flush dev host0; ip address add 10.0.0.4/24 dev host0")
-    web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
+    web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379\nallow = root"))
     web4.shell("systemctl enable --now raftd-api.socket; systemctl start raftd")
     for host in (web1, web2):
         host.shell("systemd-run -q -u announcer -p Restart=always -p StandardOutput=null "

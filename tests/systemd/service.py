@@ -146,7 +146,7 @@ def no_restart(hosts: Hosts) -> str:
     """No restart after a bad command line (64), a bad configuration (78) or damaged data (79), also with the socket."""
     host = hosts[2]
     without_api = host.conf().read_text()
-    host.conf().write_text(without_api.replace("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"))
+    host.conf().write_text(without_api.replace("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379\nallow = root"))
     host.shell("systemctl stop raftd; systemctl enable --now raftd-api.socket")
     host.run("systemctl", "reset-failed", "raftd")
     drop_in = "raftd.service.d/bad.conf"

@@ -108,6 +108,9 @@
     X(ADDRESS_MISSING, "address_missing", MEMBER, CRITICAL, 5, PROBLEM_IN_LINE, \
       "A host no longer has the address that the other members dial.", \
       "Give NAME its address back. Or correct advertise and listen in [node], and restart raftd there. Then give the host a fixed address.") \
+    X(PEER_PORT_OPEN, "peer_port_open", MEMBER, WARNING, 0, 0, \
+      "Other hosts reach the members' port without mandatory TLS, and raftd.conf does not say that this is intended.", \
+      "Switch TLS on: see tls.md. Or, if a firewall protects the port, write open = yes in [node] and the same name in [cluster] on all members, and restart raftd on NAME.") \
     \
     X(DISK_STALLED, "disk_stalled", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
       "A write to a member's disk is overdue, so that member cannot store writes.", \

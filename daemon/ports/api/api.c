@@ -231,6 +231,8 @@ static int open_server(struct api *a, struct event_base *base, const struct api_
         /* a LavinMQ that stops sends its revocation once, on an idle connection */
         .idle_ms = UINT32_MAX,
         .tls = port->tls,
+        .host_names = port->host_names,
+        .screen = port->screen,
         .user = a,
         .http2 = &grpc_handler,
         .http2_user = a->grpc,
@@ -299,6 +301,11 @@ void api_close(struct api *a)
     users_free(a->shared.users);
     grpc_close(a->grpc);
     mem_free(a);
+}
+
+void api_take_client(struct api *a, int fd, bool is_allowed)
+{
+    http_server_take(a->shared.server, fd, is_allowed);
 }
 
 void api_set_tls(struct api *a, struct tls_context *tls)

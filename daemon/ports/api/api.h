@@ -22,11 +22,13 @@ struct api_probes { /* what the daemon answers to /readyz and /metrics, as on th
 };
 
 struct api_config {
-    struct http_listen listen; /* without addresses and sockets, the port is off */
-    struct tls_context *tls;   /* NULL: plain HTTP. Counted */
-    struct users *users;       /* NULL: no credentials are needed. Taken, also after an error */
-    struct owners *owners;     /* borrowed */
-    bool is_open;              /* other hosts may connect */
+    struct http_listen listen;    /* without addresses and sockets, the port is off */
+    struct tls_context *tls;      /* NULL: plain HTTP. Counted */
+    struct users *users;          /* NULL: no credentials are needed. Taken, also after an error */
+    struct owners *owners;        /* borrowed */
+    bool is_open;                 /* other hosts may connect */
+    const struct buf *host_names; /* as in http_server_config */
+    struct http_screen screen;    /* it calls api_take_client() */
     uint32_t streams_max;
     uint64_t descriptors;   /* that the process may have */
     struct cursor document; /* the answer to /v1/openapi.json; borrowed */
@@ -37,6 +39,7 @@ struct api_config {
 int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
              struct api **out);
 void api_close(struct api *a); /* NULL is allowed */
+void api_take_client(struct api *a, int fd, bool is_allowed);
 void api_set_tls(struct api *a, struct tls_context *tls);
 /* Takes the list, and cuts the calls of users whose line has changed. False: it is the same. */
 bool api_set_users(struct api *a, struct users *users);

@@ -34,13 +34,18 @@ static void refuse(struct exchange *x, const struct sink *sink, enum etcd_failur
 static bool identify(struct exchange *x, const struct sink *sink, const struct user **out)
 {
     const struct uuid cluster = calls_cluster(x->shared->calls);
-    bool is_public = !x->shared->users || (x->method && x->method->flags & ETCD_PUBLIC);
+    enum etcd_failure failure = ETCD_OK;
 
     *out = NULL;
-    enum etcd_failure failure =
-        is_public ? ETCD_OK
-                  : users_identify(x->shared->users, http_header(x->request, "Authorization"),
-                                   &cluster, out);
+    if (x->method && x->method->flags & ETCD_PUBLIC) {
+        return true;
+    }
+    if (http_is_denied(http_conn_of(x->request))) {
+        failure = ETCD_NOT_ALLOWED;
+    } else if (x->shared->users) {
+        failure = users_identify(x->shared->users, http_header(x->request, "Authorization"),
+                                 &cluster, out);
+    }
     if (failure == ETCD_WRONG_SECRET || failure == ETCD_BAD_TOKEN) {
         http_log_wrong_secret(
             http_conn_of(x->request),

@@ -217,7 +217,13 @@ static const struct user *identify(struct rpc *r)
     const struct users *users = *r->session->grpc->config.users;
     const struct user *user = NULL;
 
-    if (!users || r->method->flags & ETCD_PUBLIC) {
+    if (r->method->flags & ETCD_PUBLIC) {
+        return NULL;
+    }
+    if (http_is_denied(r->session->conn)) {
+        refuse(r, ETCD_NOT_ALLOWED, NULL);
+    }
+    if (!users || r->has_status) {
         return NULL;
     }
     const char *token = r->token ? (const char *)nghttp2_rcbuf_get_buf(r->token).base : NULL;

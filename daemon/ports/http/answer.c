@@ -28,6 +28,7 @@ static const struct {
     {412, "Precondition Failed"},
     {413, "Content Too Large"},
     {417, "Expectation Failed"},
+    {421, "Misdirected Request"},
     {429, "Too Many Requests"},
     {500, "Internal Server Error"},
     {501, "Not Implemented"},

@@ -192,6 +192,11 @@ int http_socket(const struct http_conn *c)
     return c->fd;
 }
 
+bool http_is_denied(const struct http_conn *c)
+{
+    return c->is_denied;
+}
+
 void *http_connection_memory(struct http_conn *c, size_t size)
 {
     if (!c->memory) {

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "ports/http/host_names.h"
 #include "ports/http/internal.h"
 
 #define HTTP2_PREFACE "PRI * HTTP/2.0\r\n" /* its first line */
@@ -23,6 +24,9 @@ static const struct http_refusal refusals[] = {
     [HTTP_UNKNOWN_METHOD] = {501, -RD_EINVALID, "raftd does not know this method"},
     [HTTP_UNKNOWN_EXPECT] = {417, -RD_EINVALID, "raftd knows only Expect: 100-continue"},
     [HTTP_NO_BODY] = {413, -RD_ETOO_LARGE, "this port is read-only: send no body"},
+    [HTTP_FOREIGN_HOST] = {421, -RD_EINVALID,
+                           "the header Host has a name that this host does not have: use "
+                           "localhost or an IP address, or let the proxy send Host: localhost"},
     [HTTP_LONG_HEAD] =
         {400, -RD_EINVALID,
          "the path and the headers are above the limit of 8 KiB, or 15 KiB on the [api] port"},
@@ -212,6 +216,9 @@ void intake_read(struct http_conn *c, struct cursor *in)
     enum http_problem problem = read_message(c, in);
     if (problem) {
         give_up(c, problem);
+    } else if (m->part == PART_DONE && c->checks_host &&
+               !host_names_accept(c->http->config.host_names, message_header(m, "Host"))) {
+        give_up(c, HTTP_FOREIGN_HOST);
     } else if (m->part == PART_DONE) {
         hand_over(c);
     } else if (m->expects_continue) {

@@ -59,6 +59,8 @@ struct http_conn {
     mono_ms behind_since; /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
     char begin[16];       /* the first bytes of the present request */
     bool is_ready, is_timed, is_reading, is_writing, is_guest;
+    bool checks_host;  /* against config.host_names */
+    bool is_denied;    /* http_server_take() */
     bool is_full;      /* its socket takes nothing now */
     bool is_used;      /* it has sent a request, so its protocol is chosen */
     bool has_ended;    /* the client sends no more */
@@ -146,7 +148,7 @@ void intake_read(struct http_conn *c, struct cursor *in);
 void intake_refuse(struct http_conn *c, enum http_problem problem);
 
 /* traffic.c */
-void traffic_open(struct http_server *h, int fd, bool is_tcp); /* takes the descriptor */
+struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp); /* takes `fd` */
 
 /* request.c */
 struct http_request *request_new(struct http_conn *c);

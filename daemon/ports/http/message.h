@@ -13,6 +13,7 @@ enum http_problem {
     HTTP_UNKNOWN_METHOD,
     HTTP_UNKNOWN_EXPECT,
     HTTP_NO_BODY,
+    HTTP_FOREIGN_HOST,
     HTTP_LONG_HEAD, /* from here on, a limit was reached */
     HTTP_TOO_GREEDY,
     HTTP_TOO_LARGE,

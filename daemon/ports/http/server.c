@@ -25,8 +25,19 @@ _Static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
 
 static bool accepted(void *http, int fd, const struct sockaddr *from)
 {
-    traffic_open(http, fd, from->sa_family != AF_UNIX);
+    struct http_server *h = http;
+
+    if (from->sa_family != AF_UNIX && h->config.screen.client) {
+        h->config.screen.client(h->config.screen.arg, fd);
+    } else {
+        (void)traffic_open(h, fd, from->sa_family != AF_UNIX);
+    }
     return true;
+}
+
+void http_server_take(struct http_server *h, int fd, bool is_allowed)
+{
+    traffic_open(h, fd, true)->is_denied = !is_allowed;
 }
 
 static int take_socket(struct http_server *h, const char *address, int fd)
@@ -189,6 +200,9 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
     if (code) {
         http_server_close(h);
         return code;
+    }
+    if (config->tls || !http_server_is_local(h)) {
+        h->config.host_names = NULL;
     }
     listener_start(h->listener);
     *out = h;

@@ -70,12 +70,22 @@ struct http_refusal { /* of a request that the server's user has not seen, or ca
     const char *why;
 };
 
+struct http_screen {
+    /* Gets each new TCP connection, and passes it to http_server_take(), now or later. NULL: each
+     * client is allowed. */
+    void (*client)(void *arg, int fd);
+    void *arg;
+};
+
 struct http_server_config {
     struct http_listen listen;
     uint32_t connections_max, guests_max;
     uint32_t body_max;
     uint32_t idle_ms;        /* from an answer to the next request */
     struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
+    /* The names that plain HTTP on loopback accepts (host_names.h); NULL: all. Borrowed. */
+    const struct buf *host_names;
+    struct http_screen screen;
     void *user;
     /* These two run within libevent's callbacks or a turn, so they only queue. on_request() returns the
      * request's owner, which on_gone() gets when the connection ends. */
@@ -95,6 +105,7 @@ void http_server_close(struct http_server *h); /* NULL is allowed. No request ma
 /* New HTTPS connections use these certificates, and those whose client they do not accept are
  * closed. Does nothing without HTTPS. */
 void http_server_set_tls(struct http_server *h, struct tls_context *tls);
+void http_server_take(struct http_server *h, int fd, bool is_allowed); /* see http_is_denied() */
 void http_server_set_limit(struct http_server *h, uint32_t connections_max);
 bool http_server_is_local(const struct http_server *h); /* only this host can connect */
 /* Stops accepting, and closes each connection as soon as it has no request. */
@@ -168,7 +179,8 @@ bool http_is_from_browser(const struct http_request *r, bool by_name);
 
 struct http_conn *http_conn_of(const struct http_request *r); /* NULL: the client is gone */
 int http_socket(const struct http_conn *c);                   /* to the client */
-bool http_admits(struct http_conn *c, bool in_any_case);      /* false: it stays a guest */
+bool http_is_denied(const struct http_conn *c);          /* it may ask only for public things */
+bool http_admits(struct http_conn *c, bool in_any_case); /* false: it stays a guest */
 /* The same memory for all requests of a connection, zeroed at first. `size` does not change. */
 void *http_connection_memory(struct http_conn *c, size_t size);
 /* Logs a wrong secret or token, once a minute for each user. `c` may be NULL. `user` is NULL if no

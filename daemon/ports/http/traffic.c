@@ -265,7 +265,7 @@ static void tunnel_changed(void *conn)
     http_conn_wake(conn);
 }
 
-void traffic_open(struct http_server *h, int fd, bool is_tcp)
+struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
 {
     struct http_conn *c = mem_alloc(sizeof *c);
 
@@ -288,6 +288,8 @@ void traffic_open(struct http_server *h, int fd, bool is_tcp)
     c->is_guest = h->config.guests_max && h->admitted >= h->config.connections_max;
     h->admitted += !c->is_guest;
     h->was_full |= c->is_guest;
+    c->checks_host = is_tcp && h->config.host_names;
     http_conn_time(c, true);
     http_conn_place(c, true);
+    return c;
 }

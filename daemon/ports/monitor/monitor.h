@@ -69,9 +69,10 @@ struct monitor_config {
     uint32_t listen_count;
     const char *listen[HTTP_LISTEN_MAX]; /* "host:port" or "unix:/path" */
     uint32_t watchers_max;
-    uint32_t beat_ms;        /* between two heartbeats on a stream */
-    struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
-    struct cursor document;  /* the answer to /v1/openapi.json; borrowed */
+    uint32_t beat_ms;             /* between two heartbeats on a stream */
+    struct tls_context *tls;      /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
+    const struct buf *host_names; /* as in http_server_config */
+    struct cursor document;       /* the answer to /v1/openapi.json; borrowed */
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. With a listen_count of 0 it does not

@@ -102,31 +102,49 @@ static void put_address(const union address *a, uint16_t *port, uint32_t host[4]
 }
 
 /* The kernel itself looks for IPv4 if both addresses are mapped. */
-static uint64_t find(const union address *from, const union address *to, struct tcp_end *out)
+static bool find(const union address *from, const union address *to, struct tcp_end *end,
+                 struct answer *out)
 {
-    struct answer answer;
-
-    *out = (struct tcp_end){.family = (uint8_t)from->any.sa_family,
+    *end = (struct tcp_end){.family = (uint8_t)from->any.sa_family,
                             .id.idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}};
-    out->id.idiag_if = from->any.sa_family == AF_INET6 ? from->v6.sin6_scope_id : 0;
-    put_address(from, &out->id.idiag_sport, out->id.idiag_src);
-    put_address(to, &out->id.idiag_dport, out->id.idiag_dst);
-    if (ask(out, &answer)) {
-        return 0;
+    end->id.idiag_if = from->any.sa_family == AF_INET6 ? from->v6.sin6_scope_id : 0;
+    put_address(from, &end->id.idiag_sport, end->id.idiag_src);
+    put_address(to, &end->id.idiag_dport, end->id.idiag_dst);
+    if (ask(end, out)) {
+        return false;
     }
-    memcpy(out->id.idiag_cookie, answer.socket.id.idiag_cookie, sizeof out->id.idiag_cookie);
-    return group_in(&answer);
+    memcpy(end->id.idiag_cookie, out->socket.id.idiag_cookie, sizeof end->id.idiag_cookie);
+    return true;
 }
 
-uint64_t tcp_find_client(int fd, struct tcp_end *out)
+/* After a reset, the ports may belong to another client. Then the second getpeername() fails. */
+static bool find_client(int fd, struct tcp_end *end, struct answer *out)
 {
     union address here = {.v6 = {0}}, there = {.v6 = {0}};
     socklen_t here_size = sizeof here, there_size = sizeof there;
 
-    if (getsockname(fd, &here.any, &here_size) || getpeername(fd, &there.any, &there_size)) {
-        return 0;
+    return !getsockname(fd, &here.any, &here_size) && !getpeername(fd, &there.any, &there_size) &&
+           find(&there, &here, end, out) && !getpeername(fd, &there.any, &there_size);
+}
+
+uint64_t tcp_find_client(int fd, struct tcp_end *out)
+{
+    struct answer answer;
+
+    return find_client(fd, out, &answer) ? group_in(&answer) : 0;
+}
+
+/* The kernel reports the uid 0 for a socket that was closed. */
+bool tcp_find_client_user(int fd, uid_t *out)
+{
+    struct tcp_end end;
+    struct answer answer;
+
+    if (!find_client(fd, &end, &answer) || answer.socket.idiag_inode == 0) {
+        return false;
     }
-    return find(&there, &here, out);
+    *out = answer.socket.idiag_uid;
+    return true;
 }
 
 /* A closed socket stays for a while, without an inode. ESTALE: another one has its ports. */
@@ -145,13 +163,15 @@ bool tcp_reports_groups(void)
     const union address none = {.v4 = {.sin_family = AF_INET}};
     socklen_t size = sizeof here.v4;
     struct tcp_end end;
+    struct answer answer;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     if (fd < 0) {
         return false;
     }
     bool reports = bind(fd, &here.any, size) == 0 && listen(fd, 0) == 0 &&
-                   getsockname(fd, &here.any, &size) == 0 && find(&here, &none, &end) != 0;
+                   getsockname(fd, &here.any, &size) == 0 && find(&here, &none, &end, &answer) &&
+                   group_in(&answer) != 0;
     (void)close(fd);
     return reports;
 }

@@ -6,6 +6,7 @@
 #include <linux/inet_diag.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct tcp_end {
     uint8_t family;
@@ -15,6 +16,8 @@ struct tcp_end {
 /* Returns the id of the control group in which the other end of `fd` was made. 0: it is unknown, or
  * the client is on another host or in another network namespace. */
 uint64_t tcp_find_client(int fd, struct tcp_end *out);
+/* Finds the user that has made the other end. False: it is unknown, or that end is closed. */
+bool tcp_find_client_user(int fd, uid_t *out);
 bool tcp_is_closed(const struct tcp_end *end); /* no process has it any more. False if unknown */
 bool tcp_reports_groups(void);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/call.h"
+#include "core/node/types.h"
 #include "raftctl/cluster/endpoint.h"
 
 /* The first label of the host's name. For an address without a usable name it is "NAME". */
@@ -57,7 +58,7 @@ int invite_line_advise(struct ctl *ctl, const struct admin_request *req, struct 
     struct host_port a;
 
     if (units_parse_host_port(req->address, &a) ||
-        !(e->facts.lacks_tls || (e->code == -RD_EUNREACHABLE && has_tls(ctl)))) {
+        !(e->facts.lacks_tls || e->code == -RD_EUNREACHABLE)) {
         return e->code;
     }
     put_line(req, &a, &line);
@@ -66,9 +67,14 @@ int invite_line_advise(struct ctl *ctl, const struct admin_request *req, struct 
                        "%s speaks no TLS, and this cluster needs it. Give that host a certificate, "
                        "and add it, with: %s",
                        req->address, buf_str(&line));
-    } else {
+    } else if (has_tls(ctl)) {
         (void)ctl_fail(e, e->code, "%s. If that host has no certificate yet, add it with: %s",
                        e->message, buf_str(&line));
+    } else {
+        (void)ctl_fail(
+            e, e->code,
+            "%s. A new node accepts other hosts only if its raftd.conf has " PEER_OPEN_SETTINGS,
+            e->message);
     }
     buf_done(&line);
     return e->code;

@@ -1,11 +1,13 @@
 #include "raftctl/cluster/commands.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/log.h"
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/error.h"
+#include "client/node_config.h"
 #include "client/output.h"
 #include "client/terminal.h"
 #include "client/wait.h"
@@ -60,6 +62,33 @@ void render_reload(const struct result *r, struct buf *out)
                  json_array_size(waiting) ? "nothing of it can change while raftd runs"
                                           : "nothing has changed");
     }
+}
+
+struct pending_keys {
+    const json_t *names; /* as SECTION.KEY */
+    bool restricts_access;
+};
+
+static void find_access_key(void *pending_keys, const struct config_option_info *info)
+{
+    struct pending_keys *pending = pending_keys;
+    char name[sizeof info->variable];
+
+    (void)snprintf(name, sizeof name, "%s.%s", info->section, info->key);
+    ANSWER_FOREACH (each, pending->names) {
+        pending->restricts_access |= info->restricts_access && json_is_string(each) &&
+                                     strcmp(json_string_value(each), name) == 0;
+    }
+}
+
+/* `systemctl reload` shows only the exit status, so a port would stay open unnoticed. */
+int judge_reload(const json_t *answer, struct ctl_error *e)
+{
+    struct pending_keys pending = {json_object_get(answer, "needs_restart"), false};
+
+    (void)e;
+    config_each_option(find_access_key, &pending);
+    return pending.restricts_access;
 }
 
 /* Returns true if raftd has not received this member's hello yet, which has its settings. */

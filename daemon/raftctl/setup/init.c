@@ -239,14 +239,14 @@ static int check_hosts(struct init *i, struct ctl_error *e)
     return code;
 }
 
-static int check_callers(struct ctl *ctl, const struct init *i, struct ctl_error *e)
+/* A raftd that is not set up listens only on loopback, so it has heard no caller. */
+static int check_callers(struct ctl *ctl, const struct init *i, bool has_stopped_raftd,
+                         struct ctl_error *e)
 {
-    if (i->inv->set[OPT_FORCE]) {
-        return 0;
-    }
-    return i->site->data.is_running ? callers_ask(ctl, e)
-                                    : callers_listen(ctl, &i->site->plan.config.listen,
-                                                     i->site->plan.config.advertise, e);
+    const struct config *c = &i->site->plan.config;
+    const int code = i->inv->set[OPT_FORCE] ? 0 : callers_listen(ctl, &c->listen, c->advertise, e);
+
+    return code && has_stopped_raftd ? ctl_fail(e, code, "%s" SITE_STOPPED, e->message) : code;
 }
 
 /* Warns of a name that `invite` would not take. It is no error, because it may be the host's. */
@@ -266,14 +266,15 @@ static void warn_of_name(const struct init *i)
 
 static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
+    const bool was_running = i->site->data.is_running;
     int code = check_address(i, e);
 
     code = code ? code : site_check_data(i->site, e);
     code = code ? code : check_identity(i->site, e);
     code = code ? code : site_plan(i->site, &i->node, e);
     code = code ? code : issue(i, e);
-    code = code ? code : check_callers(ctl, i, e);
     code = code ? code : site_stop_idle(ctl, i->site, e);
+    code = code ? code : check_callers(ctl, i, was_running, e);
     code = code ? code : write_all(i, e);
     if (code == 0) {
         warn_of_name(i);

@@ -521,8 +521,7 @@ int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e)
     code = code ? code : node_data_look(ctl, s->data_dir, &s->data, e);
     code = code ? code : check_data(s, false, e);
     if (code && was_running && !s->data.is_running) {
-        return ctl_fail(e, code, "%s. raftd is stopped now: systemctl start raftd starts it again",
-                        e->message);
+        return ctl_fail(e, code, "%s" SITE_STOPPED, e->message);
     }
     return code;
 }

@@ -70,6 +70,7 @@ bool site_has_bytes(const char *path, const struct buf *bytes); /* false if it c
 /* Refuses a data directory that raftd uses, or that has data of a cluster. The service may run
  * if it is in no cluster. */
 int site_check_data(const struct site *s, struct ctl_error *e);
+#define SITE_STOPPED ". raftd is stopped now: systemctl start raftd starts it again"
 /* Stops such a service, and keeps its socket from starting it until site_close(). Call it after all
  * checks, just before site_begin(). */
 int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e);

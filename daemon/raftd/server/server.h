@@ -14,6 +14,7 @@
 #include "core/node/locks/lock_news.h"
 #include "core/node/node.h"
 #include "core/survey/survey.h"
+#include "net/log_limit.h"
 #include "net/net.h"
 #include "ports/admin/admin.h"
 #include "ports/api/api.h"
@@ -165,7 +166,9 @@ struct server {
     struct dns *dns;
     struct shared_read shared_read;
     struct api *api;
-    bool api_is_of_systemd; /* its sockets */
+    struct api_allow *allow; /* NULL: the accounts of its clients do not matter */
+    struct buf host_names;   /* that both HTTP ports accept on loopback */
+    bool api_is_of_systemd;  /* its sockets */
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
     mono_ms certs_tell_at;     /* when to judge them next for the hello */
@@ -209,6 +212,7 @@ struct server {
     mono_ms batch_since;
     bool stalled;
     struct stall stall;
+    struct log_limit peer_port_log;
     char bound[256];       /* the address on which it listens, in numbers */
     bool only_local;       /* this is a loopback address, and other hosts have to reach it */
     bool log_full;         /* the warning was logged */
@@ -261,6 +265,17 @@ void server_address_advise(const struct config *config, const char *path, struct
 /* Sets `only_local`, logs that warning, and tells the node the URL of the [api] port. At the start and when the membership changes. */
 void server_address_review(struct server *s);
 void server_address_turn(struct server *s); /* finds out whether the host has lost its address */
+
+/* peer_port.c: whether other hosts may reach the port of the members. If they could without the
+ * operator's choice, this appends a warning for a node with data, and else an error: -RD_ECONFIG. */
+int server_peer_port_check(const struct config *c, const char *path, bool has_data,
+                           struct buf *out);
+bool server_peer_port_is_closed(const struct config *c); /* as on a host that is not set up yet */
+/* The address to listen on. 0, or -RD_ECONFIG after one log line. */
+int server_peer_port_choose(const struct server *s, struct host_port *out);
+bool server_peer_port_admits(void *server, int fd); /* for struct net_ops */
+void server_peer_port_review(
+    struct server *s); /* sets the problem; at the start, and after a reload */
 
 /* groups.c: [api] lease_cgroup. Appends a warning for each group that has no effect. */
 void server_groups_advise(const struct config *config, const char *path, struct buf *out);

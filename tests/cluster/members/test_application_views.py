@@ -48,7 +48,7 @@ def _announce(stack):
         query = f"application&name={name}" if name else "application"
         stream = stack.enter_context(socket.socket(socket.AF_UNIX))
         stream.connect(str(node.http_sock))
-        stream.sendall(f"GET /v1/watch?{query} HTTP/1.1\r\nHost: here\r\n\r\n".encode())
+        stream.sendall(f"GET /v1/watch?{query} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
         wait_until(lambda: copies(node) > before, 20, "the leader knows of it")
         return stream
     return announce

@@ -137,7 +137,7 @@ def test_it_follows_a_sidecar(trio, stack):
 def test_only_a_local_sidecar_announces_itself(make_cluster, listen):
     def status_from(address):
         with socket.create_connection((address, 7480), timeout=10, source_address=(address, 0)) as stream:
-            stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: here\r\n\r\n")
+            stream.sendall(b"GET /v1/watch?application HTTP/1.1\r\nHost: localhost\r\n\r\n")
             with http.client.HTTPResponse(stream) as answer:
                 answer.begin()
                 assert answer.status == 200 or json.load(answer)["error"]["code"] == "permission_denied"

@@ -428,7 +428,7 @@ def admin_request(envelope):
 PORTS = {  # how to connect, the source of the log lines, a request that is answered
     "peer": (connect, "net", hello(777)),
     "admin": (admin_connect, "admin", admin_request(b"\x08\x01\x12\x06leader")),
-    "http": (Node.connect_http, "http", b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"),
+    "http": (Node.connect_http, "http", b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"),
 }
 
 

@@ -19,7 +19,7 @@ GARBAGE = {  # test_bounds.py has lengths and random bytes
     "header_beyond_frame": frame_head(12, 4096) + bytes(8),
     "no_protobuf": raw_frame(b"\xff" * 8),
     "empty_envelope": raw_frame(b""),
-    "http": b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+    "http": b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
     "tls": bytes.fromhex("1603010200010001fc0303") + bytes(512),
 }
 

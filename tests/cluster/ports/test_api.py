@@ -184,7 +184,7 @@ def test_forms_of_bodies(api_node):
     assert client.receive().status == 200 and stored(client, "k")["version"] == "2"
     for header in (b"", b"Connection: keep-alive\r\n"):  # curl -X POST sends no length
         with dial(api_node) as s:
-            s.sendall(b"POST /v3/lease/leases HTTP/1.1\r\nHost: x\r\n" + header + b"\r\n")
+            s.sendall(b"POST /v3/lease/leases HTTP/1.1\r\nHost: localhost\r\n" + header + b"\r\n")
             assert s.recv(12) == b"HTTP/1.1 200"
 
 

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.usefixtures("many_descriptors")
 TOO_LARGE, TOO_MANY = (400, "request is too large"), (429, "too many requests")
 ALL = named("k", range_end=b64("l"))
 LARGEST = b64(bytes(MIB))
-PUT = b"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\n"
+PUT = b"POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\n"
 
 
 def txn(kind, operations):

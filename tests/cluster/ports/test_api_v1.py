@@ -163,13 +163,13 @@ def test_a_write_refuses_what_it_would_ignore(api_node):
     assert status("PUT /v1/keys/k", "If-Match: " + ", ".join(f'"{n}"' for n in range(1, 10))) == 400
     for coding in ("gzip, chunked", "identity"):
         assert status("PUT /v1/keys/k", f"Transfer-Encoding: {coding}", "1\r\nv\r\n0\r\n\r\n") == 400, coding
-    assert status("PUT /v1/keys/k#1?if_revision=0", "Host: x") == 400
-    assert {status("DELETE /v1/keys/k", "Host: x", body) for body in (
+    assert status("PUT /v1/keys/k#1?if_revision=0", "Host: localhost") == 400
+    assert {status("DELETE /v1/keys/k", "Host: localhost", body) for body in (
         "if_revision=9", '{"if_revision":9}', "a=b&lock=m&c", '{"a": 1, "fence" : 9}', '; name="if_revision"')} == {400}
     for body in ("a=b", '{"reason":"lock"}', "unlock=1&lock_id=2&lease=3", "a=lock"):
-        assert status("DELETE /v1/keys/none", "Host: x", body) == 200, body
+        assert status("DELETE /v1/keys/none", "Host: localhost", body) == 200, body
     assert ok(client, "GET keys") == before and len(ok(client, "GET leases")["leases"]) == 1
-    assert status("DELETE /v1/keys/k", "Host: x", "{}") == 200
+    assert status("DELETE /v1/keys/k", "Host: localhost", "{}") == 200
 
 
 def test_limits(make_cluster):

@@ -19,7 +19,7 @@ from peer import send
 from raw_sockets import read_all, reset, status_of
 from views import metrics
 
-GET = b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
+GET = b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
 REQUEST_S = 10  # a request has to be complete within this time
 LINES_MAX = 128
 WATCHERS = 1000
@@ -142,7 +142,7 @@ def test_headers_that_are_too_large(leader):
 
 @pytest.mark.smoke
 def test_bodies_and_methods(leader):
-    post = b"POST /livez HTTP/1.1\r\nHost: x\r\n"
+    post = b"POST /livez HTTP/1.1\r\nHost: localhost\r\n"
     for head, status in ((b"Content-Length: 4000000\r\n\r\n", 413),
                          (b"Content-Length: 99999999999999999999\r\n\r\n", 413),
                          (b"Content-Length: -1\r\n\r\n", 400),
@@ -298,7 +298,7 @@ def slow_reader(node):
     s = socket.socket()
     s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
     s.connect((host, int(port)))
-    s.sendall(b"GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n")
+    s.sendall(b"GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n")
     return s
 
 

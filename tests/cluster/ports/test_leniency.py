@@ -18,10 +18,10 @@ def test_a_clear_length_is_taken(api_node, head):
 def test_the_body_of_a_delete_may_repeat_its_query(api_node):
     request = "DELETE /v1/keys/none?if_revision=0"
     for body in ("if_revision=0", "a=b&if_revision=%30&c", '{"if_revision": 0}', '{"if_revision":"0","lock":null}'):
-        assert status_of(api_node, request, "Host: x", body) == 200, body
+        assert status_of(api_node, request, "Host: localhost", body) == 200, body
     for body in ("if_revision=07", "if_revision=0&if_revision=7", '{"if_revision":0.5}', '{"lock":"null"}',
                  "lock=null", '{"if_revision":0,"fence":0}'):
-        assert status_of(api_node, request, "Host: x", body) == 400, body
+        assert status_of(api_node, request, "Host: localhost", body) == 400, body
 
 
 def test_only_checks_refuse_the_name_of_a_lock(api_node):

@@ -17,8 +17,8 @@ pytestmark = pytest.mark.usefixtures("many_descriptors")
 KEY = "m/1"  # with lease 1, it holds the lock m
 VALUES = [bytes([byte]) * 1_000_000 for byte in (253, 254, 255)]
 REQUESTS = {
-    "changes": f"GET /v1/changes?key={KEY}&after=1 HTTP/1.1\r\nHost: x\r\n\r\n".encode(),
-    "lock-is-held": b"POST /v1/locks/m HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n",
+    "changes": f"GET /v1/changes?key={KEY}&after=1 HTTP/1.1\r\nHost: localhost\r\n\r\n".encode(),
+    "lock-is-held": b"POST /v1/locks/m HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",
     "watch": request("watch", {"create_request": named(KEY, start_revision=2)}),
     "observe": request("election/observe", {"name": b64("m")}),
 }

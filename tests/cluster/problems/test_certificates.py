@@ -36,7 +36,7 @@ def shown_at(address, context):
     """The certificate of an HTTPS port. A refusal of the client comes with the first answer."""
     host, port = address.split(":")
     with context.wrap_socket(socket.create_connection((host, int(port)), timeout=10)) as connection:
-        connection.sendall(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
+        connection.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")
         if not connection.recv(1):
             raise ConnectionError
         return ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True))

@@ -155,6 +155,6 @@ def api_user(hosts: Hosts) -> Client:
     def ask() -> None:
         for host in hosts:
             with contextlib.suppress(OSError), socket.create_connection((host.address, 2379), 0.2) as connection:
-                connection.sendall(b"GET /version HTTP/1.1\r\nHost: raftd\r\nConnection: close\r\n\r\n")
+                connection.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
                 connection.recv(65536)
     return ask

@@ -28,7 +28,7 @@ def open_api_port(host: Host) -> None:
     host.run("install", "-m", "0640", "-g", "raftd", "/dev/null", "/etc/raftd/users")
     write(host, {"/etc/raftd/users": "".join(f"{name} sha256:{digest} {prefix}\n" for name, prefix in USERS.items()),
                  "raftd-api.socket.d/own.conf": f"[Socket]\nListenStream={host.address}:2379\n"})
-    host.edit(("#listen = 127.0.0.1:2379", f"listen = {host.address}:2379"), ("#users = ", "users = "))
+    host.edit(("#listen = 127.0.0.1:2379", f"listen = {host.address}:2379\nhttps = no"), ("#users = ", "users = "))
 
 
 def as_new_node(host: Host) -> str:
@@ -42,6 +42,8 @@ def form_without_tls(hosts: Hosts) -> None:
     text = next(text for _, _, text in blocks if "raftctl bootstrap" in text)
     for number, command in re.findall(r"^web(\d)# (.*)$", text, re.M):
         hosts[int(number) - 1].shell(command)
+    for spare in hosts[3:]:
+        cluster_page.open_without_tls(spare)
 
 
 class Cluster:

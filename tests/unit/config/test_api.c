@@ -31,8 +31,24 @@ static void other_hosts_need_a_decision(void **state)
     assert_one_error(API "listen = [::]:1\n", "F:5: api.listen: through [::]:1,");
     assert_one_error(API "listen = 127.0.0.1.example:1\n", "F:5: api.listen: through 127.");
     assert_one_error(API "listen = h:1\nopen = perhaps\n", "F:6: api.open");
-    assert_url(API "listen = h:1\nusers = /u\n", "http://h:1");
+    assert_one_error(API "listen = h:1\nusers = /u\n", "F:6: api.users: through h:1, the secrets");
+    assert_one_error(API "listen = h:1\nusers = /u\nhttps = maybe\n", "F:7: api.https");
+    assert_url(API "listen = h:1\nusers = /u\nhttps = no\n", "http://h:1");
     assert_url(API "listen = h:1\nclient_ca = /a\n" HTTPS, "https://h:1");
+}
+
+static void local_users_need_a_decision(void **state)
+{
+    (void)state;
+    assert_one_error(API "listen = [::1]:1\n", "F:5: api.listen: through [::1]:1, every local");
+    assert_one_error(API "listen = [::1]:1\nallow =\n", "F:5: api.listen: through [::1]:1,");
+    assert_one_error(API "listen = [::1]:1\nlisten = h:1\nallow = a\nusers = /u\n",
+                     "F:7: api.allow is only for loopback, but api.listen has h:1");
+    assert_one_error(API "listen = [::1]:1\nallow = a\nopen = yes\n", "F:7: api.open is yes, but");
+    assert_one_error(API "listen = [::1]:1\nallow = a, a\n", "F:6: api.allow");
+    assert_url(API "listen = [::1]:1\nallow = ann, 1001\n", "http://[::1]:1");
+    assert_url(API "listen = [::1]:1\nallow = ann\nusers = /u\n", "http://[::1]:1");
+    assert_url(API "listen = [::1]:1\nusers = /u\n", "http://[::1]:1");
 }
 
 static void options_have_to_fit_together(void **state)
@@ -40,7 +56,7 @@ static void options_have_to_fit_together(void **state)
     (void)state;
     assert_one_error(API "client_ca = /a\n", "F:5: api.client_ca is set, but");
     assert_one_error(API "https = yes\n", "F:5: api.https is yes, but");
-    assert_one_error(API "listen = [::1]:1\n[http]\nlisten = [::1]:1\n",
+    assert_one_error(API "listen = [::1]:1\nallow = a\n[http]\nlisten = [::1]:1\n",
                      "F:5: api.listen: [::1]:1 is already used by [http] listen");
     assert_one_error(API "listen = unix:/s\n[admin]\nsocket = /s\n",
                      "F:5: api.listen: unix:/s is already used by [admin] socket");
@@ -62,7 +78,8 @@ static void the_default_url_has_the_widest_address(void **state)
     (void)state;
     assert_url(API, "");
     assert_url(API "listen = unix:/s\n", "unix:/s");
-    assert_url(API "listen = unix:/s\nlisten = [::1]:1\nlisten = 127.0.0.2:2\n", "http://[::1]:1");
+    assert_url(API "listen = unix:/s\nlisten = [::1]:1\nlisten = 127.0.0.2:2\nallow = a\n",
+               "http://[::1]:1");
     assert_url(API "open = yes\nlisten = 127.0.0.1:1\nlisten = [::]:2\nlisten = unix:/s\n",
                "http://h:2");
 }
@@ -71,6 +88,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_hosts_need_a_decision),
+        cmocka_unit_test(local_users_need_a_decision),
         cmocka_unit_test(options_have_to_fit_together),
         cmocka_unit_test(advertise_is_a_url),
         cmocka_unit_test(the_default_url_has_the_widest_address),

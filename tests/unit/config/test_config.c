@@ -222,7 +222,7 @@ static void dumps_explain_every_key(void **state)
         assert_true(strcspn(line, "\n") <= 80);
         assert_true(*line != ' ');
     }
-    assert_non_null(strstr(dump, "# IPv6.\n# Source: default\nlisten = 0.0.0.0:7400\n"));
+    assert_non_null(strstr(dump, "hosts.\n# Source: default\nlisten = 0.0.0.0:7400\n"));
     assert_non_null(strstr(dump, "\nuri =\n#"));
     assert_non_null(strstr(dump, "\nsite =\n\n[cluster]\n"));
     free(dump);

@@ -392,7 +392,7 @@ static void messages_are_printable(void **state)
     assert_refused("[node]\nid = 1\n\x1b[2Jx\n\xc2\x9b = 1\n",
                    "F:3: expected \"key = value\", found \"?[2Jx\"\n"
                    "F:4: unknown key \"??\" in [node]; the keys of [node] are id name data_dir "
-                   "listen advertise uri priority site\n");
+                   "listen open advertise uri priority site\n");
 }
 
 static void empty_files(void **state)

@@ -34,6 +34,7 @@ static void table_has_the_released_keys(void **state)
                                 "node.name=\n"
                                 "node.data_dir=/var/lib/raftd\n"
                                 "node.listen=0.0.0.0:7400\n"
+                                "node.open=no reloadable\n"
                                 "node.advertise=\n"
                                 "node.uri= reloadable\n"
                                 "node.priority=100 reloadable\n"
@@ -60,6 +61,7 @@ static void table_has_the_released_keys(void **state)
                                 "http.https=no\n"
                                 "http.show_locks=\n"
                                 "api.listen= repeatable\n"
+                                "api.allow=\n"
                                 "api.advertise=\n"
                                 "api.https=no\n"
                                 "api.client_ca=\n"
@@ -122,8 +124,9 @@ static void keys_are_suggested(void **state)
     assert_key_hint("cluster", "members", "; did you mean \"member\"?");
     assert_key_hint("log", "lvl", "; did you mean \"level\"?");
     assert_key_hint("node", "stall_timeout", "; it belongs in [storage]");
-    assert_key_hint("node", "zzz",
-                    "; the keys of [node] are id name data_dir listen advertise uri priority site");
+    assert_key_hint(
+        "node", "zzz",
+        "; the keys of [node] are id name data_dir listen open advertise uri priority site");
     assert_key_hint("log", "", "; the keys of [log] are level format");
 }
 
