@@ -71,6 +71,9 @@
     X(JOB_FAILED, "job_failed", JOB, WARNING, 0, 0, \
       "The last run of a job of raftctl once has failed.", \
       "Repair the job: its next success ends this warning. If the job was removed, run raftctl once NAME --forget.") \
+    X(JOB_WAITS, "job_waits", MEMBER, WARNING, 0, 0, \
+      "A job exited over a minute ago, but its background processes still run, so it keeps its lock or claim.", \
+      "On NAME, run pstree -ap with that pid to see the processes. End those that hang, and let the job end its helpers before it exits.") \
     \
     X(NOT_MEMBER, "not_member", MEMBER, WARNING, 10, PROBLEM_HEADLINE, \
       "This node is in no cluster: not yet, or no longer.", \

@@ -147,7 +147,7 @@ static void conn_free(struct admin_conn *c)
         }
         admin_call_close(call);
     }
-    if (c->application.is_present) {
+    if (c->application.is_present || c->application.is_exec) { /* an exec may wait for its name */
         a->ops.gone(a->ops.server, c->number, &c->application);
     }
     if (c->dirty) {
