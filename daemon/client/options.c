@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/password.h"
 #include "base/typed.h"
 #include "base/units.h"
 #include "client/command.h"
@@ -494,6 +495,8 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
     case OPTION_TEXT:
         if (!text[0] && id != OPT_VALUE) {
             MISTAKE(p, "--%s: the value is empty", o->name);
+        } else if (id == OPT_VALUE && password_is_in(text)) {
+            MISTAKE(p, "--value " PASSWORD_REFUSAL);
         }
         break;
     case OPTION_NUMBER:

@@ -38,8 +38,8 @@ enum {
     OPTION_RELOADABLE = 2, /* may change at run time: a plain value without pointers */
     OPTION_EMPTY_OK = 4,   /* "key =" is allowed: not set, none, or off */
     OPTION_FILE = 8,       /* the path of an existing file, or of one that raftd creates */
-    OPTION_SECRET = 16,    /* it may contain a password, so no message repeats it */
-    OPTION_ACCESS = 32,    /* it restricts who may use a port or socket */
+    OPTION_SECRET = 16, /* it is published, so a password is refused, and no message repeats it */
+    OPTION_ACCESS = 32, /* it restricts who may use a port or socket */
 };
 
 struct option {

@@ -10,6 +10,7 @@
 
 #include "base/err.h"
 #include "base/human.h"
+#include "base/password.h"
 #include "base/utf8.h"
 #include "config/options.h"
 
@@ -414,7 +415,9 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_MODE:
         return set_mode(value, c, why);
     case OPTION_TEXT:
-        return set_text(o, value, c, why);
+        return o->flags & OPTION_SECRET && password_is_in(value)
+                   ? buf_fail(why, -RD_EINVALID, PASSWORD_REFUSAL)
+                   : set_text(o, value, c, why);
     case OPTION_LISTEN:
         return parse_address(value, &c->listen, why);
     case OPTION_ADVERTISE:

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/minmax.h"
+#include "base/password.h"
 #include "ports/dns/internal.h"
 
 #define ZONE "raftd"
@@ -100,12 +101,16 @@ static void add_txt(struct answer *a, struct cursor text)
         cut(a);
         return;
     }
-    while (text.left) {
+    struct buf shown = BUF_INIT;
+
+    password_put_hidden(&shown, text);
+    for (text = cursor_over(shown.data, shown.size); text.left;) {
         size_t size = min_u64(text.left, STRING_MAX);
 
         buf_put_u8(&a->data, (uint8_t)size);
         buf_put(&a->data, cursor_bytes(&text, size), size);
     }
+    buf_done(&shown);
     add(a, ns_s_an, a->name, ns_t_txt);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/password.h"
 #include "core/native/lock.h"
 #include "core/node/locks/lock_words.h"
 #include "core/raft/membership.h"
@@ -79,7 +80,11 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
     jw_str(&j, "state", now.state);
     jw_bool(&j, "is_leader", now.is_here);
     if (now.holder.lease && now.holder.value_size <= VALUE_MAX) {
-        jw_bytes(&j, "value", now.holder.value, now.holder.value_size);
+        struct buf value = BUF_INIT;
+
+        password_put_hidden(&value, cursor_over(now.holder.value, now.holder.value_size));
+        jw_bytes(&j, "value", buf_str(&value), value.size);
+        buf_done(&value);
     } else {
         jw_null(&j, "value");
     }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/password.h"
 #include "core/native/lock.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/state/pauses.h"
@@ -110,15 +111,17 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
 {
     const uint64_t gap_max_ms = lock_verdict_gap_max(log, c, leaders);
     bool has_gap = gap_max_ms != LOCK_HISTORY_NO_GAP;
+    /* A history that 0.9.0 has stored may contain a password. */
+    const size_t value_size = password_offset(c->value, c->value_size);
     struct buf reason = BUF_INIT;
 
     open_change(j, log, c, leaders);
     if (c->fence) {
-        jw_strn(j, "value", c->value, c->value_size);
+        jw_strn(j, "value", c->value, value_size);
     } else {
         jw_null(j, "value");
     }
-    jw_flag(j, "value_cut", c->is_value_cut);
+    jw_flag(j, "value_cut", c->is_value_cut || value_size < c->value_size);
     jw_u64_or_null(j, "fence", c->fence != 0, c->fence);
     lock_changes_put_member(j, "previous", c->previous);
     lock_verdict_put_reason(c, node_member_name(node, c->previous), &reason);

@@ -29,7 +29,7 @@ DOUBTFUL = {
     "check = @/c.sh \u201ca b\u201d": "curly quote",
     "notify = if true; then @/c.sh; fi": "where the arguments belong",
     'value = "10.0.0.1:80': "is read with its quotes; put one pair of other quotes",
-    "value = pg://u:secret@h #main": "value: is read with its comment sign; put",
+    "value = pg://h/?token=secret #main": "value: is read with its comment sign; put",
     "prefer = web1, web2": "Name one member",
     "value = http://{{ host }}:80": "has a placeholder",
     "attach = @/c.sh move": "gets two such words",

@@ -9,7 +9,7 @@ import pytest
 from exec_jobs import Exec, run
 from harness import CALM, RAFTD, as_nobody, wait_until
 
-URI = "amqp://user:hunter2@10.0.0.1"
+URI = "amqp://10.0.0.1/?token=hunter2"
 JOURNALCTL = """#!/bin/sh
 echo "asked for: $*"
 case "$*" in

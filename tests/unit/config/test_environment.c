@@ -43,7 +43,7 @@ static void values_are_literal(void **state)
     assert_string_equal(again.node_name, c.node_name);
     free(dump);
 
-    VARIABLES("RAFTD_NODE_ID", "7", "RAFTD_NODE_URI", "'amqp://u:hunter2@h'");
+    VARIABLES("RAFTD_NODE_ID", "7", "RAFTD_NODE_URI", "'amqp://h/?token=hunter2'");
     assert_warns("", "RAFTD_NODE_URI: warning: node.uri: the quotes of the variable are part of "
                      "the value; remove them\n");
 }

@@ -188,7 +188,7 @@ static void keys_of_several_words(void **state)
 static void values_keep_their_meaning(void **state)
 {
     static const char *const values[] = {"http://h:1/a#part",
-                                         "amqp://u:p;w#d@h:1",
+                                         "amqp://h:1/p;w#d",
                                          "it's",
                                          "a \"b\" c",
                                          "a=b",
@@ -234,12 +234,12 @@ static void ambiguous_values_are_kept_with_a_warning(void **state)
 static void a_placeholder_gets_a_warning(void **state)
 {
     static const char *const rows[][2] = {
-        {"name = {{ host }}", "{{...}}"},       {"uri = amqp://${IP}:5672", "${...}"},
-        {"name = $(hostname)", "$(...)"},       {"name = $HOSTNAME", "$NAME"},
-        {"uri = amqp://$IP:5672", "$NAME"},     {"data_dir = /srv/<%= @name %>", "<%...%>"},
-        {"name = web-$HOSTNAME", "$NAME"},      {"uri = amqp://$ip:5672", "$NAME"},
-        {"name = `hostname`", "`...`"},         {"name = %H", "%H"},
-        {"uri = amqp://u:pa$SS@h/{a}%2f", NULL}};
+        {"name = {{ host }}", "{{...}}"},     {"uri = amqp://${IP}:5672", "${...}"},
+        {"name = $(hostname)", "$(...)"},     {"name = $HOSTNAME", "$NAME"},
+        {"uri = amqp://$IP:5672", "$NAME"},   {"data_dir = /srv/<%= @name %>", "<%...%>"},
+        {"name = web-$HOSTNAME", "$NAME"},    {"uri = amqp://$ip:5672", "$NAME"},
+        {"name = `hostname`", "`...`"},       {"name = %H", "%H"},
+        {"uri = amqp://h/pa$SS/{a}%2f", NULL}};
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -263,8 +263,8 @@ static void no_message_repeats_a_password(void **state)
 
     (void)state;
     assert_non_null(strstr(l.errors, "-o node.url: unknown key"));
-    assert_non_null(strstr(l.warnings, "F:3: warning: node.uri: is read with its quotes"));
-    assert_non_null(strstr(l.warnings, "-o node.uri: warning: node.uri: is read with its comment"));
+    assert_non_null(strstr(l.errors, "F:3: node.uri: contains a password"));
+    assert_non_null(strstr(l.errors, "-o node.uri: node.uri: contains a password"));
     assert_null(strstr(l.errors, "hunter2"));
     assert_null(strstr(l.warnings, "hunter2"));
     loaded_done(&l);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/minmax.h"
+#include "base/password.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/state/forgotten.h"
 #include "core/state/own.h"
@@ -189,10 +190,11 @@ struct event {
 /* The cut does not split a character of UTF-8. */
 size_t lock_history_cut(const struct state_kv *kv)
 {
+    const size_t public_size = password_offset(kv->value, kv->value_size);
     size_t size = LOCK_HISTORY_VALUE_MAX;
 
-    if (kv->value_size <= size) {
-        return kv->value_size;
+    if (public_size <= size) {
+        return public_size;
     }
     while (size > LOCK_HISTORY_VALUE_MAX - 3 && (kv->value[size] & 0xc0) == 0x80) {
         size--;

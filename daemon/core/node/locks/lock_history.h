@@ -128,6 +128,7 @@ struct lock_change lock_history_last(const struct lock_record *r, const struct s
 bool lock_history_restore(struct lock_history *h, const struct lock_record *record,
                           const void *name);
 
-size_t lock_history_cut(const struct state_kv *kv); /* the size of its value, as it is shown */
+/* Returns how many bytes of the value are shown to every local user. They end before a password. */
+size_t lock_history_cut(const struct state_kv *kv);
 
 #endif
