@@ -17,8 +17,20 @@
 #define RAFTD_RAFTD_STOP_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum { STOP_REPEAT_MS = 500 };
+
+/* Without shutdown_transfer_timeout, a stop has STOP_USUAL_MS for the hand-over and the open
+ * requests. The programs of services may first take up to STOP_PROGRAMS_MS to end. */
+enum { STOP_USUAL_MS = 5000, STOP_PROGRAMS_MS = 90000 };
+
+/* Returns how long a stop may take. `setting_ms` is shutdown_transfer_timeout, or 0 if it is not
+ * set. */
+static inline uint64_t stop_limit_ms(uint64_t setting_ms, bool awaits_programs)
+{
+    return setting_ms ? setting_ms : STOP_USUAL_MS + (awaits_programs ? STOP_PROGRAMS_MS : 0U);
+}
 
 void stop_init(void); /* installs the handlers */
 

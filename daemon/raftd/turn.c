@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "raftd/internal.h"
+#include "raftd/stop.h"
 
 /* ---- The node's links ---- */
 
@@ -92,12 +93,52 @@ static void remove_socket(const struct server *s)
                              sizeof file);
 }
 
+/* Decides whether a program may delay the stop. Any user can run a program, and must not be able to
+ * hold up a reboot. The decision stands during the stop, even if the standby is stopped, too. */
+static void allow_delay(void *server, struct application *app)
+{
+    const struct server *s = server;
+
+    app->delays_stop = !s->config->shutdown_transfer_timeout_ms && app->grace_ms &&
+                       (app->is_privileged || node_application_is_service(s->node, app));
+}
+
+static void count_delaying(void *server, struct application *app)
+{
+    struct server *s = server;
+
+    s->holders.delaying += app->delays_stop && holders_is_holding(&s->holders, app->client, s->now);
+}
+
+/* Sets the deadline of the stop. It moves closer when the last program that may delay the stop has
+ * ended, so that the rest of the stop has only its usual time. */
+static void limit_stop(struct server *s)
+{
+    s->holders.delaying = 0;
+    admin_visit_applications(s->admin, count_delaying);
+    const mono_ms until =
+        s->now + stop_limit_ms(s->config->shutdown_transfer_timeout_ms, s->holders.delaying > 0);
+
+    if (!s->drain_until || until < s->drain_until) {
+        s->drain_until = until;
+        node_retire(s->node, until);
+    }
+}
+
 /* After SIGTERM a leader hands over, the open requests are finished, and the process ends. */
 static void drain_if_wanted(struct server *s)
 {
+    if (s->holders.delaying) {
+        limit_stop(s);
+    }
     if (stop_is_due(s)) {
-        s->drain_until = s->now + s->config->shutdown_transfer_timeout_ms;
-        node_retire(s->node, s->drain_until);
+        admin_visit_applications(s->admin, allow_delay);
+        limit_stop(s);
+        if (s->holders.delaying) {
+            log_notice("raftd", "waiting for the programs of raftctl exec to stop",
+                       LOG_U64("limit_ms", STOP_PROGRAMS_MS),
+                       LOG_STR("do", "nothing; a second signal ends raftd and kills them at once"));
+        }
     } else if (drain_is_due(s)) {
         s->draining = true;
         remove_socket(s);

@@ -24,26 +24,36 @@
 #include "supervisor/warnings.h"
 
 enum {
-    GRACE_MS_DEFAULT = 2000,
-    GRACE_MS_OF_UNITS = 90000,
+    GRACE_MS_DEFAULT =
+        2000, /* after a failure. Units and planned stops get ADMIN_GRACE_DEFAULT_MS */
     TTL_MS_DEFAULT = 10000,
     PREFER_MS = 30000,
     NOTE_MS = 500, /* for the result of a standby's check to reach the holder */
 };
 
+/* Returns true if CMD is a service, which has to stay in the foreground, and false for a job. */
+static bool runs_service(const struct invocation *inv, const struct claim_kind *kind)
+{
+    return inv->set[OPT_APPLICATION] || inv->set[OPT_LOCK_FILE] || inv->addresses.count ||
+           inv->set[OPT_ATTACH] || (inv->set[OPT_CHECK] && kind == &claim_of_lock);
+}
+
 /* A wait of 0 is one try, for which raftd has its usual time. */
 static struct loop_plan plan_of(const struct ctl *ctl, const struct invocation *inv,
                                 const struct claim_kind *kind, uint64_t wait_ms)
 {
-    const uint64_t grace_ms = inv->units.count ? GRACE_MS_OF_UNITS : GRACE_MS_DEFAULT;
+    const uint64_t grace_ms = inv->units.count ? ADMIN_GRACE_DEFAULT_MS : GRACE_MS_DEFAULT;
 
-    return (struct loop_plan){.ctl = ctl,
-                              .inv = inv,
-                              .settings = {.kind = kind,
-                                           .ttl_ms = options_number(inv, OPT_TTL, TTL_MS_DEFAULT),
-                                           .grace_ms = options_number(inv, OPT_GRACE, grace_ms),
-                                           .wait_ms = wait_ms ? wait_ms : ctl->timeout_ms,
-                                           .tries_once = wait_ms == 0}};
+    return (struct loop_plan){
+        .ctl = ctl,
+        .inv = inv,
+        .is_job = !runs_service(inv, kind),
+        .settings = {.kind = kind,
+                     .ttl_ms = options_number(inv, OPT_TTL, TTL_MS_DEFAULT),
+                     .grace_ms = options_number(inv, OPT_GRACE, grace_ms),
+                     .planned_grace_ms = options_number(inv, OPT_GRACE, ADMIN_GRACE_DEFAULT_MS),
+                     .wait_ms = wait_ms ? wait_ms : ctl->timeout_ms,
+                     .tries_once = wait_ms == 0}};
 }
 
 static int result_of(int code, struct ctl_error *e)
@@ -308,6 +318,7 @@ static void tune(void *holding)
         (h->plan.settings.consults ? NOTE_CONSULTS : 0U) |
         (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? NOTE_STARTS : 0U);
     h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
+    h->plan.settings.planned_grace_ms = plan_of_lock(h).settings.planned_grace_ms;
     h->plan.settings.doubt_ms = doubt_ms_of(inv);
     h->plan.settings.stays = is_service && !inv->rest[0];
 }

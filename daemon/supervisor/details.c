@@ -2,11 +2,17 @@
 
 #include "core/node/locks/lock_words.h"
 
+#define ABOUT_DESCENDANTS                                                                          \
+    "If a job exits by itself with 0, raftctl waits for the processes that are left in its "       \
+    "session, and then stops the detached ones. In all other cases, it stops the processes that "  \
+    "CMD leaves behind. A service has to stay in the foreground: if it exits with 0 and leaves "   \
+    "processes, raftctl fails with 125, or with 75 if CMD has run for 10s. A service is a named "  \
+    "exec, or a lock with a check, an address or a lock file.\n\n"
 #define ABOUT_SIGNALS                                                                              \
     "The signals HUP, INT, QUIT, USR1, USR2, ALRM, TERM and WINCH are passed on to CMD. If ^Z "    \
     "stops CMD, raftctl keeps running. Without a terminal, TSTP is passed on as STOP, and CONT "   \
     "as it is. A CMD whose work raftctl could not stop is refused. If raftctl is "                 \
-    "killed, CMD is killed at once. Processes that CMD leaves behind are ended, too.\n\n"
+    "killed, CMD is killed at once.\n\n" ABOUT_DESCENDANTS
 #define ABOUT_CHECKS                                                                               \
     "If --check fails, CMD is stopped and the exit status is 75. By default a frozen CMD gets "    \
     "SIGTERM within 8s, and SIGKILL after 2s of --grace. /bin/sh runs the check with the "         \
@@ -28,19 +34,19 @@ const char exec_details[] =
     "Under `raftctl lock`, a command continues when the leader changes. If CMD fails or is "
     "stopped, the leadership moves to a voter on which an exec waits. An exec with --wait-timeout "
     "moves nothing.\n\n"
-    "With --name, CMD is a service: the leadership also moves if it exits with 0, and its copies "
-    "on one host count as one. NAME may be any name that is valid for a systemd unit. If [cluster] "
-    "applications is set, "
-    "only its names move the leadership. While a named exec waits, it ignores USR1, USR2 and ALRM, "
-    "and without a terminal also HUP. So `systemctl reload` on a standby does not end its exec.\n\n"
-    "Before a planned hand-over, CMD gets SIGTERM and has its whole --grace. When this node no "
-    "longer leads, CMD and all processes that it has started get SIGTERM, and "
-    "SIGKILL after --grace, but never later than the end of the claim. The claim ends 0.8 of the "
-    "election timeout (400ms by default) after raftd last confirmed it. Leadership also counts as "
-    "lost if raftd or the majority of the voters does not answer, or if SIGSTOP keeps raftctl from "
-    "asking. CMD then has little time: see --grace. If CMD is "
-    "missing at the start, raftctl prints a warning and looks for it again when this node "
-    "leads.\n\n" ABOUT_SIGNALS ABOUT_CHECKS "\n\n" ABOUT_STATUSES;
+    "With --name, CMD is a service: the leadership also moves if it exits with 0. A second exec "
+    "with this name and user on one host waits until the first has ended. NAME may be any name "
+    "that is valid for a systemd unit. If [cluster] applications is set, only its names move the "
+    "leadership. While a named exec waits, it ignores USR1, USR2 and ALRM, and without a terminal "
+    "also HUP. So `systemctl reload` on a standby does not end its exec.\n\n"
+    "Before a planned hand-over, CMD gets SIGTERM and has 90s to end, or the time of --grace. When "
+    "this node no longer leads, CMD and all processes that it has started get SIGTERM, and SIGKILL "
+    "after --grace, but never later than the end of the claim. The claim ends 0.8 of the election "
+    "timeout (400ms by default) after raftd last confirmed it. Leadership also counts as lost if "
+    "raftd or the majority of the voters does not answer, or if SIGSTOP keeps raftctl from asking. "
+    "CMD then has little time: see --grace. If CMD is missing at the start, raftctl prints a "
+    "warning and looks for it again when this node leads.\n\n" ABOUT_SIGNALS ABOUT_CHECKS
+    "\n\n" ABOUT_STATUSES;
 
 const struct term exec_statuses[] = {
     {"75", "Leadership was moved or lost, or --check failed. " HOST_TROUBLE},
@@ -91,9 +97,9 @@ const char lock_details[] =
     "control group was killed. With --address, the kill of the whole group costs about 3s, "
     "except under raftd-lock@.service. The next holder waits for the TTL if raftctl is frozen or "
     "cut off, or if the host fails.\n\n"
-    "After step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after the whole "
-    "--grace, even if that is longer than the TTL. Then raftctl releases the lock and exits with "
-    "75. Start it again to return to the queue.\n\n" ABOUT_CHECKS "\n\n"
+    "After step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after 90s or the "
+    "whole --grace, even if that is longer than the TTL. Then raftctl releases the lock and exits "
+    "with 75. Start it again to return to the queue.\n\n" ABOUT_CHECKS "\n\n"
     "With --address, the host has that IPv4 or IPv6 address from before the start of CMD until "
     "after its end. Without CMD, raftctl holds the address until it gets a signal, and exits "
     "with 0. The kernel removes or silences the address before the lease ends, even if all "
@@ -148,7 +154,9 @@ const char once_details[] =
     "--wait-timeout 0 if the timer fires many times in a period.\n\n"
     "Without CMD, once shows the last run of NAME: its host, time and status. Without NAME, it "
     "shows all jobs. The record of a job stays until "
-    "--forget deletes it.\n\n" ABOUT_STATUSES;
+    "--forget deletes it.\n\n"
+    "If CMD exits with 0, the run lasts until the processes that are left in its session have "
+    "ended. Detached processes are then stopped.\n\n" ABOUT_STATUSES;
 
 const struct term once_statuses[] = {
     {"0", "Another call has the run of this period, so CMD was not started."},

@@ -195,6 +195,7 @@ static void apply_reload(struct loop *l)
 {
     const struct loop_plan *next = l->callers;
     const struct new_settings settings = {.grace_ms = next->settings.grace_ms,
+                                          .planned_grace_ms = next->settings.planned_grace_ms,
                                           .doubt_ms = next->settings.doubt_ms,
                                           .consults = next->settings.consults,
                                           .has_ready = next->settings.has_ready,
@@ -247,6 +248,7 @@ static void take_turn(struct loop *l)
     mind_file(l);
     look_at_fitness(l);
     turn_resources(l);
+    uplink_report_wait(&l->link);
     while (uplink_next(&l->link, &event)) {
         tell(l, &event);
     }
@@ -262,6 +264,7 @@ static void doze(struct loop *l)
     mono_ms until = mono_earlier(supervisor_due(&l->supervisor), l->fitness_at);
     nfds_t count = 3;
 
+    until = mono_earlier(until, uplink_due(&l->link));
     if (l->plan.reload) {
         until = mono_earlier(until, reload_poll(l->plan.reload, p + count));
         count += RELOAD_FDS;
@@ -332,10 +335,23 @@ static struct spawn spawn_of(struct loop *l)
         last++;
     }
     return (struct spawn){.mask = l->context.relay.mask,
+                          .is_job = l->plan.is_job,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
                           .orphaned = l->plan.contestant.name ? orphaned : NULL,
                           .arg = l};
+}
+
+/* The notifier comes first, so that it is the last resource to stop. A reload may add --notify. */
+static void add_resources(struct loop *l, const struct loop_plan *plan)
+{
+    l->plan.settings.resources_count = 0;
+    loop_plan_add(&l->plan,
+                  plan->inv->set[OPT_NOTIFY] || plan->reload ? &l->notifier.resource : NULL);
+    for (uint32_t i = 0; i < plan->settings.resources_count; i++) {
+        loop_plan_add(&l->plan, plan->resources[i]);
+    }
+    loop_plan_add(&l->plan, &l->last.resource);
 }
 
 static void prepare(struct loop *l, const struct loop_plan *plan)
@@ -381,7 +397,7 @@ int loop_run(const struct loop_plan *plan, struct ctl_error *e)
     char *copy = mem_strdup(around ? around : "");
     l.context.around = copy;
     l.context.how = spawn_of(&l);
-    loop_plan_add(&l.plan, &l.last.resource);
+    add_resources(&l, plan);
     supervisor_init(&l.supervisor, &l.plan.settings, mono_now_ms());
     if (plan->left.lease) {
         orphaned(&l);

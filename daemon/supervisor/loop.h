@@ -12,7 +12,9 @@ struct loop_plan { /* all borrowed */
     const struct ctl *ctl;
     const struct invocation *inv;
     struct supervisor_settings settings; /* the loop fills in the traits and the texts */
-    struct resource *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the program */
+    struct resource
+        *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the notifier and the program */
+    bool is_job;                              /* as in struct spawn */
     struct contestant_facts contestant;
     struct exec_facts exec;
     struct service *service; /* may be NULL */

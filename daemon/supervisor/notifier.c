@@ -127,17 +127,83 @@ static void pass_on(struct notifier *n)
     }
 }
 
+static void set_role(struct notifier *n, const struct resource_context *c, const char *role)
+{
+    n->context = c;
+    n->role = role;
+    n->is_due = c->inv->set[OPT_NOTIFY];
+}
+
+/* ---- The resource ---- */
+
+static void start(struct resource *r, struct resource_context *c)
+{
+    (void)c;
+    (void)resource_report(r, EVENT_UP);
+}
+
+/* Ends the delay of the release when the script for BACKUP is over. The subprocess shows that by
+ * its own end, so it is dismissed as soon as it has got the role. */
+static void turn(struct resource *r, struct resource_context *c)
+{
+    struct notifier *n = r->self;
+    const struct deadline *d = &c->supervisor->tenure.deadline;
+
+    if (!n->delays_release) {
+        return;
+    }
+    pass_on(n);
+    if (!n->is_outdated) {
+        notifier_reload(n);
+    }
+    if (n->warns_at && mono_now_ms() >= n->warns_at) {
+        n->warns_at = 0;
+        ctl_note(c->ctl, "raftctl: lock: waiting for --notify to end before the lock is released");
+    }
+    r->due = n->warns_at ? mono_earlier(n->warns_at, d->ends_at) : d->ends_at;
+    if (!n->subprocess.pid || d->lost || mono_now_ms() >= d->ends_at) {
+        n->delays_release = false;
+        (void)resource_report(r, EVENT_DOWN);
+    }
+}
+
+static void stop(struct resource *r, struct resource_context *c)
+{
+    struct notifier *n = r->self;
+    const struct tenure *t = &c->supervisor->tenure;
+    const bool has_failed = t->ending != ENDING_RELEASED && t->ending != ENDING_STOPPED;
+
+    n->delays_release = n->role && strcmp(n->role, "MASTER") == 0 && !has_failed;
+    if (n->delays_release) {
+        n->warns_at = ctl_deadline(SILENT_MS);
+        set_role(n, c, "BACKUP");
+    } else {
+        (void)resource_report(r, EVENT_DOWN);
+    }
+}
+
+/* The script for MASTER may still be running when the stop begins. */
+uint64_t notifier_longest_ms(const struct invocation *inv)
+{
+    return inv->set[OPT_NOTIFY] ? 2 * options_number(inv, OPT_NOTIFY_TIMEOUT, SCRIPT_MS) : 0;
+}
+
+/* ---- For the loop ---- */
+
 void notifier_open(struct notifier *n)
 {
+    static const struct resource_kind kind = {.start = start, .turn = turn, .stop = stop};
     void *shared =
         mmap(NULL, sizeof(pid_t), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
-    *n = (struct notifier){.published = shared == MAP_FAILED ? NULL : shared};
+    *n = (struct notifier){.resource = {.kind = &kind, .self = n},
+                           .published = shared == MAP_FAILED ? NULL : shared};
 }
 
 void notifier_take_over(struct notifier *n)
 {
-    *n = (struct notifier){.predecessor = n->published ? *n->published : 0};
+    *n =
+        (struct notifier){.resource = n->resource, .predecessor = n->published ? *n->published : 0};
 }
 
 void notifier_follow(struct notifier *n, const struct resource_context *c)
@@ -147,11 +213,11 @@ void notifier_follow(struct notifier *n, const struct resource_context *c)
 
     n->renotified_at = repeats ? c->renotify_at : n->renotified_at;
     if (role && (!n->role || strcmp(role, n->role) != 0 || (repeats && !strcmp(role, "MASTER")))) {
-        n->context = c;
-        n->role = role;
-        n->is_due = c->inv->set[OPT_NOTIFY];
+        set_role(n, c, role);
     }
-    pass_on(n);
+    if (!n->delays_release) { /* otherwise turn() has to see the end of the subprocess */
+        pass_on(n);
+    }
 }
 
 void notifier_reload(struct notifier *n)

@@ -1,6 +1,9 @@
 /* notifier.h - the subprocess `exec-notify`, which runs the script of --notify for each new role,
- * one after the other. It skips roles that a slow script has outlasted. Nothing waits for it,
- * except the exit of raftctl. Threads: one. */
+ * one after the other. It skips roles that a slow script has outlasted.
+ *
+ * The script may be what stops the service. So the notifier is also a resource: unless the holder
+ * has failed or lost its lock, the release waits until the script for BACKUP has ended or timed
+ * out. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_NOTIFIER_H
 #define RAFTD_SUPERVISOR_NOTIFIER_H
 
@@ -8,6 +11,9 @@
 #include "supervisor/process/subprocess.h"
 
 struct notifier {
+    struct resource resource;
+    bool delays_release; /* the script for BACKUP has yet to end */
+    mono_ms warns_at;    /* when to say that the release waits; 0: that was said */
     const struct resource_context *context;
     struct subprocess subprocess;
     const char *role;      /* the last one */
@@ -24,5 +30,8 @@ void notifier_follow(struct notifier *n, const struct resource_context *c); /* a
 /* The next role gets the new options. */
 void notifier_reload(struct notifier *n);
 void notifier_finish(struct notifier *n);
+
+/* Returns for how long the scripts can delay a release, if --notify-timeout limits them. */
+uint64_t notifier_longest_ms(const struct invocation *inv);
 
 #endif

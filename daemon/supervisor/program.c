@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "client/client.h"
+#include "client/output.h"
 #include "supervisor/process/pin.h"
 
 enum { LOOK_MS_MIN = 10, LOOK_MS_MAX = 2000 }; /* between two looks at the control groups */
+enum { DAEMONIZE_MS = 10000 }; /* a program that starts a daemon exits within this time */
 
 /* ---- The start ---- */
 
@@ -96,7 +98,8 @@ static void start(struct resource *r, struct resource_context *c)
     if (program_set_environment(c, &r->error) || launch(p, c, &r->error)) {
         resource_report_error(r, EVENT_DOWN)->status = SUPERVISOR_LOST;
     }
-    (void)retry_later(&p->look, mono_now_ms(), LOOK_MS_MIN, LOOK_MS_MAX);
+    p->started_at = mono_now_ms();
+    (void)retry_later(&p->look, p->started_at, LOOK_MS_MIN, LOOK_MS_MAX);
     r->fds[1] = c->relay.fd;
 }
 
@@ -145,11 +148,37 @@ static enum ending ending_of(const struct resource_context *c)
     return has_failed ? ENDING_DIED : ENDING_RELEASED;
 }
 
+/* Handles the processes that were stopped after the program had exited by itself with 0. For a job
+ * they were only helpers. A service has probably started its daemon in the background, so it has
+ * failed. A restart cannot repair that, unless the program had run in the foreground for a while. */
+static void report_leftovers(struct program *p, const struct resource_context *c)
+{
+    struct resource *r = &p->resource;
+    const char *name = supervisor_program_name(c->supervisor), *left = c->job.leftovers.text;
+
+    if (c->how.is_job) {
+        ctl_warn(c->inv->command->name, "%s has exited, so its detached processes were stopped: %s",
+                 name, left);
+        return;
+    }
+    (void)ctl_fail(&r->error, -RD_EINVALID,
+                   "%s has exited with 0, and the processes that it left behind were stopped: %s. "
+                   "Run the program in the foreground, so that raftctl can supervise it",
+                   name, left);
+    r->error.status =
+        mono_now_ms() < p->started_at + DAEMONIZE_MS ? SUPERVISOR_FAILED : SUPERVISOR_LOST;
+    resource_report_error(r, EVENT_DOWN)->ending = ENDING_DIED;
+}
+
 static void report_end(struct resource *r, const struct resource_context *c)
 {
     r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
     r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
+    if (c->job.leftovers.text[0] && !r->error.code && !c->supervisor->tenure.stopped_at &&
+        !relay_has_got(&c->relay, SIGTERM) && !relay_has_got(&c->relay, SIGINT)) {
+        report_leftovers(r->self, c);
+    }
     r->report.was_killed = c->job.killing || c->job.forsaken;
 }
 
@@ -178,6 +207,33 @@ static bool report_once(struct program *p, enum event_type type, bool is_true)
     return true;
 }
 
+/* Says once what a job that has exited is waiting for. `once` hides its other notes, so this one
+ * depends only on --quiet. */
+static void note_wait(struct program *p, const struct resource_context *c)
+{
+    struct ctl ctl = *c->ctl;
+
+    if (c->job.waits_since && !p->has_noted_wait) {
+        p->has_noted_wait = true;
+        ctl.quiet = c->inv->set[OPT_QUIET];
+        ctl_note(&ctl, "raftctl: %s: %s has exited; waiting for its background processes: %s",
+                 c->inv->command->name, supervisor_program_name(c->supervisor),
+                 c->job.awaited.text);
+    }
+}
+
+/* Passes a signal on. A stop may take long, so a second Ctrl-C during the stop kills the program. */
+static void pass_on(struct program *p, struct resource_context *c, int number)
+{
+    job_signal(&c->job, number, p->terminal >= 0 && relay_take(number));
+    if (number == SIGINT && c->job.stop_by) {
+        if (p->was_interrupted) {
+            job_stop(&c->job, &c->supervisor->tenure.deadline, 0, mono_now_ms());
+        }
+        p->was_interrupted = true;
+    }
+}
+
 /* The guardian reports the process before its exec, so a program that is missing is looked for
  * here. */
 static void turn(struct resource *r, struct resource_context *c)
@@ -187,9 +243,10 @@ static void turn(struct resource *r, struct resource_context *c)
     int number;
 
     while ((number = relay_next(&c->relay)) != 0) {
-        job_signal(j, number, p->terminal >= 0 && relay_take(number));
+        pass_on(p, c, number);
     }
     job_turn(j, mono_now_ms());
+    note_wait(p, c);
     if (report_once(p, EVENT_EXPIRED, j->silent || j->late)) {
         r->report.trouble.text = j->silent ? NULL : "the lease ended before it was started";
     } else if (j->gone) {
@@ -209,10 +266,20 @@ static void renew(struct resource *r, struct resource_context *c)
     job_renew(&c->job, &c->supervisor->tenure.deadline);
 }
 
+/* Returns the time from SIGTERM to SIGKILL. A SIGTERM to raftctl is a planned stop, too: a wrapper
+ * script ends at once, while the program that it has started still saves its data. */
+static uint64_t grace_of(const struct resource_context *c)
+{
+    const struct tenure *t = &c->supervisor->tenure;
+    const bool is_planned = t->is_moving || (!t->stopped_at && relay_has_got(&c->relay, SIGTERM));
+
+    return is_planned ? supervisor_planned_grace_ms(c->supervisor) : t->deadline.grace_ms;
+}
+
 static void stop(struct resource *r, struct resource_context *c)
 {
     if (!r->has_report) { /* or it could not be started */
-        job_stop(&c->job, &c->supervisor->tenure.deadline, mono_now_ms());
+        job_stop(&c->job, &c->supervisor->tenure.deadline, grace_of(c), mono_now_ms());
     }
 }
 
@@ -267,6 +334,7 @@ void program_forget(struct program *p, struct resource_context *c)
     }
     memset(&c->job, 0, sizeof c->job);
     p->reported = 0;
+    p->has_noted_wait = p->was_interrupted = false;
     p->look = (struct retry){0};
 }
 

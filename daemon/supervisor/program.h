@@ -10,8 +10,11 @@ struct program {
     int terminal; /* the controlling one; -1: none */
     bool was_in_foreground;
     bool is_absent, has_run;
-    unsigned reported; /* a bit for each type of event */
-    struct retry look; /* at the control groups of its processes */
+    mono_ms started_at;
+    bool has_noted_wait;  /* for the descendants of a job */
+    bool was_interrupted; /* a SIGINT has come during the stop */
+    unsigned reported;    /* a bit for each type of event */
+    struct retry look;    /* at the control groups of its processes */
 };
 
 /* Checks that this host can watch a program, and catches the signals that end raftctl. *absent is as

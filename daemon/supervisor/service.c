@@ -7,6 +7,7 @@
 
 #include "base/utf8.h"
 #include "client/output.h"
+#include "supervisor/notifier.h"
 #include "supervisor/units/gate.h"
 
 enum {
@@ -140,7 +141,9 @@ void service_follow(struct service *s, const struct resource_context *c)
     if (v->phase == PHASE_STOPPING && s->phase != PHASE_STOPPING) {
         const uint64_t reset_ms = options_number(c->inv, OPT_RESET_AFTER, 0); /* H5 */
 
-        systemd_extend(&s->systemd, (uint32_t)(v->settings.grace_ms + reset_ms) + STOP_MS);
+        systemd_extend(&s->systemd, (uint32_t)(supervisor_planned_grace_ms(v) + reset_ms +
+                                               notifier_longest_ms(c->inv)) +
+                                        STOP_MS);
     }
     s->phase = v->phase;
     supervisor_describe(v, status, sizeof status);

@@ -24,6 +24,7 @@ struct uplink { /* the caller sets the first three fields, and the rest to zeros
     uint64_t ids[QUERY_TYPES]; /* of the last request of each type on this connection */
     bool is_new, is_broken;    /* this has not been reported yet */
     bool told_differs, told_preferred, told_ignored;
+    mono_ms reported_wait_at;
     struct ctl_error error; /* these five have the texts of the last event */
     char cluster_id[64], where[1024], pause[640], stop_limit[64];
 };
@@ -41,6 +42,10 @@ void uplink_put_difference(const json_t *answer, struct buf *out);
 void uplink_open(struct uplink *l);
 void uplink_close(struct uplink *l);
 void uplink_send(struct uplink *l, const struct query *query);
+/* Reports to raftd, again and again, that a job has been waiting for its descendants for a long
+ * time. The next report is due at uplink_due(); UINT64_MAX: none is. */
+void uplink_report_wait(struct uplink *l);
+mono_ms uplink_due(const struct uplink *l);
 /* False: there is no event now. Its texts are valid until the next call. */
 bool uplink_next(struct uplink *l, struct supervisor_event *out);
 

@@ -63,6 +63,10 @@ struct application { /* a copy on this host */
     uint32_t start_ms; /* it has so long to pass its check; 0: not told */
     mono_ms asked_at;
     bool has_claim;
+    /* Only the daemon uses these: */
+    uint64_t client;    /* the number of its connection */
+    bool is_privileged; /* its user, whatever its rank is */
+    bool delays_stop;   /* raftd is stopping, and gives its program the long grace */
 };
 
 enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FAILED };

@@ -113,6 +113,7 @@ struct raft_transfer {
      * claims, and for its programs to stop. 0: it does not wait. */
     uint32_t patience_ms;
     uint32_t grace_ms; /* further time, only for those programs */
+    bool no_pin;       /* the named target may hand over again for its own reasons */
 };
 
 struct raft_event {

@@ -183,7 +183,10 @@ static bool begin_stop(struct raft *r)
 void transfer_request(struct raft *r, const struct raft_transfer *request)
 {
     raft_id target = request->target;
-    struct transfer t = {.is_named = target != 0, .stop_by = UINT64_MAX, .asker = request->asker};
+    struct transfer t = {.is_named = target != 0,
+                         .pins = target != 0 && !request->no_pin,
+                         .stop_by = UINT64_MAX,
+                         .asker = request->asker};
     struct raft_reason why = {0};
     bool joins = r->transfer.phase && (target == 0 || target == r->transfer.target);
 
@@ -204,6 +207,7 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
     }
     if (joins && t.is_named) {
         r->transfer.is_named = true;
+        r->transfer.pins |= t.pins;
     }
     r->fx->transfer_target = code ? 0 : r->transfer.target;
     effects_refuse(r, code, &why);
@@ -252,7 +256,7 @@ static void send_timeout_now(struct raft *r)
     m->seq = r->transfer.seq = ++r->seq;
     m->stamp = r->now;
     m->session = p->session;
-    m->transfer = !r->transfer.is_named;
+    m->transfer = !r->transfer.pins;
     m->index = r->log.last;
     m->log_term = rlog_last_term(&r->log);
     claims_hand_over(r, m);

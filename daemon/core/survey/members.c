@@ -163,7 +163,8 @@ void members_find(const struct look *l)
     for (uint32_t at = 0; (f = node_next_finding(l->node, &at));) {
         struct problem_draft draft = look_draft_on(l, f->code, f->member);
 
-        draft.is_minor = f->code == PROBLEM_LIMIT_REACHED; /* any local user can connect */
+        draft.is_minor = f->code == PROBLEM_LIMIT_REACHED ||
+                         f->code == PROBLEM_JOB_WAITS; /* any local user can connect */
         if (is_listed(l, f)) {
             problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);
         }

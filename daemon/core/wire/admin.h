@@ -22,6 +22,7 @@ enum {
     ADMIN_UNITS_MAX = 32768,        /* bytes of the names of a lock's units; a note keeps fewer */
     ADMIN_PARTS_MAX = 1000,         /* bytes of the words for its addresses and units */
     ADMIN_GRACE_DEFAULT_MS = 90000, /* as systemd gives a unit to stop */
+    ADMIN_NOTE_WAIT_MS = 1000,      /* between two `note-wait` requests of one client */
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
 };
 

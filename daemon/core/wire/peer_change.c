@@ -26,7 +26,8 @@ SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
 
 #define CHANGE_FIELDS(X)                                                                           \
     X(incarnation)                                                                                 \
-    X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(patience_ms) X(grace_ms)
+    X(seq)                                                                                         \
+    X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(patience_ms) X(grace_ms) X(no_pin)
 
 static bool change_is_valid(const Raftd__Peer__Change *m)
 {
@@ -72,7 +73,8 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
 
 #define REPLY_FIELDS(X)                                                                            \
     X(incarnation)                                                                                 \
-    X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms) X(stopping) X(lacks_tls)
+    X(seq)                                                                                         \
+    X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms) X(stopping) X(lacks_tls) X(killed)
 
 static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
 {

@@ -16,6 +16,7 @@
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/holders.h"
 #include "raftctl/cluster/member_word.h"
+#include "raftctl/cluster/step_down.h"
 
 enum { LOOK_MS_MAX = 50 }; /* between two looks at the holder; the first ones come sooner */
 
@@ -210,6 +211,33 @@ void render_evict(const struct result *r, struct buf *out)
 
 /* ---- step-down and transfer ---- */
 
+bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct blob *name,
+                         uint64_t member)
+{
+    struct admin_request req = {
+        .command = "lock-history", .key = name, .timeout_ms = command_timeout(ctl, inv)};
+    json_t *history = command_ask_json(ctl, inv->command, &req, &(struct ctl_error){0});
+    struct buf lock = BUF_INIT;
+    bool was_killed = false;
+
+    ANSWER_FOREACH (change, json_object_get(history, "changes")) {
+        if (answer_number(change, "previous", 0) == member) {
+            was_killed = answer_says(change, "killed");
+        }
+    }
+    if (was_killed) {
+        terminal_escaped(&lock, name->data, name->size);
+        ctl_warn(inv->command->name,
+                 "the program under the lock %s did not stop in time, so it was killed with "
+                 "SIGKILL, and may have lost unsaved data. If it needs longer, raise --grace of "
+                 "its raftctl lock, or grace in its lock file",
+                 buf_str(&lock));
+    }
+    buf_done(&lock);
+    json_decref(history);
+    return was_killed;
+}
+
 /* Its program may have failed at once, or another move has chosen another one. */
 static int missed_chosen(const struct wait *w, struct ctl_error *e)
 {
@@ -233,6 +261,10 @@ static int await_chosen(struct wait *w, const struct invocation *inv, json_t *mo
     w->chosen = json_object_get(move, "to");
     int code = w->chosen ? await_next(w, inv, e) : command_unreadable(w->ctl, e);
 
+    if (code == 0 && !is_same(w->previous, w->chosen) &&
+        move_warn_if_killed(w->ctl, inv, w->name, answer_number(w->previous, "member", 0))) {
+        (void)json_object_set_new(move, "killed", json_true());
+    }
     if (code == 0 && !is_same(w->now, w->chosen)) {
         code = missed_chosen(w, e);
     }

@@ -1,8 +1,11 @@
 /* The commands of applications that follow the leader, and the claims to lead that they get. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
+#include "base/human.h"
+#include "base/log.h"
 #include "core/node/locks/lock_end.h"
 #include "raftd/commands/commands.h"
 
@@ -68,6 +71,25 @@ static void withhold_claim(struct node_public *p, const char *why)
     (void)snprintf(p->reason, sizeof p->reason, "%s", why);
 }
 
+/* Withholds the claim from an exec that waits for its name, and returns true for such an exec. */
+static bool withhold_from_duplicate(const struct server *s, struct admin_call *call,
+                                    struct node_public *p)
+{
+    const struct named_exec *exec = holders_exec(&s->holders, admin_call_client(call));
+    char why[sizeof p->reason];
+
+    if (!exec || exec->has_name) {
+        return false;
+    }
+    const struct named_exec *rival = holders_rival(&s->holders, exec, s->now);
+    (void)snprintf(why, sizeof why,
+                   "another exec --name %.64s of this user runs on this host (pid %" PRIu32
+                   "). To run both, give each its own name",
+                   exec->name, rival ? rival->pid : 0);
+    withhold_claim(p, why);
+    return true;
+}
+
 /* exec prints it after "Raise", and keeps 63 bytes of it. */
 static const char *stop_limit(const struct server *s, struct node_stop stop,
                               struct admin_call *call)
@@ -94,6 +116,8 @@ static void answer_hold(struct server *s, struct slot *slot)
     node_public_for_holder(s->node, s->now, &now);
     if (s->draining) {
         withhold_claim(&now, "this raftd is stopping");
+    } else if (withhold_from_duplicate(s, slot->call, &now)) {
+        hold.is_duplicate = true;
     } else if ((stop.is_asked || now.state == NODE_HANDING_OVER) && now.is_leader &&
                !commands_holds(s, admin_call_client(slot->call))) {
         withhold_claim(&now, "its leadership is about to end");
@@ -108,28 +132,51 @@ static void answer_hold(struct server *s, struct slot *slot)
     commands_reply(s, slot, &s->json);
 }
 
+/* Makes the client an instance of its application. */
+static int begin_instance(struct server *s, struct admin_call *call, const struct named_exec *exec)
+{
+    const bool is_privileged = admin_call_may(call, ADMIN_CHANGE);
+    struct application app = {.is_exec = true,
+                              .rank = exec->is_timed  ? APPLICATION_TIMED
+                                      : is_privileged ? APPLICATION_TRUSTED
+                                                      : APPLICATION_OTHER,
+                              .name = exec->name,
+                              .command = exec->command,
+                              .client = exec->client,
+                              .is_privileged = is_privileged};
+    const int code = node_application_begin(s->node, &app);
+
+    if (code == 0) {
+        app.name = NULL;
+        *admin_call_application(call) = app;
+    } else {
+        holders_end_exec(&s->holders, app.client, s->now);
+    }
+    return code;
+}
+
+/* A duplicate does not become an instance, so the placement does not see it. */
 static int begin_exec(struct server *s, struct admin_call *call, const struct admin_request *r)
 {
-    char name[APPLICATION_NAME_SIZE] = "";
-    struct application app = {.is_exec = true,
-                              .rank = r->timed                             ? APPLICATION_TIMED
-                                      : admin_call_may(call, ADMIN_CHANGE) ? APPLICATION_TRUSTED
-                                                                           : APPLICATION_OTHER,
-                              .name = name,
-                              .command = (uint32_t)r->setup};
+    const struct credentials *who = admin_call_credentials(call);
+    struct named_exec exec = {.client = admin_call_client(call),
+                              .uid = who->uid,
+                              .pid = (uint32_t)who->pid,
+                              .command = (uint32_t)r->setup,
+                              .is_timed = r->timed};
 
     if (r->key) {
         if (!application_is_name((const char *)r->key->data, r->key->size)) {
             return -RD_EINVALID;
         }
-        memcpy(name, r->key->data, r->key->size);
+        memcpy(exec.name, r->key->data, r->key->size);
+        holders_add_exec(&s->holders, &exec);
+        if (!holders_take_name(&s->holders, exec.client, s->now)) {
+            admin_call_application(call)->is_exec = true;
+            return 0;
+        }
     }
-    const int code = node_application_begin(s->node, &app);
-    if (code == 0) {
-        app.name = NULL;
-        *admin_call_application(call) = app;
-    }
-    return code;
+    return begin_instance(s, call, &exec);
 }
 
 static void run_hold(void *server, struct admin_call *call, struct admin_request *r)
@@ -146,8 +193,10 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
     app->asked_at = s->now;
     app->grace_ms = r->grace_ms;
     app->start_ms = r->start_ms;
-    node_application_set_starting(s->node, app, r->starting || app->has_failed_check);
-    node_application_fail_check(s->node, app, r->failing_ms);
+    if (app->is_present) {
+        node_application_set_starting(s->node, app, r->starting || app->has_failed_check);
+        node_application_fail_check(s->node, app, r->failing_ms);
+    }
     commands_query(server, call, r);
 }
 
@@ -156,20 +205,27 @@ static enum application_end end_of(uint32_t reason)
 {
     const enum lock_end end = lock_end_given(reason);
 
-    return end == LOCK_END_RELEASED  ? APPLICATION_FINISHED
-           : end == LOCK_END_STOPPED ? APPLICATION_STOPPED
-                                     : APPLICATION_FAILED;
+    return end == LOCK_END_RELEASED                            ? APPLICATION_FINISHED
+           : end == LOCK_END_STOPPED || end == LOCK_END_KILLED ? APPLICATION_STOPPED
+                                                               : APPLICATION_FAILED;
 }
 
 static void run_release(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
 
+    if (r->reason == LOCK_END_KILLED && commands_holds(s, admin_call_client(call))) {
+        node_note_kill(s->node);
+        log_notice("raftd", "a program did not stop in time, and was killed",
+                   LOG_I64("raftctl_pid", admin_call_credentials(call)->pid),
+                   LOG_STR("do", "raise --grace of its raftctl exec"));
+    }
     node_application_fail_check(s->node, admin_call_application(call), r->failing_ms);
     node_application_end(s->node, admin_call_application(call), end_of(r->reason));
     if (holders_release(&s->holders, admin_call_client(call), s->now)) {
         node_claims_released(s->node);
     }
+    holders_end_exec(&s->holders, admin_call_client(call), s->now);
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
@@ -180,21 +236,16 @@ void commands_client_gone(void *server, uint64_t client, struct application *app
 
     node_application_end(s->node, app,
                          commands_holds(s, client) ? APPLICATION_FAILED : APPLICATION_STOPPED);
+    holders_end_exec(&s->holders, client, s->now);
 }
 
 static void check_holder(void *server, struct application *app)
 {
-    const struct server *s = server;
+    struct server *s = server;
 
     node_application_check(s->node, app);
-}
-
-/* It needs no deadline, because each heartbeat brings a turn. */
-void commands_holders_turn(struct server *s)
-{
-    if (s->now >= s->holders_check_at && s->seen.is_leader) {
-        s->holders_check_at = s->now + s->config->heartbeat_ms / 2;
-        admin_visit_applications(s->admin, check_holder);
+    if (!app->is_present) {
+        holders_end_exec(&s->holders, app->client, s->now);
     }
 }
 
@@ -203,6 +254,24 @@ bool commands_holds(void *server, uint64_t client)
     const struct server *s = server;
 
     return holders_is_holding(&s->holders, client, s->now);
+}
+
+/* ---- Jobs that wait for their descendants ---- */
+
+/* Any user may send this request, and the problem is public, so its text has only numbers. */
+static void run_note_wait(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct server *s = server;
+    char detail[PEER_DETAIL_SIZE];
+
+    (void)snprintf(detail, sizeof detail,
+                   "a job has exited, and its raftctl (pid %d) has been waiting for its background "
+                   "processes for %s",
+                   (int)admin_call_credentials(call)->pid,
+                   human_duration_text(r->run.elapsed_ms).text);
+    node_set_finding(s->node, PROBLEM_JOB_WAITS, detail);
+    s->holders.job_waits_until = s->now + 3 * (mono_ms)ADMIN_NOTE_WAIT_MS;
+    admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
 /* ---- Watches ---- */
@@ -238,17 +307,23 @@ static bool watch_differs(struct server *s)
 static void send_view(struct server *s, const struct slot *slot)
 {
     struct node_public view = s->view;
+    const bool is_duplicate = withhold_from_duplicate(s, slot->call, &view);
     const bool is_withheld = view.state == NODE_HANDING_OVER && view.is_leader &&
                              admin_call_application(slot->call)->is_exec &&
                              !commands_holds(s, admin_call_client(slot->call));
 
-    if (is_withheld) {
+    if (is_duplicate) {
+        const struct report_leader leader = show_leader(s, &view);
+
+        commands_text_reset(&s->json);
+        report_watch_of_duplicate(&s->json, &view, &leader);
+    } else if (is_withheld) {
         withhold_claim(&view, s->view.reason);
         put_watch(s, &view);
     }
     tell_claim(s, slot->call, &view);
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
-    if (is_withheld) {
+    if (is_duplicate || is_withheld) {
         put_watch(s, &s->view); /* for the next watcher */
     }
 }
@@ -280,11 +355,50 @@ void commands_watchers_run(struct server *s)
     }
 }
 
+/* ---- The turn ---- */
+
+/* Lets a duplicate enter if its name has become free. It asks for a claim only when its stream
+ * reports one, so it gets a new line. */
+static void admit_duplicate(struct server *s, const struct slot *slot)
+{
+    const struct named_exec *exec = holders_exec(&s->holders, admin_call_client(slot->call));
+
+    if (exec && !exec->has_name && holders_take_name(&s->holders, exec->client, s->now)) {
+        (void)begin_instance(s, slot->call, exec); /* if it fails, the next `hold` says why */
+        node_public_get(s->node, s->now, &s->view);
+        put_watch(s, &s->view);
+        send_view(s, slot);
+    }
+}
+
+/* It needs no deadline, because each heartbeat brings a turn. */
+void commands_holders_turn(struct server *s)
+{
+    if (s->now < s->holders_check_at) {
+        return;
+    }
+    s->holders_check_at = s->now + s->config->heartbeat_ms / 2;
+    if (s->seen.is_leader) {
+        admin_visit_applications(s->admin, check_holder);
+    }
+    const bool has_duplicate = holders_have_duplicate(&s->holders);
+    for (uint32_t i = 0; has_duplicate && i < s->slots_count; i++) {
+        if (s->slots[i].is_watching) {
+            admit_duplicate(s, &s->slots[i]);
+        }
+    }
+    if (s->holders.job_waits_until && s->now >= s->holders.job_waits_until) {
+        s->holders.job_waits_until = 0;
+        node_set_finding(s->node, PROBLEM_JOB_WAITS, NULL);
+    }
+}
+
 const struct admin_command commands_claim_table[] = {
     {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_leader)},
     {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_is_leader)},
     {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, ANSWERED_BY(answer_hold)},
     {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run_release, NULL},
+    {"note-wait", ADMIN_ASK, ADMIN_ONCE, NULL, run_note_wait, NULL},
     {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, commands_query, ANSWERED_BY(answer_watch)},
     {0},
 };

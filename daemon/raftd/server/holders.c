@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/mem.h"
 #include "base/minmax.h"
 
@@ -106,8 +107,86 @@ mono_ms holders_due(const struct holders *h, mono_ms now)
     return due;
 }
 
+/* ---- The names of execs ---- */
+
+static struct named_exec *find_exec(const struct holders *h, uint64_t client)
+{
+    for (uint32_t i = 0; i < h->execs_count; i++) {
+        if (h->execs[i].client == client && !h->execs[i].has_ended) {
+            return &h->execs[i];
+        }
+    }
+    return NULL;
+}
+
+/* The program of an exec that was killed may run until its claim has expired. */
+static bool may_run(const struct holders *h, const struct named_exec *exec, mono_ms now)
+{
+    return !exec->has_ended || holders_is_holding(h, exec->client, now);
+}
+
+void holders_add_exec(struct holders *h, const struct named_exec *exec)
+{
+    if (!find_exec(h, exec->client)) {
+        h->execs = mem_grow(h->execs, h->execs_count, &h->execs_capacity, sizeof *h->execs);
+        h->execs[h->execs_count++] = *exec;
+    }
+}
+
+const struct named_exec *holders_exec(const struct holders *h, uint64_t client)
+{
+    return find_exec(h, client);
+}
+
+const struct named_exec *holders_rival(const struct holders *h, const struct named_exec *exec,
+                                       mono_ms now)
+{
+    for (uint32_t i = 0; i < h->execs_count; i++) {
+        const struct named_exec *other = &h->execs[i];
+
+        if (other->has_name && other->client != exec->client && other->uid == exec->uid &&
+            strcmp(other->name, exec->name) == 0 && may_run(h, other, now)) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+bool holders_have_duplicate(const struct holders *h)
+{
+    for (uint32_t i = 0; i < h->execs_count; i++) {
+        if (!h->execs[i].has_name) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool holders_take_name(struct holders *h, uint64_t client, mono_ms now)
+{
+    struct named_exec *exec = find_exec(h, client);
+
+    rd_assert(exec);
+    exec->has_name = !holders_rival(h, exec, now);
+    return exec->has_name;
+}
+
+void holders_end_exec(struct holders *h, uint64_t client, mono_ms now)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < h->execs_count; i++) {
+        h->execs[i].has_ended |= h->execs[i].client == client;
+        if (may_run(h, &h->execs[i], now)) {
+            h->execs[kept++] = h->execs[i];
+        }
+    }
+    h->execs_count = kept;
+}
+
 void holders_done(struct holders *h)
 {
+    mem_free(h->execs);
     mem_free(h->rows);
     *h = (struct holders){.count = 0};
 }

@@ -5,12 +5,16 @@
  * has stopped. If it only closes its connection, the claim lasts until it expires, because the
  * application may still run.
  *
+ * One exec of a given name and user runs at a time. It has the name until it has ended and its
+ * claim is over. The others are *duplicates*, and wait.
+ *
  * Threads: loop thread only. Ownership: plain data; holders_done() frees it. */
 #ifndef RAFTD_RAFTD_SERVER_HOLDERS_H
 #define RAFTD_RAFTD_SERVER_HOLDERS_H
 
 #include <stdbool.h>
 
+#include "base/application_name.h"
 #include "base/mono.h"
 
 enum { HOLDERS_MAX = 8192 }; /* with a valid claim */
@@ -22,6 +26,18 @@ struct holders {
         uint32_t grace_ms; /* as of its last claim; 0: a hand-over does not wait for it */
     } *rows;               /* sorted by client */
     uint32_t count, capacity;
+    struct named_exec {
+        uint64_t client;
+        uint32_t uid, pid;
+        uint32_t command; /* as in struct application */
+        bool is_timed;    /* it has --wait-timeout */
+        bool has_name;    /* false: it is a duplicate */
+        bool has_ended;
+        char name[APPLICATION_NAME_SIZE];
+    } *execs; /* in the order of their arrival */
+    uint32_t execs_count, execs_capacity;
+    uint32_t delaying;       /* programs that delay the stop of raftd, as of the last turn */
+    mono_ms job_waits_until; /* the last `note-wait` is valid until then; 0: none is */
 };
 
 /* This client got a claim that is valid until `until`. False: there are too many holders, so
@@ -40,6 +56,19 @@ uint32_t holders_alive(const struct holders *h, mono_ms now);
 uint32_t holders_grace(const struct holders *h, mono_ms now);
 /* When the next claim expires; UINT64_MAX: there is none. */
 mono_ms holders_due(const struct holders *h, mono_ms now);
+
+/* Adds an exec as a duplicate, unless its client is known. holders_take_name() has to follow. */
+void holders_add_exec(struct holders *h, const struct named_exec *exec);
+/* Returns the exec of this client; NULL: it has none. Valid until the next call that changes `h`. */
+const struct named_exec *holders_exec(const struct holders *h, uint64_t client);
+/* Returns the other exec that has the name of this duplicate; NULL: the name is free. */
+const struct named_exec *holders_rival(const struct holders *h, const struct named_exec *exec,
+                                       mono_ms now);
+bool holders_have_duplicate(const struct holders *h);
+/* Gives a duplicate its name. False: another exec has it. */
+bool holders_take_name(struct holders *h, uint64_t client, mono_ms now);
+/* The exec of this client has ended, if there is one. Its name is free when its claim is over. */
+void holders_end_exec(struct holders *h, uint64_t client, mono_ms now);
 
 void holders_done(struct holders *h);
 

@@ -202,10 +202,14 @@ struct report_hold { /* what the answer to `hold` has besides */
     struct uuid cluster;
     bool counts; /* by [cluster] applications */
     bool is_stopping;
+    bool is_duplicate;      /* another exec has its name */
     const char *stop_limit; /* NULL: the holder has its whole grace */
 };
 void report_hold(struct buf *out, const struct node_public *p, const struct report_hold *h);
 void report_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
+/* The same line for an exec whose name another one has. */
+void report_watch_of_duplicate(struct buf *out, const struct node_public *p,
+                               const struct report_leader *l);
 
 enum { REPORT_RECENT_CHANGES = 20 }; /* of leadership, in the overview */
 

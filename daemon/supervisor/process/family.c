@@ -112,16 +112,31 @@ static void add_children(struct family *f, int process)
     (void)close(threads);
 }
 
-/* 0: unknown. The line is "PID (NAME) STATE PARENT ...", and NAME may contain anything. */
-static pid_t parent_of(int process)
+struct process_facts {
+    char name[16];
+    pid_t parent; /* 0: unknown */
+    bool is_zombie;
+};
+
+/* Reads the file "stat". Its line is "PID (NAME) STATE PARENT ...", and NAME may contain anything. */
+static struct process_facts facts_of(int process)
 {
+    struct process_facts facts = {.name = "a process"};
     char line[128] = "";
     int fd = openat(process, "stat", O_RDONLY | O_CLOEXEC);
 
     (void)!read(fd, line, sizeof line - 1);
     (void)close(fd);
-    const char *end = strrchr(line, ')');
-    return end && strlen(end) > strlen(") S ") ? (pid_t)strtol(end + strlen(") S "), NULL, 10) : 0;
+    const char *name = strchr(line, '('), *end = strrchr(line, ')');
+    if (!name || !end || strlen(end) <= strlen(") S ")) {
+        return facts;
+    }
+    if (end > name + 1) {
+        (void)snprintf(facts.name, sizeof facts.name, "%.*s", (int)(end - name - 1), name + 1);
+    }
+    facts.is_zombie = end[strlen(") ")] == 'Z';
+    facts.parent = (pid_t)strtol(end + strlen(") S "), NULL, 10);
+    return facts;
 }
 
 /* -1: the process has ended, or its id belongs to a stranger now. */
@@ -131,7 +146,7 @@ static int open_descendant(const struct family *f, uint32_t i)
 
     (void)snprintf(path, sizeof path, "/proc/%d", f->pids[i]);
     int process = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    pid_t parent = parent_of(process);
+    pid_t parent = facts_of(process).parent;
     if (parent != getpid() && !is_among(f->pids, i, parent)) {
         (void)close(process);
         return -1;
@@ -167,6 +182,45 @@ void family_signal(struct family *f, int number, pid_t except)
 void family_signal_group(struct family *f, int number, pid_t group)
 {
     signal_each(f, number, group, true);
+}
+
+static void add_name(struct family_names *names, const char *name)
+{
+    const size_t used = strlen(names->text), size = strlen(name);
+
+    for (const char *at = names->text; (at = strstr(at, name)); at++) {
+        if ((at == names->text || at[-1] == ' ') && (at[size] == 0 || at[size] == ',')) {
+            return;
+        }
+    }
+    if (used + strlen(", ") + size < sizeof names->text) {
+        (void)snprintf(names->text + used, sizeof names->text - used, "%s%s", used ? ", " : "",
+                       name);
+    }
+}
+
+/* A child counts until it is reaped, because its own children may have been inherited after the
+ * list was read. Other zombies do not count, because their parents may never reap them. */
+struct family_names family_names(struct family *f, pid_t session, pid_t except)
+{
+    struct family_names names = {""};
+
+    look(f);
+    const uint32_t children = f->count;
+    for (uint32_t i = 0; i < f->count; i++) {
+        const int process = open_descendant(f, i);
+        const struct process_facts facts = facts_of(process);
+        const bool exists = i < children || (process >= 0 && !facts.is_zombie);
+
+        if (exists && f->pids[i] != except && (!session || getsid(f->pids[i]) == session)) {
+            add_name(&names, facts.name);
+        }
+        if (process >= 0) {
+            add_children(f, process);
+            (void)close(process);
+        }
+    }
+    return names;
 }
 
 /* ---- Control groups ---- */
@@ -290,7 +344,7 @@ bool family_has_ancestor(pid_t pid)
         (void)snprintf(path, sizeof path, "/proc/%d", at);
         const int process = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-        at = parent_of(process);
+        at = facts_of(process).parent;
         (void)close(process);
     }
     return at > 0;

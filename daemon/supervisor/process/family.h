@@ -40,6 +40,14 @@ void family_signal(struct family *f, int number, pid_t except);
 /* The same for those in this process group. Its other members get no signal. */
 void family_signal_group(struct family *f, int number, pid_t group);
 
+struct family_names { /* of processes, separated by commas. Names that do not fit are left out */
+    char text[80];
+};
+
+/* Returns the names of the descendants in this session (0: in any session), without the process
+ * `except`. The text is empty if there is no such descendant. */
+struct family_names family_names(struct family *f, pid_t session, pid_t except);
+
 /* The control group (cgroup2) of this process. False: it is unknown, or the root, which never ends. */
 bool family_cgroup(char *path, size_t size);
 /* Does the control group of this process, or a visible one above it, have a CPU quota? */

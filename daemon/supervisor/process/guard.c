@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -12,13 +14,18 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "base/mono.h"
-#include "supervisor/process/family.h"
 #include "supervisor/process/pin.h"
 #include "supervisor/process/relay.h"
 
 /* Between two SIGKILLs, because a process may have forked before the first. */
 enum { SWEEP_MS = 5 };
+
+/* A descendant that leaves the job's session sends no signal, so the guardian polls. The interval
+ * grows with the wait, up to this limit. The first report comes only after SETTLE_MS, because most
+ * descendants end or detach at once. */
+enum { POLL_MS_MAX = 250, SETTLE_MS = 200 };
 
 #define GUARDIAN_NAME "exec-guard"
 
@@ -101,16 +108,25 @@ struct guardian {
     bool killing;        /* SIGKILL was sent */
     bool ended;          /* the program itself has ended, and is not reaped */
     int status;          /* its exit status, if it has ended */
+    int signal;          /* that has ended it; 0: none */
+    uint64_t ended_at;
+    bool is_job;                 /* as in struct spawn */
+    bool was_told_to_end;        /* a SIGTERM was passed on */
+    bool is_finished;            /* GUARD_ENDED was reported */
+    struct family_names awaited; /* as in the last GUARD_WAITING */
     bool has_watchdog;
     timer_t watchdog; /* see start_watchdog() */
     struct family family;
 };
 
+static void send_report(const struct guardian *g, const struct guard_report *r)
+{
+    (void)send(g->orders, r, sizeof *r, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 static void report(const struct guardian *g, enum guard_news news, int value)
 {
-    struct guard_report r = {.news = news, .value = value};
-
-    (void)send(g->orders, &r, sizeof r, MSG_NOSIGNAL | MSG_DONTWAIT);
+    send_report(g, &(struct guard_report){.news = news, .value = value});
 }
 
 static _Noreturn void give_up(const struct guardian *g, int error)
@@ -203,6 +219,7 @@ static void pass_on(struct guardian *g, const struct order *o)
     const struct relay_rule *rule = relay_rule(o->number);
     pid_t group = getpgid(g->leader);
 
+    g->was_told_to_end |= o->number == SIGTERM;
     if (!relay_take(o->number) && o->to_group && group == g->raftctls_group) {
         return;
     }
@@ -210,6 +227,20 @@ static void pass_on(struct guardian *g, const struct order *o)
     if (rule->then) {
         signal_group(g, group, rule->then);
     }
+}
+
+/* Ends the wait for a job's descendants if the signal asks for an end. A shell starts background
+ * processes with SIGINT ignored, so passing the signal on would not do. The job is incomplete then,
+ * and its status says so. Returns true if the wait has ended. */
+static bool interrupt_wait(struct guardian *g, int number)
+{
+    if (!g->ended || g->is_finished || !relay_is_ending(number)) {
+        return false;
+    }
+    g->was_told_to_end = true;
+    g->signal = number;
+    g->status = 128 + number;
+    return true;
 }
 
 static void take_order(struct guardian *g, const struct order *o, uint64_t now)
@@ -228,7 +259,9 @@ static void take_order(struct guardian *g, const struct order *o, uint64_t now)
         g->grace_ms = o->grace_ms;
         break;
     case ORDER_SIGNAL:
-        pass_on(g, o);
+        if (!interrupt_wait(g, o->number)) {
+            pass_on(g, o);
+        }
         break;
     }
 }
@@ -250,7 +283,7 @@ static void take_orders(struct guardian *g, uint64_t now)
 }
 
 /* Look without reaping it, see guard.h. */
-static void look_at_command(struct guardian *g)
+static void look_at_command(struct guardian *g, uint64_t now)
 {
     siginfo_t i = {0};
 
@@ -258,18 +291,53 @@ static void look_at_command(struct guardian *g)
         i.si_pid) {
         g->ended = true;
         g->status = i.si_code == CLD_EXITED ? i.si_status : 128 + i.si_status;
-        report(g, GUARD_ENDED, i.si_code == CLD_EXITED ? 0 : i.si_status);
+        g->signal = i.si_code == CLD_EXITED ? 0 : i.si_status;
+        g->ended_at = now;
     }
+}
+
+static bool has_exited_by_itself(const struct guardian *g)
+{
+    return g->status == 0 && !g->stopped_at && !g->was_told_to_end && !g->killing;
+}
+
+/* Returns true if the guardian has to wait for descendants of the job, and reports their names.
+ * raftctl may not be reading, so a report is repeated only while the socket is empty. */
+static bool awaits_descendants(struct guardian *g, uint64_t now)
+{
+    int unread = 0;
+
+    if (!g->is_job || !has_exited_by_itself(g) || !family_reap(&g->family, g->leader)) {
+        return false;
+    }
+    const struct family_names names = family_names(&g->family, getsid(g->leader), g->leader);
+    (void)ioctl(g->orders, TIOCOUTQ, &unread);
+    if (names.text[0] && now >= g->ended_at + SETTLE_MS && !unread &&
+        strcmp(names.text, g->awaited.text) != 0) {
+        g->awaited = names;
+        send_report(g, &(struct guard_report){.news = GUARD_WAITING, .names = names});
+    }
+    return names.text[0] != 0;
+}
+
+/* Reports the end of the program, and stops the processes that it has left behind. */
+static void finish(struct guardian *g, uint64_t now)
+{
+    if (has_exited_by_itself(g) && family_reap(&g->family, g->leader)) {
+        send_report(g, &(struct guard_report){.news = GUARD_LEFTOVERS,
+                                              .names = family_names(&g->family, 0, g->leader)});
+    }
+    g->is_finished = true;
+    report(g, GUARD_ENDED, g->signal);
+    terminate(g, g->stopped_at ? g->stopped_at : now);
 }
 
 /* False: no process of the program is left. */
 static bool act(struct guardian *g, uint64_t now)
 {
-    bool ended_before = g->ended;
-
-    look_at_command(g);
-    if (g->ended && !ended_before) { /* end the processes that it left behind */
-        terminate(g, g->stopped_at ? g->stopped_at : now);
+    look_at_command(g, now);
+    if (g->ended && !g->is_finished && !awaits_descendants(g, now)) {
+        finish(g, now);
     } else if (!g->stopped_at && now >= g->times.term_at) {
         report(g, GUARD_SILENCE, 0);
         terminate(g, now);
@@ -277,7 +345,7 @@ static bool act(struct guardian *g, uint64_t now)
     if (now >= kill_due(g)) {
         kill_all(g);
     }
-    return family_reap(&g->family, g->leader) > 0 || !g->ended;
+    return family_reap(&g->family, g->leader) > 0 || !g->is_finished;
 }
 
 /* A timer is used because the timeout of poll() does not count the time in which the machine was
@@ -302,6 +370,11 @@ static uint64_t next_due(const struct guardian *g)
         return mono_now_ms() + SWEEP_MS;
     }
     uint64_t due = kill_due(g);
+    if (g->ended && !g->is_finished) {
+        const uint64_t now = mono_now_ms();
+
+        due = mono_earlier(due, now + min_u64(SWEEP_MS + (now - g->ended_at) / 4, POLL_MS_MAX));
+    }
     return !g->stopped_at && g->times.term_at < due ? g->times.term_at : due;
 }
 
@@ -401,6 +474,7 @@ static void start_command(struct guardian *g, const struct spawn *command)
         lay_fuse(g, pid);
     }
     g->leader = pid;
+    g->is_job = command->is_job;
     become_guardian(g, command);
     report(g, GUARD_STARTED, pid);
     (void)close(gate);

@@ -10,7 +10,11 @@
  * ended, it sends SIGKILL at once. It is the subreaper of all processes that the program starts, so
  * it also finds those that left the group, and reports GUARD_GONE only when none is left.
  *
- * After that report the guardian stays until guard_end(). If raftctl dies before that, the guardian
+ * When the program has ended, the guardian stops the processes that are left. But if a job
+ * (spawn.h) has exited by itself with 0, the descendants in its session may still be doing its
+ * work, so the guardian first waits for them. The deadline applies to that wait, too.
+ *
+ * After GUARD_GONE the guardian stays until guard_end(). If raftctl dies before that, the guardian
  * calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does only this,
  * or calls `enforce` where it would send SIGKILL.
  *
@@ -35,6 +39,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "supervisor/process/family.h"
 #include "supervisor/process/spawn.h"
 
 struct guard_times { /* valid until others are sent */
@@ -50,13 +55,16 @@ enum guard_news {
     GUARD_NOT_RUN, /* value: errno of the exec */
     GUARD_SILENCE, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
-    GUARD_ENDED,   /* the program itself has ended. value: by this signal, or 0 */
-    GUARD_GONE,    /* value: exit status, or 128 + signal. No process of the program is left */
+    GUARD_WAITING, /* a job has exited, and its descendants `names` still run. It may be repeated */
+    GUARD_LEFTOVERS, /* the program has exited by itself with 0, and `names` are being stopped */
+    GUARD_ENDED,     /* the program has ended, and no wait follows. value: by this signal, or 0 */
+    GUARD_GONE,      /* value: exit status, or 128 + signal. No process of the program is left */
 };
 
 struct guard_report {
     enum guard_news news;
     int value;
+    struct family_names names;
 };
 
 struct guard {
@@ -74,7 +82,7 @@ void guard_end(struct guard *g);
 /* Orders. They never fail: a guardian that cannot take one has ended, or hangs and is killed later
  * (job.h). */
 void guard_renew(const struct guard *g, const struct guard_times *times);
-void guard_set_grace(const struct guard *g, uint64_t grace_ms); /* before guard_stop() */
+void guard_set_grace(const struct guard *g, uint64_t grace_ms); /* also during a stop */
 void guard_stop(const struct guard *g); /* SIGTERM now, SIGKILL after the grace or at kill_at */
 /* Pass on a signal of relay_next() to the program's processes in its group. `to_group`: it seems to
  * have been sent to raftctl's whole group. */

@@ -1,10 +1,12 @@
 #include "supervisor/process/job.h"
 
 #include <signal.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
 #include "base/mono.h"
+#include "base/utf8.h"
 
 enum { SWEEP_MS = 5 };
 
@@ -47,12 +49,12 @@ void job_renew(struct job *j, const struct deadline *d)
     guard_renew(&j->guard, &times);
 }
 
-void job_stop(struct job *j, const struct deadline *d, uint64_t now)
+void job_stop(struct job *j, const struct deadline *d, uint64_t grace_ms, uint64_t now)
 {
     j->is_ending = true;
-    j->stop_by = backstop(d, now + d->grace_ms);
+    j->stop_by = backstop(d, now + grace_ms);
     j->kill_by = mono_earlier(j->kill_by, j->stop_by);
-    guard_set_grace(&j->guard, d->grace_ms);
+    guard_set_grace(&j->guard, grace_ms);
     guard_stop(&j->guard);
 }
 
@@ -62,7 +64,13 @@ void job_signal(struct job *j, int number, bool to_group)
     guard_signal(&j->guard, number, to_group);
 }
 
-static void take_report(struct job *j, const struct guard_report *r)
+static struct family_names printable(struct family_names names)
+{
+    utf8_make_printable(names.text, strlen(names.text));
+    return names;
+}
+
+static void take_report(struct job *j, const struct guard_report *r, uint64_t now)
 {
     switch (r->news) {
     case GUARD_FAILED:
@@ -84,7 +92,16 @@ static void take_report(struct job *j, const struct guard_report *r)
     case GUARD_KILLING:
         j->killing = true;
         break;
+    case GUARD_WAITING:
+        j->is_ending = true;
+        j->waits_since = j->waits_since ? j->waits_since : now;
+        j->awaited = printable(r->names);
+        break;
+    case GUARD_LEFTOVERS:
+        j->leftovers = printable(r->names);
+        break;
     case GUARD_ENDED:
+        j->waits_since = 0;
         j->signal = r->value;
         j->is_ending = j->has_ended = true;
         break;
@@ -114,7 +131,7 @@ void job_turn(struct job *j, uint64_t now)
     int code = 0;
 
     while (!j->forsaken && !j->gone && (code = guard_next(&j->guard, &r)) > 0) {
-        take_report(j, &r);
+        take_report(j, &r, now);
     }
     if (!j->gone && (code < 0 || j->forsaken)) {
         j->silent |= !j->forsaken && now >= j->kill_by; /* the guardian's timer has killed it */

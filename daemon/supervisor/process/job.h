@@ -16,10 +16,14 @@ struct job {
     uint64_t kill_by;     /* a working guardian has sent SIGKILL by then */
     uint64_t stop_by;     /* the same after job_stop(), whatever is renewed; 0: not stopped */
     bool is_ending;       /* the program was told to end, or has ended */
-    bool has_ended;       /* the program itself */
-    bool killing;         /* SIGKILL was sent */
-    bool is_idle;         /* exec-idle replaces the program, and dies with the guardian */
-    bool forsaken;        /* the guardian died before it had finished, or was killed */
+    bool has_ended;       /* the program itself, and the descendants that a job is awaited for */
+    uint64_t
+        waits_since; /* a job has exited, and the guardian waits for `awaited`; 0: it does not */
+    struct family_names awaited;
+    struct family_names leftovers; /* stopped after the program had exited by itself with 0 */
+    bool killing;                  /* SIGKILL was sent */
+    bool is_idle;                  /* exec-idle replaces the program, and dies with the guardian */
+    bool forsaken;                 /* the guardian died before it had finished, or was killed */
 
     bool gone; /* no process of the program is left. The fields below say how it ended */
     int status;
@@ -35,8 +39,9 @@ int job_start(struct job *j, const struct spawn *command, const struct deadline 
 
 /* Give the guardian the new deadline. */
 void job_renew(struct job *j, const struct deadline *d);
-/* End the program. It gets its whole grace if job_renew() extends the deadline that far. */
-void job_stop(struct job *j, const struct deadline *d, uint64_t now);
+/* End the program. It gets its whole grace if job_renew() extends the deadline that far. A second
+ * call may shorten the grace. */
+void job_stop(struct job *j, const struct deadline *d, uint64_t grace_ms, uint64_t now);
 /* As guard_signal(). */
 void job_signal(struct job *j, int number, bool to_group);
 

@@ -59,6 +59,13 @@ sigset_t relay_ending(void)
     return those_of(RULES_ENDING);
 }
 
+bool relay_is_ending(int number)
+{
+    const sigset_t ending = relay_ending();
+
+    return sigismember(&ending, number) == 1;
+}
+
 /* A reload sends one of these to the standbys, too. But on a terminal, HUP means that it is closed. */
 static void add_reloads(sigset_t *set)
 {

@@ -28,6 +28,7 @@ struct relay {
 
 /* The signals that end raftctl: HUP, INT, QUIT and TERM, unless they are ignored. */
 sigset_t relay_ending(void);
+bool relay_is_ending(int number);
 /* Catch them. A service that waits is only ended by those that mean "stop". 0, or -errno. */
 int relay_open(struct relay *r, bool is_service);
 /* Catch the others, too, because now a program runs that they can be passed on to. */

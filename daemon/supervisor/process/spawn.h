@@ -20,6 +20,9 @@ struct spawn {
      * because only one group can use the terminal, and the rest of a pipeline or script needs it,
      * too. */
     bool terminal;
+    /* If the program exits by itself with 0, the guardian waits for the descendants in its session
+     * before it stops the others. */
+    bool is_job;
     /* raftctl's command line in memory, or NULL. See spawn_rename(). */
     char *title;
     size_t title_size;

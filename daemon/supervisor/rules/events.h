@@ -47,6 +47,7 @@ struct query {
     bool is_failing;     /* a holder keeps the lock as the last resort */
     bool has_failed, has_failed_check; /* a holder stops for that reason */
     enum ending ending;
+    bool was_killed;                                 /* a planned stop needed SIGKILL */
     uint64_t fence;                                  /* of the holder that is to be moved */
     bool is_doubtful, is_proven, is_tried, is_stuck; /* for raftd's note of the contestant */
     uint64_t confirms;                               /* this choice; 0: none */
@@ -64,6 +65,7 @@ struct answer { /* also a message of a stream */
     const char *where; /* names the holder or the leader, or gives the reason for a no; or NULL */
     bool is_taken;     /* another node leads */
     bool is_asked;     /* to step down */
+    bool is_duplicate; /* another exec with this name runs on this host */
     const char *stop_limit; /* the setting that leaves less than the grace for that; NULL: none */
     bool is_awaited;        /* a step-down waits until the resources are ready */
     bool is_evicted;        /* the lease still has the time of its last renewal */
@@ -98,6 +100,7 @@ struct new_settings {
     uint64_t grace_ms, doubt_ms; /* as in struct supervisor_settings */
     bool consults, has_ready;    /* the same */
     bool has_new_value;
+    uint64_t planned_grace_ms; /* as in struct supervisor_settings */
 };
 
 enum event_type {
@@ -149,7 +152,7 @@ struct supervisor_event {
     uint64_t began;
     bool is_starting;
     bool is_told;     /* EVENT_UP: the resource makes its own notes */
-    bool was_killed;  /* EVENT_DOWN: the program needed SIGKILL */
+    bool was_killed;  /* EVENT_DOWN: the program or a unit needed SIGKILL */
     bool is_recorded; /* EVENT_DOWN: raftd knows the exit status, so a failure is no death */
 };
 

@@ -24,11 +24,13 @@ static void ask(const struct step *x)
 static void take_news(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
+    const bool has_entered = x->s->is_duplicate && !a->is_duplicate;
 
     x->s->leader = a->leader;
-    x->s->is_taken = a->is_taken;
+    x->s->is_taken = a->is_taken || a->is_duplicate;
+    x->s->is_duplicate = a->is_duplicate;
     STEP_PRINT(x->s->where, "%s", a->where);
-    if (x->t->deadline.fence || a->holds) {
+    if (x->t->deadline.fence || a->holds || has_entered) {
         deadline_wake(&x->t->deadline);
     }
 }
@@ -105,7 +107,9 @@ static bool release(const struct step *x)
         deadline_skip_answer(&t->deadline);
     }
     if (!t->deadline.open && !t->has_sent_release) {
-        step_send(x, (struct query){.type = QUERY_RELEASE, .ending = ending_of(x)});
+        step_send(x, (struct query){.type = QUERY_RELEASE,
+                                    .ending = ending_of(x),
+                                    .was_killed = t->was_killed});
         t->release_by = x->now + RELEASE_MS;
     }
     return x->in->type == EVENT_TIMER && x->now >= t->release_by;

@@ -330,7 +330,8 @@ static bool send_release(const struct step *x)
         step_send(x, (struct query){.type = QUERY_REMOVE_LEASE,
                                     .lease = t->lease,
                                     .only_entry = t->is_orphan ? t->entered : 0,
-                                    .ending = t->ending});
+                                    .ending = t->ending,
+                                    .was_killed = t->was_killed});
     }
     return false;
 }

@@ -101,6 +101,13 @@ static void lose(const struct step *x, const char *why)
     }
 }
 
+/* Stops the resources for a planned move. `fate` and `why` are as for words_end_claim(). */
+static void move(const struct step *x, enum fate fate, const char *why)
+{
+    x->t->is_moving = true;
+    words_end_claim(x, fate, why);
+}
+
 /* It returns at once, to the end of the line. */
 static void give_way(const struct step *x, const char *why)
 {
@@ -194,6 +201,7 @@ static void on_reload(const struct step *x)
                                                       x->s->phase == PHASE_WAITING);
 
     x->s->settings.grace_ms = next->grace_ms;
+    x->s->settings.planned_grace_ms = next->planned_grace_ms;
     x->s->settings.doubt_ms = next->doubt_ms;
     x->s->settings.consults = next->consults;
     x->s->settings.has_ready = next->has_ready;
@@ -272,7 +280,7 @@ static void take_verdict(const struct step *x, enum deadline_verdict verdict, bo
         lose(x, x->s->where);
     }
     if (x->t->deadline.fence && x->t->is_asked && stop(x)) {
-        words_end_claim(x, FATE_MOVED, x->s->settings.kind->asked);
+        move(x, FATE_MOVED, x->s->settings.kind->asked);
     }
 }
 
@@ -284,9 +292,9 @@ static void mind_standing(const struct step *x)
         if (!supervisor_has_program(s)) {
             standing_step_outside(x, standing_why_drained(s));
         } else if (standing_is_paused_elsewhere(s)) {
-            words_end_claim(x, FATE_PAUSED, s->paused);
+            move(x, FATE_PAUSED, s->paused);
         } else {
-            words_end_claim(x, FATE_MOVED, "its member is drained");
+            move(x, FATE_MOVED, "its member is drained");
         }
     } else if ((s->doubt[0] || s->trial) && !x->t->started && standing_is_outdone(x, x->now)) {
         give_way(x, s->doubt[0] ? s->doubt : "the check has failed while this host held the lock");
@@ -493,6 +501,7 @@ static void on_down(const struct step *x)
     struct tenure *t = x->t;
 
     t->resources[x->in->resource] = RESOURCE_DOWN;
+    t->was_killed |= t->is_moving && x->in->was_killed;
     if (is_program(x) && !t->is_orphan) {
         words_program_is_down(x);
         t->ending = t->stopped_at ? t->ending : x->in->trouble.ending;

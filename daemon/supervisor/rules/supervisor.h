@@ -11,6 +11,7 @@
 
 #include <stddef.h>
 
+#include "base/minmax.h"
 #include "supervisor/rules/deadline.h"
 #include "supervisor/rules/events.h"
 #include "supervisor/rules/retry.h"
@@ -48,12 +49,13 @@ extern const struct claim_kind claim_of_leadership, claim_of_lock;
 
 struct supervisor_settings {
     const struct claim_kind *kind;
-    uint64_t ttl_ms; /* of a lock */
-    uint64_t grace_ms;
-    uint64_t wait_ms;   /* for the claim; UINT64_MAX: no limit */
-    bool tries_once;    /* the wait also ends when another client has the claim */
-    bool stays;         /* instead of an exit with 75, it returns to the line */
-    bool follows_start; /* a standby soon learns that the holder is no longer starting */
+    uint64_t ttl_ms;           /* of a lock */
+    uint64_t grace_ms;         /* from SIGTERM to SIGKILL after a failure or a lost claim */
+    uint64_t planned_grace_ms; /* the same in a planned stop, if it is longer */
+    uint64_t wait_ms;          /* for the claim; UINT64_MAX: no limit */
+    bool tries_once;           /* the wait also ends when another client has the claim */
+    bool stays;                /* instead of an exit with 75, it returns to the line */
+    bool follows_start;        /* a standby soon learns that the holder is no longer starting */
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
     uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
     uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
@@ -109,6 +111,8 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool returns;          /* to PHASE_OUTSIDE, after the release */
     bool has_failed;       /* and it pauses there */
     mono_ms stopped_at;    /* when the program was stopped against its will; 0: it was not */
+    bool is_moving;        /* a planned move is the reason for the stop */
+    bool was_killed;       /* that stop needed SIGKILL */
     enum ending ending;
     mono_ms release_by;
     bool has_sent_release; /* on this link */
@@ -143,10 +147,11 @@ struct supervisor { /* read only, outside this directory */
     struct retry retry;
 
     /* What is known about the wait */
-    bool has_to_wait; /* raftd has answered no */
-    bool is_taken;    /* its last answer named another holder, or another node as the leader */
-    uint32_t leader;  /* 0: none is known */
-    char where[1024]; /* raftd's reason, as part of a sentence; "": none yet */
+    bool has_to_wait;  /* raftd has answered no */
+    bool is_taken;     /* its last answer named another holder, or another node as the leader */
+    bool is_duplicate; /* as in the last answer */
+    uint32_t leader;   /* 0: none is known */
+    char where[1024];  /* raftd's reason, as part of a sentence; "": none yet */
     char missing[SUPERVISOR_TEXT_SIZE];                /* why raftd does not answer; "": it does */
     bool told_missing, told_waiting, told_doubt, told; /* by a note; the last: by any */
 
@@ -179,6 +184,13 @@ static inline uint64_t supervisor_sleep_ms_max(const struct supervisor *s)
     const struct deadline *d = &s->tenure.deadline;
 
     return d->fence && d->open && !d->lost ? deadline_margin_ms(d) / 2 : UINT64_MAX;
+}
+
+/* Returns the time from SIGTERM to SIGKILL in a planned stop. The deadline of the claim still
+ * applies, so mutual exclusion does not depend on this time. */
+static inline uint64_t supervisor_planned_grace_ms(const struct supervisor *s)
+{
+    return max_u64(s->settings.planned_grace_ms, s->settings.grace_ms);
 }
 
 /* As keepalived calls it: MASTER, BACKUP or FAULT. NULL: it is changing. */

@@ -56,7 +56,8 @@ void words_tell_waiting(const struct step *x)
         STEP_NOTE(x, "this host is only the last resort: %s", s->doubt);
         s->told_doubt = true;
     } else if (words_is_refused(s) && !s->missing[0] && !s->told_waiting) {
-        STEP_NOTE(x, "waiting until %s: %s", s->settings.kind->holds, why_waiting(s));
+        STEP_NOTE(x, "waiting until %s: %s",
+                  s->is_duplicate ? "its name is free" : s->settings.kind->holds, why_waiting(s));
         s->told_waiting = true;
         has_told(x);
     } else if (s->missing[0] ? !s->told_missing : is_slow) {
@@ -141,7 +142,8 @@ void words_waited_enough(const struct step *x)
     s->outcome.code = -RD_ETIMEOUT;
     s->outcome.status = s->is_taken ? SUPERVISOR_WAITED : SUPERVISOR_FAILED;
     s->outcome.leader = s->missing[0] ? 0 : s->leader;
-    STEP_PRINT(s->outcome.message, "%s after %s: %s", s->settings.kind->lacks,
+    STEP_PRINT(s->outcome.message, "%s after %s: %s",
+               s->is_duplicate ? "its name is still in use" : s->settings.kind->lacks,
                human_duration_text(x->now - s->began).text, why_waiting(s));
 }
 
@@ -226,7 +228,7 @@ static void append_limit(const struct step *x)
     if (x->in->was_killed && x->t->stop_limit[0] && x->t->deadline.lost) {
         step_print(message + size, sizeof x->s->outcome.message - size,
                    ", before the end of its --grace of %s. Raise %s",
-                   human_duration_text(x->s->settings.grace_ms).text, x->t->stop_limit);
+                   human_duration_text(supervisor_planned_grace_ms(x->s)).text, x->t->stop_limit);
     }
 }
 

@@ -196,7 +196,7 @@ static void take_news_of_stop(struct units *u, const struct agenda_report *repor
         guard_end(&u->guard);
         u->task.last.order = AGENDA_WAIT;
         remember(u, AGENDA_UNFIT, "");
-        (void)resource_report(&u->resource, EVENT_DOWN);
+        resource_report(&u->resource, EVENT_DOWN)->was_killed = mono_now_ms() >= u->kill_at;
     }
 }
 

@@ -113,7 +113,7 @@ def test_master_and_backup_enclose_the_address(site):
     assert "--notify for MASTER failed: exit status 3" in job.err
 
 
-def test_a_notify_that_hangs_delays_nothing_and_skips_old_roles(site):
+def test_a_notify_that_hangs_delays_no_fail_over_and_skips_old_roles(site):
     log, go = Log(site), site.cluster.dir / "go"
     options = site.file(1, f"address = {V4}", f"notify = echo $3 >> {log.path}; test -p {go} && read x < {go}")
     os.mkfifo(go)

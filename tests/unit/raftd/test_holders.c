@@ -100,6 +100,30 @@ static void test_a_grace_can_end_before_its_claim(void **state)
     holders_done(&h);
 }
 
+static bool enters(struct holders *h, uint64_t client, uint32_t uid, mono_ms now)
+{
+    holders_add_exec(h, &(struct named_exec){.client = client, .uid = uid, .name = "app"});
+    return holders_take_name(h, client, now);
+}
+
+static void test_a_name_is_free_only_after_the_claim_of_its_exec(void **state)
+{
+    struct holders h = {0};
+
+    (void)state;
+    assert_true(enters(&h, 1, 0, 100));
+    assert_true(holders_hold(&h, 1, 100, 500, 9000));
+    assert_false(enters(&h, 2, 0, 110));
+    assert_true(enters(&h, 3, 1000, 110));
+    holders_end_exec(&h, 1, 200);
+    assert_false(holders_take_name(&h, 2, 500));
+    assert_true(holders_take_name(&h, 2, 501));
+    assert_false(holders_have_duplicate(&h));
+    holders_end_exec(&h, 2, 600);
+    assert_int_equal(h.execs_count, 1);
+    holders_done(&h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +131,7 @@ int main(void)
         cmocka_unit_test(test_who_holds_nothing_releases_nothing),
         cmocka_unit_test(test_the_youngest_claim_counts),
         cmocka_unit_test(test_a_grace_can_end_before_its_claim),
+        cmocka_unit_test(test_a_name_is_free_only_after_the_claim_of_its_exec),
         cmocka_unit_test(test_until_the_last_millisecond),
         cmocka_unit_test(test_too_many_are_told_apart_from_holders),
     };

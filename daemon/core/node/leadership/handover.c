@@ -322,11 +322,27 @@ void handover_retire_turn(struct node *n)
 
 /* ---- Time ---- */
 
+/* Notes a program that is still running when the wait for it is over. It loses its claim, and so
+ * it is killed. */
+static void note_programs(struct node *n, bool is_wait_over)
+{
+    struct node_handover *h = &n->handover.current;
+
+    h->has_asked_programs |= view_of(n).phase == TRANSFER_STOP;
+    h->has_killed |= is_wait_over && h->has_asked_programs && n->applications.grace_ms;
+}
+
+void node_note_kill(struct node *n)
+{
+    n->handover.current.has_killed = true;
+}
+
 void handover_turn(struct node *n)
 {
     if (n->handover.current.phase == NODE_HANDOVER_UNDER_WAY) {
         handover_notice(n); /* the target may have declined */
         bool begins = view_of(n).phase >= TRANSFER_HOLD && n->handover.current.held_since == 0;
+        note_programs(n, begins);
         n->handover.current.held_since = begins ? n->now : n->handover.current.held_since;
     } else if (n->handover.current.phase == NODE_HANDOVER_GIVEN) {
         turn_given(n);

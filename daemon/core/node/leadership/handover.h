@@ -24,6 +24,8 @@ struct node_handover {
     struct peer_host host; /* of this node, when the hand-over began */
     mono_ms held_since;    /* writes have waited since then; 0: they do not wait yet */
     mono_ms given_until;
+    bool has_asked_programs; /* to stop */
+    bool has_killed;         /* one of them did not stop in time */
 };
 
 struct handover_end { /* the result, for the requests that wait for it */

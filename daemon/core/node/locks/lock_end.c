@@ -7,7 +7,7 @@ static const char absent_key[] = OWN_PREFIX "end";
 enum lock_end lock_end_given(uint64_t number)
 {
     const bool is_known = number < LOCK_END_EXPIRED || number == LOCK_END_ADDRESS_TAKEN ||
-                          number == LOCK_END_ATTACH_TIMEOUT;
+                          number == LOCK_END_ATTACH_TIMEOUT || number == LOCK_END_KILLED;
 
     return is_known ? (enum lock_end)number : LOCK_END_RELEASED;
 }

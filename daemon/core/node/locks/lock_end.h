@@ -18,6 +18,7 @@ enum lock_end {
     LOCK_END_EVICTED,
     LOCK_END_ADDRESS_TAKEN = 9, /* lock_history.h has the numbers before it */
     LOCK_END_ATTACH_TIMEOUT,
+    LOCK_END_KILLED, /* as STOPPED, after SIGKILL. The history keeps that as a flag, not as a cause */
 };
 
 /* The reason that a client means by this number. */

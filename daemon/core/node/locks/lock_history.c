@@ -228,7 +228,8 @@ static void explain_end(const struct lock_record *r, const struct event *e, stru
 
     out->ttl_ms = end == LOCK_END_EXPIRED ? r->ttl_ms : 0;
     out->gap_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
-    out->cause = (uint8_t)end;
+    out->was_killed = end == LOCK_END_KILLED;
+    out->cause = (uint8_t)(out->was_killed ? LOCK_END_STOPPED : end);
     if (was_marked(e->state, OWN_EVICTED, r->lease)) {
         out->cause = LOCK_END_EVICTED;
     } else if (!lock_verdict_is_failure(out) && was_marked(e->state, OWN_ASKED, r->lease)) {

@@ -46,6 +46,7 @@ struct lock_change {
     raft_id previous; /* the member of the previous holder */
     uint8_t cause;
     bool is_evicted; /* the holder was evicted while it waited, so it does not run */
+    bool was_killed; /* the previous holder needed SIGKILL in a planned move */
     bool is_value_cut;
     uint8_t value_size;
     uint8_t value[LOCK_HISTORY_VALUE_MAX];

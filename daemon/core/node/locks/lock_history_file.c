@@ -14,6 +14,7 @@ enum {
     CHANGE_BYTES = 5 * 8 + 2 * 4 + 4,
 };
 enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
+enum { IS_VALUE_CUT = 1, WAS_KILLED = 2 }; /* the flags of a change */
 
 _Static_assert(FRAME_BYTES + LOCK_HISTORY_NAMES * (RECORD_BYTES + STATE_SHORT_KEY_MAX +
                                                    CHANGE_BYTES + LOCK_HISTORY_VALUE_MAX) <=
@@ -58,7 +59,8 @@ static void put_change(const struct lock_change *c, struct buf *out)
     buf_put_u32(out, c->previous);
     buf_put_u8(out, c->cause);
     buf_put_u8(out, c->is_evicted);
-    buf_put_u8(out, c->is_value_cut);
+    buf_put_u8(out,
+               (uint8_t)((c->is_value_cut ? IS_VALUE_CUT : 0) | (c->was_killed ? WAS_KILLED : 0)));
     buf_put_u8(out, c->value_size);
     buf_put(out, c->value, c->value_size);
 }
@@ -112,7 +114,9 @@ static void take_change(struct cursor *in, struct lock_change *c)
     c->previous = cursor_u32(in);
     c->cause = cursor_u8(in);
     c->is_evicted = cursor_u8(in);
-    c->is_value_cut = cursor_u8(in);
+    const uint8_t flags = cursor_u8(in);
+    c->is_value_cut = flags & IS_VALUE_CUT;
+    c->was_killed = flags & WAS_KILLED;
     c->value_size = cursor_u8(in);
     const uint8_t *value = cursor_bytes(in, c->value_size);
 

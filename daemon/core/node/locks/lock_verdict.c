@@ -44,6 +44,9 @@ void lock_verdict_put_reason(const struct lock_change *change, const char *name,
     } else if (place) {
         buf_printf(out, " %s node %" PRIu32, place, change->previous);
     }
+    if (change->was_killed) {
+        buf_put_str(out, "; its program did not stop in time, and was killed");
+    }
     if (lock_change_follows_idle(change)) {
         buf_put_str(out, "; that client was next, and never ran");
     }

@@ -284,6 +284,7 @@ static void sample_change(struct prng *p, struct peer_change *out)
         .learner = prng_chance(p, 500000),
         .no_wait = prng_chance(p, 500000),
         .force = prng_chance(p, 500000),
+        .no_pin = prng_chance(p, 500000),
         .patience_ms = (uint32_t)sample_number(p),
         .grace_ms = (uint32_t)sample_number(p),
     };
@@ -311,6 +312,7 @@ static void sample_change_reply(struct prng *p, struct peer_change_reply *out)
         .gap_ms = (uint32_t)prng_next(p),
         .stopping = prng_chance(p, 500000),
         .lacks_tls = prng_chance(p, 500000),
+        .killed = prng_chance(p, 500000),
     };
     while (out->step == PEER_CHANGE_REFUSED && out->code == 0) {
         out->code = sample_code(p);
@@ -557,6 +559,7 @@ static void assert_change_equal(const struct peer_change *a, const struct peer_c
     assert_int_equal(a->force, b->force);
     assert_int_equal(a->patience_ms, b->patience_ms);
     assert_int_equal(a->grace_ms, b->grace_ms);
+    assert_int_equal(a->no_pin, b->no_pin);
     assert_string_equal(a->address, b->address);
 }
 
@@ -577,6 +580,7 @@ static void assert_change_reply_equal(const struct peer_change_reply *a,
     assert_int_equal(a->gap_ms, b->gap_ms);
     assert_int_equal(a->stopping, b->stopping);
     assert_int_equal(a->lacks_tls, b->lacks_tls);
+    assert_int_equal(a->killed, b->killed);
     assert_string_equal(a->why, b->why);
 }
 

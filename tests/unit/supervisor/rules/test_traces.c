@@ -105,7 +105,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .signal = 15,
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "consults"),
-                   has(line, "ready"), has(line, "value")},
+                   has(line, "ready"), has(line, "value"), 0},
         .doubt = has(line, "doubtful") ? "the check fails" : NULL,
         .leftover = has(line, "leftover") ? text : NULL,
         .has_passed = has(line, "passed"),
@@ -132,6 +132,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
                    .cluster_id = has(line, "other-cluster") ? "b" : "a",
                    .where = text ? text : "a host has it",
                    .is_asked = has(line, "asked"),
+                   .is_duplicate = has(line, "duplicate"),
                    .stop_limit = has(line, "limited") ? "the timeout" : NULL,
                    .is_awaited = has(line, "awaited"),
                    .is_drained = has(line, "drained"),
@@ -176,6 +177,7 @@ static void put_query(const struct query *q, struct buf *out)
     if (q->type == QUERY_REMOVE_LEASE || q->type == QUERY_RELEASE) {
         buf_printf(out, " %s", endings[q->ending]);
     }
+    buf_put_str(out, q->was_killed ? " killed" : "");
     if (q->only_entry) {
         buf_printf(out, " entry=%" PRIu64, q->only_entry);
     }
