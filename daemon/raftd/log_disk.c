@@ -99,6 +99,7 @@ int raftd_commit_take(struct server *s)
     s->batch_in_flight = false;
     server_health_commit(s, s->now - s->batch_since);
     stall_committed(&s->stall, s->now - s->batch_since);
+    server_files_check_batch(s);
     node_persisted(s->node, seq);
     if (s->stalled) {
         s->stalled = false;

@@ -55,7 +55,7 @@ static void commit_direct(struct store_committer *r)
     }
     r->next.number++;
     r->way = STORE_DIRECT;
-    commit_tail(r, (struct store_commit){.batch = r->batch});
+    commit_tail(r, (struct store_commit){.batch = r->batch, .presence = &r->presence});
 }
 
 static void commit_if_due(struct store_committer *r)
@@ -84,6 +84,7 @@ static int sync_journal(void *committer, const void *batch)
     struct store_committer *r = committer;
 
     store_journal_write(&r->journal, &r->next, batch);
+    store_presence_check_names(&r->presence);
     return 0;
 }
 

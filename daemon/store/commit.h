@@ -11,6 +11,7 @@
 
 #include "store/files.h"
 #include "store/journal.h"
+#include "store/presence.h"
 #include "store/writer.h"
 
 enum { STORE_TAIL_BYTES = 1 << 20, STORE_TAIL_MS = 1000 }; /* a tail is due at each of them */
@@ -39,7 +40,8 @@ struct store_committer {
 
     enum store_way way;
     struct store_batch batch;
-    uint64_t pages, need; /* of the batch */
+    uint64_t pages, need;           /* of the batch */
+    struct store_presence presence; /* belongs to the thread that writes the batch in flight */
 };
 
 struct store_result {

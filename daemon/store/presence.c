@@ -1,7 +1,13 @@
 #include "store/presence.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
 
+#include "base/crc.h"
 #include "store/journal.h"
 #include "store/pages.h"
 
@@ -24,34 +30,90 @@ static void look_at_content(struct store_open_file *f, const struct stat *open)
     f->commit = commit ? commit : f->commit;
 }
 
-/* Follows the configured path anew, as a start would: through links, and into later mounts. */
-static void look_at(const char *directory, struct store_open_file *f, struct store_finding *out)
+/* Returns a hash of the path that the kernel has for an open file, or 0. The path changes if the file
+ * is deleted or moved, and reading it needs no access to the directories. */
+static uint64_t place_of(int fd)
 {
-    struct buf path = BUF_INIT;
-    struct stat open, named;
+    char link[32], path[PATH_MAX];
 
-    if (fstat(f->fd, &open) != 0) {
-        store_finding_add_error(out, directory, f->name, errno);
-        return;
-    }
-    look_at_content(f, &open);
-    buf_printf(&path, "%s/%s", directory, f->name);
-    const int error = stat(buf_str(&path), &named) == 0 ? 0 : errno;
-    buf_done(&path);
-    if (f->harm) {
-        store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->harm);
-    } else if (error == ENOENT || error == ENOTDIR) {
+    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    const ssize_t size = readlink(link, path, sizeof path);
+    return size > 0 ? hash64(0, path, (size_t)size) | 1U : 0;
+}
+
+static bool has_moved(const struct store_open_file *f)
+{
+    const uint64_t place = place_of(f->fd);
+
+    return place && f->place && place != f->place;
+}
+
+/* Follows the configured path anew, as a start would: through links, and into later mounts. If that
+ * fails, for example in a copy that belongs to root, the kernel's path still shows a loss. */
+static void look_at_name(const char *directory, struct store_open_file *f, const struct stat *open,
+                         struct store_finding *out)
+{
+    char path[PATH_MAX];
+    struct stat named;
+
+    (void)snprintf(path, sizeof path, "%s/%s", directory, f->name);
+    const int error = stat(path, &named) == 0 ? 0 : errno;
+    if (error == ENOENT || error == ENOTDIR || (error && has_moved(f))) {
         store_finding_add(out, STORE_LOST, directory, f->name,
                           "was deleted, moved, or hidden by a mount");
     } else if (error) {
         store_finding_add_error(out, directory, f->name, error);
-    } else if (store_is_same_file(&open, &named)) {
+    } else if (store_is_same_file(open, &named)) {
         f->is_comparable = true;
+        f->device = named.st_dev;
+        f->inode = named.st_ino;
+        f->place = place_of(f->fd);
     } else if (f->is_comparable) {
         store_finding_add(out, STORE_LOST, directory, f->name, "was replaced by another file");
     } else {
         store_finding_add(out, STORE_UNCHECKED, directory, f->name,
                           "cannot be checked: its file system has no stable inode numbers");
+    }
+}
+
+static void look_at(const char *directory, struct store_open_file *f, bool with_content,
+                    struct store_finding *out)
+{
+    struct stat open;
+
+    if (fstat(f->fd, &open) != 0) {
+        store_finding_add_error(out, directory, f->name, errno);
+        return;
+    }
+    if (with_content) {
+        look_at_content(f, &open);
+    }
+    if (f->harm) {
+        store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->harm);
+    } else {
+        look_at_name(directory, f, &open, out);
+    }
+}
+
+/* Returns true if the name leads to the same inode as last time. It asks only for the inode, because
+ * after a query of its times, Linux 6.13 and later update them at the next write to the file. */
+static bool has_known_inode(const char *directory, const struct store_open_file *f)
+{
+    char path[PATH_MAX];
+    struct statx named;
+
+    (void)snprintf(path, sizeof path, "%s/%s", directory, f->name);
+    return statx(AT_FDCWD, path, 0, STATX_INO, &named) == 0 && named.stx_ino == f->inode &&
+           makedev(named.stx_dev_major, named.stx_dev_minor) == f->device;
+}
+
+void store_presence_check_names(struct store_presence *p)
+{
+    p->names = (struct store_finding){0};
+    for (size_t i = 0; i < sizeof p->files / sizeof *p->files; i++) {
+        if (p->files[i].fd >= 0 && !has_known_inode(p->directory, &p->files[i])) {
+            look_at(p->directory, &p->files[i], false, &p->names);
+        }
     }
 }
 
@@ -61,7 +123,7 @@ struct store_finding store_presence_look(struct store_presence *p)
 
     for (size_t i = 0; i < sizeof p->files / sizeof *p->files; i++) {
         if (p->files[i].fd >= 0) {
-            look_at(p->directory, &p->files[i], &found);
+            look_at(p->directory, &p->files[i], true, &found);
         }
     }
     return found;
@@ -70,9 +132,9 @@ struct store_finding store_presence_look(struct store_presence *p)
 void store_presence_init(struct store_presence *p, const struct store_files *files, int journal_fd)
 {
     *p = (struct store_presence){
-        files->dir.path,
-        {{.name = STORE_LOG_FILE, .fd = store_env_fd(&files->log), .is_lmdb = true},
-         {.name = STORE_JOURNAL_NAME, .fd = journal_fd},
-         {.name = STORE_STATE_FILE, .fd = store_env_fd(&files->state), .is_lmdb = true}}};
+        .directory = files->dir.path,
+        .files = {{.name = STORE_LOG_FILE, .fd = store_env_fd(&files->log), .is_lmdb = true},
+                  {.name = STORE_JOURNAL_NAME, .fd = journal_fd},
+                  {.name = STORE_STATE_FILE, .fd = store_env_fd(&files->state), .is_lmdb = true}}};
     (void)store_presence_look(p);
 }

@@ -186,6 +186,7 @@ int store_start(struct store *s)
         return code;
     }
     store_presence_init(&s->presence, &s->files, s->committer.journal.fd);
+    s->committer.presence = s->presence;
     code = store_committer_start(&s->committer);
     if (code == 0) {
         code = store_worker_start(&s->rows.worker);
@@ -219,6 +220,12 @@ int store_completed(struct store *s, uint64_t *seq)
     }
     *seq = result.seq;
     return 0;
+}
+
+const struct store_finding *store_batch_finding(const struct store *s)
+{
+    rd_assert(s->committer.way == STORE_NO_BATCH);
+    return &s->committer.presence.names;
 }
 
 int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_mark *out)

@@ -119,6 +119,9 @@ void store_submit(struct store *s, const struct store_batch *batch);
  * Any other failure has ended the process already. A batch without enough space on the file
  * system stays in flight until there is space. */
 int store_completed(struct store *s, uint64_t *seq);
+/* Says whether the files still had their names after the sync of the batch that has just completed.
+ * With STORE_LOST, the next start would not find that batch. Valid until the next store_submit(). */
+const struct store_finding *store_batch_finding(const struct store *s);
 
 /* ---- The rows of the state, written later than the log ---- */
 

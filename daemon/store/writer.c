@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "store/dirty_pages.h"
 #include "store/fault.h"
+#include "store/presence.h"
 #include "store/rlog.h"
 #include "store/shape.h"
 
@@ -86,14 +87,18 @@ static bool wait_for_space(struct store_writer *w, const struct store_commit *co
 static int run(void *arg, const void *job)
 {
     struct store_writer *w = arg;
-    const struct store_need need = need_of_commit(w, job);
+    const struct store_commit *commit = job;
+    const struct store_need need = need_of_commit(w, commit);
 
     w->needs_reserve = true;
-    if (!wait_for_space(w, job, &need)) {
+    if (!wait_for_space(w, commit, &need)) {
         return -RD_EDISK_FULL;
     }
     int code = store_fault_of_commit("the log cannot be written, raftd ends", w->env->path,
-                                     write_commit(w->env, w->dbi, job));
+                                     write_commit(w->env, w->dbi, commit));
+    if (commit->presence) {
+        store_presence_check_names(commit->presence);
+    }
     atomic_store(&w->room, store_reserve_room(&w->reserve));
     atomic_store(&w->bytes, store_env_used(w->env, w->dbi));
     store_dirty_pages_free(w->env, need.bytes + need.pages_bytes);

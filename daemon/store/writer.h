@@ -10,10 +10,13 @@
 #include "store/reserve.h"
 #include "store/worker.h"
 
+struct store_presence;
+
 struct store_commit {               /* parts that are all zeros are not written */
     struct store_batch tail, batch; /* in this order */
     struct store_position position;
     struct store_identity identity;
+    struct store_presence *presence; /* whose names the log thread checks after the commit */
 };
 
 struct store_writer {

@@ -115,6 +115,31 @@ void server_files_suspect(struct server *s, bool is_certain)
     }
 }
 
+void server_files_check_batch(struct server *s)
+{
+    const struct store_finding *found = store_batch_finding(s->store);
+
+    if (found->verdict == STORE_LOST) {
+        s->files.look.found = *found;
+        s->files.is_look_outdated = is_busy(&s->files.look);
+        tell_node(s);
+    }
+}
+
+/* A loss ends only if a look that began after it has found all files. */
+static void take_look(struct server *s)
+{
+    struct server_files *f = &s->files;
+    const struct store_finding *found = &f->look.job.found;
+
+    if (!f->is_look_outdated &&
+        (f->look.found.verdict != STORE_LOST || found->verdict != STORE_UNCHECKED)) {
+        f->look.found = *found;
+    }
+    f->is_look_outdated = false;
+    f->look.at = s->now + LOOK_MS;
+}
+
 void server_files_note(struct server *s, const struct node_out *out)
 {
     if (out->snapshot.how == NODE_SNAPSHOT_REFUSED) {
@@ -185,8 +210,7 @@ void server_files_turn(struct server *s)
     struct server_files *f = &s->files;
 
     if (errand_take(f->look.errand, 0)) {
-        f->look.found = f->look.job.found;
-        f->look.at = s->now + LOOK_MS;
+        take_look(s);
     }
     if (f->scrub.errand && errand_take(f->scrub.errand, 0)) {
         take_step(s);

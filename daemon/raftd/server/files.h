@@ -1,7 +1,7 @@
 /* files.h - the evidence that this node's files are sound, and what follows if they are not.
  *
  * One errand looks each second whether the files are still there. Another one reads them once a
- * day. A check that fails or is late is only a warning.
+ * day. The store also checks the names of the files after each batch. A check that fails or is late is only a warning.
  *
  * Threads: loop thread, except `server_auditor`. */
 #ifndef RAFTD_RAFTD_SERVER_FILES_H
@@ -27,6 +27,7 @@ struct files_check {
 
 struct server_files {
     struct files_check look, scrub;
+    bool is_look_outdated; /* a batch has found a loss since the running look began */
     mono_ms scrub_every_ms;
     mono_ms scrub_at;            /* when the next scrub begins */
     mono_ms scrub_began;         /* the latest one */
@@ -40,6 +41,9 @@ extern const struct store_auditor server_auditor; /* core/state/audit.h for the 
 
 void server_files_open(struct server *s);
 void server_files_turn(struct server *s); /* before the node hears of a completed batch */
+/* Call this between the completion of a batch and node_persisted(). If a file has lost its name, the
+ * node then holds the batch back, until a later check finds all files again. */
+void server_files_check_batch(struct server *s);
 void server_files_note(struct server *s, const struct node_out *out); /* a refused snapshot */
 mono_ms server_files_due(const struct server *s);
 _Noreturn void server_end_without_read(const struct server *s); /* one hangs at a stop */

@@ -100,14 +100,51 @@ def test_the_only_member_loses_its_files(single, loss):
     node = single[1]
     done = write(node, 20, "a") | put_needle(node)
     LOSSES[loss](node.data)
-    if loss != "truncated" and node.ctl("put", "meanwhile", "1", timeout="1s").code == 0:
-        done["meanwhile"] = "1"
-    wait_until(lambda: refuses_writes(node) if loss == "directory" else True, 10, "no write is acknowledged")
+    assert loss == "truncated" or refuses_writes(node)
     problem = await_problem(node, "files_lost", "n1", "critical")
     assert str(node.data) in problem["summary"] and "backup" in problem["advice"]
     assert refuses_writes(node) and node.ctl("health").code != 0 and node.get("/readyz").status == 503
     assert "disk_stalled" not in codes(node) and "  yes      lost  " in node.run("status", text=True).stdout
     assert data_of(restore(single, node)).items() >= done.items()
+
+
+def swap_for_copy(path):
+    """The copy is made first, so that the name leads nowhere for only a moment."""
+    subprocess.run(["cp", "-a", path, f"{path}.copy"], check=True)
+    os.rename(path, f"{path}.old")
+    os.rename(f"{path}.copy", path)
+
+
+@pytest.mark.problem("files_lost")
+@pytest.mark.parametrize("name", ["", "log/journal", "log/data.mdb", "state/data.mdb"])
+@pytest.mark.parametrize("size", [1, 1 << 20], ids=["journal", "direct"])
+@pytest.mark.parametrize("small_disks", ["tmpfs"], indirect=True)
+def test_no_write_is_acknowledged_after_a_swap(make_cluster, small_disks, name, size):
+    """The journal of a small disk is small, so the large value goes directly to LMDB."""
+    node = put_data_on(make_cluster(1, options=CALM)[1], *small_disks(1))
+    done = write(node.cluster.formed()[1], 5, "a")
+    with node.batch(timeout="1s") as batch:
+        swap_for_copy(node.data.resolve() / name)
+        assert "error" in batch.ask(f"put late {'v' * size}")
+    await_problem(node, "files_lost", "n1")
+    assert data_of(node) == done
+
+
+@pytest.mark.problem("files_lost")
+def test_the_first_write_after_a_swap_waits_for_the_original_files(single):
+    node = single[1]
+    done = write(node, 5, "a")
+    with node.batch() as batch:
+        swap_for_copy(node.data)
+        batch.send("put late 1")
+        await_problem(node, "files_lost", "n1")
+        assert data_of(node, "--stale") == done
+        shutil.rmtree(node.data)
+        os.rename(f"{node.data}.old", node.data)
+        await_end(node, "files_lost")
+        done |= {"late": "1"} if "revision" in batch.line(60) else {}
+    node.kill()
+    assert data_of(node.start()).items() >= done.items()
 
 
 @pytest.mark.smoke

@@ -286,11 +286,25 @@ static void a_look_that_fails_finds_no_loss(void **state)
 {
     (void)state;
     move("state", "away");
+    assert_int_equal(symlink("away", path_of("state")), 0);
+    assert_look(STORE_SOUND, "");
+    assert_int_equal(unlink(path_of("state")), 0);
     assert_int_equal(symlink("state", path_of("state")), 0);
     assert_look(STORE_UNCHECKED, "cannot be checked");
     assert_int_equal(scrub(), STORE_UNCHECKED);
     assert_int_equal(unlink(path_of("state")), 0);
     assert_int_equal(symlink("away", path_of("state")), 0);
+    assert_look(STORE_SOUND, "");
+}
+
+static void a_moved_file_is_lost_although_its_path_cannot_be_followed(void **state)
+{
+    (void)state;
+    move("state", "away");
+    assert_int_equal(symlink("state", path_of("state")), 0);
+    assert_look(STORE_LOST, "moved");
+    assert_int_equal(unlink(path_of("state")), 0);
+    move("away", "state");
     assert_look(STORE_SOUND, "");
 }
 
@@ -329,6 +343,7 @@ int main(void)
         store_test(no_flip_ends_the_process),
         store_test(a_file_is_lost_while_its_name_leads_elsewhere),
         store_test(a_look_that_fails_finds_no_loss),
+        store_test(a_moved_file_is_lost_although_its_path_cannot_be_followed),
         store_test(a_file_that_was_cut_short_stays_lost),
         store_test(an_older_copy_in_the_same_inode_is_a_loss),
     };
