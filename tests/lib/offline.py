@@ -5,13 +5,14 @@ import time
 from harness import Node
 
 REBUILD_NODE = "rebuild this node: raftctl remove-server, reset --force, add-server; see raftd-recovery(7)"
+SHORT_SINCE_MS = 1767225600000  # 2026-01-01 00:00 UTC
 SMALL_LOG = {"storage.log_keep_entries": 5, "storage.log_keep_bytes": "4K"}
 
 
 def numbers_now():
     """The revision and the term that restore and recover take from the clock."""
     ms = time.time_ns() // 1_000_000
-    return {"revision": ms * 1000, "term": ms // 10}
+    return {"revision": (ms - SHORT_SINCE_MS) * 100, "term": ms // 10}
 
 
 def assert_from_the_clock(answer, since):

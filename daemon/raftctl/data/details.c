@@ -4,14 +4,11 @@
 #define NEW_NUMBERS                                                                                \
     "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
     "they are above all earlier ones, also those of lost data. So no fence is used twice.\n\n"     \
-    "The revision gets 16 digits, also if it was short before. APISIX and other clients that "     \
-    "write "                                                                                       \
-    "numbers with 14 digits then miss changes, and a revision never falls. For them, give "        \
-    "--revision short each time. That revision is the time since 2026, with 100,000 for each "     \
-    "second. Fences can then fall or "                                                             \
-    "repeat in two cases: the data is from before a command that gave 16 digits, or the cluster "  \
-    "has "                                                                                         \
-    "averaged more than 100,000 writes a second since the last command."
+    "The revision is the time since 2026, with 100,000 for each second. It has at most 14 "        \
+    "digits, "                                                                                     \
+    "as APISIX needs. If the data has a longer revision, or was last written by 0.9.0 or "         \
+    "earlier, "                                                                                    \
+    "the revision is the microseconds since 1970, which have 16 digits."
 #define OLD_KEYS                                                                                   \
     "Keys with a lease come back, and may name an earlier leader. The command names the first "    \
     "ten. "                                                                                        \
@@ -23,7 +20,8 @@ const char backup_details[] =
     "--timeout applies to each piece, not to the whole backup. restore makes a new cluster "
     "from FILE.\n\n"
     "If FILE is -, the backup is verified in memory, and then goes to standard output. All other "
-    "output goes to standard error, also with --json.\n\n"
+    "output goes to standard error, also with --json. FILE has the mode 0600. So has a file on "
+    "standard output, unless its mode already excludes other users.\n\n"
     "With --keep, FILE is a directory, which is made if it is missing. The backup is named after "
     "the time in UTC and the cluster. When it is on disk, all but the N newest backups of that "
     "cluster are removed. A backup with a later date stays, and does not count. If the disk is "

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mono.h"
+#include "base/releases.h"
 #include "client/error.h"
 #include "core/raft/types.h"
 
@@ -18,23 +19,9 @@
 #define SHORT_SINCE_MS UINT64_C(1767225600000) /* 2026-01-01 00:00 UTC */
 #define SHORT_PER_MS 100
 
-#define SHORT_IS_UNSAFE                                                                            \
-    "That option is unsafe if clients have seen fences of 16 digits, or after more than 100,000 "  \
-    "writes a second on average."
-
 static uint64_t short_revision(uint64_t ms)
 {
     return ms > SHORT_SINCE_MS ? (ms - SHORT_SINCE_MS) * SHORT_PER_MS : 0;
-}
-
-struct numbers numbers_choose(const struct invocation *inv)
-{
-    const uint64_t ms = mono_wall_ms();
-    const uint64_t revision = options_number(inv, OPT_REVISION, ms * 1000);
-
-    return (struct numbers){.revision = revision ? revision : short_revision(ms),
-                            .term = options_number(inv, OPT_TERM, ms / 10),
-                            .is_short = revision == 0};
 }
 
 static int check(const char *name, uint64_t chosen, uint64_t stored, uint64_t max,
@@ -67,14 +54,15 @@ static int check_short(uint64_t chosen, uint64_t stored, struct ctl_error *e)
     }
     if (chosen == 0) {
         return ctl_fail(e, -RD_EINVALID,
-                        "--revision short counts from 2026, but the clock is earlier, at %" PRIu64
-                        " seconds since 1970: correct the clock",
+                        "the new revision counts from 2026, but the clock is earlier, at %" PRIu64
+                        " seconds since 1970: correct the clock, or give a --revision above all "
+                        "that clients have seen",
                         mono_wall_ms() / 1000);
     }
     if (chosen > SHORT_MAX) {
         return ctl_fail(
             e, -RD_EINVALID,
-            "--revision short leaves too little room within 14 digits: the clock gives "
+            "the new revision leaves too little room within 14 digits: the clock gives "
             "%" PRIu64 ", and the limit is %" PRIu64
             ". Correct the clock, or give a --revision above all that clients have seen",
             chosen, SHORT_MAX);
@@ -82,24 +70,28 @@ static int check_short(uint64_t chosen, uint64_t stored, struct ctl_error *e)
     return 0;
 }
 
-int numbers_check(const struct numbers *chosen, const struct numbers *stored, struct ctl_error *e)
+struct numbers_wish numbers_wish(const struct invocation *inv)
 {
-    int code = chosen->is_short ? check_short(chosen->revision, stored->revision, e) : 0;
-
-    code = code ? code : check("revision", chosen->revision, stored->revision, REVISION_MAX, e);
-    return code ? code : check("term", chosen->term, stored->term, TERM_MAX, e);
+    return (struct numbers_wish){.revision = options_number(inv, OPT_REVISION, 0),
+                                 .term = options_number(inv, OPT_TERM, 0),
+                                 .is_short = inv->set[OPT_REVISION] && !inv->number[OPT_REVISION]};
 }
 
-bool numbers_are_long(const struct numbers *chosen)
+int numbers_choose(const struct numbers_wish *wish, const struct numbers_stored *stored,
+                   struct numbers *out, struct ctl_error *e)
 {
-    return chosen->revision >= SHORT_END;
-}
+    const uint64_t ms = mono_wall_ms();
+    int code = 0;
 
-const char *numbers_advice(const struct numbers *chosen)
-{
-    return numbers_are_long(chosen)
-               ? "Clients that write numbers with 14 digits, such as APISIX, need --revision short "
-                 "at each restore and recover. " SHORT_IS_UNSAFE
-               : "For APISIX, give --revision short at each later restore and recover, or the "
-                 "revision gets 16 digits. " SHORT_IS_UNSAFE;
+    *out = (struct numbers){.revision = wish->revision, .term = wish->term ? wish->term : ms / 10};
+    if (!wish->revision && !wish->is_short &&
+        (stored->revision >= SHORT_MAX || release_chose_long_revisions(stored->version))) {
+        out->revision = ms * 1000;
+        out->could_be_short = stored->revision < SHORT_MAX;
+    } else if (!wish->revision) {
+        out->revision = short_revision(ms);
+        code = check_short(out->revision, stored->revision, e);
+    }
+    code = code ? code : check("revision", out->revision, stored->revision, REVISION_MAX, e);
+    return code ? code : check("term", out->term, stored->term, TERM_MAX, e);
 }

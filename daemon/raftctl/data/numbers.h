@@ -12,17 +12,31 @@
     "\nAll holders of locks and waiting clients are evicted. A holder that this data does not "    \
     "know can run for one more TTL."
 
-struct numbers {
-    uint64_t revision; /* the microseconds since 1970, or --revision */
-    uint64_t term;     /* the hundredths of a second since 1970, or --term */
-    bool is_short;     /* --revision short. The revision is 0 if the clock is before 2026 */
+/* What they say if `could_be_short` is set, while the user can still choose. */
+#define NUMBERS_LONG                                                                               \
+    "The revision gets 16 digits, because the data is of raftd 0.9.0 or earlier, and clients may " \
+    "have seen such fences after an earlier restore or recover. APISIX needs at most 14 digits: "  \
+    "if no client has seen a fence of 16 digits, give --revision short."
+
+struct numbers_wish {        /* the options of the command */
+    uint64_t revision, term; /* 0: it comes from the clock */
+    bool is_short;           /* --revision short */
 };
 
-struct numbers numbers_choose(const struct invocation *inv);
-/* Refuses numbers that are not above those of the data, or are too high. */
-int numbers_check(const struct numbers *chosen, const struct numbers *stored, struct ctl_error *e);
-/* One line about clients that write numbers with 14 digits. */
-const char *numbers_advice(const struct numbers *chosen);
-bool numbers_are_long(const struct numbers *chosen); /* too long for these clients */
+struct numbers_stored {
+    uint64_t revision, term;
+    const char *version; /* of the raftd that last wrote the data; "": unknown */
+};
+
+struct numbers {
+    uint64_t revision, term;
+    bool could_be_short; /* only the version of the data has made the revision long */
+};
+
+struct numbers_wish numbers_wish(const struct invocation *inv);
+/* Chooses a revision of at most 14 digits, unless clients may have seen a longer one. Refuses
+ * numbers that are not above those of the data, or are too high. */
+int numbers_choose(const struct numbers_wish *wish, const struct numbers_stored *stored,
+                   struct numbers *out, struct ctl_error *e);
 
 #endif

@@ -24,7 +24,7 @@ struct survivor {
 struct asked {
     const char *data_dir;
     bool force;
-    struct numbers numbers;
+    struct numbers_wish wish;
     uint32_t count;
     struct survivor members[RAFT_VOTERS_MAX];
 };
@@ -32,6 +32,7 @@ struct asked {
 struct plan { /* the answer of the child */
     struct look look;
     struct raft_membership after;
+    struct numbers numbers;
     struct leased leased;
     struct ctl_error refused; /* code 0: it can be done */
 };
@@ -270,18 +271,17 @@ static int entry_cb(void *arg, const struct raft_entry *entry)
 }
 
 /* No entry can raise the revision, so the other survivors get the state as a snapshot. */
-static int write_snapshot(struct store_offline *o, const struct asked *a, const struct plan *p,
-                          struct replay *r)
+static int write_snapshot(struct store_offline *o, const struct plan *p, struct replay *r)
 {
     replay_membership(r, &p->after);
-    eviction_after_loss(r->state, a->numbers.revision, &r->rows);
+    eviction_after_loss(r->state, p->numbers.revision, &r->rows);
     struct store_row *rows = look_store_rows(&r->rows);
     const struct store_checkpoint state = {
         .format = store_format_for(state_level(r->state)),
         .anew = r->anew,
         .rows = rows,
         .rows_count = r->rows.count,
-        .mark = {.at = {.term = a->numbers.term, .membership = membership_encode(&p->after)},
+        .mark = {.at = {.term = p->numbers.term, .membership = membership_encode(&p->after)},
                  .revision = state_revision(r->state),
                  .digest = state_digest(r->state)}};
     int code = store_offline_replace_log(o, &state);
@@ -301,13 +301,13 @@ static int carry_out(struct store_offline *o, const struct asked *a, struct plan
 
     code = code ? code : store_offline_entries(o, entry_cb, &r);
     if (code == 0) {
-        const struct numbers stored = {.revision = state_revision(r.state),
-                                       .term = p->look.found.term};
-        code = numbers_check(&a->numbers, &stored, &p->refused);
+        const struct numbers_stored stored = {state_revision(r.state), p->look.found.term,
+                                              p->look.found.used_by};
+        code = numbers_choose(&a->wish, &stored, &p->numbers, &p->refused);
         leased_find(r.state, &p->leased);
     }
     if (code == 0 && a->force) {
-        code = write_snapshot(o, a, p, &r);
+        code = write_snapshot(o, p, &r);
     }
     state_free(r.state);
     state_rows_done(&r.rows);
@@ -361,12 +361,14 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
              f->last, f->last_term);
     ctl_note(ctl,
              "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
-             p->after.index, a->numbers.term, put_members(&p->after, NULL, &stay));
-    ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
+             p->after.index, p->numbers.term, put_members(&p->after, NULL, &stay));
+    ctl_note(ctl, "  the revision becomes %" PRIu64, p->numbers.revision);
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
     note_advice(ctl, &p->leased);
-    ctl_note(ctl, "%s", numbers_advice(&a->numbers));
+    if (p->numbers.could_be_short) {
+        ctl_note(ctl, NUMBERS_LONG);
+    }
     int code =
         gone.size
             ? ctl_fail(e, -RD_EWOULD_LOSE_QUORUM,
@@ -396,9 +398,9 @@ static json_t *ids_json(const struct raft_membership *m)
     return list;
 }
 
-static int print(const struct ctl *ctl, const struct numbers *n, const struct plan *p,
-                 struct ctl_error *e)
+static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *e)
 {
+    const struct numbers *n = &p->numbers;
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
@@ -412,9 +414,6 @@ static int print(const struct ctl *ctl, const struct numbers *n, const struct pl
                p->after.index, n->term, n->revision);
     (void)put_members(&p->after, NULL, &out);
     buf_put_str(&out, NUMBERS_EVICTED);
-    if (!numbers_are_long(n)) { /* otherwise it is too late for the advice */
-        buf_printf(&out, "\n%s", numbers_advice(n));
-    }
     leased_put_advice(&p->leased, &out);
     buf_printf(&out, "\nStart raftd on them%s.",
                p->after.members_count < p->look.membership.members_count
@@ -426,7 +425,7 @@ static int print(const struct ctl *ctl, const struct numbers *n, const struct pl
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct asked asked = {.force = inv->set[OPT_FORCE], .numbers = numbers_choose(inv)};
+    struct asked asked = {.force = inv->set[OPT_FORCE], .wish = numbers_wish(inv)};
     struct target target;
     struct plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;
@@ -441,8 +440,7 @@ int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         } else if (code) {
             code = child_fail(e, code, &reason);
         } else {
-            code = asked.force ? print(ctl, &asked.numbers, plan, e)
-                               : refuse_unforced(ctl, &asked, plan, e);
+            code = asked.force ? print(ctl, plan, e) : refuse_unforced(ctl, &asked, plan, e);
         }
     }
     buf_done(&reason);

@@ -64,11 +64,12 @@ static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_
 
 /* ---- What it begins with ---- */
 
-static int fill_beginning(struct plan *p, struct ctl_error *e)
+static int fill_beginning(struct plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     const struct stream_head *head = &p->backup.head;
-    const struct numbers stored = {.revision = head->revision, .term = head->term};
-    int code = numbers_check(&p->numbers, &stored, e);
+    const struct numbers_wish wish = numbers_wish(inv);
+    const struct numbers_stored stored = {head->revision, head->term, p->backup.origin.version};
+    int code = numbers_choose(&wish, &stored, &p->numbers, e);
 
     if (code != 0) {
         return code;
@@ -110,9 +111,9 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                ", term %" PRIu64 NUMBERS_EVICTED,
                f->data_dir, keys, keys == 1 ? "" : "s", p->file, f->at.index, cluster, f->self.id,
                f->self.address, revision, f->at.term);
-    buf_printf(&out, "\n%s", numbers_advice(&p->numbers));
-    if (numbers_are_long(&p->numbers)) {
-        buf_printf(&out, " To use it, empty %s before raftd starts, and restore again.",
+    if (p->numbers.could_be_short) {
+        buf_printf(&out,
+                   "\n" NUMBERS_LONG " For that, empty %s before raftd starts, and restore again.",
                    f->data_dir);
     }
     leased_put_advice(&leased, &out);
@@ -183,12 +184,11 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         return code;
     }
     struct plan p = {.file = backup_file_name(inv->args[0]),
-                     .numbers = numbers_choose(inv),
                      .new.data_dir = target.data_dir,
                      .config = target.has_config ? &target.config : NULL};
     code = backup_load_file(inv->args[0], &p.backup, e);
     code = code ? code : choose_self(&p, inv, e);
-    code = code ? code : fill_beginning(&p, e);
+    code = code ? code : fill_beginning(&p, inv, e);
     code = code || inv->set[OPT_FORCE] ? code
                                        : check_callers(ctl, inv, &target, p.new.self.address, e);
     code = code ? code : make_for_raftd(target.data_dir, inv, e);

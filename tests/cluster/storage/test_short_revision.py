@@ -1,13 +1,16 @@
-"""`--revision short` of restore and recover, for clients that write numbers with 14 digits, as APISIX does."""
+"""The revision after restore and recover suits clients that write numbers with 14 digits, as APISIX does."""
 import datetime
+import json
 import shutil
 
 import pytest
 from gateway import Client, b64, named
+from releases import unpack
 from timers import clock_at
 
 COMMANDS = pytest.mark.parametrize("command", ["restore", "recover"])
 SHORT = ("--revision", "short")
+LONG = ("--revision", 1790000000000000)
 
 
 @pytest.fixture(name="node")
@@ -66,11 +69,11 @@ def watches(client):
 
 @pytest.mark.smoke
 @COMMANDS
-@pytest.mark.parametrize("options", [(), SHORT], ids=["default", "short"])
-def test_a_client_with_14_digits_needs_the_option(node, command, options):
+@pytest.mark.parametrize("options", [(), LONG], ids=["default", "long"])
+def test_a_client_with_14_digits_works_by_default(node, command, options):
     resume(node, command, *options)
     with Client(node.api) as client:
-        assert (compares(client), watches(client)) == (bool(options), bool(options))
+        assert (compares(client), watches(client)) == (not options, not options)
 
 
 @COMMANDS
@@ -78,7 +81,7 @@ def test_a_client_with_14_digits_needs_the_option(node, command, options):
 def test_fences_grow_through_two_commands(node, command, second):
     fences = []
     for step in (command, second):
-        resume(node, step, *SHORT)
+        resume(node, step)
         with Client(node.api) as client:
             name = b64(f"lock{len(fences)}")
             lease = client.ok("lease/grant", {"TTL": 3600})["ID"]
@@ -87,17 +90,17 @@ def test_fences_grow_through_two_commands(node, command, second):
         fences.append(last)
         node.stop()
     assert fences == sorted(set(fences)) and fences[-1] < 10 ** 14
-    assert node.ok(*words_of(node, "recover"))["revision"] > 10 ** 15, "the default does not remember the option"
 
 
 @COMMANDS
-def test_data_with_16_digits_is_refused(node, command):
-    resume(node, "recover")
+def test_data_with_16_digits_keeps_them(node, command):
+    resume(node, "recover", *LONG)
     revision = node.ok("backup", node.dir / "backup")["revision"]
     node.stop()
     answer = node.ctl(*words_of(node, command), *SHORT)
     assert answer.code == 1 and f"cannot lower the revision of the data, {revision}," in answer.message
-    assert node.ok(*words_of(node, command))["revision"] > revision
+    done = node.run("--json", *words_of(node, command), text=True)
+    assert json.loads(done.stdout)["revision"] > revision and "APISIX" not in done.stderr
 
 
 @COMMANDS
@@ -105,7 +108,7 @@ def test_data_with_16_digits_is_refused(node, command):
 def test_a_wrong_clock_is_refused(node, command):
     def at(year):
         clock = clock_at(datetime.datetime(year, 7, 1, tzinfo=datetime.timezone.utc).timestamp())
-        return node.ctl(*words_of(node, command), *SHORT, prefix=["env", *(f"{k}={v}" for k, v in clock.items())])
+        return node.ctl(*words_of(node, command), prefix=["env", *(f"{k}={v}" for k, v in clock.items())])
     assert "counts from 2026, but the clock is earlier" in at(2025).message
     assert "leaves too little room" in at(2055).message
     assert 8 * 10 ** 13 < at(2053).obj["revision"] < 9 * 10 ** 13
@@ -119,16 +122,23 @@ def test_other_values_are_numbers(node):
         assert answer.code == 2 and f"--revision: '{value}' {says}" in answer.message
 
 
-def advice(node, *words):
+def says_apisix(node, *words):
     done = node.run(*words, text=True)
-    line, = (line for line in (done.stdout + done.stderr).splitlines() if "APISIX" in line)
-    assert "--revision short" in line and "unsafe if" in line
-    return line
+    return "APISIX" in done.stdout + done.stderr
 
 
-def test_both_commands_name_the_option(node):
-    forced = words_of(node, "recover")
-    assert "need --revision short" in advice(node, *forced[:-1])
-    assert "each later restore and recover" in advice(node, *forced, *SHORT)
-    assert f"empty {node.data} before raftd starts, and restore again" in advice(node, *words_of(node, "restore"))
-    assert "each later restore and recover" in advice(node, *words_of(node, "restore"), *SHORT)
+@COMMANDS
+@pytest.mark.parametrize("release", ["0.1.0", "0.9.0"])
+@pytest.mark.parametrize("options", [(), SHORT], ids=["default", "short"])
+def test_data_of_an_earlier_release_gets_16_digits(make_cluster, command, release, options):
+    node = make_cluster(1)[1]
+    node.dir.mkdir(exist_ok=True)
+    unpack(release, node.dir)
+    (node.dir / "stopped").rename(node.data)
+    words = words_of(node, command)
+    assert says_apisix(node, *(word for word in words if word != "--force"), *options) == (not options)
+    assert (node.ok(*words_of(node, command), *options)["revision"] < 10 ** 14) == bool(options)
+
+
+def test_new_data_needs_no_advice(node):
+    assert not says_apisix(node, *words_of(node, "recover")[:-1]) and not says_apisix(node, *words_of(node, "restore"))
