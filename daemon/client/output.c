@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { REPORT_WAIT_MS = 2000 };
@@ -264,4 +265,17 @@ int ctl_read(struct buf *in, size_t size)
         in->size += n > 0 ? (size_t)n : 0;
     }
     return 1;
+}
+
+void ctl_protect_output(const char *command)
+{
+    struct stat st;
+
+    if (fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode) && st.st_mode & S_IRWXO &&
+        fchmod(STDOUT_FILENO, st.st_mode & S_IRWXU) != 0) {
+        ctl_warn(command,
+                 "all users can access the output file, and its mode %04o cannot be changed: %s. "
+                 "Run umask 077 before you create the file",
+                 (unsigned)(st.st_mode & ACCESSPERMS), err_text(-errno));
+    }
 }

@@ -39,6 +39,12 @@ void native_beat(struct call *call, uint64_t revision);
 /* A stream waits for news, and sends a heartbeat if one is due. */
 void native_rest(struct call *call, uint64_t revision, call_step *next);
 
+/* keys.c: ends the call, because its write would remove the holder of the lock `released`. */
+void native_refuse_release(struct call *call);
+/* leases.c: does that if the call's lease holds the lock, and the client is not known to be that
+ * holder. Returns true if the call has ended. */
+bool native_spare_holder(struct call *call);
+
 call_step native_get, native_list, native_put, native_delete;                 /* keys.c */
 call_step native_watch;                                                       /* watch.c */
 call_step native_add_lease, native_leases, native_renew, native_revoke;       /* leases.c */

@@ -1,6 +1,11 @@
 /* Reads and writes of keys. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
 #include "base/check.h"
 #include "base/err.h"
+#include "base/shell.h"
 #include "core/call/access.h"
 #include "core/call/contestant.h"
 #include "core/native/handlers.h"
@@ -54,10 +59,18 @@ void native_get(struct call *call)
 
 static void reply_list(struct call *call)
 {
-    if (native_report_list(call_text(call), call_state(call), native_request(call))) {
-        call_fail(call, -RD_ETOO_LARGE,
+    const int code = native_report_list(call_text(call), call_state(call), native_request(call));
+
+    if (code == -RD_ETOO_LARGE) {
+        call_fail(call, code,
                   "the list does not fit into one reply (7 MiB): give a prefix, --limit or "
                   "--keys-only (under /v1/: limit or keys_only)");
+    } else if (code) {
+        (void)snprintf(call->why, sizeof call->why,
+                       "this node %s revision %" PRIu64 ": begin the list again without a revision",
+                       code == -RD_EFUTURE ? "has not reached" : "no longer has",
+                       native_request(call)->after);
+        call_fail(call, code, call->why);
     } else {
         native_reply(call);
     }
@@ -69,6 +82,21 @@ void native_list(struct call *call)
 }
 
 /* ---- Writes ---- */
+
+void native_refuse_release(struct call *call)
+{
+    const struct blob *lock = native_of(call)->released;
+    struct buf why = BUF_INIT;
+
+    buf_printf(&why,
+               "this would remove the holder of a lock, and the next holder would start while it "
+               "may still run. Nothing was changed. If you know that the holder has stopped, add "
+               "%s. Otherwise take the lock from it with: raftctl evict %s",
+               native_of(call)->options.is_http ? "force=yes" : "--force",
+               shell_quote(cursor_over(lock->data, lock->size), "-- ").text);
+    call_fail(call, -RD_EWOULD_LOSE_QUORUM, buf_str(&why));
+    buf_done(&why);
+}
 
 static bool is_put(const struct call *call)
 {
@@ -118,7 +146,10 @@ static void write_now(struct call *call)
 
     if (state_get(call_state(call), r->key->data, r->key->size, &kv) && kv.lease != r->lease) {
         native_of(call)->previous_lease = kv.lease;
-        (void)native_note_release(call, &kv);
+        if (native_note_release(call, &kv) && !r->force) {
+            native_refuse_release(call);
+            return;
+        }
     }
     rd_assert(native_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE, call_state(call), txn) ==
               0);
@@ -132,14 +163,41 @@ static void write_if_admitted(struct call *call)
     native_write_unless(call, objects, write_now);
 }
 
-/* The state chooses among several revisions of If-Match, so it must not lag. */
+/* Returns true if the key has the form NAME/LEASE. */
+static bool is_named_like_contestant(const struct blob *key)
+{
+    static const char digits[] = "0123456789abcdef";
+    size_t at = key->size;
+
+    while (at > 0 && memchr(digits, key->data[at - 1], sizeof digits - 1)) {
+        at--;
+    }
+    return at > 0 && key->data[at - 1] == '/' && at < key->size && key->size - at <= 16;
+}
+
+/* Returns true if the write may take a key out of a lock's queue. A key that this node does not know
+ * counts only for a delete, because a read before each new key such as jobs/17 would be too slow. */
+static bool may_remove_contestant(const struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct state_kv kv;
+
+    if (state_get(call_state(call), r->key->data, r->key->size, &kv)) {
+        return kv.lease != r->lease && state_contestant_prefix(&kv) > 0;
+    }
+    return !is_put(call) && is_named_like_contestant(r->key);
+}
+
+/* A read comes first if the state decides about the write, because this node may lag. The state
+ * chooses among several revisions of If-Match, and shows whether the key holds a lock. */
 static void write_key(struct call *call)
 {
-    const struct blob *lock = native_request(call)->lock;
-    const struct admin_conditions *conditions = native_request(call)->conditions;
+    const struct admin_request *r = native_request(call);
+    const struct blob *lock = r->lock;
 
     if (may_use_keys(call, false) && (!lock || contestant_begin(call, lock->data, lock->size))) {
-        if (conditions && conditions->match.count > 1) {
+        if ((r->conditions && r->conditions->match.count > 1) ||
+            (!r->force && may_remove_contestant(call))) {
             call_read(call, write_if_admitted);
         } else {
             write_if_admitted(call);

@@ -150,6 +150,25 @@ static void skip_and_release(struct call *call)
     skip_unavailable(call, cursor_over(name->data, name->size), release);
 }
 
+/* A holder releases its lock by the same request with which an operator would take the lock from
+ * it, and raftd can tell the two apart in only two cases. `raftctl remove-lease` sends `unless_held`,
+ * and a holder that yields, such as `raftctl lock`, never uses HTTP. */
+bool native_spare_holder(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    const struct native *own = native_of(call);
+
+    if (!own->released || r->force ||
+        !(r->unless_held ||
+          (own->options.is_http && own_contestant(call_state(call), call->lease).yields))) {
+        return false;
+    }
+    if (call_may_use_lease(call)) {
+        native_refuse_release(call);
+    }
+    return true;
+}
+
 static void revoke_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -158,6 +177,9 @@ static void revoke_now(struct call *call)
 
     own->marks = own_count(call_state(call), call->lease);
     state_each_leased(call_state(call), call->lease, look_for_holder, &(struct search){call, 0});
+    if (native_spare_holder(call)) {
+        return;
+    }
     own->told = state_index(call_state(call));
     call->undo = yields ? repeat_release : NULL;
     if (yields && own->released) {
@@ -183,14 +205,21 @@ static bool has_left_line(struct call *call)
     return true;
 }
 
+static void revoke_if_leases_exist(struct call *call)
+{
+    native_write_unless(call, native_lacks_leases, revoke_now);
+}
+
 void native_revoke(struct call *call)
 {
     if (user_is_confined(call->user)) {
         call_read(call, revoke_now);
     } else if (native_request(call)->fence_set) {
         native_write_unless(call, has_left_line, revoke_now);
+    } else if (native_request(call)->unless_held) {
+        call_read(call, revoke_if_leases_exist);
     } else {
-        native_write_unless(call, native_lacks_leases, revoke_now);
+        revoke_if_leases_exist(call);
     }
 }
 

@@ -42,6 +42,7 @@ struct native_options { /* what the admin protocol has no field for */
     uint64_t wait_ms;   /* for a lock */
     uint32_t beat_ms;   /* between two heartbeats of a stream; 0: it has none */
     bool is_raw;        /* the answer is the value of the key instead of JSON */
+    bool is_http;       /* the request has come by a path under /v1/ */
 };
 
 /* As call_new(). The request has passed the check of its operation (request.h), and its blobs are

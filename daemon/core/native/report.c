@@ -4,11 +4,14 @@
 #include <stdio.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
+#include "core/state/answer.h"
 
 enum {
     LEASE_KEYS_MAX = 1000,  /* that are listed with a lease */
     LEASES_BYTES = 1 << 20, /* a longer list of leases continues in the next reply */
+    PAST_KEYS_MAX = 10000,  /* in one list at an earlier revision */
 };
 
 void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
@@ -201,27 +204,66 @@ static bool list_kv(void *arg, const struct state_kv *kv)
     return !run->too_large;
 }
 
+/* Lists the keys as they were at an earlier revision. Returns 0, -RD_EFUTURE or -RD_ECOMPACTED. */
+static int list_past(const struct state *state, const struct admin_request *r, struct list_run *run,
+                     struct state_answer *found)
+{
+    uint8_t end[STATE_KEY_MAX];
+    const struct span all =
+        span_of_prefix(r->key ? r->key->data : NULL, r->key ? (uint16_t)r->key->size : 0, end);
+    const bool is_later =
+        r->from && span_order(r->from->data, r->from->size, all.key, all.key_size) > 0;
+    struct state_result result;
+
+    run->left = min_u64(run->left, PAST_KEYS_MAX);
+    struct blob *txn = state_txn_of(
+        NULL, &(struct state_op){.type = STATE_OP_RANGE,
+                                 .key = is_later ? r->from->data : all.key,
+                                 .key_size = is_later ? (uint16_t)r->from->size : all.key_size,
+                                 .end = all.end,
+                                 .end_size = all.end_size,
+                                 .query = {.limit = run->left + 1, .revision = r->after}});
+
+    state_read(state, txn->data, txn->size, &result, found);
+    blob_unref(txn);
+    for (uint32_t i = 0; i < found->keys_count; i++) {
+        const struct state_kv kv = answer_key(found, i);
+
+        if (!list_kv(run, &kv)) {
+            break;
+        }
+    }
+    /* If one read cannot examine all later changes, the revision is as unusable as a compacted one. */
+    return result.code == -RD_ETOO_LARGE ? -RD_ECOMPACTED : result.code;
+}
+
 int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r)
 {
+    const uint64_t revision = r->after ? r->after : state_revision(state);
     struct list_run run = {.j = jw_begin(out),
                            .begin = out->size,
                            .left = r->limit ? r->limit : UINT64_MAX,
                            .keys_only = r->keys_only};
+    struct state_answer found = {0};
+    int code = 0;
 
     jw_object(&run.j, NULL);
-    jw_u64(&run.j, "revision", state_revision(state));
+    jw_u64(&run.j, "revision", revision);
     jw_array(&run.j, "kvs");
-    state_each(state, r->key ? r->key->data : NULL, r->key ? r->key->size : 0,
-               r->from ? r->from->data : NULL, r->from ? r->from->size : 0, list_kv, &run);
+    if (revision == state_revision(state)) {
+        state_each(state, r->key ? r->key->data : NULL, r->key ? r->key->size : 0,
+                   r->from ? r->from->data : NULL, r->from ? r->from->size : 0, list_kv, &run);
+    } else {
+        code = list_past(state, r, &run, &found);
+    }
     jw_array_end(&run.j);
     jw_bool(&run.j, "more", run.more);
     if (run.more) {
         jw_bytes(&run.j, "next", run.next.key, run.next.key_size);
     }
     jw_object_end(&run.j);
-    if (run.too_large) {
-        out->size = run.begin;
-        return -RD_ETOO_LARGE;
-    }
-    return 0;
+    answer_done(&found);
+    code = run.too_large ? -RD_ETOO_LARGE : code;
+    out->size = code ? run.begin : out->size;
+    return code;
 }

@@ -20,7 +20,9 @@ void native_report_put(struct buf *out, const struct state *state, uint64_t leas
 void native_report_del(struct buf *out, const struct state_result *r);
 void native_report_get(struct buf *out, const struct state_kv *kv);
 
-/* 0, or -RD_ETOO_LARGE if the result is longer than NATIVE_JSON_MAX; then nothing is appended. */
+/* Lists the keys at the revision `r->after`, or at the current one if that is 0. Returns 0,
+ * -RD_ETOO_LARGE if the result is longer than NATIVE_JSON_MAX, -RD_ECOMPACTED or -RD_EFUTURE. After
+ * an error, nothing is appended. */
 int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r);
 
 void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);

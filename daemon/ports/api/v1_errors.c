@@ -20,7 +20,7 @@ static const struct error {
     {409, RD_ECONFLICT, "The key is not at if_revision, or another client holds the lock.", false},
     {409, RD_ESTALE_FENCE, "The fence is not that of the holder, or not the current term.", false},
     {409, RD_ELEASE_EXISTS, "The random id for a new lease is in use. Ask again.", false},
-    {409, RD_EWOULD_LOSE_QUORUM, "The holder is stuck. Only raftctl evict --force evicts it.", false},
+    {409, RD_EWOULD_LOSE_QUORUM, "The request would remove a holder that may still run: evict it. Or the holder is stuck, and only raftctl evict --force evicts it.", false},
     {410, RD_ECOMPACTED, "The history no longer has the revision. List the keys again.", false},
     {410, RD_EFUTURE, "The revision does not exist yet. List the keys again.", false},
     {412, RD_ECONFLICT, "The condition in If-Match or If-None-Match is false.", true},

@@ -67,6 +67,9 @@ static const struct parameter {
         "fence of raftd's own leader: the current term."},
     [V1_AFTER] = {"after", NUMBER, AT(request.after), AT(request.after_set),
         "The stream begins with the changes after this revision. The default is the current one."},
+    [V1_REVISION] = {"revision", NUMBER, AT(request.after), 0,
+        "The list shows the keys as they were at this revision. For a further page, give the "
+        "`revision` of the first one. 0, the default, means the current revision."},
     [V1_LEASE] = {"lease", LEASE, AT(request.lease), 0,
         "The id of an existing lease, in hexadecimal. No request takes it together with `ttl`."},
     [V1_AFTER_LEASE] = {"after", LEASE, AT(request.after), 0,
@@ -85,6 +88,8 @@ static const struct parameter {
         "The answer is the value itself, as application/octet-stream. Errors are still JSON."},
     [V1_WATCH] = {"watch", FLAG, AT(is_watch), 0,
         "The answer is a stream: the state of the lock now, and after each change."},
+    [V1_FORCE] = {"force", FLAG, AT(request.force), 0,
+        "The request may remove the holder of a lock, because that holder is known to have stopped."},
 };
 /* clang-format on */
 

@@ -23,6 +23,7 @@ enum v1_parameter {
     V1_IF_REVISION,
     V1_FENCE,
     V1_AFTER,
+    V1_REVISION,
     V1_LEASE,
     V1_AFTER_LEASE,
     V1_TTL,
@@ -31,6 +32,7 @@ enum v1_parameter {
     V1_KEYS_ONLY,
     V1_RAW,
     V1_WATCH,
+    V1_FORCE,
     V1_PARAMETERS,
 };
 

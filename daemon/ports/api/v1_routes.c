@@ -84,16 +84,16 @@ static const struct route routes[] = {
     {HTTP_GET, "/v1/keys/", KEY, NATIVE_GET, P(STALE) | P(RAW), native_check_key,
      "getKey", "Key application/octet-stream", {404, 413},
      .help = "Reads a key."},
-    {HTTP_PUT, "/v1/keys/", KEY, NATIVE_PUT, CONDITIONS | P(TTL) | P(LEASE), native_check_write,
+    {HTTP_PUT, "/v1/keys/", KEY, NATIVE_PUT, CONDITIONS | P(TTL) | P(LEASE) | P(FORCE), native_check_write,
      "putKey", "PutResult", {404, 409, 412, 413, 507},
      .help = "Writes a key. With `ttl` or `lease`, the key is deleted when that lease ends.",
      .body = "the value"},
-    {HTTP_DELETE, "/v1/keys/", KEY, NATIVE_DELETE, CONDITIONS, native_check_key,
+    {HTTP_DELETE, "/v1/keys/", KEY, NATIVE_DELETE, CONDITIONS | P(FORCE), native_check_key,
      "deleteKey", "DeleteResult", {409, 412, 413},
-     .help = "Deletes a key. It is no error if the key does not exist."},
+     .help = "Deletes a key. It is no error if the key does not exist. The key of a lock's holder needs `force`."},
     {HTTP_GET, "/v1/keys", NONE, NATIVE_LIST,
-     P(PREFIX) | P(FROM) | P(LIMIT) | P(KEYS_ONLY) | P(STALE), NULL,
-     "listKeys", "KeyList", {413},
+     P(PREFIX) | P(FROM) | P(LIMIT) | P(KEYS_ONLY) | P(STALE) | P(REVISION), NULL,
+     "listKeys", "KeyList", {410, 413},
      .help = "Lists keys, in the order of their bytes."},
     {HTTP_GET, "/v1/changes", NONE, NATIVE_WATCH, P(KEY) | P(PREFIX) | P(AFTER), check_changes,
      "watchKeys", "", {410, 413, 429},
@@ -113,9 +113,10 @@ static const struct route routes[] = {
     {HTTP_POST, "/v1/leases/", ID, NATIVE_RENEW, 0, NULL,
      "renewLease", "Lease", {404},
      .help = "Renews a lease. It then lasts for ttl_ms from the time at which the request was sent."},
-    {HTTP_DELETE, "/v1/leases/", ID, NATIVE_REVOKE, 0, NULL,
-     "revokeLease", "RevokeResult", {404},
-     .help = "Ends a lease. That deletes its keys and releases its locks."},
+    {HTTP_DELETE, "/v1/leases/", ID, NATIVE_REVOKE, P(FORCE), NULL,
+     "revokeLease", "RevokeResult", {404, 409},
+     .help = "Ends a lease. That deletes its keys and releases its locks. If raftctl holds a lock "
+     "with the lease, the request needs `force`."},
 
     {HTTP_POST, "/v1/locks/", NAME, NATIVE_LOCK, P(TTL) | P(LEASE) | P(WAIT), native_check_name,
      "acquireLock", "LockResult", {404, 409, 413, 429, 507},
@@ -127,9 +128,10 @@ static const struct route routes[] = {
      "getLock", "Holder", {404, 413, 429},
      .help = "Reads the holder of a lock. Without one, the answer is 404, unless it is a stream.",
      .lines = "LockState Heartbeat Failure"},
-    {HTTP_DELETE, "/v1/locks/", NAME, NATIVE_UNLOCK, P(LEASE), check_unlock,
-     "releaseLock", "DeleteResult", {413},
-     .help = "Releases a lock. If the client with `lease` waits, it leaves the queue. The lease remains.",
+    {HTTP_DELETE, "/v1/locks/", NAME, NATIVE_UNLOCK, P(LEASE) | P(FORCE), check_unlock,
+     "releaseLock", "DeleteResult", {409, 413},
+     .help = "Releases a lock. If the client with `lease` waits, it leaves the queue. The lease remains. "
+     "If raftctl holds the lock with that lease, the request needs `force`.",
      .required = P(LEASE)},
     {HTTP_POST, "/v1/evictions/", NAME, NATIVE_EVICT, P(FENCE), native_check_name,
      "evictHolder", "EvictResult", {404, 409, 413},
@@ -361,7 +363,8 @@ static int read_request(const struct route *route, struct exchange *x, struct v1
 
 void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user)
 {
-    struct v1_query query = {.request.progress = true, .options.beat_ms = BEAT_MS};
+    struct v1_query query = {.request.progress = true,
+                             .options = {.beat_ms = BEAT_MS, .is_http = true}};
     int code = read_request(find(x->request, false), x, &query);
     const struct method *method = &native_methods[find(x->request, query.is_watch)->op];
 

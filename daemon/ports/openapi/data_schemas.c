@@ -23,7 +23,7 @@ const struct schema data_schemas[] = {
     {"KeyList", "A page of keys.", FIELDS(
         FIELD("revision", F_INTEGER, "The revision at which the page was read. A stream can begin after it.")
         FIELD_OF("kvs", F_OBJECT | F_LIST, "Key", "The keys, in the order of their bytes.")
-        FIELD("more", F_BOOLEAN, "True if `limit` has left keys out.")
+        FIELD("more", F_BOOLEAN, "True if the page has left keys out.")
         FIELD("next", F_BYTES, "With `more`, the first key that was left out: the `from` of the next page."))},
     {"PutResult", "A key was written.", FIELDS(
         FIELD("revision", F_INTEGER, "The revision of the write, which is the new mod_revision of the key.")

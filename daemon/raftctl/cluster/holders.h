@@ -12,7 +12,8 @@ run_fn holders_watch;
 /* The error of a command that has waited for this holder, which is `failing`. Returns its code. */
 int holder_fail_as_last_resort(const json_t *holder, struct ctl_error *e);
 
-/* After a write: says so if it has removed the holder of a lock. */
+/* Prints a note if a write without --force has removed the holder of a lock. Only raftd 0.9.0 allows
+ * that. */
 void holders_advise(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

@@ -163,6 +163,7 @@ static int to_stdout(struct taking *t, struct ctl_error *e)
                         "standard output is a terminal, and a backup is binary: give a FILE, or "
                         "use a pipe");
     }
+    ctl_protect_output("backup");
     int code = take(t, NULL, e);
     code = code ? code : backup_send(&t->file, e);
     return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);

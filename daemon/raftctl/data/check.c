@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/human.h"
+#include "base/shell.h"
 #include "client/ctl.h"
 #include "client/error.h"
 #include "client/output.h"
@@ -252,7 +253,7 @@ int check_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     if (stat(file, &st) == 0 && S_ISDIR(st.st_mode)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "%s is a directory: give the file of a backup, or --data-dir %s", file,
-                        file);
+                        shell_word(file).text);
     }
     return check_backup(ctl, file, e);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "base/shell.h"
 #include "base/utf8.h"
 #include "client/answer.h"
 #include "client/call.h"
@@ -378,7 +379,7 @@ static int print_result(const struct report *r, const char *path, struct ctl_err
     ANSWER_FOREACH (unit, r->units) {
         if (!is_included(r, json_string_value(unit))) {
             ctl_note(r->ctl, "an application runs in %s. For its own output, add --unit %s",
-                     json_string_value(unit), json_string_value(unit));
+                     json_string_value(unit), shell_word(json_string_value(unit)).text);
         }
     }
     ctl_note(r->ctl, "the journals have what your scripts have printed, so read the file before "

@@ -3,7 +3,8 @@
 const char put_details[] =
     "Keys have 1 to 4096 bytes, values at most 1 MiB. Write -- before a value that "
     "begins with -, unless it is a number. With --ttl or --lease, the key is deleted when its "
-    "lease ends; see add-lease. A put without them makes the key permanent again.";
+    "lease ends; see add-lease. A put without them makes the key permanent again. A put that "
+    "would take the lease from the key of a lock's holder is refused, as del is.";
 
 const char get_details[] =
     "Prints the bytes as they were stored. A terminal gets control characters as "
@@ -11,7 +12,10 @@ const char get_details[] =
 
 const char del_details[] =
     "Prints how many keys were deleted: 1, or 0 if the key was absent. With --prefix, other "
-    "clients may see that some of the keys are deleted and others are not yet.";
+    "clients may see that some of the keys are deleted and others are not yet.\n\n"
+    "The key of a lock's holder is refused with status 6, because the next holder would start "
+    "while this one still runs. Use evict instead. With --prefix, the keys of holders and waiters "
+    "are skipped, and a note says how many (`skipped` with --json). --force deletes them all.";
 
 const char watch_key_details[] =
     "One line for each change, with tabs between the revision, put or delete, the key "
@@ -36,10 +40,15 @@ const char renew_lease_details[] =
 
 const char remove_lease_details[] =
     "Up to 10000 keys are deleted in one revision, more in several. The exit status is "
-    "7 if the lease does not exist.";
+    "7 if the lease does not exist.\n\n"
+    "A lease that holds a lock is refused with status 6, because the next holder would start "
+    "while this one still runs. Use evict instead, or --force if the holder has stopped.";
 
 const char export_details[] =
     "One line for each key: the key, a tab, the value. \\n, \\t, \\\\ and \\xHH stand for "
-    "bytes, and \"\" for an empty value, so any value can be imported again. The keys are "
-    "read in parts and may change meanwhile. Keys with a lease, such as those of locks, are "
-    "left out, and a note says how many. Use backup for a consistent copy with leases.";
+    "bytes, and \"\" for an empty value, so any value can be imported again. The last line is a "
+    "comment, by which import knows that the export is complete. Keys with a lease, such as those "
+    "of locks, are left out, and a note says how many. Use backup for a copy with leases.\n\n"
+    "All keys are of one revision. If the node's history loses that revision before a large "
+    "export is read, the command fails and prints no key. If standard output is a file that all "
+    "users can access, its mode becomes 0600.";

@@ -31,7 +31,8 @@ struct lines {
     struct buf key, value;
     struct buf lease; /* that the last comment has named */
     struct text_reader reader;
-    uint64_t wide, first_wide; /* the lines with a third column, and the number of the first */
+    uint64_t open_export; /* the first line of an export whose end has not come yet; 0: none */
+    bool is_past_titles;  /* a key or the head of an export has come, so no title row can follow */
 };
 
 /* ---- The size of the input, which may be endless ---- */
@@ -81,31 +82,53 @@ static int check_list(struct lines *l, struct ctl_error *e)
 
 /* ---- The file ---- */
 
-static void look_for_spreadsheet(struct lines *l, const char *text, size_t size)
+static int refuse_incomplete(const struct lines *l, struct ctl_error *e)
 {
-    if (l->list->count == 0 && key_text_is_title(&l->key, &l->value)) {
-        ctl_warn("import",
-                 "line %" PRIu64 " looks like a row of titles, and is taken as the key '%s'. To "
-                 "skip it, put # before it",
-                 l->reader.number, buf_str(&l->key));
-    }
-    if (key_text_has_more_columns(text, size) && l->wide++ == 0) {
-        l->first_wide = l->reader.number;
-    }
+    (void)ctl_fail(e, -RD_EINVALID,
+                   "line %" PRIu64 ": the export that begins here is incomplete, because it lacks "
+                   "its last line, '" KEY_TEXT_END "'; nothing was imported. Export or copy it "
+                   "again. If you have removed that line yourself, put it back",
+                   l->open_export);
+    e->line = l->open_export;
+    return e->code;
 }
 
-#define WIDE                                                                                       \
-    " a third column, which is taken as a part of the value. Delete it, or write \\t for a tab "   \
-    "that belongs to the value"
-
-static void warn_of_columns(const struct lines *l)
+static int read_comment(struct lines *l, const char *text, size_t size, struct ctl_error *e)
 {
-    if (l->wide == 1) {
-        ctl_warn("import", "line %" PRIu64 " has" WIDE, l->first_wide);
-    } else if (l->wide) {
-        ctl_warn("import", "%" PRIu64 " lines, from line %" PRIu64 " on, have" WIDE, l->wide,
-                 l->first_wide);
+    const enum key_text_comment comment = key_text_read_comment(text, size, &l->lease);
+
+    if (comment == KEY_TEXT_HEAD && l->open_export) {
+        return refuse_incomplete(l, e);
     }
+    if (comment == KEY_TEXT_HEAD) {
+        l->open_export = l->reader.number;
+    } else if (comment == KEY_TEXT_LAST) {
+        l->open_export = 0;
+    }
+    l->is_past_titles = l->is_past_titles || comment != KEY_TEXT_OTHER;
+    return 0;
+}
+
+/* Refuses the parts of a spreadsheet that would be stored as a key, or as a part of a value. */
+static int check_columns(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+{
+    if (!l->is_past_titles && key_text_is_title(&l->key, &l->value)) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "line %" PRIu64 ": '%s' and '%.40s' are the titles of columns; nothing was "
+                       "imported. Delete the line, or put # before it. If it is a key, move it "
+                       "below another key, or store it with raftctl put",
+                       l->reader.number, buf_str(&l->key), buf_str(&l->value));
+    } else if (key_text_has_more_columns(text, size)) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "line %" PRIu64 ": it has a third column; nothing was imported. Delete that "
+                       "column, or write \\t for a tab that belongs to the value",
+                       l->reader.number);
+    } else {
+        l->is_past_titles = true;
+        return 0;
+    }
+    e->line = l->reader.number;
+    return e->code;
 }
 
 static int refuse_long_line(struct lines *l, uint64_t number, struct ctl_error *e)
@@ -148,10 +171,11 @@ static int read_line(struct lines *l, const struct text_line *line, struct ctl_e
         return found;
     }
     if (found == 0) {
-        key_text_read_lease(text, size, &l->lease);
-        return 0;
+        return read_comment(l, text, size, e);
     }
-    look_for_spreadsheet(l, text, size);
+    if (check_columns(l, text, size, e)) {
+        return e->code;
+    }
     /* Without its lease, it would block an election of etcd for ever. */
     if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
         key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
@@ -237,6 +261,18 @@ static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
     return more;
 }
 
+/* If an export ends within a line, the cut is the cause of any error in that line. So that line is
+ * read only after all whole lines. */
+static int read_last_lines(struct lines *l, struct buf *in, struct ctl_error *e)
+{
+    if (read_lines(l, in, e)) {
+        return e->code;
+    }
+    l->reader.has_ended = true;
+    const int code = read_lines(l, in, e);
+    return l->open_export ? refuse_incomplete(l, e) : code;
+}
+
 /* Takes what is left at the end of the input. */
 static int read_rest(struct lines *l, struct buf *in, bool is_file, struct ctl_error *e)
 {
@@ -247,8 +283,7 @@ static int read_rest(struct lines *l, struct buf *in, bool is_file, struct ctl_e
                         "%s is empty: check that the command that wrote it has succeeded", l->name);
     }
     if (l->reader.number || !key_json_is(text, in->size)) {
-        l->reader.has_ended = true;
-        return read_lines(l, in, e);
+        return read_last_lines(l, in, e);
     }
     uint64_t number;
     const char *error = text_check(in, &number);
@@ -266,9 +301,6 @@ int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struc
 
     code = code ? fail_reading(l.name, code, e) : read_steps(&l, &in, e);
     code = code ? code : read_rest(&l, &in, path != NULL, e);
-    if (code == 0) {
-        warn_of_columns(&l);
-    }
     buf_done(&l.key);
     buf_done(&l.value);
     buf_done(&l.lease);

@@ -8,9 +8,13 @@
 #include "base/err.h"
 #include "client/terminal.h"
 
+#define HEAD_MARK "# raftctl export: "
+#define UNMARKED_HEAD "# KEY, a tab, VALUE. " /* of an export by 0.9.0 or earlier */
+
 const char key_text_head[] =
-    "# KEY, a tab, VALUE. \\n is a newline, \\t a tab, \\\\ a backslash, \\xHH any byte.\n"
-    "# Quotes around a text are removed; \"\" is an empty one. For `raftctl import`.\n";
+    HEAD_MARK "KEY, a tab, VALUE. \\n is a newline, \\t a tab, \\\\ a backslash, \\xHH any byte.\n"
+              "# Quotes around a text are removed; \"\" is an empty one. raftctl import needs the "
+              "last line.\n";
 
 static const char lease_comment[] = "# lease ";
 
@@ -184,13 +188,24 @@ bool key_text_is_title(const struct buf *key, const struct buf *value)
     return is_one_of(key, keys) && is_one_of(value, values);
 }
 
-void key_text_read_lease(const char *line, size_t size, struct buf *lease)
+static bool has_prefix(struct piece text, const char *prefix)
+{
+    return (size_t)(text.end - text.at) >= strlen(prefix) &&
+           memcmp(text.at, prefix, strlen(prefix)) == 0;
+}
+
+enum key_text_comment key_text_read_comment(const char *line, size_t size, struct buf *lease)
 {
     const struct piece all = trim(line, line + size);
-    const size_t head = sizeof lease_comment - 1, left = (size_t)(all.end - all.at);
 
-    if (left > head && memcmp(all.at, lease_comment, head) == 0) {
+    if (has_prefix(all, lease_comment)) {
+        const char *id = all.at + strlen(lease_comment);
+
         lease->size = 0;
-        buf_put(lease, all.at + head, left - head);
+        buf_put(lease, id, (size_t)(all.end - id));
     }
+    return has_prefix(all, HEAD_MARK)       ? KEY_TEXT_HEAD
+           : has_prefix(all, UNMARKED_HEAD) ? KEY_TEXT_UNMARKED_HEAD
+           : has_prefix(all, KEY_TEXT_END)  ? KEY_TEXT_LAST
+                                            : KEY_TEXT_OTHER;
 }

@@ -29,6 +29,7 @@ int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e)
 int fill_lease(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     req->ttl_ms = inv->number[OPT_TTL];
+    req->unless_held = !inv->set[OPT_FORCE]; /* only remove-lease reads it */
     return inv->args_count ? lease_id_read(inv->args[0], &req->lease, e) : 0;
 }
 

@@ -1,4 +1,6 @@
 """raftctl evict, and the locks of data that is restored or recovered."""
+import json
+
 import pytest
 from exec_jobs import LOST
 from gateway import Client, b64
@@ -74,14 +76,83 @@ def test_no_range_of_etcd_reaches_the_key_of_an_eviction(api_node):
             assert len(deleted(client.ok("kv/deleterange", delete))) == count + 1
 
 
-def test_a_command_that_removes_a_holder_names_evict(api_node):
+REMOVALS = ["remove-lease {}", "del m/{}", "put m/{} v", "put m/{} v --ttl 1h"]
+
+
+@pytest.mark.parametrize("removal", REMOVALS)
+def test_a_command_that_would_remove_a_holder_is_refused(node, start, removal):
+    first, second = holding(start(node)), waiting(start(node))
+    line = removal.format(node.ok("holder", "m")["lease"])
+    refused = node.ctl(*line.split())
+    assert refused.code == 6 and refused.message.endswith("raftctl evict m") and "--force" in refused.message
+    assert "raftctl evict" in json.loads(node.run("batch", stdin=line.encode()).stdout)["error"]["message"]
+    assert node.ok("holder", "m")["fence"] == first.fence
+    forced = node.run(*line.split(), "--force")
+    assert (forced.returncode, first.wait()) == (0, LOST) and b"holder" not in forced.stderr
+    assert holding(second).fence > first.fence
+
+
+def test_a_member_that_lags_does_not_remove_a_holder(api_trio):
+    """The follower is paused while the lock is taken, so it gets the command before it has applied that entry."""
+    leader = api_trio.leader()
+    follower = api_trio.others(leader)[0]
+    for number, command in enumerate(("del", "remove-lease")):
+        with Client(leader.api) as client, follower.batch() as batch:
+            assert "revision" in batch.ask("list")
+            follower.pause()
+            lease = client.ok(f"/v1/locks/m{number}?ttl=1h")["lease"]
+            batch.send(f"del m{number}/{lease}" if command == "del" else f"remove-lease {lease}")
+            follower.resume()
+            assert "raftctl evict" in batch.line(30)["error"]["message"]
+
+
+def test_del_prefix_skips_the_keys_of_locks(node, start):
+    first, second = holding(start(node)), waiting(start(node))
+    node.ok("put", "m/config", "v")
+    node.ok("put", "m/4d", "v", "--ttl", "1h")
+    done = node.run("del", "--prefix", "m/", text=True)
+    assert done.returncode == 0 and done.stdout.startswith("deleted 2,") and "skipped 2 keys" in done.stderr
+    assert node.ok("del", "--prefix", "m/")["skipped"] == 2
+    holder = node.ok("holder", "m")
+    assert node.ok("import", stdin=f"m/{holder['lease']}\tv\n".encode())["skipped"] == 1
+    assert node.ok("holder", "m")["fence"] == first.fence
+    assert node.ok("del", "--prefix", "m/", "--force")["deleted"] == 2
+    assert first.wait() == LOST
+    holding(second)
+
+
+def test_a_waiter_can_be_removed_and_a_holder_can_change_its_value(api_node):
     with Client(api_node.api) as client:
-        for words in (["remove-lease", "{}"], ["del", "m/{}"], ["del", "--prefix", "m/"], ["put", "m/{}", "v"]):
+        lease = client.ok("/v1/locks/m?ttl=1h")["lease"]
+    api_node.ok("put", f"m/{lease}", "new", "--lease", lease)
+    for removal in REMOVALS:
+        waiter = api_node.ok("add-lease", "--ttl", "1h")["lease"]
+        api_node.ok("put", f"m/{waiter}", "v", "--lease", waiter)
+        api_node.ok(*removal.format(waiter).split())
+    assert api_node.ok("holder", "m")["value"] == "new" and api_node.ctl("remove-lease", lease).code == 6
+
+
+@pytest.mark.parametrize("request_line", ["DELETE keys/m/{}?", "PUT keys/m/{}?", "DELETE leases/{}?",
+                                          "DELETE locks/m?lease={}&"])
+def test_http_does_not_remove_the_holder_of_raftctl(api_node, start, request_line):
+    job = holding(start(api_node))
+    method, path = request_line.format(api_node.ok("holder", "m")["lease"]).split()
+    with Client(api_node.api) as client:
+        refused = client.call(f"/v1/{path[:-1]}", method=method)
+        assert refused.status == 409 and "force=yes" in refused.obj["error"]["message"]
+        assert api_node.ok("holder", "m")["fence"] == job.fence
+        assert client.call(f"/v1/{path}force=yes", method=method).obj["revision"] > job.fence
+    assert job.wait() == LOST
+
+
+def test_a_holder_over_http_releases_its_lock_and_etcd_removes_any_holder(api_node, start):
+    with Client(api_node.api) as client:
+        for path in ("leases/{}", "locks/m?lease={}"):
             lease = client.ok("/v1/locks/m?ttl=1h")["lease"]
-            done = api_node.run(*(word.format(lease) for word in words), text=True)
-            assert done.returncode == 0 and "holder of the lock m." in done.stderr
-            assert "raftctl step-down --lock m\n" in done.stderr
-    assert not api_node.run("del", "--prefix", "m/", text=True).stderr
+            assert client.call(f"/v1/{path.format(lease)}", method="DELETE").obj["deleted"] == 1
+        job = holding(start(api_node))
+        client.ok("lease/revoke", {"ID": int(api_node.ok("holder", "m")["lease"], 16)})
+    assert job.wait() == LOST
 
 
 @pytest.mark.parametrize("command", ["restore", "recover"])

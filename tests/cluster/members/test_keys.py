@@ -1,14 +1,20 @@
 """Commands about many keys: export, import, del --prefix."""
+import concurrent.futures
 import json
+import os
 import select
 import socket
 import subprocess
 
 import pytest
-from gateway import Client
-from harness import RAFTCTL, SLOWDOWN
+from gateway import Client, b64
+from harness import CALM, RAFTCTL, SLOWDOWN
+from offline import data_of
+from releases import use_build
 
 VALUE_MAX = 1024 * 1024
+HEAD_OF_0_9 = (b"# KEY, a tab, VALUE. \\n is a newline, \\t a tab, \\\\ a backslash, \\xHH any byte.\n"
+               b'# Quotes around a text are removed; "" is an empty one. For `raftctl import`.\n')
 
 
 def value_of(node, key):
@@ -48,11 +54,42 @@ def test_import_of_a_text_edited_by_hand(single):
     assert single[1].run("list").stdout == b"app/limit\t30\napp/name\tn 1\napp/none\t\n"
 
 
-def test_import_warns_of_a_spreadsheet(single):
-    done = single[1].run("import", stdin=b"Key\tValue\tNote\r\na\t1\t\r\nb\t2\tsince May\r\n", text=True)
-    assert done.returncode == 0 and "line 1 looks like a row of titles" in done.stderr
-    assert "2 lines, from line 1 on, have a third column" in done.stderr
-    assert single[1].run("import", stdin=b'a\t\t1\t\nkey\tvalue\nb\t"1\t2"\nc\t1\\t2\n').stderr == b""
+def test_import_refuses_titles_and_a_third_column(single):
+    node = single[1]
+    for text, what in [(b"# limits\r\nKey\tValue\r\na\t1\r\n", "line 2: 'Key' and 'Value' are the titles of columns"),
+                       (b"a\t1\t\r\nb\t2\tsince May\r\n", "line 2: it has a third column")]:
+        answer = node.ctl("import", stdin=text)
+        assert answer.code == 1 and what in answer.message and node.ok("list")["kvs"] == []
+    assert node.ok("import", stdin=b'a\t\t1\t\nkey\tvalue\nb\t"1\t2"\nc\t1\\t2\n')["imported"] == 4
+    for export in (node.run("export", "key").stdout, HEAD_OF_0_9 + b"key\tvalue\n"):
+        assert node.ok("import", stdin=export)["imported"] == 1, "an export has no titles"
+
+
+def test_import_refuses_an_export_that_was_cut(single):
+    node = single[1]
+    node.ok("import", stdin="limit\t1000000\nzone\tgr\u00fcn\n".encode())
+    whole = node.run("export").stdout
+    node.ok("import", stdin=b"limit\told\nzone\told\n")
+    in_value = whole[:whole.index(b"1000000") + 2]
+    cuts = [whole[:size] for size in range(whole.index(b"limit"), len(whole) - 1)]
+    for text in (in_value, whole[:30], *cuts, cuts[0] + whole, whole + in_value):
+        answer = node.ctl("import", "--force", stdin=text)
+        assert answer.code == 1 and "is incomplete" in answer.message, text
+    assert node.ctl("import", stdin=in_value + whole).code == 1
+    assert data_of(node) == {"limit": "old", "zone": "old"}
+    for text, count in ((whole[:-1], 2), (whole.replace(b"\n", b"\r\n"), 2), (whole + whole, 4),
+                        (whole + b"added\t1\n", 3), (HEAD_OF_0_9 + b"limit\t1000000\n", 1)):
+        assert node.ok("import", stdin=text)["imported"] == count
+
+
+@pytest.mark.parametrize("words", [["export"], ["--json", "export"], ["backup", "-"]], ids=" ".join)
+@pytest.mark.parametrize(("before", "after"), [(0o644, 0o600), (0o666, 0o600), (0o640, 0o640)], ids=oct)
+def test_other_users_cannot_read_a_redirected_copy(single, tmp_path, words, before, after):
+    single[1].ok("put", "password", "secret")
+    with (tmp_path / "copy").open("wb") as file:
+        os.fchmod(file.fileno(), before)
+        subprocess.run(single[1].command(*words, as_json=False), stdout=file, check=True)
+    assert b"secret" in (tmp_path / "copy").read_bytes() and (tmp_path / "copy").stat().st_mode & 0o777 == after
 
 
 def test_a_mistake_prevents_the_whole_import(single):
@@ -198,7 +235,7 @@ def test_export_and_import_leave_leases_alone(api_node):
     node.ok("put", "app/t", "2")
     leased = [kv for kv in node.ok("list")["kvs"] if "lease" in kv]
     plain, whole = node.run("export", "app/"), node.run("export", "app/", "--leased")
-    assert plain.stdout.splitlines()[2:] == [b"app/t\t2"] and b"left out 2 keys with a lease" in plain.stderr
+    assert plain.stdout.splitlines()[2:-1] == [b"app/t\t2"] and b"left out 2 keys with a lease" in plain.stderr
     assert len(node.run("export", "--json").stdout.splitlines()) == 1 and not whole.stderr
     as_of_release_0_2 = b"".join(x for x in whole.stdout.splitlines(True) if not x.startswith(b"# lease"))
     for text in (whole.stdout, as_of_release_0_2):
@@ -207,29 +244,105 @@ def test_export_and_import_leave_leases_alone(api_node):
         assert [kv for kv in node.ok("list")["kvs"] if "lease" in kv] == leased
 
     for ended in (holder["lease"], lease):
-        node.ok("remove-lease", ended)
+        node.ok("remove-lease", ended, "--force")
     assert node.ok("import", stdin=whole.stdout)["skipped"] == 1
     assert node.run("list").stdout == b"app/t\t2\napp/ttl\t1\n", "no key blocks an election"
 
 
-def test_a_key_that_gets_a_lease_during_an_import_keeps_it(single, tmp_path):
-    """The connection of import passes through this test, which writes between its reads and its puts."""
-    node, path = single[1], tmp_path / "s"
-    (tmp_path / "text").write_text("leased\tnew\nchanged\tnew\n")
-    with socket.create_server(str(path), family=socket.AF_UNIX) as listener, (tmp_path / "text").open() as text, \
-            socket.socket(socket.AF_UNIX) as raftd, \
-            subprocess.Popen([RAFTCTL, "-s", path, "--json", "import"], stdin=text, stdout=subprocess.PIPE) as process:
+def run_relayed(node, words, before_request):
+    """Runs raftctl through a socket of this test, which calls `before_request` with the bytes of each request."""
+    path = node.dir / "relay"
+    path.unlink(missing_ok=True)
+    with socket.create_server(str(path), family=socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as raftd, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(subprocess.run, [RAFTCTL, "-s", path, "--timeout", f"{60 * SLOWDOWN:g}s", *words],
+                           capture_output=True, timeout=300 * SLOWDOWN, check=False)
         listener.settimeout(30 * SLOWDOWN)
         raftd.connect(str(node.sock))
-        lease = None
         with listener.accept()[0] as client:
-            while data := (sender := select.select([client, raftd], [], [], 30 * SLOWDOWN)[0][0]).recv(65536):
-                if sender is client and b"put" in data and not lease:
-                    lease = node.ok("put", "leased", "old", "--ttl", "1h")["lease"]
-                    node.ok("put", "changed", "old")
+            while data := (sender := select.select([client, raftd], [], [], 60 * SLOWDOWN)[0][0]).recv(1 << 20):
+                if sender is client:
+                    before_request(data)
                 (raftd if sender is client else client).sendall(data)
-        assert json.load(process.stdout) == {"imported": 1, "skipped": 1, "revision": node.ok("list")["revision"]}
-    assert [(kv["value"], kv.get("lease")) for kv in node.ok("list")["kvs"]] == [("new", None), ("old", lease)]
+        return done.result()
+
+
+def test_a_key_that_gets_a_lease_during_an_import_keeps_it(single, tmp_path):
+    node, leases = single[1], []
+
+    def write_before_the_puts(request):
+        if b"put" in request and not leases:
+            leases.append(node.ok("put", "leased", "old", "--ttl", "1h")["lease"])
+            node.ok("put", "changed", "old")
+    (tmp_path / "text").write_text("leased\tnew\nchanged\tnew\n")
+    done = run_relayed(node, ["--json", "import", tmp_path / "text"], write_before_the_puts)
+    assert json.loads(done.stdout) == {"imported": 1, "skipped": 1, "revision": node.ok("list")["revision"]}
+    assert [(kv["value"], kv.get("lease")) for kv in node.ok("list")["kvs"]] == [("new", None), ("old", leases[0])]
+
+
+def fill_between_two_ends(node, is_large):
+    """Stores the key a, and enough keys for several pages. Returns a function that moves a to z, or back, in one
+    transaction. JSON writes each byte of a large value as six, so these exceed one reply."""
+    values = {"a": "moves", **{f"m/{i:04}": "v" for i in range(1500)},
+              **{f"n/{i}": "\1" * (VALUE_MAX * 2 // 3) for i in range(2 * is_large)}}
+    node.ok("import", stdin="".join(f"{key}\t{value}\n" for key, value in values.items()).encode())
+    ends = ["a", "z"]
+
+    def move(_):
+        with Client(node.api) as client:
+            client.ok("kv/txn", {"success": [{"request_delete_range": {"key": b64(ends[0])}},
+                                             {"request_put": {"key": b64(ends[1]), "value": b64("moves")}}]})
+        ends.reverse()
+    return move
+
+
+def after_the_first_page(act):
+    """For run_relayed(). Only the request for a later page names a key, and `act` runs before the first of these."""
+    calls = []
+
+    def before_request(request):
+        if b"m/" in request and not calls:
+            calls.append(act(request))
+    return before_request
+
+
+@pytest.mark.parametrize(("command", "is_large"), [("export", False), ("export", True), ("list", True)])
+def test_all_pages_are_of_one_revision(api_node, command, is_large):
+    move = fill_between_two_ends(api_node, is_large)
+    done = run_relayed(api_node, [command], after_the_first_page(move))
+    lines = [line for line in done.stdout.splitlines() if not line.startswith(b"#")]
+    assert done.returncode == 0 and not done.stderr
+    assert [line for line in lines if line.endswith(b"moves")] == [b"a\tmoves"] and len(lines) == 1501 + 2 * is_large
+
+
+def test_a_revision_that_is_compacted_fails_an_export_but_not_a_list(make_cluster):
+    node = make_cluster(1, api=True, options={**CALM, "storage.history_bytes": "64K"}).formed()[1]
+    fill_between_two_ends(node, True)
+
+    def overflow_the_history(_):
+        for _ in range(4):
+            node.ok("put", "big", "v" * 60000)
+        node.ok("del", "big")
+    done = run_relayed(node, ["export"], after_the_first_page(overflow_the_history))
+    assert done.returncode == 1 and b"raftctl backup" in done.stderr and done.stdout == b""
+    done = run_relayed(node, ["list"], after_the_first_page(overflow_the_history))
+    assert done.returncode == 0 and b"only the first 1000 keys" in done.stderr and done.stdout.count(b"\n") == 1503
+
+
+def test_http_lists_an_earlier_revision(api_node):
+    first = [api_node.ok("put", key, "old")["revision"] for key in ("a", "p/1", "p/2", "p/3", "q")][-1]
+    api_node.ok("del", "p/2")
+    api_node.ok("put", "p/3", "new")
+    api_node.ok("put", "p/0", "new")
+    with Client(api_node.api) as client:
+        def page(query):
+            found = client.call(f"/v1/keys?revision={first}&{query}", method="GET").obj
+            assert found["revision"] == first and all(kv["value"] == "old" for kv in found["kvs"])
+            return [kv["key"] for kv in found["kvs"]], found.get("next")
+        assert page("prefix=p/&limit=1") == (["p/1"], "p/2")
+        assert page("prefix=p/&from=p/2") == (["p/2", "p/3"], None) and page("prefix=p/&from=r") == ([], None)
+        assert page("prefix=") == (["a", "p/1", "p/2", "p/3", "q"], None)
+        assert client.call(f"/v1/keys?revision={first + 100}", method="GET").obj["error"]["code"] == "future_revision"
 
 
 def test_a_put_says_that_it_takes_a_lease(single):
@@ -237,6 +350,22 @@ def test_a_put_says_that_it_takes_a_lease(single):
     lease = node.ok("add-lease", "--ttl", "1h")["lease"]
     for key, note in (("k", "is permanent now"), (f"mail/{lease}", "no longer holds")):
         assert [node.run("put", key, "v", "--lease", lease).stderr for _ in range(2)] == [b"", b""]
-        assert note in node.run("put", key, "v", text=True).stderr
+        assert note in node.run("put", key, "v", "--force", text=True).stderr
     node.ok("put", "k", "v", "--lease", lease)
     assert json.loads(node.run("batch", stdin=b"put k 1\n").stdout)["previous_lease"] == lease
+
+
+@pytest.mark.upgrade
+def test_this_raftctl_with_the_previous_raftd(make_cluster, old):
+    """That raftd reads only the current revision, and removes any holder."""
+    cluster = make_cluster(1, api=True, options=CALM)
+    use_build(cluster, old)
+    node = cluster.formed()[1]
+    move = fill_between_two_ends(node, True)
+    assert run_relayed(node, ["export"], lambda _: None).stdout.count(b"\t") == 1503
+    done = run_relayed(node, ["export"], after_the_first_page(move))
+    assert done.returncode == 1 and b"raftctl backup" in done.stderr
+    with Client(node.api) as client:
+        lease = client.ok("/v1/locks/db?ttl=1h")["lease"]
+    assert b"skipped 1 key" in node.run("del", "--prefix", "db/", program=RAFTCTL).stderr
+    assert b"raftd is older than raftctl" in node.run("remove-lease", lease, program=RAFTCTL).stderr
