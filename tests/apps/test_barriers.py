@@ -107,7 +107,7 @@ def value(node, key):
 
 
 def lose_the_lock(node):
-    node.ok("remove-lease", node.ok("holder", "db")["lease"])
+    node.ok("remove-lease", "--force", node.ok("holder", "db")["lease"])
 
 
 # ---- raftd-reserve@ ----

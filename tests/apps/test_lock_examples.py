@@ -362,7 +362,7 @@ def test_examples_through_a_fail_over(api_brisk, shell):
         for name in robbed:
             lease = asked.ok("holder", name)["lease"]
             asked.ok("put", f"other/{name}/{lease}", "v", "--lease", lease)  # it is not the key of the lock
-            asked.ok(*remove(name, lease))
+            asked.ok(*remove(name, lease), "--force")
         assert statuses(robbed) == {75}
 
 

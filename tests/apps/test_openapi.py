@@ -117,6 +117,8 @@ def keys_and_leases(api, node):
     api.ask("watchKeys", 410, key="k", headers={"Last-Event-ID": "999"})
     Client(node.api, api.headers).ok("kv/compaction", {"revision": last})
     api.ask("watchKeys", 410, key="k", after=1)
+    api.ask("listKeys", revision=last)
+    api.ask("listKeys", 410, revision=1)
 
 
 def end_streams(api, node):
@@ -149,7 +151,10 @@ def locks(api, http, node):
     api.ask("acquireLock", name="a/b", lease=lease)
     http.ask("getHistory", lock="a/b")
     http.ask("checkLock", name="a/b")
-    assert api.ask("deleteKey", key=f"a/b/{lease}")["released"] == "a/b"
+    assert api.ask("deleteKey", key=f"a/b/{lease}", force=True)["released"] == "a/b"
+    api.ask("acquireLock", name="a/b", lease=lease)
+    api.ask("putKey", 409, key=f"a/b/{lease}", force=False)
+    api.ask("releaseLock", name="a/b", lease=lease, force=True)
     api.ask("acquireLock", name="kept", lease=lease)
     api.ask("acquireLock", name="expired", ttl="1h", wait="1m")
     assert "gap_max_ms" in http.ask("getHistory", lock="expired")["changes"][-1]
@@ -221,7 +226,9 @@ def a_paused_service_that_is_down(api, http, node):
     node.ok("pause", "down")
     assert api.ask("getLock", name="down")["down"] and http.ask("getHistory", lock="down")["down"]
     assert any("down" in lock for lock in http.ask("getOverview")["locks"])
-    node.ok("remove-lease", lease)
+    api.ask("revokeLease", 409, id=lease)
+    api.ask("releaseLock", 409, name="down", lease=lease)
+    api.ask("revokeLease", id=lease, force=True)
     assert any("down" in lock for lock in http.ask("getOverview")["free_locks"])
 
 

@@ -127,9 +127,9 @@ def test_locks_in_trouble_come_first(browser, single):
         browser.shows("#lock-facts", "Fence")
         node.ok("evict", "web", "--no-wait")
         browser.shows("#locks", r"web\s+evicted")
-        node.ok("remove-lease", leases[0])
+        node.ok("remove-lease", "--force", leases[0])
         node.ok("evict", "web", "--no-wait")
-        node.ok("remove-lease", leases[1])
+        node.ok("remove-lease", "--force", leases[1])
         browser.shows("#problems", "lock web")
         browser.shows("#locks tr", r"web\s+no holder[\s\S]*evicted")
         assert browser.run("return [document.activeElement.textContent, lock.checkVisibility()]") == ["job1", True]
@@ -200,7 +200,7 @@ def test_a_paused_service_that_is_down(browser, trio):
     node.ok("pause", "db")
     with browser.visit(f"http://{node.http}/"):
         browser.shows("#locks", r"db\s+paused, down[\s\S]*The service is down: a.service has stopped")
-        node.ok("remove-lease", lease)
+        node.ok("remove-lease", "--force", lease)
         browser.shows("#locks", r"db\s+paused, down[\s\S]*The service is down: the lock has no holder")
 
 
@@ -229,7 +229,7 @@ def test_the_morning_after(browser, single):
 
     wait_until(ends, 40, "the outage is recorded")
     noted(node, "db", SERVICE)
-    node.ok("remove-lease", lease)
+    node.ok("remove-lease", "--force", lease)
     wait_until(lambda: all(ends()), 30, "its end is recorded")
     node.restart()
     with browser.visit(f"http://{node.http}/"):

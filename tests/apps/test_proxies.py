@@ -119,7 +119,7 @@ def test_the_lines_of_the_page(make_cluster, tmp_path, program, https):
         for waiter in leaving:
             waiter.close()
         wait_until(lambda: contestants() == 2, 30, "four clients have left the line")
-        node.ok("remove-lease", held["lease"])
+        node.ok("remove-lease", "--force", held["lease"])
         assert client.receive().obj["fence"] > held["fence"]
 
         check_streams_and_their_end(node, address, "stop")

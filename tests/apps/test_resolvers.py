@@ -107,7 +107,7 @@ def test_names_above_a_record_exist(node, resolver):
         assert dig(port, "_udp.db.eu.lock.raftd") == "NOERROR A 10.0.0.2"
         assert dig(port, "_pg._tcp.db.eu.lock.raftd", "SRV") == "NOERROR SRV 0 1 5432 db.eu.lock.raftd."
         assert dig(port, "_a._tcp.leader.raftd", "SRV").startswith("NOERROR SRV 0 1 ")
-        node.ok("remove-lease", lease)
+        node.ok("remove-lease", "--force", lease)
         wait_until(lambda: dig(port, "_tcp.db.eu.lock.raftd") == "NXDOMAIN", 30, "the services are gone")
 
 
@@ -144,6 +144,6 @@ def test_haproxy_follows_the_holder_by_srv(node):
                 try:
                     lease = hold(node, "web", place := f"{host}:{port}")
                     wait_until(lambda: get() == place, 30, f"HAProxy forwards to {place}", 0.1)
-                    node.ok("remove-lease", lease)
+                    node.ok("remove-lease", "--force", lease)
                 finally:
                     server.shutdown()

@@ -47,7 +47,7 @@ def end_contestants(hosts: Hosts) -> None:
     for host in hosts:
         host.shell(f"systemctl stop {units.LOCK} {units.REDIS}; rm -f /etc/raftd/locks/db.conf")
     while locks := hosts[0].ctl("locks")["locks"]:
-        hosts[0].ctl("remove-lease", locks[0]["lease"])
+        hosts[0].ctl("remove-lease", "--force", locks[0]["lease"])
 
 
 @contextlib.contextmanager

@@ -117,9 +117,16 @@ static void unlocked(struct call *call)
 
 void native_unlock(struct call *call)
 {
-    if (begin(call)) {
-        call_write(call, contest_resign(&call->contestant->contest), unlocked);
+    struct state_kv own;
+
+    if (!begin(call)) {
+        return;
     }
+    if (contest_own_key(&call->contestant->contest, call_state(call), &own) &&
+        native_note_release(call, &own) && native_spare_holder(call)) {
+        return;
+    }
+    call_write(call, contest_resign(&call->contestant->contest), unlocked);
 }
 
 /* ---- A contestant that asks again by itself. It leaves by the revocation of its lease ---- */

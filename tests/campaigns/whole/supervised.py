@@ -1,6 +1,6 @@
 """Real `raftctl lock` processes on each member, which are started again whenever they end.
 
-An operator may override a lock by `remove-lease` or `del`, and two copies may then run. The attack deletes only its own
+An operator may override a lock with `--force`, and two copies may then run. The attack deletes only its own
 keys and leases, and no other client uses these locks. So no overlap is excused."""
 import contextlib
 import functools

@@ -16,7 +16,7 @@ def use(node):
     """Returns the fence."""
     lease = contend(node, "m", "v")
     fence = node.ok("holder", "m")["fence"]
-    node.ok("remove-lease", lease)
+    node.ok("remove-lease", "--force", lease)
     return fence
 
 
@@ -49,7 +49,7 @@ def test_a_lock_that_is_wanted_stays(node):
             wait_until(lambda: node.ok("locks")["free_locks"][0].get("unready"), 10, "the note is written")
         assert why in node.run("forget", "m", text=True).stderr
         assert node.ctl("forget", "m").error == "conflict" and all(shows(node)[::2])
-        node.ok("remove-lease", lease)
+        node.ok("remove-lease", "--force", lease)
     assert node.ok("forget", "m") == {"name": "m"}
 
 

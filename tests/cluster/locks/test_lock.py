@@ -197,7 +197,7 @@ def test_other_keys_and_nested_names_do_not_count(node, start):
 @pytest.mark.parametrize("eviction", ["remove-lease {}", "del m/{}", "put m/{} detached"])
 def test_an_evicted_holder_is_killed_without_its_grace_time(node, start, eviction):
     first, second = holding(start(node, command=STUBBORN), 3), waiting(start(node))
-    node.ok(*eviction.format(node.ok("holder", "m")["lease"]).split())
+    node.ok(*eviction.format(node.ok("holder", "m")["lease"]).split(), "--force")
     print(f"gone after {1000 * first.gone():.0f} ms")
     assert first.wait() == LOST and "was removed" in first.err and "sh was killed" in first.err
     assert holding(second).fence > first.fence
@@ -322,7 +322,7 @@ def test_a_key_that_lost_its_lease_has_lost_its_place(api_node):
         lease = first.ok("/v1/locks/m?ttl=1h")["lease"]
         second.send("/v1/locks/m?ttl=1h&wait=10m")
         wait_until(lambda: api_node.status()["keys"] == 2, 10, "the second client is in the line")
-        api_node.ok("put", f"m/{lease}", "a new value, without --lease")
+        api_node.ok("put", f"m/{lease}", "a new value, without --lease", "--force")
         fence = second.receive().obj["fence"]
         assert first.call(f"/v1/locks/m?lease={lease}&wait=0s").status == 409
     assert api_node.ok("holder", "m")["fence"] == fence
@@ -385,7 +385,7 @@ def test_all_clients_notice_changes_after_an_isolation(make_cluster, start, requ
         os.set_blocking(watch.process.stderr.fileno(), False)
         with isolated(proxies, node.id):
             wait_until(lambda: b"no quorum" in (watch.process.stderr.read() or b""), 30, "raftd ends the streams")
-            cluster[2].ok("remove-lease", lease)
+            cluster[2].ok("remove-lease", "--force", lease)
         assert first.wait(30) == LOST
         assert watch.line(30)["fence"] == holding(second).fence
 

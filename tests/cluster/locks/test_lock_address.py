@@ -108,7 +108,7 @@ def cannot_end(pid):
 def test_a_removed_lease_takes_it_before_the_program_ends(lan):
     job = holding(lan.lock(lan.a, V4))
     with cannot_end(job.commands()[0].pid):
-        lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
+        lan.node.ok("remove-lease", "--force", lan.node.ok("holder", "m")["lease"])
         wait_until(lambda: not job.commands(), 30, "the program is killed")
         assert not lan.a.has(V4) and job.process.poll() is None
 
@@ -246,7 +246,7 @@ def test_a_standby_probes_however_long_it_has_waited(lan):
     began = time.monotonic()
     wait_until(lambda: time.monotonic() > began + 6, 30, "the standby has waited")
     first.signal(signal.SIGSTOP)  # it does not learn of the loss, and the kernel keeps its address for 2 s
-    lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
+    lan.node.ok("remove-lease", "--force", lan.node.ok("holder", "m")["lease"])
     holding(second)
     assert lan.stays(V4) == [lan.a, lan.b]
 

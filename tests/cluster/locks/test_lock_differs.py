@@ -70,7 +70,7 @@ def test_it_is_the_last_resort_unless_a_transfer_names_it(members):
     serve(members, 2, TYPO)
     serve(members, 3)
     members.until_line(1, 3, 2)
-    members.node.ok("remove-lease", members.node.ok("holder", "m")["lease"])  # as an expiry does
+    members.node.ok("remove-lease", "--force", members.node.ok("holder", "m")["lease"])  # as an expiry does
     members.until_line(3, 1, 2)
     members.until_on(3)
     members.node.ok("step-down", "--lock", "m", timeout="100s")

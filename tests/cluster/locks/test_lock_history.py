@@ -101,7 +101,7 @@ def test_jobs_are_not_abandoned(node):
 
 def test_a_crash_a_stop_and_a_lost_file(node):
     first, second = contend(node, "m", "first"), contend(node, "m", "second")
-    node.ok("remove-lease", first)
+    node.ok("remove-lease", "--force", first)
     before = history(node)["changes"]
     wait_until(lambda: (node.data / FILE).exists() and b"second" in (node.data / FILE).read_bytes(), 10,
                "the second change is saved")
@@ -140,7 +140,7 @@ def test_a_restored_cluster_knows_only_a_bound(node):
     (node.data / FILE).write_bytes(old)
     holder = node.start().ok("holder", "m")
     assert holder["since_bound"] and holder["evicted"]
-    node.ok("remove-lease", holder["lease"])
+    node.ok("remove-lease", "--force", holder["lease"])
     assert shown(node, 2) == [(None, "unseen"), (None, "evicted")]
 
 
@@ -151,7 +151,7 @@ def test_a_snapshot(make_cluster):
     first, _ = contend(leader, "m", "first"), contend(leader, "m", "second")
     cluster.settled()
     absent.stop()
-    leader.ok("remove-lease", first)
+    leader.ok("remove-lease", "--force", first)
 
     def write():
         leader.run("bench", "--clients", "128", "--duration", "100ms")

@@ -94,7 +94,7 @@ def test_a_holder_without_a_lease_holds_it_back_behind_that_switch(site, switch)
     first, second = holder(site, 1, V4), standby(site, 2, V4)
     wait_until(lambda: switch.knows(V4) == mac(site, 1), 30, "the switch knows the holder")
     first.signal(signal.SIGSTOP)
-    site.node.ok("remove-lease", site.node.ok("holder", "m")["lease"])
+    site.node.ok("remove-lease", "--force", site.node.ok("holder", "m")["lease"])
     second.said("holding", 15)
     assert site.stays() == [1, 2]
 

@@ -126,7 +126,7 @@ def test_the_next_holder_on_the_same_host_waits_for_the_kernel(group, lan):
     (lease,) = leases(lan.node)
     second = waiting(lan.lock(lan.a, V4, *SHORT))
     group.freeze()
-    lan.node.ok("remove-lease", lease)
+    lan.node.ok("remove-lease", "--force", lease)
     holding(second)
     wait_until(lambda: answers(V4, 0.2), 30, "the new holder answers")
     group.kill()

@@ -113,7 +113,7 @@ def test_a_drain_waits_for_a_holder_that_stops_by_itself(make_cluster, start):
             wait_until(lambda: one.status()["node"].get("drained"), 30, "the member is drained")
             assert drain.poll() is None
         finally:
-            one.ok("remove-lease", lease)
+            one.ok("remove-lease", "--force", lease)
         assert "moved to n2" in drain.communicate()[0] and drain.returncode == 0
     assert one.ok("history", "--lock", "m")["changes"][-1]["cause"] == "released"
 
@@ -141,7 +141,7 @@ def test_a_contestant_names_the_member_of_the_holder(single):
     node = single[1]
     lease = noted(node, "m", 0)
     assert (holder("10.0.0.1"), holder("blue")) == ("n1", "n1 (10.0.0.1)")
-    node.ok("remove-lease", lease)
+    node.ok("remove-lease", "--force", lease)
     contend(node, "m", "green")  # it has no member
     assert (holder("green"), holder("blue")) == ("another client", "green")
 

@@ -160,7 +160,7 @@ def test_a_host_without_the_lock_reports_its_busy_mount(hosts, how):
             else:
                 (a.service / "cgroup.kill").write_text("1")
             wait_until(lambda: not a.runs(), 30, "the service has ended")
-            node.ok("remove-lease", lease)
+            node.ok("remove-lease", "--force", lease)
             b.until_it_runs()
             wait_until(lambda: "m: n1 is stuck without the lock: data.mount is active" in
                        node.run("locks", text=True).stderr, 30, "locks shows it")

@@ -72,7 +72,7 @@ def test_a_contestant_with_a_new_lease_hears_requests(node, start):
     before = leases(node)
     second = waiting(start(node))
     (lease,) = set(leases(node)) - set(before)
-    node.ok("remove-lease", lease)
+    node.ok("remove-lease", "--force", lease)
     wait_until(lambda: node.status()["keys"] == 2, 10, "it waits again")
     waiting(start(node))
     for old in first, second:

@@ -96,7 +96,7 @@ def test_other_clients_have_a_member_and_cannot_be_asked(api_node, start):
         job = waiting(start(api_node))
         refused = api_node.run("step-down", "--lock", "m", text=True)
         assert refused.returncode == 1 and "cannot be asked" in refused.stderr and "raftctl evict" in refused.stderr
-        assert api_node.ok("remove-lease", "a")["deleted"] == 1
+        assert api_node.ok("remove-lease", "--force", "a")["deleted"] == 1
         holding(job)
         client.ok("lease/grant", {"ID": 11, "TTL": 3600})
         client.ok("kv/put", {"key": b64("m/b"), "lease": 11})

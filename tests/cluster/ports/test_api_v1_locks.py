@@ -83,7 +83,7 @@ def test_a_stop_keeps_only_contestants_that_know_their_lease(make_cluster):
     node.restart()
     assert error(does_not.receive()) == (503, "not_ready") and is_cut(Stream(knows))
     assert contestants(node) == 2
-    node.ok("remove-lease", held["lease"])
+    node.ok("remove-lease", "--force", held["lease"])
     assert ok(Client(node.api), f"POST locks/a?lease={lease}")["fence"] == held["fence"] + 1
 
 

@@ -129,9 +129,9 @@ def test_waiting_for_a_lock_has_room_of_its_own(make_cluster, stack, limit):
     stream = watch_on(waiter, b"job/1", revision)
     third = stack.enter_context(Client(node.api))
     third.send("lock/lock", {"name": b64("job"), "lease": 3})
-    node.ok("remove-lease", 1)
+    node.ok("remove-lease", "--force", 1)
     assert has_event(waiter, stream) and not select.select([third.connection.sock], [], [], 0)[0]
-    node.ok("remove-lease", 2)
+    node.ok("remove-lease", "--force", 2)
     assert third.receive().obj["key"] == b64("job/3")
     assert refusal.code == 14 and f"too many {limit} are open" in refusal.text and reached(node) == [limit]
 

@@ -221,7 +221,7 @@ def test_a_pipe_gets_one_picture_and_no_claim(node):
 
 def test_locks(node):
     assert node.run("locks", text=True).stderr == "no locks\n"
-    node.ok("remove-lease", hold(node, {"over": "host-a"}))
+    node.ok("remove-lease", "--force", hold(node, {"over": "host-a"}))
     assert node.run("locks", text=True).stderr == "no lock has a holder\n"
     lease = hold(node, {"mailer": "host-a"})
     assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease} +\S+ +\S+ +- +held\n",

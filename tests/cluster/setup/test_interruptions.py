@@ -94,7 +94,7 @@ def lock_on(holder, standby):
             waiting(second)
             yield lambda: bool(holding(second))
     for lease in standby.ok("leases")["leases"]:
-        standby.ctl("remove-lease", lease["lease"])
+        standby.ctl("remove-lease", "--force", lease["lease"])
 
 
 @pytest.fixture(name="two")
