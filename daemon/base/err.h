@@ -51,6 +51,7 @@
     X(RD_ETLS, 1109, "tls", 1, "the TLS handshake failed")                                         \
     X(RD_EFORMAT, 1110, "data_format", 1, "data of another version of raftd")                      \
     X(RD_ENO_ADDRESS, 1111, "no_address", 1, "an address to listen on is not available")           \
+    X(RD_EWOULD_STOP_SERVICE, 1114, "would_stop_service", 6, "a service could run nowhere")        \
     /* Each entrance sends these as one of the codes above. */                                     \
     X(RD_ETOO_MANY, 1112, "too_many", 1, "too many streams or answers are open")                   \
     X(RD_ENO_USER, 1113, "no_user", 8, "the credentials are missing or wrong")

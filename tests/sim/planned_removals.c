@@ -198,6 +198,7 @@ static const struct act {
     [REMOVAL_REFUSE_ABSENT] = {"refuses for a maintenance", NULL},
     [REMOVAL_REFUSE_STUCK] = {"refuses for a holder", NULL},
     [REMOVAL_REFUSE_UNMOVED] = {"refuses for a lock", NULL},
+    [REMOVAL_REFUSE_OUTAGE] = {"refuses for a service", NULL},
     [REMOVAL_FAIL] = {"fails", NULL},
     [REMOVAL_FINISH] = {"finishes", finish},
 };

@@ -10,7 +10,9 @@ int judge_drain(const json_t *answer, struct ctl_error *e);
 render_fn render_drain, render_undrain;
 
 call_fn take_out_remove, take_out_demote; /* take_out.c. The first also replaces */
-extern const char take_out_details[];
+extern const char take_out_details[], take_out_replace_details[];
+
+call_fn outage_check_and_transfer; /* outage.c */
 
 run_fn maintain_run; /* maintain.c */
 run_fn preview_run;  /* preview.c: --dry-run of all these */

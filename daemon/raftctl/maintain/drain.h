@@ -82,6 +82,8 @@ int drain_list(struct drain *d, struct ctl_error *e);       /* only sets `list` 
  * stop in parallel. */
 int drain_look(struct drain *d, struct ctl_error *e);
 
+/* Returns true if this lock of `list` would have nowhere to run without the member. */
+bool drain_strands(const struct drain *d, const struct listed_lock *lock);
 /* Has no standby kept this lock, and does the member not hold it again, by `list`? */
 bool drain_misses(const struct drain *d, const struct drain_row *row);
 void drain_reclaim(struct drain *d); /* asks raftd to move each such lock to the member */

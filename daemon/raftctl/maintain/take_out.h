@@ -31,6 +31,7 @@ void take_out_close(struct take_out *t);
 /* These two return 0, or the code of `error`. The first is for a newcomer without a given id. */
 int take_out_identify(struct take_out *t, uint32_t newcomer);
 int take_out_survey(struct take_out *t);
+void take_out_find_outage(struct take_out *t); /* sets the facts about it, by the last look */
 
 /* ---- take_out_words.c ---- */
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/units.h"
+#include "raftctl/maintain/outage.h"
 #include "raftctl/maintain/rules/quorum.h"
 #include "raftctl/maintain/take_out.h"
 
@@ -75,6 +76,27 @@ static int check_members(struct take_out *t)
     return 0;
 }
 
+/* The services of a new node show only when it is a member, so until then a refusal is not certain. */
+static uint32_t obstacle_of_outage(struct take_out *t)
+{
+    const struct member_view *newcomer = cluster_view_find(t->cluster, t->machine.newcomer);
+    struct buf text = BUF_INIT;
+
+    take_out_find_outage(t);
+    if (!removal_causes_outage(&t->machine, &t->facts)) {
+        return 0;
+    }
+    if (!t->req.replaces || (newcomer && newcomer->is_voter)) {
+        return obstacle_if(true, OBSTACLE_OUTAGE);
+    }
+    outage_put(t->look, &text);
+    buf_put_str(&text, ", unless the new node has a standby. Without one, the command adds that "
+                       "node and then refuses the removal");
+    (void)json_array_append_new(t->warnings, json_string(buf_str(&text)));
+    buf_done(&text);
+    return 0;
+}
+
 static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 {
     if (check_members(t) || (t->machine.step == PLANNED_REMOVE && take_out_survey(t))) {
@@ -88,8 +110,8 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
     take_out_tell(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
     take_out_warn_of_last_copies(t);
     take_out_warn_of_sites(t);
-    *obstacles =
-        obstacles_of_quorum(t) | (t->drain->obstacles & ~obstacle_if(is_silent, OBSTACLE_STUCK));
+    *obstacles = obstacles_of_quorum(t) | obstacle_of_outage(t) |
+                 (t->drain->obstacles & ~obstacle_if(is_silent, OBSTACLE_STUCK));
     return 0;
 }
 

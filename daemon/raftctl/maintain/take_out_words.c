@@ -9,6 +9,7 @@
 #include "raftctl/cluster/site_warning.h"
 #include "raftctl/cluster/verdict.h"
 #include "raftctl/maintain/commands.h"
+#include "raftctl/maintain/outage.h"
 #include "raftctl/maintain/rules/quorum.h"
 #include "raftctl/maintain/take_out.h"
 #include "raftctl/setup/authority.h"
@@ -18,10 +19,21 @@ const char take_out_details[] =
     "The exit status is 6 if too few of the remaining voters would answer, or if a holder "
     "there cannot stop. A member in maintenance counts as down. The status is 7 if no member "
     "has that name or address. A removed node cannot return with its old data.\n\n"
-    "First the member is drained, so its locks move. If a lock cannot move or loses its last "
-    "standby, the command warns and goes on. It waits up to 2m for holders to stop, and up to "
+    "The status is also 6 if a running service would have nowhere to run, unless you give "
+    "--stop-services. --force does not imply that option.\n\n"
+    "First the member is drained, so its locks move. If a lock loses its last standby, the "
+    "command warns and continues. It waits up to 2m for holders to stop, and up to "
     "10s for jobs and next holders. --timeout replaces both times, and then applies again to "
     "the removal.";
+
+const char take_out_replace_details[] =
+    "OLD is a name, an id or an address. NEW and HOST are the id and the address of the new "
+    "node, as for add-server. OLD is removed only when the new node is a voter, so the "
+    "cluster never has fewer voters than before. Between these two steps, the locks of OLD "
+    "move to other members, as with remove-server. If a service of OLD would have nowhere "
+    "to run, the command refuses the removal with the exit status 6. Start that service on "
+    "the new member, and repeat the command. The new node may need longer than the "
+    "usual --timeout to catch up. If the command times out, repeat it.";
 
 static struct human_label leaver(const struct take_out *t)
 {
@@ -121,7 +133,9 @@ void take_out_warn_of_applications(struct take_out *t)
 {
     struct buf text = BUF_INIT;
 
-    look_put_obstacle(t->look, look_at_heirs(t->look, t->machine.member), &text);
+    if (t->machine.stops_services || !outage_of_applications(t->look)) { /* else it refuses */
+        look_put_obstacle(t->look, look_at_heirs(t->look, t->machine.member), &text);
+    }
     warn_if_any(t, &text);
 }
 
@@ -352,6 +366,26 @@ static void refuse_newcomer(struct take_out *t)
                    t->req.address, m->newcomer, found->name ? found->name : "-", m->member);
 }
 
+static void refuse_outage(struct take_out *t)
+{
+    struct buf text = BUF_INIT;
+
+    outage_put(t->look, &text);
+    if (t->machine.newcomer) {
+        buf_printf(&text,
+                   ", so that member stays. %s has been added: start a standby there and repeat "
+                   "this command",
+                   cluster_view_label(t->cluster, t->machine.newcomer).text);
+    } else {
+        buf_put_str(&text, t->facts.strands_application
+                               ? ". First start all services of the leader on one other voter"
+                               : ". First start a working standby on another member");
+    }
+    (void)ctl_fail(&t->error, -RD_EWOULD_STOP_SERVICE, "%s, or use --stop-services",
+                   buf_str(&text));
+    buf_done(&text);
+}
+
 static void name_silent_voters(struct take_out *t)
 {
     const struct cluster_view *v = t->cluster;
@@ -390,6 +424,8 @@ int take_out_explain(struct take_out *t, enum removal_act end)
         advise_of_failure(t);
     } else if (end == REMOVAL_REFUSE_NEWCOMER) {
         refuse_newcomer(t);
+    } else if (end == REMOVAL_REFUSE_OUTAGE) {
+        refuse_outage(t);
     }
     for (const struct refusal *r = refusals; r < refusals + REFUSALS; r++) {
         if (r->end == end) {

@@ -206,7 +206,8 @@ def test_clients_that_cannot_wait_outside_are_refused(make_cluster, start):
 def test_it_outlasts_its_member(trio, start):
     holder, standby = holding(start(trio[1])), waiting(start(trio[2]))
     trio[2].ok("pause", "m")
-    assert "the lock is paused on n1, so the service stops" in trio[2].run("remove-server", "n1", text=True).stderr
+    removal = trio[2].run("remove-server", "n1", "--stop-services", text=True)
+    assert "the lock is paused on n1, so the service stops" in removal.stderr
     assert holder.wait() == LOST and not standby.commands() and pause_of(trio[2])[0]["member"] == 1
     assert trio[2].ok("resume", "m")["member"] == 2
 

@@ -477,7 +477,7 @@ def test_units_that_could_not_be_asked_to_stop_keep_their_member(trio, lost, wor
     noted(three, "db", SERVICE, units="data.mount")
     wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "the note is there")
     with relayed(one.sock, lambda data: bytes([len(lost)]) + lost.encode() in data) as path:
-        done = one.run("-s", path, "remove-server", "n3", timeout=AFTER_WRITES, text=True)
+        done = one.run("-s", path, "remove-server", "n3", "--stop-services", timeout=AFTER_WRITES, text=True)
     assert done.returncode and words in done.stdout + done.stderr and members(one) == {1, 2, 3}
 
 
@@ -488,7 +488,8 @@ def test_units_that_cannot_move_keep_their_member(trio):
     for command in ("enter-lock", "hold-lock"):
         as_contestant(three, command, "db", lease, yields=False, note_flags=SERVICE, units="data.mount")
     wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "the note is there")
-    refused = Command(one, "remove-server", "n3", "--timeout", "30s").ends(6, "remove-server: db: cannot move")
+    refused = Command(one, "remove-server", "n3", "--stop-services", "--timeout", "30s")
+    refused.ends(6, "remove-server: db: cannot move")
     assert "does not end its program. After the removal" in refused.text and members(one) == {1, 2, 3}
 
 
@@ -527,7 +528,8 @@ def test_a_dry_run_changes_nothing(trio, start):
     waiting(start(two))
     before = fences(one)
     for words, status, reaction in ((["maintain"], 1, "wait"), (["maintain", "--force"], 0, "warn"),
-                                    (["drain"], 1, "refuse"), (["remove-server", "n1"], 0, "warn")):
+                                    (["drain"], 1, "refuse"), (["remove-server", "n1"], 1, "warn"),
+                                    (["remove-server", "n1", "--stop-services"], 0, "warn")):
         answer = json.loads(Command(one, *words, "--dry-run", "--json").ends(status).text)
         assert answer["moves"] == ["m"] and answer["goes"] == (status == 0)
         assert ("lock", reaction) in [(each["name"], each["reaction"]) for each in answer["obstacles"]]

@@ -79,10 +79,93 @@ def test_it_warns_before_it_acts(three, start):
     for name, first, second in (("moves", c, a), ("stays", b, c), ("apart", a, b)):
         holding(start(first, name=name))
         waiting(start(second, name=name))
-    warnings = remove(a, c.id)[1].partition("taking the locks")[0]
+    warnings = remove(a, c.id, "--stop-services")[1].partition("taking the locks")[0]
     assert [line.split(": ")[2:4] for line in warnings.replace(". ", ": ").splitlines()[1:]] == \
         [["alone", "cannot move"], ["moves", "loses its last standby"], ["stays", "loses its last standby"]]
     assert alone.wait() == LOST and lines(a) == {"apart": [a.id, b.id], "moves": [a.id], "stays": [b.id]}
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_it_refuses_to_stop_a_lock_that_cannot_move(three, start, is_paused):
+    a, b, c = three
+    alone = holding(start(c, name="alone"))
+    holding(start(c, name="moves"))
+    for name in ["moves", *["alone"] * is_paused]:
+        waiting(start(b, name=name))
+    if is_paused:
+        a.ok("pause", "alone")
+    before = lines(a)
+    for force in [], ["--force"]:
+        refused = a.ctl("remove-server", c.id, *force)
+        assert (refused.code, refused.error) == (6, "would_stop_service"), refused
+        assert refused.message.startswith("alone") and "--stop-services" in refused.message
+        Command(a, "remove-server", c.id, "--dry-run", *force).ends(1, "would refuse: alone")
+    assert lines(a) == before and alone.commands()
+    Command(a, "remove-server", c.id, "--dry-run", "--stop-services").ends()
+    remove(a, c.id, "--stop-services")
+    assert alone.wait() == LOST
+
+
+def test_it_refuses_if_the_standby_goes_during_the_move(three, start):
+    a, b, c = three
+    holding(start(c))
+    standby = waiting(start(b))
+
+    def end_standby(data):
+        if b"drain-member" in data and standby.process.poll() is None:
+            standby.signal(signal.SIGTERM)
+            wait_until(lambda: lines(a) == {"m": [c.id]}, 30, "the standby has gone")
+
+    with relayed(a.sock, end_standby) as path:
+        Command(a, "-s", path, "remove-server", c.id, "--timeout", "30s").ends(6, "m would have nowhere to run")
+    assert lines(a) == {"m": [c.id]} and len(a.status()["members"]) == 3
+
+
+def leading_service(leader):
+    job = Exec(leader, "sleep", "1d", options=("--name", "web"))
+    job.running(seconds=30)
+    return job
+
+
+@pytest.mark.parametrize("command", ["transfer", "demote", "remove-server"])
+def test_the_leadership_does_not_go_to_a_voter_without_the_service(three, command):
+    a, b, c = three
+    words = (command, b.id if command == "transfer" else a.id)
+    with leading_service(a) as job:
+        wait_until(lambda: c.status()["applications"], 30, "a follower knows of it")
+        refused = c.ctl(*words, *["--force"] * (command != "transfer"))
+        assert (refused.code, refused.error) == (6, "would_stop_service"), refused
+        assert refused.message.startswith("web would have nowhere to run") and job.commands()
+        c.ok(*words, "--stop-services", timeout="30s")
+        assert job.wait() == LOST
+
+
+def test_a_transfer_needs_the_service_on_its_target(three):
+    a, b, c = three
+    with leading_service(a), Exec(b, "sleep", "1d", options=("--name", "web")) as standby:
+        assert a.ctl("transfer", c.id).code == 6
+        a.ok("transfer", b.id, timeout="30s")
+        standby.running(seconds=30)
+
+
+@pytest.mark.parametrize("kind", ["lock", "exec"])
+def test_a_replacement_is_repeated_when_the_new_member_has_the_service(three, start, kind):
+    a, b, _ = three
+    new = a.cluster.add_node()
+    with contextlib.ExitStack() as stack:
+        def begin(node):
+            return start(node) if kind == "lock" else stack.enter_context(
+                Exec(node, "sleep", "1d", options=("--name", "m")))
+
+        old = begin(a)
+        old.running(seconds=30)
+        words = ("replace-server", a.id, new.address)
+        Command(b, *words, "--dry-run").ends(0, "unless the new node has a standby")
+        Command(b, *words, "--timeout", "5s").ends(6, f"n{new.id} (node {new.id}) has been added")
+        assert len(a.status()["members"]) == 4 and old.commands()
+        successor = begin(new)
+        b.ok(*words, timeout="30s")
+        successor.running(seconds=30)
 
 
 def test_it_warns_of_the_only_copy_of_a_free_lock(three, start):

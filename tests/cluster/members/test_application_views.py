@@ -121,7 +121,7 @@ def test_health_names_the_transfer_that_keeps_an_application_down(trio, start):
     old, named, _ = trio
     job = start(old, "web")
     job.running(seconds=20)
-    old.ok("transfer", named.id)
+    old.ok("transfer", named.id, "--stop-services")
     job.wait()
     start(old, "web")
     for node in trio:
@@ -233,7 +233,7 @@ def test_the_previous_release_reads_the_history_and_judges(trio, start, old):
     first.stop()
     first.build = old
     assert any(change["reason"].endswith(" failed") for change in first.start().ok("history")["changes"])
-    wait_until(lambda: other.ctl("transfer", first.id).code == 0, 30, "the previous release leads")
+    wait_until(lambda: other.ctl("transfer", first.id, "--stop-services").code == 0, 30, "the previous release leads")
     new.wait()
     wait_until(lambda: not copies(other), 20, "the leader knows of the end")
     start(other, "mail")

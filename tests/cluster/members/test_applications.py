@@ -160,7 +160,7 @@ def test_a_step_down_avoids_a_new_voter_without_the_sidecar(trio, stack):
     for _ in range(7):
         done = leader_of(trio).ok("step-down")
         assert done["to"] != new.id and "warnings" not in done
-    assert "no sidecar waits on n4 (node 4)" in new.ok("transfer", new.id)["warnings"][0]
+    assert "no sidecar waits on n4 (node 4)" in new.ok("transfer", new.id, "--stop-services")["warnings"][0]
 
 
 @pytest.mark.slow

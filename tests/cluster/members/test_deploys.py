@@ -208,8 +208,11 @@ def test_the_only_copy_with_a_name_waits_for_a_standby(nodes, service):
     service(nodes, "mail")
     web = service([leader])
     assert dry_run(leader, "maintain") == {"application": "wait"} and not dry_run(other, "maintain")
-    for words in ["maintain", "--force"], ["drain"], ["demote", leader.id], ["remove-server", leader.id]:
+    for words in ["maintain", "--force"], ["drain"]:
         assert dry_run(leader, *words) == {"application": "warn"}
+    for words in ["demote", leader.id], ["remove-server", leader.id]:
+        assert dry_run(leader, *words, "--force") == {"outage": "refuse"}
+        assert dry_run(leader, *words, "--stop-services") == {"application": "warn"}
     command = maintain(leader, "--", "true").says("waiting: web would run nowhere")
     assert is_untouched(leader)
     web.start(other)
@@ -234,7 +237,7 @@ def test_each_step_warns_before_it_stops_the_only_copy_without_a_name(nodes, ste
 def test_each_step_warns_of_the_only_copy_also_if_its_member_does_not_lead(nodes, service, kind, is_named):
     only, other, _ = nodes
     service([only], kind=kind, is_named=is_named)
-    other.ok("transfer", other.id)
+    other.ok("transfer", other.id, "--stop-services")
     wait_until(lambda: [row["waits_on"] for row in only.status()["applications"]] == [[only.id]], 30, "it waits")
     for words in ["maintain"], ["drain"], ["demote", only.id], ["remove-server", only.id]:
         assert dry_run(only, *words) == {"last_copy": "warn"}
@@ -248,12 +251,12 @@ def test_a_removal_says_that_a_sidecar_stops_whose_standbys_have_just_gone(nodes
         for stream in streams[1:]:
             stream.close()
         wait_until(lambda: not nodes[0].status()["applications"][0]["waits_on"], 30, "the standbys have gone")
-        Command(nodes[0], "remove-server", nodes[0].id, "--dry-run").ends(0, "would warn: web would run nowhere")
+        Command(nodes[0], "remove-server", nodes[0].id, "--dry-run").ends(1, "would refuse: web would have nowhere")
 
 
 def test_a_removal_names_each_application_that_may_stop(nodes, service):
     def warning():
-        return Command(nodes[0], "remove-server", nodes[0].id, "--dry-run").ends().text
+        return Command(nodes[0], "remove-server", nodes[0].id, "--dry-run", "--stop-services").ends().text
 
     first, second = service(nodes[:1], "first"), service(nodes[:1], "second")
     assert "first and second would run nowhere" in warning()

@@ -199,7 +199,7 @@ def test_a_removed_node_says_so_at_once(make_cluster):
         holder.send(("watch-holder", {"key": "k"}))
         for stream, socket in zip(streams, (keys, holder)):
             assert stream.next() and socket.reply()[0] == 0
-        leader.ok("remove-server", node.id)
+        leader.ok("remove-server", node.id, "--stop-services")
         for stream, socket in zip(streams, (keys, holder)):
             number, message, _ = next(reply for reply in iter(socket.reply, None) if reply[0])
             assert [*iter(stream.next, None)][-1] == {"error": {"code": "removed", "message": message}}

@@ -29,7 +29,9 @@ static enum departure_state move(struct departure *d, const struct departure_fac
     }
     d->was_held = true;
     d->had_standby |= f->reply == DEPARTURE_AGREED;
-    const bool may_stop = obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN;
+    d->lacks_standby = f->reply == DEPARTURE_NO_STANDBY;
+    const bool may_stop =
+        !f->keeps_services && obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN;
     if (f->reply == DEPARTURE_NO_STANDBY && f->is_drained && may_stop) {
         return f->reply_to_force ? by_reply(f, f->reply_to_force) : DEPARTURE_INSIST;
     }
@@ -156,4 +158,17 @@ enum departure_state departure_next(struct departure *d, const struct departure_
     }
     const enum departure_state there = of_moved(d, f);
     return here == DEPARTURE_STAYS && there == DEPARTURE_MOVED ? here : there;
+}
+
+/* A service that has moved is stranded, too, if no standby could keep it running. */
+bool departure_strands(const struct departure *d, enum departure_state state,
+                       const struct departure_facts *f)
+{
+    if (!f->holds) {
+        return f->is_service && (state == DEPARTURE_LOST || state == DEPARTURE_FAILS ||
+                                 state == DEPARTURE_LAST_RESORT);
+    }
+    const bool runs = state != DEPARTURE_JOB && !f->is_stopping && !f->is_stuck;
+
+    return runs && (!f->has_standby || f->is_paused || d->lacks_standby);
 }

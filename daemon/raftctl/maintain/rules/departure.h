@@ -51,11 +51,12 @@ enum departure_reply {
 struct departure_facts {
     enum planned_step step;
     bool force;
-    uint64_t now;      /* ms, never 0 */
-    uint64_t proof_ms; /* for so long, the next copy has to run before a maintenance */
-    bool is_drained;   /* the member */
-    bool has_noticed;  /* its contestants have had the time to learn that */
-    bool can_ask;      /* its holders */
+    bool keeps_services; /* a holder without a standby is not stopped, even with `force` */
+    uint64_t now;        /* ms, never 0 */
+    uint64_t proof_ms;   /* for so long, the next copy has to run before a maintenance */
+    bool is_drained;     /* the member */
+    bool has_noticed;    /* its contestants have had the time to learn that */
+    bool can_ask;        /* its holders */
 
     uint64_t fence;    /* 0: the lock is free */
     uint32_t holder;   /* its member; 0: not known */
@@ -70,6 +71,7 @@ struct departure_facts {
 
 struct departure { /* all zeros at first */
     bool was_held, had_standby;
+    bool lacks_standby;  /* by the last reply about the holder */
     bool was_passed;     /* the waiting contestants of the member */
     bool is_job;         /* so no successor has to last */
     uint64_t fence;      /* of the last successor */
@@ -79,5 +81,9 @@ struct departure { /* all zeros at first */
 };
 
 enum departure_state departure_next(struct departure *d, const struct departure_facts *f);
+/* Returns true if the work under the lock would have nowhere to run without the member. `state` is
+ * the last one that departure_next() has returned, or DEPARTURE_LEFT if it has not been called. */
+bool departure_strands(const struct departure *d, enum departure_state state,
+                       const struct departure_facts *f);
 
 #endif

@@ -9,42 +9,42 @@
 static const struct {
     const char *name;
     enum reaction reactions[PLANNED_STEPS];
-    bool outlasts_force; /* a step that waits for it does so also with --force */
+    enum reaction firm; /* --force does not turn this reaction into a warning */
 } rows[OBSTACLES] = {
-    /*                                          maintain drain   remove  demote */
-    [OBSTACLE_FEW_VOTERS]   = {"few_voters",   {REFUSE,  NONE,   NONE,   NONE},   false},
-    [OBSTACLE_FILES]        = {"files",        {REFUSE,  WARN,   NONE,   NONE},   false},
-    [OBSTACLE_OUT_OF_TOUCH] = {"out_of_touch", {WAIT,    REFUSE, WARN,   NONE},   true},
-    [OBSTACLE_PERMIT]       = {"permit",       {WAIT,    WARN,   NONE,   NONE},   true},
-    [OBSTACLE_NEEDS_ABSENT] = {"maintenance",  {NONE,    NONE,   REFUSE, REFUSE}, false},
-    [OBSTACLE_UNSTEADY]     = {"unsteady",     {WAIT,    WARN,   WARN,   WARN},   false},
-    [OBSTACLE_STILL_UNSTEADY] = {"still_unsteady", {WARN, NONE,  NONE,   NONE},   false},
-    [OBSTACLE_SELF_UNSTEADY]  = {"self_unsteady",  {WARN, NONE,  NONE,   NONE},   false},
-    [OBSTACLE_QUORUM]       = {"quorum",       {WAIT,    WARN,   REFUSE, REFUSE}, false},
-    [OBSTACLE_DRAINED]      = {"drained",      {WAIT,    NONE,   NONE,   NONE},   false},
-    [OBSTACLE_STUCK]        = {"stuck",        {WAIT,    REFUSE, REFUSE, NONE},   false},
-    [OBSTACLE_LOCK]         = {"lock",         {WAIT,    REFUSE, WARN,   NONE},   false},
-    [OBSTACLE_BROKEN]       = {"broken",       {REFUSE,  NONE,   NONE,   NONE},   false},
-    [OBSTACLE_FAILED]       = {"failed_copy",  {WAIT,    WARN,   WARN,   WARN},   false},
-    [OBSTACLE_APPLICATION]  = {"application",  {WAIT,    WARN,   WARN,   WARN},   false},
-    [OBSTACLE_UNNAMED]      = {"unnamed",      {WARN,    WARN,   WARN,   WARN},   false},
-    [OBSTACLE_NO_RIGHTS]    = {"no_rights",    {WARN,    WARN,   WARN,   WARN},   false},
-    [OBSTACLE_LAST_COPY]    = {"last_copy",    {WARN,    WARN,   WARN,   WARN},   false},
-    [OBSTACLE_TURN]         = {"turn",         {WAIT,    NONE,   NONE,   NONE},   false},
-    [OBSTACLE_JOB]          = {"job",          {WAIT,    WAIT,   WAIT,   NONE},   true},
-    [OBSTACLE_UNPROVEN]     = {"unproven",     {WAIT,    NONE,   NONE,   NONE},   false},
-    [OBSTACLE_BUSY]         = {"busy",         {WAIT,    NONE,   NONE,   NONE},   false},
-    [OBSTACLE_NO_RETURN]    = {"no_return",    {WAIT,    NONE,   NONE,   NONE},   false},
-    [OBSTACLE_CHECK]        = {"check",        {WAIT,    NONE,   NONE,   NONE},   false},
+    /*                                          maintain drain   remove  demote   firm */
+    [OBSTACLE_FEW_VOTERS]   = {"few_voters",   {REFUSE,  NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_FILES]        = {"files",        {REFUSE,  WARN,   NONE,   NONE},   NONE},
+    [OBSTACLE_OUT_OF_TOUCH] = {"out_of_touch", {WAIT,    REFUSE, WARN,   NONE},   WAIT},
+    [OBSTACLE_PERMIT]       = {"permit",       {WAIT,    WARN,   NONE,   NONE},   WAIT},
+    [OBSTACLE_NEEDS_ABSENT] = {"maintenance",  {NONE,    NONE,   REFUSE, REFUSE}, NONE},
+    [OBSTACLE_UNSTEADY]     = {"unsteady",     {WAIT,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_STILL_UNSTEADY] = {"still_unsteady", {WARN, NONE,  NONE,   NONE},   NONE},
+    [OBSTACLE_SELF_UNSTEADY]  = {"self_unsteady",  {WARN, NONE,  NONE,   NONE},   NONE},
+    [OBSTACLE_QUORUM]       = {"quorum",       {WAIT,    WARN,   REFUSE, REFUSE}, NONE},
+    [OBSTACLE_DRAINED]      = {"drained",      {WAIT,    NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_STUCK]        = {"stuck",        {WAIT,    REFUSE, REFUSE, NONE},   NONE},
+    [OBSTACLE_OUTAGE]       = {"outage",       {NONE,    NONE,   REFUSE, REFUSE}, REFUSE},
+    [OBSTACLE_LOCK]         = {"lock",         {WAIT,    REFUSE, WARN,   NONE},   NONE},
+    [OBSTACLE_BROKEN]       = {"broken",       {REFUSE,  NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_FAILED]       = {"failed_copy",  {WAIT,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_APPLICATION]  = {"application",  {WAIT,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_UNNAMED]      = {"unnamed",      {WARN,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_NO_RIGHTS]    = {"no_rights",    {WARN,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_LAST_COPY]    = {"last_copy",    {WARN,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_TURN]         = {"turn",         {WAIT,    NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_JOB]          = {"job",          {WAIT,    WAIT,   WAIT,   NONE},   WAIT},
+    [OBSTACLE_UNPROVEN]     = {"unproven",     {WAIT,    NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_BUSY]         = {"busy",         {WAIT,    NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_NO_RETURN]    = {"no_return",    {WAIT,    NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_CHECK]        = {"check",        {WAIT,    NONE,   NONE,   NONE},   NONE},
 };
 /* clang-format on */
 
 enum reaction obstacle_reaction(enum obstacle obstacle, enum planned_step step, bool force)
 {
     const enum reaction reaction = rows[obstacle].reactions[step];
-    const bool is_firm = reaction == WAIT && rows[obstacle].outlasts_force;
 
-    return force && reaction > WARN && !is_firm ? WARN : reaction;
+    return force && reaction > WARN && reaction != rows[obstacle].firm ? WARN : reaction;
 }
 
 enum obstacle obstacle_first(uint32_t set, enum planned_step step, bool force)

@@ -3,7 +3,7 @@
  *
  * The caller carries out the act, updates the facts by what it has learnt, and asks again. Facts
  * stay as they are if an act fails. Only `was_begun` outlasts a command: a repeat begins from the facts.
- * docs/design/maintenance.md has the rules R1 to R10.
+ * docs/design/maintenance.md has the rules R1 to R11.
  *
  * Pure: the time is a fact. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_REMOVAL_H
@@ -16,6 +16,7 @@ enum removal_phase {
     REMOVAL_BEGINNING,
     REMOVAL_ADDING,     /* the newcomer */
     REMOVAL_WELCOMING,  /* its contestants enter their queues */
+    REMOVAL_PROTECTING, /* the applications of a leader need another voter */
     REMOVAL_CHECKING,   /* for a maintenance */
     REMOVAL_SURVEYING,  /* the locks of the member */
     REMOVAL_TRYING,     /* whether the other voters can write, before a lock moves */
@@ -44,6 +45,7 @@ enum removal_act {
     REMOVAL_REFUSE_ABSENT,
     REMOVAL_REFUSE_STUCK,
     REMOVAL_REFUSE_UNMOVED,
+    REMOVAL_REFUSE_OUTAGE,
     REMOVAL_FAIL, /* with the error of the last act */
     REMOVAL_FINISH,
     REMOVAL_ACTS,
@@ -77,19 +79,21 @@ struct removal_facts {
     enum removal_outcome outcome;    /* of the last act */
     const struct cluster_view *view; /* the last one */
 
-    bool has_leases;                       /* the level of the cluster allows them */
-    bool takes_part;                       /* the member holds a lock, or waits for one */
-    bool holds_units;                      /* it holds a lock with units */
-    bool awaits_units;                     /* it waits for such a lock */
-    bool is_stuck;                         /* one of its holders cannot stop */
-    bool ends_service, takes_last_standby; /* of a lock, if it went now */
+    bool has_leases;                        /* the level of the cluster allows them */
+    bool takes_part;                        /* the member holds a lock, or waits for one */
+    bool holds_units;                       /* it holds a lock with units */
+    bool awaits_units;                      /* it waits for such a lock */
+    bool is_stuck;                          /* one of its holders cannot stop */
+    bool ends_service, takes_last_standby;  /* of a lock, if it went now */
+    bool strands_application, strands_lock; /* a running service would have nowhere to run */
+    bool lacks_report;                      /* of a leader, about its applications */
     enum removal_moves moves;
 };
 
 struct removal {               /* set those before the blank line, and zero the others */
     enum planned_step step;    /* PLANNED_REMOVE or PLANNED_DEMOTE */
     uint32_t member, newcomer; /* 0: it has none */
-    bool force;
+    bool force, stops_services;
     bool is_identified; /* the user has given only the address of the newcomer */
     bool was_begun;     /* an earlier run has stored that it replaces the member by this newcomer */
     bool is_replaced;   /* by a node that the caller adds afterwards */
@@ -111,6 +115,8 @@ enum removal_act removal_next(struct removal *m, const struct removal_facts *f);
 
 /* Would the command refuse the newcomer, because its address looks like a mistake? */
 bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v);
+/* Returns true if the command has to refuse because a running service would stop. */
+bool removal_causes_outage(const struct removal *m, const struct removal_facts *f);
 /* Can raftd ask the holders of the member to step down? */
 bool removal_can_ask(const struct removal *m, const struct cluster_view *v);
 /* Is the order valid only while the drain of the moves lasts? */

@@ -49,6 +49,24 @@ static struct world moved(enum planned_step step)
     return w;
 }
 
+static void a_removal_keeps_a_service_that_cannot_move(void **state)
+{
+    struct world alone = asked(PLANNED_REMOVE, DEPARTURE_NO_STANDBY), lost = moved(PLANNED_REMOVE),
+                 job = asked(PLANNED_REMOVE, DEPARTURE_IS_JOB);
+
+    (void)state;
+    alone.f.keeps_services = alone.f.force = alone.f.has_standby = true;
+    NEXT(&alone, HELD);
+    assert_true(departure_strands(&alone.d, DEPARTURE_HELD, &alone.f));
+    NEXT(&job, JOB);
+    assert_false(departure_strands(&job.d, DEPARTURE_JOB, &job.f));
+    NEXT(&lost, MOVED);
+    assert_false(departure_strands(&lost.d, DEPARTURE_MOVED, &lost.f));
+    hand_to(&lost, 0);
+    NEXT(&lost, LOST);
+    assert_true(departure_strands(&lost.d, DEPARTURE_LOST, &lost.f));
+}
+
 static void the_next_copy_has_to_last_before_a_maintenance(void **state)
 {
     struct world w = moved(PLANNED_MAINTAIN), drain = moved(PLANNED_DRAIN);
@@ -210,6 +228,7 @@ static void a_stuck_holder_stops_each_step_that_moves_locks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_removal_keeps_a_service_that_cannot_move),
         cmocka_unit_test(the_next_copy_has_to_last_before_a_maintenance),
         cmocka_unit_test(no_step_waits_for_a_last_resort),
         cmocka_unit_test(standbys_that_die_in_turns_have_failed),

@@ -89,6 +89,31 @@ static enum obstacle obstacle_with_verdicts(void)
     return duties_outlook(&facts).obstacle;
 }
 
+static void r11_a_service_needs_an_instance_on_the_next_leader(void **state)
+{
+    static const struct {
+        const char *first, *second;
+        uint64_t on_best, on_third;
+    } cases[] = {{"ccc", "ccc", 0, 0}, {"ccc", "cc-", 0, 2},  {"ccc", "c--", 2, 2},
+                 {"cc-", "c-c", 2, 1}, {"ccc", "c--?", 0, 0}, {"ccc", "cc-?", 0, 2},
+                 {"cff", "---", 0, 0}, {"F--", "-c-", 0, 0},  {"c--", "c--", 3, 3}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        begin(1, cases[i].first, cases[i].second);
+        assert_int_equal(duties_stranded(&facts, 0), cases[i].on_best);
+        assert_int_equal(duties_stranded(&facts, 3), cases[i].on_third);
+        assert_int_equal(duties_stranded(&facts, 1), 0);
+        lead(2);
+        assert_int_equal(duties_stranded(&facts, 0), 0);
+    }
+    begin(1, "cc-", "---");
+    cluster.members[1].is_drained = true;
+    assert_int_equal(duties_stranded(&facts, 0), 1);
+    cluster.members[2].is_drained = true;
+    assert_int_equal(duties_stranded(&facts, 0), 0);
+}
+
 static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
 {
     static const struct {
@@ -277,6 +302,7 @@ static void m14_a_copy_that_is_starting_after_a_failure_has_not_lasted(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(r11_a_service_needs_an_instance_on_the_next_leader),
         cmocka_unit_test(m14_a_leader_needs_one_voter_with_all_that_works),
         cmocka_unit_test(m14_reads_the_verdicts_of_the_leader),
         cmocka_unit_test(m12_a_voter_that_raftd_rules_out_is_not_awaited),

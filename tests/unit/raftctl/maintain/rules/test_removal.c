@@ -1,7 +1,7 @@
 /* Runs the traces of `remove-server`, `replace-server` and `demote`. With --write, it writes their
  * right sides anew.
  *
- *   remove|demote [member=3] [newcomer=N [given] [begun]] [force] [replaced] [voters=3]
+ *   remove|demote [member=3] [newcomer=N [given] [begun]] [force] [stop-services] [replaced] [voters=3]
  *                                       a command begins. Node 1 leads, and the voters have joined
  *                                       in the order of their ids
  *   FACTS [at=MS] -> [NOTICES] ACT      one step. `later` marks an act after a pause
@@ -19,7 +19,7 @@ static const char *const act_names[REMOVAL_ACTS] = {
     NAME(MOVE),         NAME(UNDRAIN),         NAME(ORDER),
     NAME(CLEAR_LINES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
     NAME(REFUSE_STUCK), NAME(REFUSE_UNMOVED),  NAME(FAIL),
-    NAME(FINISH)};
+    NAME(FINISH),       NAME(REFUSE_OUTAGE)};
 static const char *const notice_names[REMOVAL_NOTICES] = {
     NAME(AWAITS_STANDBYS), NAME(LOSES_TOLERANCE), NAME(LACKS_LINK), NAME(UNLISTED),
     NAME(FORCES_STUCK),    NAME(FORCES_UNMOVED),  NAME(PLAN),       NAME(UNFINISHED),
@@ -67,6 +67,9 @@ static struct removal_facts facts_in(const char *line)
                                                 has(line, "stuck"),
                                   .holds_units = has(line, "units"),
                                   .is_stuck = has(line, "stuck"),
+                                  .strands_application = has(line, "only-instance"),
+                                  .lacks_report = has(line, "no-report"),
+                                  .strands_lock = has(line, "stranded"),
                                   .ends_service = has(line, "alone"),
                                   .takes_last_standby = has(line, "last-standby"),
                                   .moves = has(line, "stopping")   ? REMOVAL_ONE_STOPPING
@@ -82,6 +85,7 @@ static void begin(const char *line)
                                .member = (uint32_t)number(line, "member=", 3),
                                .newcomer = (uint32_t)number(line, "newcomer=", 0),
                                .force = has(line, "force"),
+                               .stops_services = has(line, "stop-services"),
                                .is_identified = !has(line, "given"),
                                .was_begun = has(line, "begun"),
                                .is_replaced = has(line, "replaced"),

@@ -1,0 +1,147 @@
+#include "raftctl/maintain/outage.h"
+
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "client/wait.h"
+#include "raftctl/cluster/commands.h"
+#include "raftctl/cluster/member_word.h"
+#include "raftctl/maintain/commands.h"
+
+static struct duty_facts facts_of(const struct cluster_view *v, uint32_t member)
+{
+    return (struct duty_facts){.cluster = v,
+                               .applications = applications_view_of(v),
+                               .member = member,
+                               .proof_ms = DEPARTURE_PROOF_MS};
+}
+
+static void add_name(struct buf *names, const char *name)
+{
+    buf_put_str(names, names->size ? " and " : "");
+    terminal_safe(names, name);
+}
+
+/* Adds the leader's services that would stop if `successor` led; 0: the best other voter. */
+static void add_applications(struct buf *names, const struct duty_facts *f, uint32_t successor)
+{
+    const uint64_t stranded = duties_stranded(f, successor);
+
+    APPLICATION_VIEW_EACH (a, &f->applications) {
+        if (stranded >> (a - f->applications.all) & 1) {
+            add_name(names, a->name.is_given ? a->name.label : "an application that has no name");
+        }
+    }
+}
+
+bool outage_is_unknown(const struct cluster_view *v)
+{
+    const json_t *health = json_object_get(v->status, "health");
+
+    return (v->is_voter || v->is_learner) && health &&
+           (!v->leader || answer_number(health, "told_by", 0) != v->leader);
+}
+
+/* ---- Removals and demotions ---- */
+
+bool outage_of_applications(const struct look *l)
+{
+    const struct duty_facts f = facts_of(&l->view.cluster, l->drain.member);
+
+    return duties_stranded(&f, 0) != 0;
+}
+
+bool outage_of_locks(const struct look *l)
+{
+    for (uint32_t i = 0; i < l->drain.list.count; i++) {
+        if (drain_strands(&l->drain, &l->drain.list.locks[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void outage_put(const struct look *l, struct buf *out)
+{
+    const struct duty_facts f = facts_of(&l->view.cluster, l->drain.member);
+    struct buf names = BUF_INIT;
+
+    add_applications(&names, &f, 0);
+    for (uint32_t i = 0; i < l->drain.list.count; i++) {
+        const struct listed_lock *lock = &l->drain.list.locks[i];
+
+        if (drain_strands(&l->drain, lock)) {
+            buf_printf(&names, "%s%s%s", names.size ? " and " : "", lock->label,
+                       lock->is_paused ? ", which is paused," : "");
+        }
+    }
+    buf_printf(out, "%s would have nowhere to run without ", buf_str(&names));
+    cluster_view_put_member(&l->view.cluster, l->drain.member, out);
+    buf_done(&names);
+}
+
+/* ---- transfer ---- */
+
+/* Sets `names` to the services that the transfer would stop. If the target is not a voter, raftd
+ * refuses the transfer with a better message. */
+static int find_stranded(struct drain *d, uint32_t target, struct cluster_view *v,
+                         struct buf *names, struct ctl_error *e)
+{
+    names->size = 0;
+    if (drain_status(d, v, e)) {
+        return e->code;
+    }
+    const struct member_view *member = cluster_view_find(v, target);
+    const struct duty_facts f = facts_of(v, v->leader);
+
+    if (member && member->is_voter) {
+        add_applications(names, &f, target);
+    }
+    return 0;
+}
+
+/* An instance that has just been started, or is being restarted, gets a moment to connect, and a
+ * new leader gets a moment to report. */
+static int check_target(struct ctl *ctl, const struct invocation *inv, uint32_t target,
+                        struct ctl_error *e)
+{
+    const mono_ms deadline = ctl_deadline(min_u64(DRAIN_NOTICE_MS, command_timeout(ctl, inv)));
+    struct drain d = {.ctl = ctl, .inv = inv};
+    struct cluster_view v = {0};
+    struct buf names = BUF_INIT;
+    int code;
+
+    do {
+        code = find_stranded(&d, target, &v, &names, e);
+    } while ((names.size || outage_is_unknown(&v)) && wait_again(deadline, DRAIN_LOOK_MS));
+    if (names.size) {
+        const struct member_view *member = cluster_view_find(&v, target);
+
+        code =
+            ctl_fail(e, -RD_EWOULD_STOP_SERVICE,
+                     "%s would have nowhere to run, because %s %s. Start it there first, or "
+                     "use --stop-services",
+                     buf_str(&names), cluster_view_label(&v, target).text,
+                     member && member->is_silent ? "does not answer" : "has no waiting instance");
+    }
+    buf_done(&names);
+    cluster_view_take(&v, NULL);
+    return code;
+}
+
+int outage_check_and_transfer(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                              struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = 0;
+
+    if (!inv->set[OPT_LOCK] && !inv->set[OPT_FENCE] && !inv->set[OPT_STOP_SERVICES]) {
+        code = inv->command->fill(inv, &req, e);
+        code = code ? code : member_word_resolve(ctl, inv->command, &req, &req.member_id, e);
+        code = code ? code : check_target(ctl, inv, req.member_id, e);
+    }
+    admin_request_done(&req);
+    return code ? code : hand_over_role(ctl, inv, answer, e);
+}
