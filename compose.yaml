@@ -6,7 +6,7 @@ x-node: &node
   image: raftd
   pull_policy: never
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 2m
   cap_drop: [ALL]
   # As in the image. podman leaves the check out of an image in its default format.
   healthcheck:

@@ -181,8 +181,8 @@ const struct option ctl_options[OPT_COUNT] = {
                           "give up if CMD cannot start by then (default: never; 0: try once)",
                           KEY_FIXED},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
-                   "time from SIGTERM to SIGKILL (default 2s; 90s for a lock with units); shorter "
-                   "if the lease or claim would expire first",
+                   "time from SIGTERM to SIGKILL (default 90s in a planned move and for units, "
+                   "otherwise 2s); shorter if the lease or claim would expire first",
                    KEY_LIVE},
     [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                    "a shell command that exits with 0 while CMD works", KEY_LIVE, SCRIPT_PLAIN},
@@ -260,19 +260,20 @@ static const struct {
     {"lock", OPT_TTL, "how long a host that has failed keeps the lock (default 10s)"},
     {"once", OPT_TTL, "how long a host that has failed keeps the job's lock (default 10s)"},
     {"exec", OPT_GRACE,
-     "time from SIGTERM to SIGKILL (default 2s). If raftd or the majority of the voters is "
-     "silent, the claim expires, and CMD has at most a tenth of the claim: 40ms by default"},
+     "time from SIGTERM to SIGKILL (default 90s in a planned move, otherwise 2s). If raftd or the "
+     "majority of the voters is silent, the claim expires, and CMD has at most a tenth of the "
+     "claim: 40ms by default"},
     {"drain", OPT_FORCE, "also stop the holders that have no standby"},
     {"evict", OPT_FORCE,
-     "also evict a holder that cannot stop its units. They then run beside "
-     "those of the next holder"},
+     "also evict a holder that cannot stop its units. They then run beside those of the next "
+     "holder"},
     {"evict", OPT_FENCE, "only while the holder has the fence N"},
     {"step-down", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"transfer", OPT_FENCE, "with --lock: only while the holder has the fence N"},
     {"report", OPT_UNIT, "also the whole journal of this unit; can be repeated"},
     {"backup", OPT_FORGET,
-     "without FILE: end the warning about this member's backups, when you no longer make "
-     "backups here"},
+     "without FILE: end the warning about this member's backups, when you no longer make backups "
+     "here"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"init", OPT_FORCE, DESPITE_CALLS},
     {"bootstrap", OPT_FORCE, DESPITE_CALLS},
@@ -280,23 +281,21 @@ static const struct {
     {"invite", OPT_FORCE,
      "with --replace: remove OLD after a short silence, and even if too few voters would answer"},
     {"join", OPT_FORCE,
-     "go on if this host lacks the invited address, if no member answers, if a renewed "
-     "certificate has fewer names, or if another member has not done the previous step of a "
-     "change of the authority"},
+     "go on if this host lacks the invited address, if no member answers, if a renewed certificate "
+     "has fewer names, or if another member has not done the previous step of a change of the "
+     "authority"},
     {"new-authority", OPT_FORCE, "continue even if an earlier change of the CA is not finished"},
     {"new-authority", OPT_NAME, "the name of the cluster, if it has none yet"},
     {"maintain", OPT_CHECK,
      "a shell command that has to exit with 0, within --timeout, before the maintenance ends"},
     {"maintain", OPT_WAIT_TIMEOUT,
-     "give up if the maintenance cannot begin by then (default: "
-     "never)"},
+     "give up if the maintenance cannot begin by then (default: never)"},
     {"maintain", OPT_FORCE,
      "warn of obstacles and go on. The command still waits for the permit, and for the jobs of "
      "raftctl once"},
     {"maintain", OPT_CLEAN_UP, "for raftd-maintain.service: end the maintenance after a boot"},
     {"once", OPT_VALUE,
-     "the name of this host in the record of the last run (default: this "
-     "host's name)"},
+     "the name of this host in the record of the last run (default: this host's name)"},
     {"once", OPT_WAIT_TIMEOUT,
      "the longest wait for another run or holder (default and limit: one period, at least 30s)"},
 };

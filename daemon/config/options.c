@@ -89,11 +89,13 @@ const struct option option_table[OPTIONS] = {
      "leader lasts at most 0.8 T. If disks or links are so slow that a vote takes longer than T, "
      "a candidate waits longer for the votes: up to 30 s, or T if that is longer.",
      MS(20), MINUTES(10), FIELD(election_timeout_ms), OPTION_DURATION, 0},
-    {"raft", "shutdown_transfer_timeout", "5s",
-     "How long a stopping node may take to hand over its leadership and to answer open requests. "
-     "That includes the stop of a program under raftctl exec.",
+    {"raft", "shutdown_transfer_timeout", "",
+     "How long a stopping node may take to stop the programs under raftctl exec, to hand over its "
+     "leadership, and to answer open requests. Default: 5s. Before that, a program gets up to 90s "
+     "to stop if its user is privileged, or if it is listed in [cluster] applications or has a "
+     "standby.",
      MS(100), MINUTES(10), FIELD(shutdown_transfer_timeout_ms), OPTION_DURATION,
-     OPTION_RELOADABLE},
+     OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"storage", "map_size", "16G",
      "Address space of each of the two databases. This limits their size; it is not the disk "

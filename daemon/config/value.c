@@ -332,7 +332,12 @@ static int set_number(const struct option *o, const char *value, struct config *
         [OPTION_COUNT] = "number; write decimal digits",
         [OPTION_DURATION] = "duration; write a number and ms, s, m or h, such as 500ms",
         [OPTION_SIZE] = "size; write bytes, or a number and K, M, G or T, such as 64M"};
-    uint64_t number;
+    uint64_t number = 0;
+
+    if (*value == 0) { /* OPTION_EMPTY_OK: 0 means that it is not set */
+        memcpy(field_of(o, c), &number, sizeof number);
+        return 0;
+    }
     const int code = o->kind == OPTION_DURATION ? units_parse_duration(value, &number)
                      : o->kind == OPTION_SIZE   ? units_parse_size(value, &number)
                                                 : units_parse_number(value, 0, UINT64_MAX, &number);
@@ -467,7 +472,9 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
     case OPTION_COUNT:
     case OPTION_DURATION:
     case OPTION_SIZE:
-        buf_put_str(out, number_text(o->kind, *(const uint64_t *)field_in(o, c)).text);
+        if (*(const uint64_t *)field_in(o, c) || !(o->flags & OPTION_EMPTY_OK)) {
+            buf_put_str(out, number_text(o->kind, *(const uint64_t *)field_in(o, c)).text);
+        }
         break;
     case OPTION_MODE:
         buf_printf(out, "%04o", (unsigned)c->admin_mode);

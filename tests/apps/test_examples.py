@@ -7,14 +7,13 @@ import subprocess
 import pytest
 
 from certs import Certs
-from harness import BUILD, CALM, RAFTCTL, RAFTD, ROOT, wait_until
+from harness import BUILD, CALM, RAFTCTL, RAFTD, ROOT
 
 CONF = ROOT / "conf"
 EXAMPLES = CONF / "examples"
-UNITS = sorted([*(BUILD / "conf").glob("*.service"), *CONF.glob("*.timer"), *EXAMPLES.glob("*.service"),
-                *EXAMPLES.glob("*.target")])
+UNITS = sorted([*(BUILD / "conf").glob("*.service"), *CONF.glob("*.timer"), *EXAMPLES.glob("*.service")])
 BARRIER = EXAMPLES / "raftd-power@.service"  # it runs no application
-SHELL = [*sorted(EXAMPLES.glob("*.sh")), *sorted((EXAMPLES / "hooks.d").iterdir())]
+SHELL = sorted(EXAMPLES.glob("*.sh"))
 
 
 def name(path):
@@ -82,28 +81,6 @@ def test_python_is_of_the_standard_library():
     names = {alias.name.partition(".")[0] for node in ast.walk(ast.parse(path.read_text()))
              if isinstance(node, ast.Import) for alias in node.names}
     assert names == {"contextlib", "http", "json", "logging", "os", "socket", "ssl", "threading", "time", "urllib"}
-
-
-def test_hook_of_the_target(trio, tmp_path):
-    """With a systemctl that records its arguments."""
-    asked = tmp_path / "asked"
-    systemctl = tmp_path / "systemctl"
-    systemctl.write_text(f'#!/bin/sh\necho "$*" >> {asked}\n')
-    systemctl.chmod(0o755)
-    leader = trio.leader()
-    command = leader.command("follow", "--hook", EXAMPLES / "hooks.d", as_json=False)
-
-    def lines():
-        return asked.read_text().splitlines() if asked.exists() else []
-
-    with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], stdin=subprocess.DEVNULL,
-                          env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}) as follow:
-        try:
-            wait_until(lambda: lines() == ["--no-block start raftd-leader.target"], 10, "the target starts")
-            leader.ok("step-down")
-            wait_until(lambda: lines()[-1] == "--no-block stop raftd-leader.target", 10, "the target stops")
-        finally:
-            follow.terminate()
 
 
 INDEX = ROOT / "docs/README.md"

@@ -276,15 +276,14 @@ def test_a_line_of_cron_in_place_of_flock(trio, shell):
     assert runs == 1 or (runs == 2 and time.gmtime().tm_hour in (23, 0))
 
 
-@pytest.mark.parametrize("waits", [True, False])
-def test_a_step_in_the_background(single, shell, tmp_path, waits):
-    """The upload can end only when the script waits for it."""
-    script = example("background", "docs/migrating.md").replace("wait\n", "touch waits; wait\n" if waits else "")
-    upload = "until test -e waits; do sleep 0.05; done; echo uploaded"
+def test_a_step_in_the_background(single, shell, tmp_path):
+    """The upload ends only after the script has."""
+    script = "echo $$ >script.pid\n" + example("background", "docs/migrating.md")
+    upload = "until grep -q ') Z' /proc/$(cat script.pid)/stat; do sleep 0.05; done; echo uploaded"
     for name, text in {"script": script, "upload": upload, "rebuild-index": ""}.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)
-    assert output(shell(single[1], "raftctl lock web -- ./script")) == "uploaded\n" * waits
+    assert output(shell(single[1], "raftctl -q lock web -- ./script")) == "uploaded\n"
 
 
 def scripts_of(name, node, shell, tmp_path):

@@ -188,6 +188,13 @@ def a_move(api, http, node, tmp_path):
             may_end.touch()
             until("starting", True)
             wait_until(runs.exists, 30, "the successor has a guardian, which frees the lock after the kill")
+    with contestant(node, "--grace", "0s", "--", "sh", "-c", f"trap '' TERM; touch {may_end}.not; sleep 1d"):
+        wait_until(may_end.with_suffix(".not").exists, 30, "a holder ignores SIGTERM")
+        with contestant(node, "--", "true"):
+            until("waiting", 1)
+            assert node.ok("step-down", "--lock", "moved", "--no-wait")
+            wait_until(lambda: any(change.get("killed") for change in http.ask("getHistory", lock="moved")["changes"]),
+                       30, "the history has the kill")
 
 
 def a_service(api, http, node):

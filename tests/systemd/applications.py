@@ -9,34 +9,33 @@ from hosts import Host, Hosts, expect, wait_until
 
 
 def hooks(hosts: Hosts) -> str:
-    """The installed examples: a target is active on the host of the leader."""
-    examples = "/usr/share/doc/raftd/examples"
+    """raftd-follow.service runs a hook, which keeps a file on the host of the leader."""
+    hook = 'if [ "$RAFTD_IS_LEADER" = 1 ]; then touch /run/leads; else rm -f /run/leads; fi'
     for host in hosts:
-        host.run("install", "-D", "-t", "/etc/raftd/hooks.d", f"{examples}/hooks.d/50-leader-target")
-        host.run("install", "-m", "644", "-t", "/etc/systemd/system", f"{examples}/raftd-leader.target")
-        text = (host.root / examples[1:] / "leader-bound.service").read_text()
-        host.unit("leader-bound.service", text.replace("/usr/bin/app", "/bin/sleep infinity"))
-        host.run("systemctl", "enable", "leader-bound")
+        path = host.root / "etc/raftd/hooks.d/50-leads"
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(f"#!/bin/sh\n{hook}\n")
+        path.chmod(0o755)
         host.run("systemctl", "start", "raftd-follow")
 
     def where() -> Hosts:
-        return [host for host in hosts if host.run("systemctl", "is-active", "leader-bound", check=False) == "active\n"]
+        return [host for host in hosts if host.run("ls", "/run/leads", check=False) == "/run/leads\n"]
 
-    for step_down in (False, True, True):  # no hook may run at the end: its start job would cancel the stop
+    for step_down in (False, True, True):
         if step_down:
             hosts[0].ctl("step-down")
             hosts[0].ctl("wait", "--for", "has-leader")
         leader_id = hosts[0].ctl("leader")["leader"]["id"]
-        wait_until(lambda: [host.id() for host in where()] == [leader_id], 15, "the unit follows the leader")
+        wait_until(lambda: [host.id() for host in where()] == [leader_id], 15, "the file follows the leader")
     for host in hosts:
         host.run("systemctl", "stop", "raftd-follow")
-    wait_until(lambda: not where(), 15, "the unit stops with raftd-follow")
-    return "a unit followed the leader"
+    return "a hook followed the leader"
 
 
-def install_leader_app(host: Host, program: str) -> None:
+def install_leader_app(host: Host, program: str, options: str = "") -> None:
     text = (host.root / "usr/share/doc/raftd/examples/leader-app.service").read_text()
-    host.unit("leader-app.service", text.replace("/usr/bin/app", program).replace("User=app", "User=nobody"))
+    host.unit("leader-app.service", text.replace("-- /usr/bin/app", f"{options}-- {program}")
+              .replace("User=app", "User=nobody"))
 
 
 def application(hosts: Hosts) -> str:

@@ -24,7 +24,7 @@ def install(host: Host) -> None:
 
 def forget_raftd(host: Host) -> None:
     """The earlier tests have left keys, and the units of an example."""
-    host.shell("dpkg --purge raftd; userdel raftd; rm -rf /etc/raftd /etc/systemd/system/raftd-leader.*")
+    host.shell("dpkg --purge raftd; userdel raftd; rm -rf /etc/raftd")
 
 
 def expect_only_raftd_enabled(host: Host) -> None:

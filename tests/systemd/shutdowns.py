@@ -14,7 +14,7 @@ from stories import ENABLED
 
 EXAMPLES = "usr/share/doc/raftd/examples"
 STEP_DOWN = "raftd-step-down.service"
-GRACE_S = 4  # of leader-app.service
+GRACE_S = 4
 SLOW_STOP = "touch /shared/stopping; until [ -e /shared/go ]; do sleep 0.1; done; touch /shared/stopped"
 SLOW = f"""[Unit]
 After=raftd.service
@@ -87,11 +87,11 @@ def follower_shuts_down(hosts: Hosts) -> str:
 
 
 def exec_shuts_down(hosts: Hosts) -> str:
-    """The program of leader-app.service has its TimeoutStopSec, which is longer than its --grace."""
+    """The program of leader-app.service has its TimeoutStopSec, even if its --grace is shorter."""
     leader, other, _ = by_role(hosts)
     before = leadership(other)
     leader.shared.chmod(0o777)
-    install_leader_app(leader, SLOW_APP)
+    install_leader_app(leader, SLOW_APP, f"--grace {GRACE_S}s ")
     leader.run("systemctl", "enable", "--runtime", "--now", "leader-app")
     wait_until((leader.shared / "runs").exists, 30, "the program runs")
     with slow_shutdown(leader, "leader-app"):

@@ -386,6 +386,7 @@ const struct schema node_schemas[] = {
         VALUE_CUT
         FIELD("fence", INTEGER_OR_NULL, "The fence of that holder.")
         FIELD("previous", INTEGER_OR_NULL, "The member of the previous holder.")
+        FIELD("killed", F_BOOLEAN | F_ABSENT, "Only if the program of the previous holder needed SIGKILL in a planned move.")
         FIELD("gap_ms", INTEGER_OR_NULL, "How long the lock had no holder before this one, or null if that is unknown.")
         FIELD("gap_max_ms", F_INTEGER | F_ABSENT, "Only if the previous program may have ended earlier: gap_ms together with the TTL of an "
               "expired lease, with a time without a leader just before, and with holders that may not have run."))},

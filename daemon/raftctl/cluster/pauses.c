@@ -13,6 +13,7 @@
 #include "client/terminal.h"
 #include "client/wait.h"
 #include "raftctl/cluster/holders.h"
+#include "raftctl/cluster/step_down.h"
 
 enum {
     LOOK_MS_MAX = 50,
@@ -161,7 +162,16 @@ static int change(struct wait *w, bool force, struct ctl_error *e)
 
 static int change_and_await(struct wait *w, bool force, struct ctl_error *e)
 {
-    return change(w, force, e) ? e->code : await_settled(w, e);
+    if (change(w, force, e)) {
+        return e->code;
+    }
+    const uint64_t fence = fence_of(w->lock), member = answer_number(w->lock, "member", 0);
+    const int code = await_settled(w, e);
+
+    if (code == 0 && fence && fence != fence_of(w->lock)) {
+        (void)move_warn_if_killed(w->ctl, w->inv, w->request.key, member);
+    }
+    return code;
 }
 
 /* Until a holder on the member of the pause has confirmed the pause, or has had its time. */

@@ -28,6 +28,7 @@ struct drain_row { /* a lock in which the member has taken part */
     enum departure_state state;
     uint64_t recalled; /* the fence of the last holder that was asked to give the lock back */
     bool is_shown;     /* before the member is drained, only the locks that cannot move are */
+    bool has_left;     /* the member has released it, and a SIGKILL was reported */
     bool is_told;      /* the caller sets it, and a new message clears it */
 };
 

@@ -22,8 +22,8 @@ from .hosts import Hosts
 
 LOCK_TTL_S = TTL_S * SLOWDOWN
 JOB, SERVICE = "job", "service"
-# The job ends by itself, so its lock moves all the time. The service runs until it is killed. Both have a child.
-COMMANDS = {JOB: "sleep 1d & sleep 0.15", SERVICE: "trap '' TERM; sleep 1d & sleep 1d"}
+# The job ends by itself, so its lock moves all the time. The service runs until it is killed. Both have children.
+COMMANDS = {JOB: "setsid sleep 1d & sleep 0.15 & sleep 0.1", SERVICE: "trap '' TERM; sleep 1d & sleep 1d"}
 EVIDENCE_S = 3 * LOCK_TTL_S  # before and after a violation
 
 
@@ -32,7 +32,8 @@ class Keeper(Loop):
 
     def __init__(self, hosts: Hosts, node: Node, lock: str | None, command: list[str], mark: str,
                  own_status: int | None = None) -> None:
-        super().__init__(node, mark, command, ["--ttl", f"{LOCK_TTL_S:g}s"] if lock else [], lock)
+        ttl = ["--ttl", f"{LOCK_TTL_S:g}s"] if lock else []
+        super().__init__(node, mark, command, [*ttl, "--grace", "2s"], lock)  # the service ignores SIGTERM
         self.hosts, self.lock, self.own_status = hosts, lock, own_status
         self.name = f"raftctl {f'lock {lock}' if lock else 'exec'} on n{node.id}"
         self.killed: set[int] = set()  # process ids

@@ -19,7 +19,7 @@ static void defaults(void **state)
     assert_int_equal(c.members_count, 0);
     assert_int_equal(c.heartbeat_ms, 100);
     assert_int_equal(c.election_timeout_ms, 500);
-    assert_int_equal(c.shutdown_transfer_timeout_ms, 5000);
+    assert_int_equal(c.shutdown_transfer_timeout_ms, 0);
     assert_int_equal(c.map_size, 16ULL << 30);
     assert_int_equal(c.log_keep_entries, 10000);
     assert_int_equal(c.log_keep_bytes, 64 << 20);

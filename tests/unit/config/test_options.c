@@ -45,7 +45,7 @@ static void table_has_the_released_keys(void **state)
                                 "cluster.locks= reloadable\n"
                                 "raft.heartbeat_interval=100ms\n"
                                 "raft.election_timeout=500ms\n"
-                                "raft.shutdown_transfer_timeout=5s reloadable\n"
+                                "raft.shutdown_transfer_timeout= reloadable\n"
                                 "storage.map_size=16G\n"
                                 "storage.log_keep_entries=10000\n"
                                 "storage.log_keep_bytes=64M\n"

@@ -18,6 +18,7 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     bool was_asked;    /* a leader was asked, so the change may have begun */
     bool begun;        /* a leader reported that it has begun */
     bool asked_others; /* an earlier leader was asked, too, and sent no final answer */
+    bool has_killed;   /* a leader reported that a program did not stop in time */
     mono_ms retry_at;  /* when to ask again; if `told` is DONE: when to answer at the latest */
     raft_id ends;      /* TRANSFER: the leader that was asked first; its leadership ends */
     /* TRANSFER: another node leads. Wait for the old leader's answer until this time; 0: no

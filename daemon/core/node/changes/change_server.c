@@ -113,7 +113,8 @@ static int begin_handover(struct node *n, const struct node_task *t, raft_id tar
         .target = target,
         .asker = t->origin,
         .patience_ms = handover_time_until(n, t->asked_at + t->change.patience_ms),
-        .grace_ms = t->change.grace_ms};
+        .grace_ms = t->change.grace_ms,
+        .no_pin = t->change.no_pin};
 
     return handover_begin(n, &request, why);
 }
@@ -517,7 +518,9 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     }
     if (t->change.id == n->config.raft.id &&
         !transfer_is_waiting(view.phase)) { /* it leads, and goes on */
-        applications_note_named(n, view.term);
+        if (!t->change.no_pin) {
+            applications_note_named(n, view.term);
+        }
         reply = handed_to(n, n->config.raft.id, view.term);
         return task_finish(n, t, &reply);
     }
@@ -650,7 +653,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     if (is_waiting_for_handover(t)) {
         /* the end of the hand-over ends it, even if no client waits any more */
         t->retry_at = UINT64_MAX;
-        if (view->phase == TRANSFER_STOP) {
+        if (view->phase == TRANSFER_STOP || n->handover.current.has_killed) {
             (void)task_tell_handing_over(n, t);
         }
         return;

@@ -83,9 +83,11 @@ bool task_tell_handing_over(struct node *n, struct node_task *t)
     struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
                                       .from = n->config.raft.id,
                                       .to = n->handover.current.target,
-                                      .stopping = view_of(n).phase == TRANSFER_STOP};
+                                      .stopping = view_of(n).phase == TRANSFER_STOP,
+                                      .killed = n->handover.current.has_killed};
 
-    if (t->told.step != reply.step || (reply.stopping && !t->told.stopping)) {
+    if (t->told.step != reply.step || (reply.stopping && !t->told.stopping) ||
+        reply.killed != t->told.killed) {
         t->told = reply;
         task_tell(n, t, &reply);
     }
