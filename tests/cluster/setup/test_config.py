@@ -161,7 +161,8 @@ def start_on(conf, option, address, prefix=()):
     """Start raftd with one of its two listeners at this address, and the other one at a free
     address."""
     host = free_address()
-    where = {"node.listen": f"{host}:{free_ports(host, 1)[0]}", "http.listen": "", option: address}
+    where = {"node.listen": f"{host}:{free_ports(host, 1)[0]}", "http.listen": "", option: address,
+             "node.open": "yes", "cluster.name": "test"}
     done = raftd("-c", conf, *(f"-o{name}={value}" for name, value in where.items()), prefix=prefix)
     section, key = option.split(".")
     assert f'option="[{section}] {key}"' in done.stderr, done.stderr
@@ -249,7 +250,8 @@ def test_raftctl_socket_that_is_too_long(tmp_path):
 ])
 def test_an_address_that_listen_cannot_serve(tmp_path, listen, advertise, warns):
     path = tmp_path / "raftd.conf"
-    path.write_text(f"[node]\nid = 1\ndata_dir = {tmp_path}/data\nlisten = {listen}\nadvertise = {advertise}\n")
+    path.write_text(f"[node]\nid = 1\ndata_dir = {tmp_path}/data\nlisten = {listen}\nadvertise = {advertise}\n"
+                    "open = yes\n[cluster]\nname = test\n")
     done = raftd("-c", path, "--check-config")
     assert done.returncode == 0
     assert (f":5: node.advertise: warning: the other members connect to {advertise}," in done.stderr) == warns

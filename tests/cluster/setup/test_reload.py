@@ -29,7 +29,7 @@ OTHER = {
     "http.listen": "127.0.0.1:17403", "http.max_watchers": 3, "http.https": "yes", "http.show_locks": "no",
     "api.listen": "127.0.0.1:17404", "api.advertise": "http://other:2379", "api.https": "yes",
     "api.client_ca": "/etc/other.ca", "api.users": "/etc/other.users", "api.open": "yes", "api.max_streams": 3,
-    "api.lease_cgroup": "system.slice/other.service",
+    "node.open": "yes", "api.allow": "nobody", "api.lease_cgroup": "system.slice/other.service",
     "dns.listen": "127.0.0.1:17405",
     "tls.cert": "other.crt", "tls.key": "other.key", "tls.ca": "other.ca",
     "tls.optional": "yes", "log.level": "debug", "log.format": "json",
@@ -54,13 +54,15 @@ def _node(make_cluster, tmp_path):
     return node
 
 
-def reloaded(node, options):
+def reloaded(node, options, status=0):
     """Reload the file with these options. Returns the answer."""
     usual = dict(node.options)
     node.options.update(options)
     node.write_conf()
     node.options = usual
-    return node.ok("reload")
+    answer = node.ctl("reload")
+    assert answer.code == status and not answer.error, answer
+    return answer.obj
 
 
 def all_keys(node):
@@ -78,7 +80,8 @@ def test_every_option(node):
     works, too. Keys that need a restart change nothing."""
     taken = {"node.uri", "raft.shutdown_transfer_timeout", "storage.stall_timeout", "log.level", "tls.cert", "tls.key",
              "tls.ca", "tls.optional", "api.lease_cgroup", "cluster.applications", "node.priority",
-             "node.site", "cluster.locks"}
+             "node.site", "cluster.locks", "node.open"}
+    of_access = re.compile(r"listen|https|show_locks|api\.(allow|open|users|client_ca)|admin\.(mode|group)")
     follows = {"node.listen": {"node.advertise"}, "api.client_ca": {"http.show_locks"},
                "api.users": {"http.show_locks"}}
     assert set(all_keys(node)) == set(OTHER), "OTHER has every option"
@@ -91,8 +94,10 @@ def test_every_option(node):
         options = {key: value}
         if key == "api.client_ca":  # it is valid only with HTTPS
             options["api.https"] = "yes"
+        elif key == "api.listen":
+            options["api.open"] = "yes"
         mark = node.log_mark()
-        told = reloaded(node, options)
+        told = reloaded(node, options, status=1 if of_access.search(key) else 0)
         head, other = ("changed", "needs_restart") if key in taken else ("needs_restart", "changed")
         assert key in told[head] and told[other] == [], (key, told)
         # If the default of a key is another key, both change.
