@@ -213,6 +213,7 @@ struct net {
     struct net_ops ops;
     struct net_stats stats;
     struct conn_env conns;
+    bool is_local; /* its listener is */
     struct listener *listener;
     struct resolver *resolver;
     struct prng prng; /* for the jitter of retries */

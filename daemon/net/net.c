@@ -69,6 +69,7 @@ int net_open(struct event_base *base, const struct net_config *config, const str
         mem_free(n);
         return err;
     }
+    n->is_local = n->listener && listener_is_local(n->listener);
     n->base = base;
     n->config = *config;
     n->config.backoff_max_ms = max_u32(config->backoff_max_ms, NET_BACKOFF_MIN_MS);
@@ -346,5 +347,5 @@ bool net_is_dialled(const struct net *n)
 
 bool net_is_local(const struct net *n)
 {
-    return listener_is_local(n->listener);
+    return n->is_local;
 }

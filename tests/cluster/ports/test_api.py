@@ -216,8 +216,7 @@ def test_a_request_costs_one_read_and_one_write(api_node, tmp_path):
         with Attached(api_node, None, tmp_path / "calls", "%net,%desc"):
             for path in ("kv/put", "kv/range") * 11:
                 ask(path)
-    own_look = f"htons({api_node.address.rpartition(':')[2]})"  # a timer checks the address for members
-    lines = [line for line in (tmp_path / "calls").read_text().splitlines() if own_look not in line]
+    lines = (tmp_path / "calls").read_text().splitlines()
     kinds = [CALL.match(line).group(2) for line in lines if "<socket:" in line and CALL.match(line)]
     assert kinds[kinds.index("recvfrom"):][:40] == ["recvfrom", "sendto"] * 20
 

@@ -489,9 +489,10 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(single):
 @needs_strace
 def test_a_recover_killed_anywhere_happened_or_did_not(brisk):
     node = brisk.others(brisk.leader())[0]
+    brisk.settled()
+    node.restart()  # the checkpoint of its stop raises the format
     done = write(node, 20, "a")
     brisk.settled()
-    wait_until(lambda: "the format for leases" in node.log_text(), 30, "the first checkpoint has raised the format")
     brisk.kill()
     before = check(node)
     kept = node.dir / "kept"
