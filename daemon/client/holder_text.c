@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/human.h"
+#include "base/shell.h"
 #include "client/answer.h"
 #include "client/terminal.h"
 
@@ -33,5 +34,5 @@ void holder_put_pause(const json_t *lock, const char *name, uint64_t now_ms, str
         buf_put_str(out, ", last held on ");
         (void)holder_put_member(json_object_get(pause, "last"), out);
     }
-    buf_printf(out, ". raftctl resume %s ends that", name);
+    buf_printf(out, ". raftctl resume %s ends that", shell_operand(name).text);
 }
