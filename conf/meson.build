@@ -37,6 +37,12 @@ if is_service
   endif
 endif
 
+# raftctl finds the standing checks relative to its own file, so that the same program works below any prefix.
+checks = fs.parent(places['BINDIR']) / 'share/raftd'
+install_data('maintain.d/patroni', 'examples/lavinmq-check.sh', rename: ['patroni', 'lavinmq'],
+  install_dir: checks / 'maintain.d')
+install_data('examples/patroni-check.py', install_dir: checks)
+
 # An existing configuration is never replaced. The sample is always installed.
 install_data('raftd.conf', install_dir: places['SHAREDIR'])
 meson.add_install_script('show-output', files('create-missing-config'), etc / 'raftd.conf',

@@ -1,19 +1,35 @@
 #!/bin/sh
-# lavinmq-check.sh before|after - a standing check of `raftctl maintain`, for each host with LavinMQ. See etcd.md.
+# lavinmq-check.sh before|after - the standing check of `raftctl maintain` for LavinMQ. See etcd.md.
 #
 # before  A node that is in sync may go if another one could lead.
 # after   The host is back if its node could lead.
 #
 # A node could lead if it is in sync and in the election. Neither is enough alone: a follower stays in the election when it
 # falls behind, and an idle leader keeps a dead one in its list.
+#
+# The check passes silently if this host has no node of a LavinMQ cluster, or if raftd has no keys of that cluster.
+# It runs no program except raftctl to find that out. LAVINMQ_CONFIGURATION_DIRECTORY has lavinmq.ini (default:
+# /etc/lavinmq). LAVINMQ_DATADIR and LAVINMQ_CLUSTERING_ETCD_PREFIX replace data_dir and etcd_prefix of that file.
 set -u
 
-data_dir=${LAVINMQ_DATADIR:-/var/lib/lavinmq}     # data_dir in lavinmq.ini
-prefix=${LAVINMQ_CLUSTERING_ETCD_PREFIX:-lavinmq} # etcd_prefix there
+ini=${LAVINMQ_CONFIGURATION_DIRECTORY:-/etc/lavinmq}/lavinmq.ini
 
 fail() {
     echo "$*" >&2
     exit 1
+}
+
+setting() { # SECTION KEY DEFAULT
+    found="" section=""
+    if [ -e "$ini" ]; then
+        while IFS="= 	$(printf '\r')" read -r key value _ || [ -n "$key" ]; do
+            case $key in
+            \[*) section=$key ;;
+            "$2") [ "$section" != "[$1]" ] || found=$value ;;
+            esac
+        done <"$ini"
+    fi
+    echo "${found:-$3}"
 }
 
 has_line() { printf '%s\n' "$1" | grep -Fqx "$2"; }
@@ -29,17 +45,35 @@ lease_of() {
 could_lead() { has_line "$in_sync" "$1" && has_line "$election" "$prefix/leader/$(lease_of "$1")"; }
 
 [ "$*" = before ] || [ "$*" = after ] || fail "usage: $0 before|after"
-own=$(cat "$data_dir/.clustering_id") || fail "cannot read LavinMQ's id. Correct data_dir in $0"
+[ ! -e "$ini" ] || [ -r "$ini" ] || fail "cannot read $ini. Run this command as root"
+data_dir=${LAVINMQ_DATADIR:-$(setting main data_dir /var/lib/lavinmq)}
+prefix=${LAVINMQ_CLUSTERING_ETCD_PREFIX:-$(setting clustering etcd_prefix lavinmq)}
+
+# Clustering can also be enabled on the command line. Then only the node's id shows it.
+case $(setting clustering enabled unset) in
+true | yes | on | y | 1) ;;
+unset) [ -e "$data_dir/.clustering_id" ] || exit 0 ;;
+*) exit 0 ;;
+esac
+keys=$(raftctl -q list --keys-only --limit 1 "$prefix/isr") || fail "cannot read LavinMQ's keys"
+[ -n "$keys" ] || exit 0
+
+own=$(cat "$data_dir/.clustering_id") || fail "cannot read LavinMQ's id in $data_dir"
 [ -n "$own" ] || fail "$data_dir/.clustering_id is empty, so LavinMQ's id is not known"
-in_sync=$(raftctl get "$prefix/isr") || fail "cannot read $prefix/isr. If LavinMQ has run, correct prefix in $0"
+in_sync=$(raftctl get "$prefix/isr") || fail "cannot read $prefix/isr"
 election=$(raftctl -q list --keys-only "$prefix/leader/") || fail "cannot read LavinMQ's election"
 in_sync=$(printf %s "$in_sync" | tr , '\n') election=$(printf %s "$election" | cut -f 1)
+
+has_successor() {
+    for node in $in_sync; do
+        [ "$node" != "$own" ] && could_lead "$node" && return 0
+    done
+    return 1
+}
 
 if [ "$1" = after ]; then
     could_lead "$own" || fail "LavinMQ's node $own does not run, or is not in sync yet"
 elif has_line "$in_sync" "$own"; then
-    for node in $in_sync; do
-        [ "$node" != "$own" ] && could_lead "$node" && exit 0
-    done
-    fail "LavinMQ's node $own is the only one that runs and is in sync"
+    has_successor || fail "LavinMQ's node $own is the only one that runs and is in sync"
 fi
+echo "LavinMQ's node $own has passed the check"

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""patroni-check.py before|after - a standing check of `raftctl maintain`, for each host with Patroni. See etcd.md.
+"""patroni-check.py before|after - the standing check of `raftctl maintain` for Patroni. See etcd.md.
 
 before  The primary may go if a replica streams that could replace it. In synchronous mode, only a synchronous standby
         could. A replica may go if there is a primary.
 after   The host is back if it is the primary, or if it streams.
 
+maintain.d/patroni runs it for each configuration, which it names in PATRONICTL_CONFIG_FILE.
 It asks the members themselves, because their keys can be one loop_wait old.
 """
 import json
@@ -86,7 +87,7 @@ def main() -> str | None:
             config = yaml.safe_load(file)
         api, name = Api(config), str(config["name"])
     except (OSError, KeyError, TypeError, yaml.YAMLError) as error:
-        return f"cannot use {CONFIG}: {error!r}. Correct CONFIG in this script"
+        return f"cannot use {CONFIG}: {error!r}"
     cluster, settings = api.get(f"{api.own}/cluster"), api.get(f"{api.own}/config")
     if failure := cluster.get("error") or settings.get("error"):
         return f"Patroni does not answer at {failure}"

@@ -97,7 +97,10 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
     code = code ? code : describe_exec(inv, &plan.exec, e);
     code = code ? code : unsupervised_check(inv, e);
-    if (code == 0) {
+    if (code == 0 && inv->set[OPT_DRY_RUN]) {
+        code = ctl->json ? ctl_print_json(json_pack("{sb}", "valid", 1), e)
+                         : ctl_printf(e, "the command line is valid\n");
+    } else if (code == 0) {
         warnings_print_at_start(inv);
         loop_plan_add(&plan, inv->set[OPT_CHECK] ? &check.resource : NULL);
         code = loop_run(&plan, e);

@@ -57,6 +57,8 @@ def test_all_files_are_installed(installed):
                  *(f"share/doc/raftd/pictures/{picture.name}" for picture in ROOT.glob("docs/pictures/*")),
                  "share/doc/raftd/prometheus/raftd.rules.yml", "share/doc/raftd/grafana/raftd.json"):
         assert (prefix / path).is_file(), path
+    for check in "maintain.d/lavinmq", "maintain.d/patroni", "patroni-check.py":
+        assert os.access(prefix / "share/raftd" / check, os.X_OK), check
     for example in (x for x in (ROOT / "conf/examples").rglob("*") if x.is_file()):
         copy = prefix / "share/doc/raftd/examples" / example.relative_to(ROOT / "conf/examples")
         assert os.access(copy, os.X_OK) == os.access(example, os.X_OK), copy

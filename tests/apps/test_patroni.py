@@ -16,7 +16,7 @@ import etcd
 from databases import LEADER_KEY, Databases, eventually
 from gateway import Client, b64
 from harness import ROOT, WITH_PARENT
-from maintenance import add_check, boot, maintain
+from maintenance import add_check, boot, install_shipped_checks, maintain
 from proxy import behind_proxies, isolated
 
 USER, SECRET = "patroni", "0123456789abcdef0123456789abcdef01234567"
@@ -124,7 +124,8 @@ def test_the_primary_goes_only_when_its_rebooted_replica_streams(api_trio):
         replica = next(database for database in databases if database is not primary)
         first, second, _ = api_trio
         for node, database in ((first, replica), (second, primary)):
-            add_check(node, f"PATRONICTL_CONFIG_FILE={database.conf} {ROOT}/conf/examples/patroni-check.py $1")
+            shipped = install_shipped_checks(node.dir / "usr").parent.parent / "share/raftd/maintain.d/patroni"
+            add_check(node, f"PATRONICTL_CONFIG_FILE={database.conf} {shipped} $1")
         maintain(first, "--reboot").ends()
         waiting = maintain(second, "--reboot")
         replica.end_patroni(signal.SIGTERM)

@@ -2,16 +2,18 @@
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 
-from harness import RAFTCTL, SLOWDOWN, wait_until
+from harness import RAFTCTL, ROOT, SLOWDOWN, wait_until
 
 KEY = "raftd-maintenance"
 SHORT_PROOF = "200ms"  # for which a next copy has to last
 USUAL_PROOF = ""  # 5 s, for a test whose next copy fails or ends
 FAKES = {"systemctl": "case $* in is-system-running) cat {dir}/system;; *SoftReboots*) cat {dir}/soft-reboots;; "
-                      'show*) cat {dir}/unit;; *) echo "$@" >>{dir}/calls;; esac',
+                      '*ExecStartEx*) cat {dir}/services;; show*) cat {dir}/unit;; '
+                      '*) echo "$@" >>{dir}/calls;; esac',
          "busctl": "cat {dir}/logind",
          "lslocks": 'test -e {dir}/lock-frontend && /usr/bin/lslocks "$@" | grep -F {dir}'}
 
@@ -58,17 +60,28 @@ def add_check(node, script: str) -> pathlib.Path:
     return check
 
 
+def install_shipped_checks(prefix: pathlib.Path) -> pathlib.Path:
+    """Copies raftctl and the checks to their places below the prefix. Returns the path of raftctl."""
+    for source, place in ((RAFTCTL, "bin/raftctl"), ("conf/maintain.d/patroni", "share/raftd/maintain.d/patroni"),
+                          ("conf/examples/lavinmq-check.sh", "share/raftd/maintain.d/lavinmq"),
+                          ("conf/examples/patroni-check.py", "share/raftd/patroni-check.py")):
+        (prefix / place).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / source, prefix / place)
+    return prefix / "bin/raftctl"
+
+
 class Command:
     """One raftctl on the host of a node."""
     count = 0
 
-    def __init__(self, node, *words, proof: str = SHORT_PROOF):
+    def __init__(self, node, *words, proof: str = SHORT_PROOF, variables: dict[str, str] | None = None):
         Command.count += 1
         self.path = node.dir / f"maintain{Command.count}.out"
         with self.path.open("w") as out:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", RAFTCTL, "-s", node.sock, *map(str, words)],
-                env=environment(node, proof), stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True)
+                env={**environment(node, proof), **(variables or {})}, stdin=subprocess.DEVNULL, stdout=out, stderr=out,
+                start_new_session=True)
 
     @property
     def text(self) -> str:

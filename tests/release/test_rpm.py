@@ -50,6 +50,8 @@ def test_units_and_manual_pages_name_files_of_the_rpm(tmp_path):
                                     text=True)
     paths = set(re.findall(r"/(usr/[\w/]*/(?:raftctl|raftd(?:/[\w.-]*\w)?))(?![\w-])", texts))
     assert {"usr/sbin/raftd", "usr/bin/raftctl", "usr/share/raftd/drbd", "usr/share/doc/raftd/tls.md"} <= paths
+    for check in "maintain.d/lavinmq", "maintain.d/patroni", "patroni-check.py":
+        assert (tmp_path / "usr/share/raftd" / check).stat().st_mode & 0o111, check
     assert [path for path in paths if not (tmp_path / path).exists()] == []
 
 

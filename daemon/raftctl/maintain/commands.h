@@ -14,7 +14,8 @@ extern const char take_out_details[], take_out_replace_details[];
 
 call_fn outage_check_and_transfer; /* outage.c */
 
-run_fn maintain_run; /* maintain.c */
-run_fn preview_run;  /* preview.c: --dry-run of all these */
+extern const char maintain_details[]; /* usage.c */
+run_fn maintain_run;                  /* maintain.c */
+run_fn preview_run;                   /* preview.c: --dry-run of all these */
 
 #endif

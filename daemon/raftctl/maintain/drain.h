@@ -40,6 +40,7 @@ struct drain { /* set the first three, and zero the others */
     bool is_set; /* the member is drained. Until then a look only checks */
     mono_ms noticed_at;
     bool has_told_of_check; /* that one is slow */
+    bool is_checked;        /* a standing check applies to this host */
 
     struct locks_view list;
     struct drain_row *rows;

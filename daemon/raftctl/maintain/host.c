@@ -169,7 +169,7 @@ static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
 }
 
 /* `why` has the name of the check, and gets the rest of the sentence. */
-static bool passes(struct drain *d, const char *const *argv, struct buf *why)
+static bool passes(struct drain *d, const char *const *argv, struct buf *why, bool *has_output)
 {
     const struct runner_task task = task_of(argv, drain_patience(d));
     const mono_ms slow_at = ctl_deadline(PROGRESS_UNHEARD_MS);
@@ -184,6 +184,7 @@ static bool passes(struct drain *d, const char *const *argv, struct buf *why)
         runner_wait(&r, NULL, 0, ctl_deadline(POLL_MS));
     }
     runner_finish(&r);
+    *has_output = r.lines[RUNNER_OUT].size != 0;
     if (r.end.is_late && task.limit_ms == command_timeout(d->ctl, d->inv)) {
         buf_printf(why, " fails: it takes longer than --timeout, %s",
                    human_duration_text(task.limit_ms).text);
@@ -200,7 +201,7 @@ bool host_passes(struct drain *d, const char *script, struct buf *why)
 {
     why->size = 0;
     buf_put_str(why, "--check");
-    return passes(d, (const char *[]){"sh", "-c", script, NULL}, why);
+    return passes(d, (const char *[]){"sh", "-c", script, NULL}, why, &(bool){false});
 }
 
 /* ---- Standing checks ---- */
@@ -216,12 +217,31 @@ const char *host_checks_directory(void)
     return given && given[0] ? given : usual;
 }
 
-/* A check that cannot run must not count as passed. */
-static bool list_checks(struct hook_list *checks, struct buf *why)
+/* Returns the directory of this program's file, or "" if it is not known. */
+static const char *own_directory(void)
 {
-    const char *directory = host_checks_directory();
+    static char path[PATH_MAX];
+    const ssize_t size = readlink("/proc/self/exe", path, sizeof path - 1);
+    const char *slash = size > 0 ? memrchr(path, '/', (size_t)size) : NULL;
 
-    if (faccessat(AT_FDCWD, directory, F_OK, AT_SYMLINK_NOFOLLOW) && errno == ENOENT) {
+    path[slash ? slash - path : 0] = 0;
+    return path;
+}
+
+static const char *name_of(const char *path)
+{
+    return strrchr(path, '/') + 1;
+}
+
+static bool exists(const char *path)
+{
+    return faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
+}
+
+/* A check that cannot run must not count as passed. */
+static bool list_checks(const char *directory, struct hook_list *checks, struct buf *why)
+{
+    if (!exists(directory)) {
         return true;
     }
     if (hook_list_make(directory, checks, &(struct ctl_error){0})) {
@@ -234,29 +254,56 @@ static bool list_checks(struct hook_list *checks, struct buf *why)
     return !checks->idle;
 }
 
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(name_of(*(char *const *)a), name_of(*(char *const *)b));
+}
+
+/* Adds the checks of the package. Any file of the same name in the operator's directory replaces
+ * one of them, also a link to /dev/null. */
+static bool add_shipped_checks(struct hook_list *checks, struct buf *why)
+{
+    const char *programs = own_directory(), *slash = strrchr(programs, '/');
+    struct hook_list shipped = {0};
+    struct buf path = BUF_INIT;
+
+    buf_printf(&path, "%.*s/share/raftd/maintain.d", slash ? (int)(slash - programs) : 0, programs);
+    const bool is_listed = list_checks(buf_str(&path), &shipped, why);
+    for (uint32_t i = 0; i < shipped.count; i++) {
+        path.size = 0;
+        buf_printf(&path, "%s/%s", host_checks_directory(), name_of(shipped.paths[i]));
+        if (!exists(buf_str(&path))) {
+            hook_list_add(checks, shipped.paths[i]);
+            qsort((void *)checks->paths, checks->count, sizeof *checks->paths, by_name);
+        }
+    }
+    hook_list_done(&shipped);
+    buf_done(&path);
+    return is_listed;
+}
+
+/* The script lets a check find raftctl and the raftd of this command. A shipped check that does not
+ * apply to this host prints nothing. */
 bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
 {
+    static const char script[] =
+        "export RAFTCTL_SOCKET=\"$1\" PATH=\"$PATH:$2\"; exec \"$0\" \"$3\"";
     struct hook_list checks = {0};
-    bool has_passed = list_checks(&checks, why);
+    bool has_passed = list_checks(host_checks_directory(), &checks, why), has_output = false;
 
+    d->is_checked = checks.count != 0;
+    has_passed = has_passed && add_shipped_checks(&checks, why);
     for (uint32_t i = 0; has_passed && i < checks.count; i++) {
+        const char *const argv[] = {
+            "sh", "-c", script, checks.paths[i], d->ctl->socket, own_directory(), argument, NULL};
+
         why->size = 0;
         buf_printf(why, "the check %s", checks.paths[i]);
-        has_passed = passes(d, (const char *[]){checks.paths[i], argument, NULL}, why);
+        has_passed = passes(d, argv, why, &has_output);
+        d->is_checked |= has_output;
     }
     hook_list_done(&checks);
     return has_passed;
-}
-
-bool host_has_checks(void)
-{
-    struct hook_list checks = {0};
-    const bool has_some =
-        hook_list_make(host_checks_directory(), &checks, &(struct ctl_error){0}) == 0 &&
-        checks.count;
-
-    hook_list_done(&checks);
-    return has_some;
 }
 
 /* ---- Questions to the system ---- */
@@ -266,34 +313,39 @@ bool host_has_checks(void)
     "org.freedesktop.login1.Manager "
 
 /* `output` may be NULL. systemd also signals the processes that appear while it stops a unit. */
-static struct runner_end run_question(const char *script, struct buf *output)
+int host_ask(const char *const *argv, uint64_t limit_ms, struct buf *output)
 {
-    struct runner_task task = task_of((const char *[]){"sh", "-c", script, NULL}, ASK_MS);
+    struct runner_task task = task_of(argv, limit_ms);
     struct runner r;
 
     task.ignored = ctl_signals(endings);
     task.output = RUNNER_ONE_PIPE;
     task.text = output;
     runner_run(&r, &task);
-    return r.end;
+    return r.end.is_late ? -RD_ETIMEOUT : r.end.status ? -RD_EINVALID : 0;
+}
+
+static int run_question(const char *script, struct buf *output)
+{
+    return host_ask((const char *[]){"sh", "-c", script, NULL}, ASK_MS, output);
 }
 
 static bool ask(const char *script, struct buf *output)
 {
-    return run_question(script, output).status == 0;
+    return run_question(script, output) == 0;
 }
 
 /* Asks for an obstacle to a reboot. Silence is one, too, and is appended to `why`. */
 static bool ask_before_reboot(const char *program, const char *script, struct buf *output,
                               struct buf *why)
 {
-    const struct runner_end end = run_question(script, output);
+    const int code = run_question(script, output);
 
-    if (end.is_late) {
+    if (code == -RD_ETIMEOUT) {
         buf_printf(why, "%s has not said within %s whether this host can reboot", program,
                    human_duration_text(ASK_MS).text);
     }
-    return !end.is_late && end.status == 0;
+    return code == 0;
 }
 
 /* A package manager that has started this process does not count, because it would wait for this

@@ -17,8 +17,10 @@ int host_run(char *const *argv);
 bool host_passes(struct drain *d, const char *script, struct buf *why);
 /* The same for all standing checks of this host, which get the one argument. */
 bool host_passes_checks(struct drain *d, const char *argument, struct buf *why);
-bool host_has_checks(void);
-const char *host_checks_directory(void);
+const char *host_checks_directory(void); /* for the checks that the operator adds */
+
+/* Runs a program, and appends its output. Returns 0, -RD_ETIMEOUT, or -RD_EINVALID if it fails. */
+int host_ask(const char *const *argv, uint64_t limit_ms, struct buf *output);
 
 /* These two write an obstacle to a reboot into the empty `why`: work that it would interrupt, or a
  * unit of raftd that nothing would start. If the system does not answer, that is an obstacle, too. */

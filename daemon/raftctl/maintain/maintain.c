@@ -361,6 +361,12 @@ static const char *way_out(const struct run *r)
 
 static int refuse(struct run *r)
 {
+    if (obstacle_is_in(r->facts.obstacles, OBSTACLE_REFUSED_START)) {
+        return ctl_fail(r->e, -RD_EWOULD_STOP_SERVICE,
+                        "%s. Correct that and repeat this command, or use --stop-services%s%s",
+                        buf_str(&r->reason), r->m.is_resumed ? ". " : "",
+                        r->m.is_resumed ? way_out(r) : "");
+    }
     if (r->facts.lacks_peers || obstacle_is_in(r->facts.risks, OBSTACLE_FILES)) {
         return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use --force",
                         buf_str(&r->reason));
@@ -564,7 +570,9 @@ static void look_before_work(struct run *r)
 {
     look_at_host(&r->look, &r->m, &r->facts);
     r->checked_at = mono_now_ms();
-    look_warn_of_passed(&r->look, maintenance_obstacles(&r->m, &r->facts));
+    if (!obstacle_is_in(r->facts.obstacles, OBSTACLE_REFUSED_START)) { /* nothing is passed then */
+        look_warn_of_passed(&r->look, maintenance_obstacles(&r->m, &r->facts));
+    }
 }
 
 /* When --wait-timeout ends this phase; 0: never. A limit of 0 makes one whole attempt. A short one

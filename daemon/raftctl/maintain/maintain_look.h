@@ -24,7 +24,7 @@ struct look {
     mono_ms doubt_ends;     /* then the quorum counts as needing this member; 0: no doubt */
     mono_ms unsteady_ends;  /* the wait for an unsteady voter; 0: it has not begun */
     struct ctl_error error; /* why the facts are not current */
-    struct buf busy, no_return, check; /* why the host is an obstacle */
+    struct buf busy, no_return, refused_start, check; /* why the host is an obstacle */
 };
 
 void look_done(struct look *l);

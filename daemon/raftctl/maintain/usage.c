@@ -4,8 +4,27 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "raftctl/maintain/commands.h"
 #include "raftctl/maintain/drain.h"
 #include "supervisor/process/spawn.h"
+
+const char maintain_details[] =
+    "Root can run maintain on all hosts at once, and the hosts take turns. The command "
+    "waits until no other member is in maintenance or drained, the other voters are a "
+    "quorum, each service here has a standby, and the standing checks pass: those that come with "
+    "raftd, and those in /etc/raftd/maintain.d. It refuses if the installed programs would not "
+    "start raftd or a service of this host again, unless you give --stop-services. "
+    "Then it takes the permit, which only one member of the cluster can have at a time. It "
+    "drains this member, and runs CMD. It returns the permit when raftd has caught up, all "
+    "checks pass, and the applications here are back. To work by hand, give neither CMD nor "
+    "--reboot. The maintenance then lasts until you run undrain, even if you run maintain "
+    "with a command in between.\n\n"
+    "A reboot needs --reboot. If CMD only starts a timer of its own that reboots the host "
+    "later, raftctl cannot see that reboot, and returns the permit too early. The permit "
+    "does not expire. After a failure, repeat the command or run undrain. The exit status "
+    "is that of CMD, 124 after --wait-timeout, and 125 if raftctl fails.\n\n"
+    "Only root can run maintain. --release is also allowed for raftd's own user, and the "
+    "group in [admin] group.";
 
 static int check_options(const struct invocation *inv, struct ctl_error *e)
 {

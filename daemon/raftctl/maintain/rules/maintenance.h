@@ -2,7 +2,7 @@
  *
  * The caller looks at the cluster, asks for an act, carries it out, and looks again. An act that
  * has failed is asked for again, because the facts have not changed. docs/design/maintenance.md has
- * the rules M1 to M17.
+ * the rules M1 to M18.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_MAINTENANCE_H

@@ -34,6 +34,7 @@ static const struct {
     [OBSTACLE_TURN]         = {"turn",         {WAIT,    NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_JOB]          = {"job",          {WAIT,    WAIT,   WAIT,   NONE},   WAIT},
     [OBSTACLE_UNPROVEN]     = {"unproven",     {WAIT,    NONE,   NONE,   NONE},   NONE},
+    [OBSTACLE_REFUSED_START] = {"refused_start", {REFUSE, NONE,  NONE,   NONE},   REFUSE},
     [OBSTACLE_BUSY]         = {"busy",         {WAIT,    NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_NO_RETURN]    = {"no_return",    {WAIT,    NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_CHECK]        = {"check",        {WAIT,    NONE,   NONE,   NONE},   NONE},

@@ -39,9 +39,10 @@ enum obstacle { /* of several, the first one is reported */
                 OBSTACLE_TURN,        /* members that need a repair go first */
                 OBSTACLE_JOB,
                 OBSTACLE_UNPROVEN, /* the member may be needed for a lock whose holder has just come */
-                OBSTACLE_BUSY,     /* a reboot would interrupt other work on the host */
-                OBSTACLE_NO_RETURN, /* raftd would not start again, or would get no links */
-                OBSTACLE_CHECK,     /* a standing check fails */
+                OBSTACLE_REFUSED_START, /* an installed program would not start raftd or a service */
+                OBSTACLE_BUSY,          /* a reboot would interrupt other work on the host */
+                OBSTACLE_NO_RETURN,     /* raftd would not start again, or would get no links */
+                OBSTACLE_CHECK,         /* a standing check fails */
                 OBSTACLES,
 };
 

@@ -1,0 +1,40 @@
+/* launch.h - describes how the programs raftd and raftctl that run on this host would be started
+ * again: with which file, arguments, environment and user. Threads: one. */
+#ifndef RAFTD_RAFTCTL_MAINTAIN_LAUNCH_H
+#define RAFTD_RAFTCTL_MAINTAIN_LAUNCH_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct launch {          /* It owns all that it points to. Its texts need not be UTF-8 */
+    char *unit;          /* NULL: systemd does not manage the process */
+    char *program;       /* a path, or a name in the PATH of `environment` */
+    char *directory;     /* the working directory */
+    json_t *words;       /* an array, from argv[0] on */
+    json_t *environment; /* an object */
+    uid_t user;
+    gid_t group, *groups;
+    uint32_t groups_count;
+    pid_t pid;         /* of the running process; 0: there is none */
+    bool needs_reload; /* the unit's files have changed since systemd has read them */
+};
+
+struct launches { /* all zeros: there is none */
+    struct launch *all;
+    uint32_t count, capacity;
+};
+
+/* Adds each active service whose program is raftd or raftctl, unless its start cannot be imitated.
+ * Returns false if systemd has not answered within the limit. A host without systemd has no units. */
+bool launches_add_units(struct launches *l, uint64_t limit_ms);
+/* Adds a process as it was started, unless it is in the list already. */
+void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group);
+void launches_done(struct launches *l);
+
+bool launch_runs(const struct launch *launch, const char *name); /* compares the program's name */
+/* Returns true if the file that this process runs has been deleted or replaced. */
+bool launch_is_outdated(pid_t pid);
+
+#endif

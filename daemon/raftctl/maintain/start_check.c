@@ -1,0 +1,209 @@
+#include "raftctl/maintain/start_check.h"
+
+#include <grp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "client/answer.h"
+#include "client/client.h"
+#include "client/terminal.h"
+#include "raftctl/maintain/launch.h"
+#include "supervisor/process/runner.h"
+#include "supervisor/rules/supervisor.h"
+
+/* ---- Running a program as its unit would ---- */
+
+static const struct launch *imitated; /* for imitate(), which gets no argument */
+
+/* Runs in the new process. The program and its variables may belong to the unit's user, so they must
+ * not get root's privileges. */
+static void imitate(void)
+{
+    const char *name;
+    json_t *value;
+
+    (void)!chdir(imitated->directory);
+    if (geteuid() == 0 && imitated->user != 0 &&
+        (setgroups(imitated->groups_count, imitated->groups) || setgid(imitated->group) ||
+         setuid(imitated->user))) {
+        _exit(SUPERVISOR_FAILED);
+    }
+    (void)clearenv(); /* NOLINT(concurrency-mt-unsafe): one thread */
+    json_object_foreach(imitated->environment, name, value)
+    {
+        (void)setenv(name, json_string_value(value), 1); /* NOLINT(concurrency-mt-unsafe) */
+    }
+}
+
+/* Runs the command line, with the options in `added` after the word at `place`. */
+static struct runner run(const struct drain *d, const struct launch *launch, size_t place,
+                         const char *const added[2], struct buf *output)
+{
+    const size_t count = json_array_size(launch->words);
+    const char **argv = mem_zalloc((count + 3) * sizeof *argv), **next = argv;
+    struct runner r;
+
+    for (size_t i = 0; i < count; i++) {
+        *next++ = json_string_value(json_array_get(launch->words, i));
+        for (size_t k = 0; i == place && k < 2 && added[k]; k++) {
+            *next++ = added[k];
+        }
+    }
+    imitated = launch;
+    runner_run(&r, &(struct runner_task){.argv = argv,
+                                         .program = launch->program,
+                                         .output = RUNNER_ONE_PIPE,
+                                         .text = output,
+                                         .group = RUNNER_NEW_SESSION,
+                                         .announce = imitate,
+                                         .limit_ms = drain_patience(d)});
+    imitated = NULL;
+    mem_free((void *)argv);
+    return r;
+}
+
+/* ---- The two programs. Each function appends the program's message if it refuses ---- */
+
+static enum start_verdict verdict_of_run(const struct runner *r, struct buf *message)
+{
+    if (r->end.status && !message->size) {
+        runner_describe(r, message);
+    }
+    return r->end.status == 0                     ? START_ACCEPTED
+           : r->end.is_late || r->end.signal != 0 ? START_UNKNOWN
+                                                  : START_REFUSED;
+}
+
+static enum start_verdict ask_raftd(const struct drain *d, const struct launch *launch,
+                                    struct buf *message)
+{
+    struct buf output = BUF_INIT;
+    const struct runner r = run(d, launch, 0, (const char *[]){"--check-config", NULL}, &output);
+
+    for (const char *line = buf_str(&output); r.end.status > 0 && *line;) {
+        const size_t size = strcspn(line, "\n");
+
+        if (!memmem(line, size, "warning: ", strlen("warning: "))) {
+            buf_printf(message, "%s%.*s", message->size ? "; " : "", (int)size, line);
+        }
+        line += size + (line[size] != 0);
+    }
+    buf_done(&output);
+    return verdict_of_run(&r, message);
+}
+
+/* Returns the place of the command's name if that is `lock` or `exec`, and otherwise 0. */
+static size_t place_of_command(const struct launch *launch, bool *is_exec)
+{
+    for (size_t i = 1; i < json_array_size(launch->words); i++) {
+        const char *word = json_string_value(json_array_get(launch->words, i)),
+                   *before = json_string_value(json_array_get(launch->words, i - 1));
+        const bool is_value = strcmp(before, "-s") == 0 || strcmp(before, "--socket") == 0 ||
+                              strcmp(before, "--timeout") == 0;
+
+        if (word[0] != '-' && !is_value) {
+            *is_exec = strcmp(word, "exec") == 0;
+            return *is_exec || strcmp(word, "lock") == 0 ? i : 0;
+        }
+    }
+    return 0;
+}
+
+/* The `exec` of 0.9.0 has no --dry-run, but it refuses no program either. */
+static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
+{
+    struct buf output = BUF_INIT;
+
+    (void)run(d, launch, 0, (const char *[]){"--version", NULL}, &output);
+    const bool is_old = strcmp(buf_str(&output), "raftctl 0.9.0\n") == 0;
+    buf_done(&output);
+    return is_old;
+}
+
+static enum start_verdict ask_raftctl(const struct drain *d, const struct launch *launch,
+                                      struct buf *message)
+{
+    bool is_exec = false;
+    const size_t place = place_of_command(launch, &is_exec);
+    struct buf output = BUF_INIT;
+
+    if (!place || (is_exec && lacks_dry_exec(d, launch))) {
+        return START_ACCEPTED;
+    }
+    const struct runner r = run(d, launch, place, (const char *[]){"--dry-run", "--json"}, &output);
+    const char *text = buf_str(&output), *object = *text == '{' ? text : strstr(text, "\n{");
+    json_t *answer = object ? json_loads(object, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
+    const json_t *error = json_object_get(answer, "error");
+
+    if (answer_text(error, "message")) {
+        buf_put_str(message, answer_text(error, "message"));
+    }
+    json_decref(answer);
+    buf_done(&output);
+    return verdict_of_run(&r, message);
+}
+
+/* ---- All of them ---- */
+
+static enum start_verdict ask(const struct drain *d, const struct launch *launch, bool is_raftd,
+                              struct buf *why)
+{
+    const char *name = launch->unit ? launch->unit : "raftd";
+    struct buf message = BUF_INIT;
+    const enum start_verdict verdict = (is_raftd ? ask_raftd : ask_raftctl)(d, launch, &message);
+
+    if (verdict == START_UNKNOWN) {
+        terminal_printf(why, "%s has not said whether it would start %s: %s", launch->program, name,
+                        buf_str(&message));
+    } else if (verdict == START_REFUSED) {
+        terminal_printf(why, "the installed %s would not start %s again: %s%s", launch->program,
+                        name, buf_str(&message),
+                        launch->needs_reload ? ". The unit's files have changed, so first run "
+                                               "systemctl daemon-reload"
+                                             : "");
+    }
+    buf_done(&message);
+    return verdict;
+}
+
+/* All zeros if there is no connection. The process id is 0 for a raftd in another namespace. */
+static struct ucred running_raftd(const struct ctl *ctl)
+{
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+
+    if (ctl->client) {
+        (void)getsockopt(client_fd(ctl->client), SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    }
+    return peer;
+}
+
+/* Without systemd, nothing says how raftctl would be started, so only a replaced raftd is asked. */
+enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct buf *why)
+{
+    const struct ucred raftd = running_raftd(d->ctl);
+    const bool is_outdated = launch_is_outdated(raftd.pid);
+    struct launches launches = {0};
+    enum start_verdict verdict = START_ACCEPTED;
+
+    why->size = 0;
+    if (!launches_add_units(&launches, drain_patience(d))) {
+        buf_put_str(why, "systemctl has not said which units run raftd and raftctl");
+        verdict = START_UNKNOWN;
+    }
+    if (is_outdated) {
+        launches_add_process(&launches, raftd.pid, raftd.uid, raftd.gid);
+    }
+    for (uint32_t i = 0; i < launches.count && verdict == START_ACCEPTED; i++) {
+        const struct launch *launch = &launches.all[i];
+        const bool is_raftd = !launch_runs(launch, "raftctl");
+
+        if (!is_raftd || is_outdated || !raftd_has_mistake) {
+            verdict = ask(d, launch, is_raftd, why);
+        }
+    }
+    launches_done(&launches);
+    return verdict;
+}

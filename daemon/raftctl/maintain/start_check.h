@@ -1,0 +1,15 @@
+/* start_check.h - asks the installed programs whether they would start raftd and the services of
+ * this host again. After an upgrade, they may refuse what the running programs have accepted.
+ * Threads: one. */
+#ifndef RAFTD_RAFTCTL_MAINTAIN_START_CHECK_H
+#define RAFTD_RAFTCTL_MAINTAIN_START_CHECK_H
+
+#include "raftctl/maintain/drain.h"
+
+enum start_verdict { START_ACCEPTED, START_UNKNOWN, START_REFUSED };
+
+/* Sets `why` unless the verdict is START_ACCEPTED. `raftd_has_mistake` says that the running raftd
+ * refuses its configuration. The same program is then not asked again. */
+enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct buf *why);
+
+#endif
