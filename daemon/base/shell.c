@@ -6,24 +6,28 @@
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:@,%"
 
-/* Returns the size of the first character, or 0 if it cannot stand between single quotes. */
-static size_t quotable_size(struct cursor name)
+/* Returns the size of the first character, or 0 if it needs an octal escape. */
+static size_t quotable_size(struct cursor name, bool is_portable)
 {
     const size_t size = *name.data < 0x80 ? 1 : utf8_sequence(name.data, name.left);
 
-    return size && *name.data != '\'' && !utf8_is_control(utf8_decode(name.data, size)) ? size : 0;
+    return size && (is_portable || *name.data != '\'') &&
+                   !utf8_is_control(utf8_decode(name.data, size))
+               ? size
+               : 0;
 }
 
 /* A name with a quote or a control character is written as $'a\047b'. Unlike 'a'\''b', that form
- * stays within its quotes even if the log or JSON doubles the backslash. */
-struct shell_word shell_quote(struct cursor name, const char *before_dash)
+ * stays within its quotes even if the log or JSON doubles the backslash. But dash does not know
+ * it, so with `is_portable` it is used only for control characters. */
+static struct shell_word quote(struct cursor name, const char *before_dash, bool is_portable)
 {
     bool is_plain = name.left > 0, has_escapes = false;
     struct shell_word word = {"..."};
     struct buf text = BUF_INIT;
 
     for (struct cursor rest = name; rest.left && !has_escapes;) {
-        const size_t size = quotable_size(rest);
+        const size_t size = quotable_size(rest, is_portable);
 
         has_escapes = size == 0;
         is_plain &= size == 1 && strchr(PLAIN, *rest.data);
@@ -32,11 +36,12 @@ struct shell_word shell_quote(struct cursor name, const char *before_dash)
     buf_put_str(&text, name.left && *name.data == '-' ? before_dash : "");
     buf_put_str(&text, has_escapes ? "$'" : is_plain ? "" : "'");
     while (name.left) {
-        const size_t size = quotable_size(name);
+        const size_t size = quotable_size(name, is_portable && !has_escapes);
 
         if (size == 0 || (has_escapes && *name.data == '\\')) {
             buf_printf(&text, "\\%03o", cursor_u8(&name));
         } else {
+            buf_put_str(&text, *name.data == '\'' ? "'\\'" : "");
             buf_put(&text, cursor_bytes(&name, size), size);
         }
     }
@@ -46,6 +51,11 @@ struct shell_word shell_quote(struct cursor name, const char *before_dash)
     }
     buf_done(&text);
     return word;
+}
+
+struct shell_word shell_quote(struct cursor name, const char *before_dash)
+{
+    return quote(name, before_dash, false);
 }
 
 struct shell_word shell_word(const char *name)
@@ -60,5 +70,5 @@ struct shell_word shell_operand(const char *name)
 
 struct shell_word shell_path(const char *path)
 {
-    return shell_quote(cursor_over(path, strlen(path)), "./");
+    return quote(cursor_over(path, strlen(path)), "./", true);
 }

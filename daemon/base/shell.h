@@ -16,6 +16,6 @@ struct shell_word shell_quote(struct cursor name, const char *before_dash);
 
 struct shell_word shell_word(const char *name);    /* the value of an option */
 struct shell_word shell_operand(const char *name); /* the last argument: -x becomes -- -x */
-struct shell_word shell_path(const char *path);    /* -x becomes ./-x */
+struct shell_word shell_path(const char *path);    /* -x becomes ./-x. It also suits /bin/sh */
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/shell.h"
 #include "base/typed.h"
 #include "base/units.h"
 #include "client/answer.h"
@@ -25,12 +26,14 @@ static void warn_of_old_gates(struct invocation *inv)
 {
     struct buf warning = BUF_INIT;
 
+    if (!inv->set[OPT_LOCK_FILE]) {
+        return;
+    }
     buf_printf(&warning,
                "a unit that is no longer in the file cannot start. When no host has it in its "
                "file, run raftctl lock %s --free-units. This lock has: ",
-               inv->args[0]);
-    if (inv->set[OPT_LOCK_FILE] &&
-        drop_in_list_gates(inv->args[0], !inv->units.count, &warning) > inv->units.count) {
+               shell_word(inv->args[0]).text);
+    if (drop_in_list_gates(inv->args[0], !inv->units.count, &warning) > inv->units.count) {
         lock_file_warn(inv, OPT_LOCK_FILE, 0, buf_str(&warning));
     }
     buf_done(&warning);

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/mono.h"
+#include "base/shell.h"
 #include "base/units.h"
 #include "client/output.h"
 #include "raftctl/setup/pem.h"
@@ -239,7 +240,7 @@ static int take(struct authority *a, const char *ca_path, const struct buf *key,
         return ctl_fail(e, -RD_EINVALID,
                         "%s is protected by a password. Let openssl ask for it: "
                         "--ca-key <(openssl pkey -in %s)",
-                        key_path, key_path);
+                        key_path, shell_path(key_path).text);
     }
     if (!a->key) {
         return ctl_fail(e, -RD_EINVALID,

@@ -1,3 +1,4 @@
+#include "base/shell.h"
 #include "raftctl/setup/commands.h"
 #include "raftctl/setup/pem.h"
 
@@ -233,7 +234,7 @@ static int check_hosts(struct init *i, struct ctl_error *e)
                             "this host is node %" PRIu32 " already, but its certificate is not "
                             "valid for %s. Get an invitation with: raftctl invite %" PRIu32
                             " --renew --host %s",
-                            s->id, host, s->id, i->inv->text[OPT_HOST]);
+                            s->id, host, s->id, shell_word(i->inv->text[OPT_HOST]).text);
         }
     }
     return code;

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/shell.h"
 #include "client/output.h"
 #include "core/raft/membership.h"
 #include "net/net.h"
@@ -147,7 +148,7 @@ static int judge(const struct inquiry *q, struct ctl_error *e)
         return ctl_fail(e, -RD_EREMOVED,
                         "the invitation of %s (node %" PRIu32 ") was withdrawn, or its node was "
                         "removed. Get a new invitation on a member: raftctl invite %s %s",
-                        in->name, in->id, in->name, in->address);
+                        in->name, in->id, shell_word(in->name).text, shell_word(in->address).text);
     }
     if (count_of(q, -RD_EALREADY_MEMBER)) {
         return ctl_fail(
@@ -155,7 +156,8 @@ static int judge(const struct inquiry *q, struct ctl_error *e)
             "a host has joined with this invitation already, as %s (node %" PRIu32 "). "
             "Another host needs its own invitation from raftctl invite. If %s has lost its "
             "data, get one with: raftctl invite %s %s --replace %s",
-            in->name, in->id, in->name, in->name, in->address, in->name);
+            in->name, in->id, in->name, shell_word(in->name).text, shell_word(in->address).text,
+            shell_word(in->name).text);
     }
     return q->open_since ? 0 : fail_unanswered(q, e);
 }

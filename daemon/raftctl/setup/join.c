@@ -1,3 +1,4 @@
+#include "base/shell.h"
 #include "raftctl/setup/commands.h"
 
 #include <inttypes.h>
@@ -89,7 +90,8 @@ static int check_joined(const struct join *j, struct ctl_error *e)
         code = ctl_fail(e, -RD_EALREADY_MEMBER,
                         "this host has joined already, but its certificate is not valid for %s. "
                         "Get an invitation with: raftctl invite %s --renew --host %s",
-                        buf_str(&hosts), j->in->name, buf_str(&hosts));
+                        buf_str(&hosts), shell_word(j->in->name).text,
+                        shell_word(buf_str(&hosts)).text);
     }
     buf_done(&hosts);
     return code;

@@ -5,27 +5,15 @@
 
 #include "base/human.h"
 #include "base/jw.h"
+#include "base/shell.h"
 #include "base/typed.h"
 #include "client/output.h"
 #include "raftctl/data/service.h"
 
-#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:@,"
-
-static void put_option(const char *option, const char *value, struct buf *out)
-{
-    const char *quote = value[strspn(value, PLAIN)] ? "'" : "";
-
-    buf_printf(out, " %s %s", option, quote);
-    for (const char *c = value; *c; c++) {
-        buf_printf(out, *c == '\'' ? "'\\'%c" : "%c", *c);
-    }
-    buf_put_str(out, quote);
-}
-
 static void put_config(const struct site *s, struct buf *out)
 {
     if (!s->is_default) {
-        put_option("--config", s->config, out);
+        buf_printf(out, " --config %s", shell_path(s->config).text);
     }
 }
 
@@ -36,7 +24,7 @@ void next_step_put_start(const struct site *s, struct buf *out)
         return;
     }
     if (s->owner.name[0]) {
-        buf_printf(out, "runuser -u %s -- ", s->owner.name);
+        buf_printf(out, "runuser -u %s -- ", shell_word(s->owner.name).text);
     }
     buf_put_str(out, "raftd");
     put_config(s, out);
@@ -52,7 +40,7 @@ void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *
     if (s->data.is_running && is_removed) { /* reset finds that raftd by its configuration */
         put_config(s, out);
     } else {
-        put_option("--data-dir", s->data_dir, out);
+        buf_printf(out, " --data-dir %s", shell_path(s->data_dir).text);
     }
     buf_put_str(out, "`. Then repeat the command");
 }
@@ -84,13 +72,13 @@ static void put_steps(const struct site *s, const struct next_step *n, struct bu
     }
     buf_put_str(out, "\nSee its state:  raftctl status");
     if (strcmp(s->socket, CTL_SOCKET_DEFAULT) != 0) {
-        put_option("--socket", s->socket, out);
+        buf_printf(out, " --socket %s", shell_path(s->socket).text);
     }
     if (n->ca_key) {
         buf_put_str(out, "\nAdd a host:     raftctl invite NAME HOST[:PORT]");
         put_config(s, out);
         if (strcmp(n->ca_key, s->files[SITE_CA_KEY]) != 0) {
-            put_option("--ca-key", n->ca_key, out);
+            buf_printf(out, " --ca-key %s", shell_path(n->ca_key).text);
         }
     }
 }

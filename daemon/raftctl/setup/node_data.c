@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/entropy.h"
 #include "base/mem.h"
+#include "base/shell.h"
 #include "core/state/txn.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
@@ -69,7 +70,7 @@ static int run(const char *data_dir, child_job *job, const void *arg, struct nod
 
     if (code == -RD_ECORRUPT) {
         buf_printf(&reason, ". To delete this data, run: raftctl reset --force --data-dir %s",
-                   data_dir);
+                   shell_path(data_dir).text);
     }
     code = code ? child_fail(e, code, &reason) : 0;
     buf_done(&reason);

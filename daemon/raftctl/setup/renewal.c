@@ -9,6 +9,7 @@
 #include "base/human.h"
 #include "base/jw.h"
 #include "base/mem.h"
+#include "base/shell.h"
 #include "base/typed.h"
 #include "client/answer.h"
 #include "client/call.h"
@@ -133,7 +134,7 @@ static int check_certificate(const struct renewal *r, struct ctl_error *e)
         code = ctl_fail(e, -RD_EINVALID,
                         "the new certificate lacks names that %s has, and that HTTPS clients may "
                         "use. Repeat raftctl invite with --host %s, or join with --force",
-                        r->config.tls_cert, buf_str(&lost));
+                        r->config.tls_cert, shell_word(buf_str(&lost)).text);
     }
     buf_done(&lost);
     return code ? code : certificate_check_time(&r->in->cert, e);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/shell.h"
 #include "base/text.h"
 #include "base/typed.h"
 #include "client/command.h"
@@ -46,9 +47,9 @@ static int check_rights(const char *path, const char *part, const struct stat *s
         return 0;
     }
     return ctl_fail(e, -RD_EPERMISSION,
-                    "another user can change %s, and so run commands as this user. %s: %s '%s'",
-                    path, S_ISDIR(st->st_mode) ? "Move it to another directory, or run" : "Run",
-                    is_own ? "chmod go-w" : "chown -h root", part);
+                    "another user can change %s, and so run commands as this user. %s: %s %s", path,
+                    S_ISDIR(st->st_mode) ? "Move it to another directory, or run" : "Run",
+                    is_own ? "chmod go-w" : "chown -h root", shell_path(part).text);
 }
 
 /* Checks each name from the root down. After a link, it begins again with the link's target. */

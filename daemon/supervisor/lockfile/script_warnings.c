@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/shell.h"
 #include "base/text.h"
 #include "supervisor/lockfile/script_text.h"
 #include "supervisor/process/runner.h"
@@ -96,7 +97,7 @@ static void check_program(const char *name, const struct script_use *use, struct
     } else if (!S_ISREG(st.st_mode)) {
         buf_printf(out, "%s is not a regular file. Name a program", name);
     } else if (!(st.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH))) {
-        buf_printf(out, "%s is not executable. Run: chmod +x '%s'", name, name);
+        buf_printf(out, "%s is not executable. Run: chmod +x %s", name, shell_path(name).text);
     } else if (spawn_look(file) && (geteuid() == 0 || !use->is_for_systemd)) {
         buf_printf(out,
                    "this user may not execute %s. Check its permissions, and its mount for noexec",

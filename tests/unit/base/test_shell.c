@@ -25,6 +25,8 @@ static void a_name_is_not_taken_for_an_option(void **state)
     assert_string_equal(shell_word("-x").text, "-x");
     assert_string_equal(shell_operand("-x y").text, "-- '-x y'");
     assert_string_equal(shell_path("-x").text, "./-x");
+    assert_string_equal(shell_path("-it's").text, "./'-it'\\''s'");
+    assert_string_equal(shell_path("it's\n").text, "$'it\\047s\\012'");
 }
 
 static void a_long_name_is_left_out_and_not_cut(void **state)

@@ -74,7 +74,10 @@ static void expect_path(const char *path, const char *piece)
 {
     assert_int_equal(parse("lock db -c f"), 0);
     const int code = lock_file_read(path, &inv, &error);
-    if (piece ? code >= 0 || error.status != 125 || !strstr(error.message, piece) : code != 0) {
+    char line[sizeof error.message + 1];
+
+    (void)snprintf(line, sizeof line, "%s\n", error.message);
+    if (piece ? code >= 0 || error.status != 125 || !strstr(line, piece) : code != 0) {
         fail_msg("%s: expected '%s', got %d, '%s'", path, piece ? piece : "", code,
                  code ? error.message : "");
     }
@@ -231,17 +234,17 @@ static void refuses_what_others_can_change(void **state)
     assert_false(symlink("d", "link") || symlink(far, "far") || symlink("../f", "d/up"));
     expect_path("far//up", NULL);
     assert_int_equal(chmod("f", 0664), 0);
-    expect_path("f", "Run: chmod go-w '/tmp/");
-    expect_path("far/up", "/f'");
+    expect_path("f", "Run: chmod go-w /tmp/");
+    expect_path("far/up", "/f\n");
     assert_false(chmod("f", 0644) || chmod("d", 0757));
-    expect_path("far/f", "/d'");
-    expect_path("d/up", "/d'");
+    expect_path("far/f", "/d\n");
+    expect_path("d/up", "/d\n");
     assert_int_equal(chmod("d", 01777), 0);
     expect_path("far/f", NULL);
     if (geteuid() == 0 && lchown("link", 1, 1) == 0) {
-        expect_path("far/f", "/link'");
+        expect_path("far/f", "/link\n");
         assert_int_equal(chown("d/f", 1, 1), 0);
-        expect_path("d/f", "Run: chown -h root '/tmp/");
+        expect_path("d/f", "Run: chown -h root /tmp/");
     }
 }
 
