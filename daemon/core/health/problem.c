@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/shell.h"
 #include "base/utf8.h"
 
 #define CHECK(symbol, word, kind, severity, delay_s, flags, meaning, advice)                       \
@@ -89,17 +90,37 @@ static void copy_text(char *to, size_t size, struct buf *from)
     to[used] = 0;
 }
 
-/* Copies the table's pattern, with the subject in place of each NAME. */
-static void set_advice(struct problem *p, const char *pattern)
+/* Returns true if the text before `at` ends with a command such as "raftctl resume ". */
+static bool follows_command(const char *text, const char *at)
+{
+    static const char program[] = "raftctl ";
+
+    for (; (text = strstr(text, program)) && text < at; text++) {
+        const char *command = text + strlen(program);
+
+        if (command + strcspn(command, " ") + 1 == at) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Copies the pattern with the subject, quoted for a shell, in place of each NAME. If the subject is
+ * empty or too long, NAME stays, because a name that is cut could mean something else. */
+static void set_advice(struct problem *p, const char *pattern, struct cursor subject)
 {
     static const char mark[] = "NAME";
     struct buf text = BUF_INIT;
+    const char *rest = pattern;
 
-    while (*pattern) {
-        const bool is_mark = p->subject[0] && strncmp(pattern, mark, strlen(mark)) == 0;
-
-        buf_put(&text, is_mark ? p->subject : pattern, is_mark ? strlen(p->subject) : 1);
-        pattern += is_mark ? strlen(mark) : 1;
+    for (const char *at; subject.left && (at = strstr(rest, mark)); rest = at + strlen(mark)) {
+        buf_put(&text, rest, (size_t)(at - rest));
+        buf_put_str(&text, shell_quote(subject, follows_command(pattern, at) ? "-- " : "").text);
+    }
+    buf_put_str(&text, rest);
+    if (text.size >= sizeof p->advice) {
+        text.size = 0;
+        buf_put_str(&text, pattern);
     }
     copy_text(p->advice, sizeof p->advice, &text);
     buf_done(&text);
@@ -121,7 +142,8 @@ static void set_words(struct problem *p, const struct problem_draft *draft, bool
         (void)snprintf(p->subject, sizeof p->subject, "%" PRIu32, draft->member);
     }
     copy_text(p->text, sizeof p->text, text);
-    set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice);
+    set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice,
+               draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject));
 }
 
 /* ---- The list ---- */

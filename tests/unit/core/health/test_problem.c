@@ -122,7 +122,7 @@ static void subjects_are_escaped_or_hidden(void **state)
     (void)state;
     add(&list, PROBLEM_LOCK_PAUSED, "a%\n\xff\xc3\xa4", false);
     assert_string_equal(list.items[0].subject, "a%25%0A%FF\xc3\xa4");
-    assert_non_null(strstr(list.items[0].advice, "raftctl resume a%25%0A%FF\xc3\xa4."));
+    assert_non_null(strstr(list.items[0].advice, "raftctl resume $'a%\\012\\377\xc3\xa4'."));
     list.hides_locks = true;
     add(&list, PROBLEM_LOCK_PAUSED, "secret", false);
     assert_string_equal(list.items[1].subject, "");
@@ -130,6 +130,21 @@ static void subjects_are_escaped_or_hidden(void **state)
     assert_null(strstr(list.items[1].advice, "secret"));
     memset(name, 1, sizeof name);
     assert_in_range(strlen(problem_name(cursor_over(name, sizeof name)).text), 250, 255);
+}
+
+static void the_advice_can_be_pasted(void **state)
+{
+    static struct problem_list list;
+    char name[PROBLEM_ADVICE_SIZE] = "";
+
+    (void)state;
+    add(&list, PROBLEM_LOCK_FLAPS, "-a b", false);
+    add(&list, PROBLEM_LOCK_PAUSED, "-a b", false);
+    assert_non_null(strstr(list.items[0].advice, "raftctl history --lock '-a b' shows"));
+    assert_non_null(strstr(list.items[1].advice, "raftctl resume -- '-a b'."));
+    memset(name, 'a', sizeof name - 1);
+    add(&list, PROBLEM_LOCK_PAUSED, name, false);
+    assert_non_null(strstr(list.items[2].advice, "raftctl resume NAME."));
 }
 
 int main(void)
@@ -140,6 +155,7 @@ int main(void)
         cmocka_unit_test(the_time_of_the_leader_counts),
         cmocka_unit_test(names_without_rights_push_nothing_out),
         cmocka_unit_test(subjects_are_escaped_or_hidden),
+        cmocka_unit_test(the_advice_can_be_pasted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
