@@ -96,7 +96,7 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     ctl_never_block();
     int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
     code = code ? code : describe_exec(inv, &plan.exec, e);
-    code = code ? code : unsupervised_check(inv, e);
+    code = code ? code : unsupervised_check(inv, !plan.is_job, e);
     if (code == 0 && inv->set[OPT_DRY_RUN]) {
         code = ctl->json ? ctl_print_json(json_pack("{sb}", "valid", 1), e)
                          : ctl_printf(e, "the command line is valid\n");
@@ -206,7 +206,7 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
                         inv->text[OPT_LOCK_FILE]);
     }
     const int code = route_check_options(inv, e);
-    return code ? code : unsupervised_check(inv, e);
+    return code ? code : unsupervised_check(inv, runs_service(inv, &claim_of_lock), e);
 }
 
 /* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. The parts

@@ -370,13 +370,12 @@ static bool may_kill_others(void)
     return syscall(SYS_capget, &header, sets) != 0 || sets[0].effective & 1U << CAP_KILL;
 }
 
-int unsupervised_check(const struct invocation *inv, struct ctl_error *e)
+int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl_error *e)
 {
     if (!inv->rest[0] || options_allow_unsupervised(inv)) {
         return 0;
     }
-    struct scan s = {.is_service = inv->set[OPT_APPLICATION] || inv->set[OPT_CHECK] ||
-                                   inv->set[OPT_LOCK_FILE] || inv->addresses.count,
+    struct scan s = {.is_service = is_service,
                      .may_kill = may_kill_others(),
                      .has_systemd = access("/run/systemd/system", F_OK) == 0};
     int code = 0;

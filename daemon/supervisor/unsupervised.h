@@ -4,7 +4,8 @@
 
 #include "client/options.h"
 
-/* Checks the program of `exec` or `lock` before it starts. Returns 0, or an error. */
-int unsupervised_check(const struct invocation *inv, struct ctl_error *e);
+/* Checks the program of `exec` or `lock` before it starts. A job may do more than a service.
+ * Returns 0, or an error. */
+int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl_error *e);
 
 #endif
