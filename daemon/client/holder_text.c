@@ -20,7 +20,7 @@ bool holder_put_member(const json_t *holder, struct buf *out)
     return id != 0;
 }
 
-void holder_put_pause(const json_t *lock, const char *name, uint64_t now_ms, struct buf *out)
+void holder_put_pause(const json_t *lock, struct cursor name, uint64_t now_ms, struct buf *out)
 {
     const json_t *pause = json_object_get(lock, "paused");
     const uint64_t since_ms = answer_number(pause, "since_ms", 0);
@@ -34,5 +34,5 @@ void holder_put_pause(const json_t *lock, const char *name, uint64_t now_ms, str
         buf_put_str(out, ", last held on ");
         (void)holder_put_member(json_object_get(pause, "last"), out);
     }
-    buf_printf(out, ". raftctl resume %s ends that", shell_operand(name).text);
+    buf_printf(out, ". raftctl resume %s ends that", shell_quote(name, "-- ").text);
 }

@@ -9,6 +9,6 @@
 /* The name of its member, or "node N". False: it is not known, and nothing was appended. */
 bool holder_put_member(const json_t *holder, struct buf *out);
 /* "paused on web1 for 12m. raftctl resume NAME ends that". With a `now_ms` of 0, it has no age. */
-void holder_put_pause(const json_t *lock, const char *name, uint64_t now_ms, struct buf *out);
+void holder_put_pause(const json_t *lock, struct cursor name, uint64_t now_ms, struct buf *out);
 
 #endif

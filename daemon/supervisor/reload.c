@@ -10,6 +10,7 @@
 #include "base/crc.h"
 #include "base/fd.h"
 #include "base/mem.h"
+#include "base/shell.h"
 #include "client/output.h"
 #include "supervisor/reload_socket.h"
 #include "supervisor/units/gate.h"
@@ -152,7 +153,7 @@ static void fail(struct reload *r, const struct reading *news, const struct invo
         buf_printf(&text,
                    "a change of %s needs systemctl restart raftd-lock@%s, which moves the lock if "
                    "this host holds it",
-                   buf_str(&names), r->inv->args[0]);
+                   buf_str(&names), shell_word(r->inv->args[0]).text);
         buf_done(&names);
         if (reload_list_changes(r->inv, next, KEY_LIVE, &names)) {
             buf_printf(&text, ". The change of %s waits for that, too", buf_str(&names));
@@ -228,8 +229,8 @@ static enum reload_order take_reading(struct reload *r, const struct resource_co
 
     if (news->stamp != r->seen && !r->mistake[0]) {
         (void)snprintf(r->service->remark, sizeof r->service->remark,
-                       "%s has changed since it was read: run systemctl reload raftd-lock@%s",
-                       r->path, r->inv->args[0]);
+                       "%s has changed since it was read: run systemctl reload raftd-lock@%.300s",
+                       r->path, shell_word(r->inv->args[0]).text);
         if (news->stamp == r->applied) {
             r->service->remark[0] = 0;
         }

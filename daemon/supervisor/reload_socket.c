@@ -13,6 +13,7 @@
 #include "base/fd.h"
 #include "base/human.h"
 #include "base/mono.h"
+#include "base/shell.h"
 #include "client/output.h"
 #include "supervisor/units/gate.h"
 
@@ -93,7 +94,7 @@ static int fail_to_connect(const char *name, int code, struct ctl_error *e)
                     "no raftctl of raftd-lock@%s takes a reload (%s), so nothing has changed. One "
                     "that runs a command needs systemctl restart "
                     "raftd-lock@%s. That moves the lock if this host holds it",
-                    name, err_text(code), name);
+                    name, err_text(code), shell_word(name).text);
 }
 
 /* After the shutdown, an answer has either arrived or can no longer be sent. */

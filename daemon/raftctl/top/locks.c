@@ -229,9 +229,10 @@ void lock_put_pause_line(const json_t *answer, const json_t *row, const char *la
     struct buf name = BUF_INIT;
 
     if (has(row, "paused")) {
-        cell_put_bytes(row, "name", &name);
+        cell_put_name(row, &name);
         buf_put_str(out, label);
-        holder_put_pause(row, buf_str(&name), answer_number(answer, "now_ms", 0), out);
+        holder_put_pause(row, cursor_over(name.data, name.size), answer_number(answer, "now_ms", 0),
+                         out);
         buf_put_u8(out, '\n');
     }
     buf_done(&name);

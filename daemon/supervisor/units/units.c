@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
+#include "base/shell.h"
 #include "config/config.h"
 #include "supervisor/lockfile/lock_file.h"
 
@@ -355,7 +356,7 @@ static int check_host(const struct invocation *inv, const char *dir, struct ctl_
                         "is killed. Write unit = %s into %.*slocks/%s.conf, and run systemctl "
                         "enable --now raftd-lock@%s",
                         inv->units.text[0], (int)(sizeof CONFIG_DEFAULT_PATH - sizeof "raftd.conf"),
-                        CONFIG_DEFAULT_PATH, inv->args[0], inv->args[0]);
+                        CONFIG_DEFAULT_PATH, inv->args[0], shell_word(inv->args[0]).text);
     }
     if (strchr(inv->args[0], '\\')) {
         return ctl_fail(e, -RD_EINVALID, "--unit needs a lock without a backslash in its name");

@@ -4,6 +4,7 @@
 
 #include "base/human.h"
 #include "base/minmax.h"
+#include "base/shell.h"
 #include "supervisor/rules/step.h"
 
 enum {
@@ -90,9 +91,10 @@ static void judge_down(struct life *l, const struct unit *u, const struct life_r
 
     if (unit_has_failed(u) || (!l->has_worked && !may_idle && !rules->is_optional)) {
         SAY(out, LIFE_HAS_FAILED, "%s is %s (%s): see systemctl status %s", u->id, u->active,
-            u->result, u->id);
+            u->result, shell_operand(u->id).text);
     } else if (l->has_worked && !rules->is_on_demand) {
-        SAY(out, LIFE_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id, u->id);
+        SAY(out, LIFE_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id,
+            shell_operand(u->id).text);
     }
     l->ended_at = 0;
 }
@@ -106,7 +108,7 @@ static void judge_restarts(const struct life *l, const struct unit *u,
 
     if (now >= since + patience_ms) {
         SAY(out, LIFE_HAS_FAILED, "%s has not stayed up for %s%s: see systemctl status %s", u->id,
-            human_duration_text(now - since).text, l->result, u->id);
+            human_duration_text(now - since).text, l->result, shell_operand(u->id).text);
     }
 }
 

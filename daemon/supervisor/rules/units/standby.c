@@ -1,4 +1,5 @@
 /* Without the lock: the gates are in place, and no guarded unit runs (U1, U2, U13). */
+#include "base/shell.h"
 #include "supervisor/rules/units/turn.h"
 
 /* A job alone is harmless behind a closed gate. At a boot, it may wait for a long time. */
@@ -20,7 +21,7 @@ static bool stop_strays(const struct turn *x, bool was_gated)
             TURN_WARN(x,
                       "%s has started although this host does not hold the lock, so it is killed. "
                       "See what overrides its gate: systemctl cat %s",
-                      s->unit.id, s->unit.id);
+                      s->unit.id, shell_operand(s->unit.id).text);
         } else {
             TURN_WARN(x, "%s runs without the lock, so it is stopped", s->unit.id);
         }
@@ -44,11 +45,11 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
         return false;
     }
     if (team_is_named(x->t, s) && unit_has_failed_to_stop(&s->unit)) {
-        step_print(why, UNIT_WHY_SIZE, FAILED_TO_STOP, id, id);
+        step_print(why, UNIT_WHY_SIZE, FAILED_TO_STOP, id, shell_operand(id).text);
         return true;
     }
     step_print(why, UNIT_WHY_SIZE, "systemd does not apply the gate of %s: see systemctl cat %s",
-               id, id);
+               id, shell_operand(id).text);
     return team_needs_gate(s) && !team_has_gate(x->t, s);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/shell.h"
 #include "supervisor/rules/units/order.h"
 #include "supervisor/rules/units/turn.h"
 
@@ -181,7 +182,7 @@ static void tell_stuck(const struct turn *x, const struct unit *u)
     char why[UNIT_WHY_SIZE];
 
     if (unit_has_failed_to_stop(u)) {
-        STEP_PRINT(why, FAILED_TO_STOP, u->id, u->id);
+        STEP_PRINT(why, FAILED_TO_STOP, u->id, shell_operand(u->id).text);
     } else if (p->mount && u == &p->mount->unit && p->users[0]) {
         STEP_PRINT(why, "%s is %s, and is used by %s", u->id, u->active, p->users);
     } else {
