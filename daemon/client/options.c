@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/password.h"
+#include "base/shell.h"
 #include "base/typed.h"
 #include "base/units.h"
 #include "client/command.h"
@@ -634,8 +635,8 @@ static void unexpected_argument(struct parser *p, const char *word)
     } else if (inv->args_count && strcmp(inv->command->name, "transfer") != 0) {
         MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
     } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
-        MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word, word,
-                is_watch ? "; for keys: watch-key" : "");
+        MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word,
+                shell_word(word).text, is_watch ? "; for keys: watch-key" : "");
     } else {
         MISTAKE(p, "unexpected argument '%s'%s", word, is_watch ? " (for keys: watch-key)" : "");
     }

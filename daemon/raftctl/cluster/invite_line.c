@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/shell.h"
 #include "client/call.h"
 #include "core/node/types.h"
 #include "raftctl/cluster/endpoint.h"
@@ -35,11 +36,13 @@ static void put_line(const struct admin_request *req, const struct host_port *a,
 
     find_name(a, name);
     buf_printf(out, "raftctl invite %s %s%s", name,
-               a->port == ENDPOINT_PORT ? a->host : req->address, req->learner ? " --learner" : "");
+               shell_word(a->port == ENDPOINT_PORT ? a->host : req->address).text,
+               req->learner ? " --learner" : "");
     if (req->replaces) {
         buf_printf(out, " --replace %" PRIu32, req->replaces);
     }
-    buf_printf(out, " | ssh %s 'raftctl join && systemctl enable --now raftd'", a->host);
+    buf_printf(out, " | ssh %s 'raftctl join && systemctl enable --now raftd'",
+               shell_operand(a->host).text);
 }
 
 static bool has_tls(struct ctl *ctl)

@@ -1,3 +1,4 @@
+#include "base/shell.h"
 #include "raftctl/cluster/commands.h"
 
 #include <inttypes.h>
@@ -263,7 +264,7 @@ static void put_paused(const json_t *lock, const char *name, struct buf *out)
                              ? ": it does not move, and its units and check are not watched"
                              : ": it has no holder now, and no other host takes it");
     }
-    buf_printf(out, ". End this with raftctl resume %s\n", name);
+    buf_printf(out, ". End this with raftctl resume %s\n", shell_operand(name).text);
 }
 
 static void put_resumed(const json_t *lock, struct buf *out)
@@ -287,7 +288,7 @@ void render_pause(const struct result *r, struct buf *out)
     terminal_escaped(&name, r->inv->args[0], strlen(r->inv->args[0]));
     buf_put_str(out, buf_str(&name));
     if (is_paused(r->answer)) {
-        put_paused(r->answer, buf_str(&name), out);
+        put_paused(r->answer, r->inv->args[0], out);
     } else {
         put_resumed(r->answer, out);
     }
