@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/human.h"
 #include "base/password.h"
+#include "base/shell.h"
 #include "base/utf8.h"
 #include "config/options.h"
 
@@ -188,8 +189,8 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
         return buf_fail(
             why, -RD_EINVALID,
             "\"%.100s\" is a unit, not its control group; write what `systemctl show -P "
-            "ControlGroup %.100s` prints, such as /system.slice/%.100s",
-            value, value, value);
+            "ControlGroup %s` prints, such as /system.slice/%.100s",
+            value, shell_operand(value).text, value);
     }
     buf_printf(&whole, "/%s", path + (path[0] == '/'));
     buf_put_str(&whole, whole.data[whole.size - 1] == '/' ? "" : "/");

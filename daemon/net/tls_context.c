@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/fd.h"
 #include "base/mem.h"
+#include "base/shell.h"
 #include "base/units.h"
 #include "net/modules.h"
 #include "net/tls_internal.h"
@@ -149,7 +150,7 @@ static int check_key_mode(const char *path, struct buf *why)
     if (rc == 0 && st.st_mode & (S_IROTH | S_IWOTH)) {
         return buf_fail(why, -RD_ECONFIG,
                         "%s may be read or written by every user; take that away: chmod o-rwx %s",
-                        path, path);
+                        path, shell_path(path).text);
     }
     return 0;
 }

@@ -1,5 +1,6 @@
 """The page at / in a browser. page_rounds.py measures how fast it is."""
 import contextlib
+import re
 import socket
 import subprocess
 import time
@@ -192,6 +193,16 @@ def test_a_paused_lock(browser, trio):
         browser.shows("#verdict.good", "Healthy")
         browser.shows("#problems .warn", "lock db is paused")
         browser.shows("#locks", r"db\s+paused[\s\S]*Paused and stopped.*raftctl resume db ends that")
+
+
+@pytest.mark.parametrize("name, word", [("-db; touch x", "-- '-db; touch x'"), ("it's", r"$'it\047s'")])
+def test_the_command_for_a_paused_lock_can_be_pasted(browser, trio, name, word):
+    node = trio[1]
+    noted(node, name, SERVICE, outside=True)
+    with browser.visit(f"http://{node.http}/"):
+        browser.shows("#verdict.bad", "critical problem")
+        node.ok("pause", "--stop", "--", name)
+        browser.shows("#locks", re.escape(f"raftctl resume {word} ends that"))
 
 
 def test_a_paused_service_that_is_down(browser, trio):

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shell.h"
 #include "base/text.h"
 
 #define BASIC "Basic "
@@ -79,7 +80,7 @@ static FILE *open_private(const char *path, struct buf *errors)
         buf_printf(errors,
                    "%s:0: every local user can read or write api.users, and a hash is enough to "
                    "log in; run: chmod o-rwx %s\n",
-                   path, path);
+                   path, shell_path(path).text);
         return NULL;
     }
     FILE *file = fopen(path, "re");

@@ -425,6 +425,7 @@ const opened = {key: null, history: null, asked: ""};
 const lockKey = lock => lock.name_base64 ? `/${lock.name_base64}` : `=${lock.name}`;
 const bytesOf = base64 => Uint8Array.from(atob(base64), byte => byte.charCodeAt(0));
 const lockName = lock => printable(lock.name_base64 ? new TextDecoder().decode(bytesOf(lock.name_base64)) : lock.name);
+const nameBytes = lock => lock.name_base64 ? bytesOf(lock.name_base64) : new TextEncoder().encode(lock.name);
 const lockRank = lock => LOCK_STATES.findIndex(([flag]) => lock[flag]);
 const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
 const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
@@ -436,11 +437,21 @@ function allLocks() {
     .map(lock => ({...lock, changes: lock.changes?.length ? lock.changes : unseen(lock)}));
 }
 
+// Quotes the last argument of a command for a shell, like shell_operand() in raftd.
+function shellOperand(bytes) {
+  const text = new TextDecoder("utf-8", {ignoreBOM: true}).decode(bytes), dashes = text[0] === "-" ? "-- " : "";
+  if (/^[\w+./:@,%-]+$/.test(text)) return dashes + text;
+  if (!/['\ufffd]/.test(printable(text))) return `${dashes}'${text}'`;
+  const escape = byte => byte < 32 || byte > 126 || byte === 39 || byte === 92
+    ? "\\" + byte.toString(8).padStart(3, "0") : String.fromCharCode(byte);
+  return `${dashes}$'${Array.from(bytes, escape).join("")}'`;
+}
+
 function pauseText(lock) {
   const {member, since_ms} = lock.paused;
   const age = overview.now_ms >= since_ms + 1e3 ? ` for ${duration(overview.now_ms - since_ms)}` : "";
   const place = member ? `on ${memberName(member)}` : "and stopped";
-  return `Paused ${place}${age}. raftctl resume ${short(lockName(lock))} ends that`;
+  return `Paused ${place}${age}. raftctl resume ${shellOperand(nameBytes(lock))} ends that`;
 }
 
 function pauseLines(lock) {
