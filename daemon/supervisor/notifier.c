@@ -171,7 +171,8 @@ static void stop(struct resource *r, struct resource_context *c)
 {
     struct notifier *n = r->self;
     const struct tenure *t = &c->supervisor->tenure;
-    const bool has_failed = t->ending != ENDING_RELEASED && t->ending != ENDING_STOPPED;
+    const bool has_failed =
+        t->deadline.lost || (t->ending != ENDING_RELEASED && t->ending != ENDING_STOPPED);
 
     n->delays_release = n->role && strcmp(n->role, "MASTER") == 0 && !has_failed;
     if (n->delays_release) {

@@ -115,14 +115,17 @@ def test_master_and_backup_enclose_the_address(site):
 
 def test_a_notify_that_hangs_delays_no_fail_over_and_skips_old_roles(site):
     log, go = Log(site), site.cluster.dir / "go"
-    options = site.file(1, f"address = {V4}", f"notify = echo $3 >> {log.path}; test -p {go} && read x < {go}")
+    options = site.file(1, f"address = {V4}", "ttl = 5s", "notify-timeout = 5m",
+                        f"notify = echo $3 >> {log.path}; test -p {go} && read x < {go}")
     os.mkfifo(go)
     job = site.enter(1, *options)
     log.until("BACKUP")
     site.enter(2, *site.file(2, f"address = {V4}"))
-    for line in ((2, 1), (1, 2)):
-        site.node.ok("step-down", "--lock", "m")
-        site.until_line(*line)
+    site.until_line(1, 2)
+    site.node.ok("evict", "m")
+    site.until_line(2, 1)
+    site.node.ok("step-down", "--lock", "m")
+    site.until_line(1, 2)
     stays_true(lambda: site.owners() == ([1, 2, 1], 1), 1, "the script is slow")
     with go.open("w"):
         go.unlink()

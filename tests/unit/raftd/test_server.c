@@ -230,7 +230,7 @@ static void test_each_command_checks_its_request(void **state)
     } rows[] = {
         {"no-such",
          "error invalid: unknown command 'no-such': this raftd knows status, members, leader, "
-         "is-leader, hold, release, watch, lock-state, watch-lock-state, "
+         "is-leader, hold, release, note-wait, watch, lock-state, watch-lock-state, "
          "bootstrap, add-server, invite, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
@@ -287,8 +287,8 @@ static bool is_for_every_user(const char *command)
     static const char *const names[] = {
         "status",       "members",    "overview",         "history",     "leader",
         "is-leader",    "hold",       "release",          "watch",       "locks",
-        "lock-history", "lock-state", "watch-lock-state", "history-all", "begin-order",
-        "end-order" /* these two do nothing for such a user */};
+        "lock-history", "lock-state", "watch-lock-state", "history-all", "note-wait",
+        "begin-order",  "end-order" /* these two do nothing for such a user */};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(names[i], command) == 0) {
@@ -323,7 +323,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 63);
+    assert_int_equal(count, 64);
 }
 
 static void test_a_member_is_named(void **state)
