@@ -1,10 +1,8 @@
 """What is done to the cluster: each campaign is a list of cases, and each case prepares one round."""
 import fnmatch
 import random
-import shutil
 import signal
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import NamedTuple
 
 import units
@@ -179,21 +177,7 @@ def operator(seed: int, count: int) -> Iterator[Case]:
 def rolling_reboots(count: int, has_check: bool) -> list[Case]:
     def prepare(cluster: Cluster) -> Round:
         if not has_check:
-            on_each(cluster.members, lambda host: host.run("rm", "-f", "/etc/raftd/maintain.d/patroni"))
+            on_each(cluster.members, lambda host: host.shell(
+                "mkdir -p /etc/raftd/maintain.d; ln -sf /dev/null /etc/raftd/maintain.d/patroni"))
         return Round(on_all(steps.ROLLING_REBOOT, cluster.members))
     return [Case(f"round {number + 1}", "", prepare) for number in range(count)]
-
-
-def change_of_release(row: str, package: Callable[[], Path]) -> Case:
-    """The steps of docs/upgrading.md, which also lead back."""
-    def install(host: Host, file: Path) -> None:
-        shutil.copy(file, host.root / "root/raftd.deb")
-        host.install()
-        host.shell("raftd --check-config; raftctl health")
-
-    def prepare(cluster: Cluster) -> Round:
-        file = package()
-        cluster.members[0].shell("raftctl health; raftctl backup /var/backups/raftd.backup")
-        on_each(cluster.members, lambda host: install(host, file))
-        return Round(on_all(steps.UPGRADE, cluster.members))
-    return Case(row, "", prepare)

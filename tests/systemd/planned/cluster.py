@@ -11,11 +11,10 @@ from collections.abc import Callable, Iterator
 import cluster_page
 import observer
 import package_tests
-from harness import ROOT
 from hosts import Host, Hosts, expect, on_each, sh, wait_until
 from planned import clients
 from planned.alarms import Alarms
-from planned.kinds import SECRET, Job, Kind, write
+from planned.kinds import DOCUMENTS, SECRET, Job, Kind, write
 
 TICK_S = 0.1
 USERS = {"patroni": "/service/", "lavinmq": "lavinmq/", "queue": "queue"}
@@ -37,18 +36,20 @@ def as_new_node(host: Host) -> str:
 
 
 def form_without_tls(hosts: Hosts) -> None:
-    """Only without TLS, `add-server` and `replace-server` need no certificate from elsewhere."""
-    blocks = cluster_page.BLOCK.findall((ROOT / "docs/cluster.md").read_text())
+    """Follows the installed manual. Without TLS, `add-server` needs no certificate from elsewhere."""
+    blocks = cluster_page.BLOCK.findall((hosts[0].root / DOCUMENTS / "cluster.md").read_text())
     text = next(text for _, _, text in blocks if "raftctl bootstrap" in text)
     for number, command in re.findall(r"^web(\d)# (.*)$", text, re.M):
         hosts[int(number) - 1].shell(command)
-    for spare in hosts[3:]:
+    for spare in hosts[3:] if "open = yes" in text else ():
         cluster_page.open_without_tls(spare)
 
 
 class Cluster:
-    def __init__(self, hosts: Hosts, kinds: list[Kind], form: Callable[[Hosts], None]) -> None:
+    def __init__(self, hosts: Hosts, kinds: list[Kind], form: Callable[[Hosts], None],
+                 open_port: Callable[[Host], None] = open_api_port) -> None:
         self.form = form  # makes a cluster of the first three hosts
+        self.open_port = open_port
         self.hosts, self.members, self.spares = hosts, hosts[:3], hosts[3:]
         self.kinds = {kind.name: kind for kind in kinds}
         self.shared = hosts[0].shared
@@ -71,7 +72,7 @@ class Cluster:
 
     def install(self, host: Host) -> None:
         package_tests.install(host)
-        open_api_port(host)
+        self.open_port(host)
         for kind in self.kinds.values():
             if host in kind.hosts:
                 kind.install(host)

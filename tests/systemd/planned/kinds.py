@@ -32,9 +32,11 @@ def etcd_page(host: Host) -> str:
     return (host.root / DOCUMENTS / "etcd.md").read_text()
 
 
-def install_check(host: Host, application: str) -> None:
-    for block in re.findall(rf"^```sh\n(install -D \S*/{application}-check.*?)^```$", etcd_page(host), re.M | re.S):
-        host.shell(block)
+def follow_page(host: Host, application: str) -> None:
+    """Runs the commands that write the application's drop-in, and in the previous release also install its check."""
+    for block in re.findall(r"^```sh\n(.*?)^```$", etcd_page(host), re.M | re.S):
+        if f"/{application}.service.d" in block or f"examples/{application}-check" in block:
+            host.shell(block)
 
 
 class Kind:
@@ -167,7 +169,7 @@ class Broker(Kind):
                                 f"StandardOutput=append:/shared/lavinmq-{host}.log\n{ENABLED}"})
         if not (host.root / self.DATA[1:] / ".clustering_id").exists():  # its time tells the age of the data
             write(host, {f"{self.DATA}/.clustering_id": str(host.number)})
-        install_check(host, "lavinmq")
+        follow_page(host, "lavinmq")
 
     def clients(self) -> list[Client]:
         return [clients.broker_events(self.record, host) for host in self.hosts]
@@ -209,7 +211,7 @@ class Patroni(Kind):
     def install(self, host: Host) -> None:
         write(host, {"/etc/patroni/config.yml": json.dumps(self.configuration(host)),
                      "/etc/patroni/schema.sql": self.SCHEMA})
-        install_check(host, "patroni")
+        follow_page(host, "patroni")
 
     def clients(self) -> list[Client]:
         return [Writer(self.record, clients.ToPostgresql(host)) for host in self.hosts]
