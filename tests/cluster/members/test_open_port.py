@@ -34,7 +34,7 @@ def check_config(node):
 
 
 def founded(node, name):
-    node.cluster.accepts_risks = True
+    node.env["RAFTD_NODE_OPEN"] = "yes"
     node.options.update({"node.listen": node.address, "cluster.name": name})
     node.start().ok("bootstrap", "--force")
     return node
@@ -116,8 +116,6 @@ def test_a_member_with_data_runs_and_lists_a_problem(place):
     founded(first, "prod")
     second.options.update({**OPEN, "cluster.name": "prod"})
     first.ok("add-server", second.start().address)
-    second.cluster.accepts_risks = False
-    first.options.update(OPEN)
     del second.options["node.open"]
     checked = check_config(second)
     assert checked.returncode == 0 and "warning" in checked.stderr and "open = yes" in checked.stderr
