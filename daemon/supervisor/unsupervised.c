@@ -7,6 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "supervisor/lockfile/script_lint.h"
 #include "supervisor/lockfile/script_text.h"
 
 #define USE_A_UNIT                                                                                 \
@@ -16,6 +17,7 @@
     "that unit in a lock file"
 #define RUN_IT_THERE "Run raftctl in the place where the program runs"
 #define USE_SETPRIV "Run raftctl as the program's user, or as root with setpriv before the program"
+#define OVERRIDE "add --unsupervised or set RAFTCTL_UNSUPERVISED=yes"
 #define OUTSIDE "starts its work outside the processes of raftctl"
 
 /* The options whose value may be the next word. One list serves all programs. */
@@ -372,7 +374,7 @@ static bool may_kill_others(void)
 
 int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl_error *e)
 {
-    if (!inv->rest[0] || options_allow_unsupervised(inv)) {
+    if (options_allow_unsupervised(inv)) {
         return 0;
     }
     struct scan s = {.is_service = is_service,
@@ -382,12 +384,10 @@ int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl
 
     (void)scan_command(&s, (struct words){inv->rest, true});
     if (s.refusal.size) {
-        code = ctl_fail(e, -RD_EINVALID,
-                        "%s. To run the command anyway, add --unsupervised or set "
-                        "RAFTCTL_UNSUPERVISED=yes",
+        code = ctl_fail(e, -RD_EINVALID, "%s. To run the command anyway, " OVERRIDE,
                         buf_str(&s.refusal));
     }
     buf_done(&s.stopped);
     buf_done(&s.refusal);
-    return code;
+    return code ? code : script_lint_checks(inv, OVERRIDE, e);
 }

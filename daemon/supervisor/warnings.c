@@ -63,7 +63,9 @@ void warnings_find(struct invocation *inv, bool is_for_systemd)
         }
         buf_done(&warning);
     }
-    script_lint(inv);
+    if (inv->set[OPT_ATTACH]) {
+        script_lint_attach(inv);
+    }
     warn_of_old_gates(inv);
     if (inv->line[OPT_WAIT_TIMEOUT] && !inv->rest[0]) {
         lock_file_warn(inv, OPT_WAIT_TIMEOUT, inv->line[OPT_WAIT_TIMEOUT],

@@ -1,19 +1,29 @@
 #include "supervisor/lockfile/script_lint.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <regex.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "supervisor/lockfile/lock_file.h"
 #include "supervisor/lockfile/script_text.h"
+#include "supervisor/lockfile/script_warnings.h"
+#include "supervisor/process/subprocess.h"
 
-enum { SCRIPT_SIZE = 65536 };
+enum { SCRIPT_SIZE = 65536, FINDING_SIZE = 768, SEARCH_MS = 5000 };
+
+struct finding { /* the first one */
+    enum option_id key;
+    char text[FINDING_SIZE]; /* "": there is none */
+};
 
 struct subject {
-    struct invocation *inv;
+    struct finding *finding;
     enum option_id key;
     const char *own_line; /* raftctl's command line */
 };
@@ -73,12 +83,20 @@ static bool is_for_other_user(const struct script_step *s, uint32_t from)
            !after(s, "root") && !after(s, "0");
 }
 
+/* These options of pgrep select processes in a way that may leave out raftctl. */
+static bool is_narrowed(const struct script_step *s, uint32_t from)
+{
+    return has_option(s, from, 'x', "--exact") || has_option(s, from, 'A', "--ignore-ancestors") ||
+           has_option(s, from, 'F', "--pidfile") || has_option(s, from, 'P', "--parent") ||
+           is_for_other_user(s, from);
+}
+
 static bool pgrep_finds(const struct script_step *s, const char *line)
 {
     const uint32_t from = after(s, "pgrep") ? after(s, "pgrep") : after(s, "pkill");
 
-    return from && has_option(s, from, 'f', "--full") && !has_option(s, from, 'x', "--exact") &&
-           !is_for_other_user(s, from) && pattern_matches(s, from, line);
+    return from && has_option(s, from, 'f', "--full") && !is_narrowed(s, from) &&
+           pattern_matches(s, from, line);
 }
 
 /* `ps -e` and `ps -C NAME` show no command line of raftctl. */
@@ -104,6 +122,16 @@ static bool stops_keepalived(const struct script_step *s)
            (kills || after(s, "stop"));
 }
 
+static bool is_command(const struct script_step *s, const char *name)
+{
+    return s->count && strcmp(s->words[0], name) == 0;
+}
+
+static bool exits_with_failure(const struct script_step *s)
+{
+    return is_command(s, "exit") && s->count > 1 && strcmp(s->words[1], "0") != 0;
+}
+
 /* Follows one process through a pipeline that begins with ps. */
 struct sieve {
     bool is_listed;
@@ -126,7 +154,8 @@ static bool sift(struct sieve *v, const struct script_step *s, const char *line)
         v->is_listed = pattern_matches(s, grep, line) != inverts;
         v->is_chosen |= !inverts;
     }
-    const bool finds = v->is_listed && v->is_chosen && !s->feeds_next;
+    const bool is_logged = after(s, ">>") && !after(s, "null");
+    const bool finds = v->is_listed && v->is_chosen && !s->feeds_next && !is_logged;
     v->is_listed = s->feeds_next && (v->is_listed || lists_command_lines(s));
     v->is_chosen &= v->is_listed;
     return finds;
@@ -140,25 +169,28 @@ static void put_words(const struct script_step *s, struct buf *line)
     }
 }
 
-static void warn(const struct subject *x, const char *place, const char *fault, const char *found,
-                 const char *advice)
+static void report(const struct subject *x, const char *place, const char *fault, const char *found,
+                   const char *advice)
 {
-    struct buf text = BUF_INIT;
+    struct finding *f = x->finding;
 
-    buf_printf(&text, "%s %s%s. So it may pass while the service is down. %s", place, fault, found,
-               advice);
-    lock_file_warn(x->inv, x->key, x->inv->line[x->key], buf_str(&text));
-    buf_done(&text);
+    if (!f->text[0]) {
+        f->key = x->key;
+        (void)snprintf(f->text, sizeof f->text,
+                       "%.200s %s%.200s, so it can pass while the service is down. %s", place,
+                       fault, found, advice);
+    }
 }
 
-/* A script that counts the lines has usually allowed for that of grep. */
+/* A script that counts the lines has usually allowed for that of grep. A script with `case`, such
+ * as an init script, is accepted, because it is unknown which of its parts is the check. */
 static void examine(const struct subject *x, const char *text, const char *place)
 {
     static const char better[] = "Use pidof or pgrep -x, or send the service a request";
     static struct script_step s; /* large */
     struct sieve own = {0}, of_grep = {0};
     struct buf grep_line = BUF_INIT;
-    bool finds = false, finds_grep = false, stops = false;
+    bool finds = false, finds_grep = false, stops = false, has_modes = false;
 
     while (*text) {
         text = script_read_step(text, &s);
@@ -169,18 +201,46 @@ static void examine(const struct subject *x, const char *text, const char *place
         finds |= sift(&own, &s, x->own_line) || pgrep_finds(&s, x->own_line);
         finds_grep |= sift(&of_grep, &s, buf_str(&grep_line)) && grep &&
                       !has_option(&s, grep, 'c', "--count");
-        stops |= stops_keepalived(&s);
-    }
-    if (finds) {
-        warn(x, place, "searches command lines, and finds raftctl's own: ", x->own_line, better);
-    } else if (finds_grep) {
-        warn(x, place, "searches command lines, and finds that of its own grep", "", better);
-    }
-    if (stops) {
-        warn(x, place, "stops keepalived, which does not move this lock", "",
-             "Replace that command with exit 1");
+        stops = stops_keepalived(&s) || (stops && !exits_with_failure(&s));
+        has_modes |= is_command(&s, "case");
     }
     buf_done(&grep_line);
+    if (has_modes) {
+        return;
+    }
+    if (finds) {
+        report(x, place, "searches command lines, and finds raftctl's own: ", x->own_line, better);
+    } else if (finds_grep) {
+        report(x, place, "searches command lines, and finds that of its own grep", "", better);
+    }
+    if (stops) {
+        report(x, place, "stops keepalived, which does not move this lock", "",
+               "Replace that command with exit 1");
+    }
+}
+
+/* The shell does not wait for a command in the background, and reports success for it. */
+static void examine_background(const struct subject *x, const char *line)
+{
+    struct script_word w = {.end = line};
+    bool may_exit = false, ends_in_background = false, redirects_both = false;
+
+    while (script_next_word(w.end, &w)) {
+        const char *word = buf_str(&w.value);
+
+        may_exit |= strcmp(word, "exit") == 0 || strcmp(word, "set") == 0;
+        ends_in_background = w.is_operator && strcmp(word, "&") == 0;
+        if (w.is_operator) {
+            redirects_both = strcmp(word, "&>") == 0 || (redirects_both && !strpbrk(word, ";\n"));
+        }
+    }
+    buf_done(&w.value);
+    if (ends_in_background && !may_exit) {
+        report(x, "it", "runs in the background", "", "Remove the & at its end");
+    } else if (redirects_both && !script_shell_redirects_both()) {
+        report(x, "it", "runs in the background, because /bin/sh reads &> as & and >", "",
+               "Write >FILE 2>&1");
+    }
 }
 
 /* As in `sh FILE`, `bash -e FILE` and `. FILE`. */
@@ -238,8 +298,55 @@ static void put_own_line(const struct invocation *inv, struct buf *line)
     }
 }
 
+/* Runs in a subprocess, and sends its finding. */
+static void search(void *invocation)
+{
+    static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
+    static struct script_step s; /* large */
+    const struct invocation *inv = *(const struct invocation **)invocation;
+    struct finding finding = {0};
+    struct buf line = BUF_INIT;
+
+    put_own_line(inv, &line);
+    for (size_t i = 0; i < sizeof scripts / sizeof scripts[0]; i++) {
+        const struct subject x = {&finding, scripts[i], buf_str(&line)};
+        const char *text = inv->set[scripts[i]] ? inv->text[scripts[i]] : "";
+
+        examine_background(&x, text);
+        examine(&x, text, "it");
+        while (*text) {
+            text = script_read_step(text, &s);
+            for (uint32_t word = 0; word < s.count; word++) {
+                examine_file(&x, s.words[word], has_shell(&s));
+            }
+        }
+    }
+    buf_done(&line);
+    (void)send(SUBPROCESS_SOCKET, &finding, sizeof finding, MSG_NOSIGNAL);
+}
+
+int script_lint_checks(const struct invocation *inv, const char *override, struct ctl_error *e)
+{
+    struct finding finding = {0};
+    struct subprocess finder;
+
+    if ((inv->set[OPT_CHECK] || inv->set[OPT_READY]) &&
+        subprocess_start(&finder, search, (void *)&inv) == 0) {
+        (void)poll(&(struct pollfd){.fd = finder.socket, .events = POLLIN}, 1, SEARCH_MS);
+        (void)subprocess_next(&finder, &finding, sizeof finding);
+        subprocess_end(&finder);
+    }
+    if (!finding.text[0]) {
+        return 0;
+    }
+    const uint32_t line = inv->line[finding.key];
+    (void)ctl_fail(e, -RD_EINVALID, "%s%s: %s. To use it anyway, %s", line ? "" : "--",
+                   ctl_options[finding.key].name, finding.text, override);
+    return lock_file_blame(inv, line, e);
+}
+
 /* With `move` in the line, a standby that only asks would move the address. */
-static void examine_attach(struct invocation *inv)
+void script_lint_attach(struct invocation *inv)
 {
     struct buf command = BUF_INIT;
     struct script_word w = {.end = inv->text[OPT_ATTACH]};
@@ -256,29 +363,4 @@ static void examine_attach(struct invocation *inv)
     }
     buf_done(&w.value);
     buf_done(&command);
-}
-
-void script_lint(struct invocation *inv)
-{
-    static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
-    static struct script_step s; /* large */
-    struct buf line = BUF_INIT;
-
-    if (inv->set[OPT_ATTACH]) {
-        examine_attach(inv);
-    }
-    put_own_line(inv, &line);
-    for (size_t i = 0; i < sizeof scripts / sizeof scripts[0]; i++) {
-        const struct subject x = {inv, scripts[i], buf_str(&line)};
-        const char *text = inv->set[scripts[i]] ? inv->text[scripts[i]] : "";
-
-        examine(&x, text, "it");
-        while (*text) {
-            text = script_read_step(text, &s);
-            for (uint32_t word = 0; word < s.count; word++) {
-                examine_file(&x, s.words[word], has_shell(&s));
-            }
-        }
-    }
-    buf_done(&line);
 }

@@ -1,11 +1,15 @@
-/* script_lint.h - warnings about checks that work with keepalived, and always pass with raftctl.
- * It reads the lines of --check and --ready, and the scripts that they name by an absolute path.
- * It also looks at the line of --attach. It runs nothing. Threads: one. */
+/* script_lint.h - finds scripts of a lock that cannot do their job, such as a check that works with
+ * keepalived and always passes with raftctl. It never runs a script. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_LINT_H
 #define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_LINT_H
 
 #include "client/command.h"
 
-void script_lint(struct invocation *inv); /* adds to inv->warnings */
+/* Reads the lines of --check and --ready, and the scripts that they name by an absolute path. A path
+ * may hang, so a subprocess does that, and the scripts are accepted after 5 s without its answer.
+ * Returns 0, or an error whose message ends with `override`. */
+int script_lint_checks(const struct invocation *inv, const char *override, struct ctl_error *e);
+/* Adds to inv->warnings. --attach has to be set. */
+void script_lint_attach(struct invocation *inv);
 
 #endif

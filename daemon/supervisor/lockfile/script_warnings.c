@@ -37,6 +37,14 @@ static void run_shell(const char *options, const char *script, const char *argum
     answer[strcspn(answer, "\n")] = 0;
 }
 
+bool script_shell_redirects_both(void)
+{
+    char answer[ANSWER_SIZE];
+
+    run_shell("-s", "false &>/dev/null && echo no", NULL, answer);
+    return strcmp(answer, "no") != 0;
+}
+
 /* ---- Programs ---- */
 
 static bool is_builtin_or_keyword(const char *name)

@@ -17,5 +17,7 @@ struct script_use {
 
 /* Appends the first warning, if there is one. */
 void script_warning(const char *script, const struct script_use *use, struct buf *out);
+/* Returns true if /bin/sh has the operator &> of bash, which dash lacks. */
+bool script_shell_redirects_both(void);
 
 #endif

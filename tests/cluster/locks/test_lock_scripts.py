@@ -3,11 +3,12 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
 import uuid
 
 import pytest
-from exec_jobs import FAILED, comm, processes
-from harness import wait_until
+from exec_jobs import FAILED, Exec, comm, processes
+from harness import RAFTCTL, wait_until
 from lock_jobs import LONG, finish, holding
 from sites import V4
 
@@ -93,7 +94,7 @@ def test_a_daemon_may_write_after_the_end_of_raftctl(site, daemon, tmp_path):
 
 
 def test_leftovers_do_not_pile_up(site, daemon):
-    job = contend(site, *OFTEN, f"check = echo >> {daemon.runs}; {daemon.path} 1d & (sleep 1d; true) &")
+    job = contend(site, *OFTEN, f"check = echo >> {daemon.runs}; {daemon.path} 1d & (sleep 1d; true) & true")
     job.said(f"the check has started {daemon.name}, which raftctl has killed, because many", 30)
     job.said("a subshell, which raftctl has killed")
     daemon.await_runs(20)
@@ -132,22 +133,43 @@ HARMLESS = ["ps aux | grep '[n]ginx'", "ps aux | grep nginx | grep -v grep", "ps
             "ps -fC webd | grep webd", "ps ax | grep webd | grep master",
             "killall -0 webd", "true # pgrep -f webd", "ps aux >/dev/null; grep webd /dev/null", "pgrep -f '('",
             "killall -0 keepalived", "echo stop keepalived", "cat /dev/zero /bin/sh /", "pgrep -u nobody -f webd",
-            r'ps aux | grep "web\.py"', 'pgrep -f "web${SUFFIX}"', "test -n '$(pgrep -f webd)'"]
+            r'ps aux | grep "web\.py"', 'pgrep -f "web${SUFFIX}"', "test -n '$(pgrep -f webd)'",
+            "pgrep -Af webd", "pgrep -P 1 -f webd", "pgrep -F /run/webd.pid -f webd", "ps aux | grep webd >>/log",
+            "pidof webd || { systemctl stop keepalived; exit 1; }", "case $1 in stop) pkill -f webd ;; esac"]
+OVERRIDE = "add --unsupervised or set RAFTCTL_UNSUPERVISED=yes"
+
+
+def dry_run(*words):
+    return subprocess.run([RAFTCTL, "-s", "/no/raftd", "--timeout", "1ms", "lock", "--dry-run", *words],
+                          capture_output=True, text=True, timeout=60, check=False)
 
 
 @pytest.mark.parametrize("in_script", [False, True])
-def test_a_dry_run_warns_of_checks_that_always_pass(node, tmp_path, in_script):
+def test_a_dry_run_refuses_checks_that_always_pass(tmp_path, in_script):
     file, script = tmp_path / "lock.conf", tmp_path / "alive.sh"
     file.touch(0o644)
     script.touch(0o755)
     for line in FINDS + FINDS_GREP + STOPS + HARMLESS:
         script.write_text(f"#!/bin/sh\n# it's a check\n{line}\n")
         file.write_text(f"notify = true\ncheck = {script if in_script else line}\n")
-        done = node.run("lock", "webd", "--config", file, "--dry-run", text=True)
-        assert done.returncode == 0, done.stderr
+        done = dry_run("webd", "--config", file)
+        assert done.returncode == (0 if line in HARMLESS else FAILED), (line, done.stderr)
+        assert (f"{file}:2: check: " in done.stderr and OVERRIDE in done.stderr) == (line not in HARMLESS), line
         assert ("finds raftctl's own: raftctl lock webd" in done.stderr) == (line in FINDS), line
         assert ("its own grep" in done.stderr) == (line in FINDS_GREP), line
         assert ("stops keepalived" in done.stderr) == (line in STOPS), line
+
+
+def test_a_dry_run_refuses_a_check_in_the_background():
+    lacks_operator = subprocess.run(["/bin/sh", "-c", "false &>/dev/null"], check=False).returncode == 0
+    for line, is_refused in (("false &", True), ("pidof webd || sleep 1 & # start it", True),
+                             ("false &>/dev/null || exit 1", lacks_operator), ("sleep 1 & false", False),
+                             ("false || exit 1; sleep 1 &", False), ("sleep 1 &>/dev/null; false", False),
+                             ("false 2>&1", False), ("test a = '&'", False)):
+        for key in ("--check", "--ready"):
+            done = dry_run("m", key, line, "--", "true")
+            assert done.returncode == (FAILED if is_refused else 0), (line, done.stderr)
+            assert ("in the background" in done.stderr) == is_refused, line
 
 
 def test_the_data_file_of_a_check_is_not_read(node, tmp_path):
@@ -159,8 +181,13 @@ def test_the_data_file_of_a_check_is_not_read(node, tmp_path):
     assert (done.returncode, probe.stat().st_atime) == (0, 1), done.stderr
 
 
-def test_the_start_warns_of_a_search_that_finds_raftctl(node, start):
-    holding(start(node, *LONG, "--check", "pgrep -f other")).said("--check: it searches command lines")
+@pytest.mark.parametrize("lock", ["m", None])
+def test_the_start_refuses_a_search_that_finds_raftctl(node, lock):
+    check = ("--check", "pgrep -f other")
+    with Exec(node, "sh", "-c", "exit 3", lock=lock, options=check) as job:
+        assert job.wait() == FAILED and "--check: it searches command lines" in job.err
+    with Exec(node, "sh", "-c", "exit 3", lock=lock, options=check, env={"RAFTCTL_UNSUPERVISED": "yes"}) as job:
+        assert job.wait() == 3 and "searches" not in job.err
 
 
 # ---- notify-timeout ----
