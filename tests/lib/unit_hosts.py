@@ -27,6 +27,7 @@ for unit; do
         case $unit in raftd-*@*) printf 'Type=oneshot\nRemainAfterExit=yes\n' ;; esac
         [ ! -e "$HOST/properties" ] || cat "$HOST/properties"
         if runs "$unit"; then echo ActiveState=active; else echo ActiveState=inactive; fi
+        [ ! -e "$HOST/properties.$unit" ] || cat "$HOST/properties.$unit"
         if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then
             printf 'DropInPaths=%s\n' "$gate" | sed '/\\/{s/\\/&&/g; s/=\(.*\)/="\1"/}'
         fi
@@ -103,12 +104,12 @@ class Host:
     def clean_up(self):
         subprocess.run([*self.inside, RAFTCTL, "lock", "m", "--clean-up"], env={**os.environ, **self.env}, check=True)
 
-    def dry_run(self, text, prefix=()):
+    def dry_run(self, text, prefix=(), options=()):
         file = self.dir / "m.conf"
         file.touch(0o644)
         file.write_text(text)
-        return subprocess.run([*self.inside, *prefix, RAFTCTL, "lock", "m", "--config", file, "--dry-run"], text=True,
-                              env={**os.environ, **self.env}, capture_output=True, check=False)
+        return subprocess.run([*self.inside, *prefix, RAFTCTL, "lock", "m", "--config", file, "--dry-run", *options],
+                              text=True, env={**os.environ, **self.env}, capture_output=True, check=False)
 
     def start_stray(self):
         stray = subprocess.Popen(["sh", "-c", 'echo 0 > "$0" && echo && exec sleep 1d', self.service / "cgroup.procs"],

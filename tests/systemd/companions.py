@@ -82,10 +82,13 @@ def unguarded_units(hosts: Hosts) -> str:
              "workers.target": "[Unit]\nWants=worker.service\n",
              "worker.service": "[Service]\nExecStart=/bin/sleep infinity\n",
              "stubborn.service": "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=/bin/true\n"}
-    with story(hosts, "unit = app\n", files) as (_, standby):
+    with story(hosts, "unit = app\nunsupervised = yes\n", files) as (_, standby):
         for said in (standby.shell(stories.DRY_RUN), standby.journal(LOCK)):
-            expect(re.search("workers.target .* worker.service", said) and "stubborn.service belongs to" in said, said)
-    return "the worker of a target, and a unit that cannot be stopped, are named"
+            expect(re.search("workers.target .* worker.service", said) and "stubborn" not in said, said)
+        standby.shell(f"sed -i /unsupervised/d /etc/raftd/locks/{NAME}.conf")
+        said = standby.fails(stories.DRY_RUN)
+        expect("systemd refuses to stop stubborn.service" in said, said)
+    return "the worker of a target is named, and a unit that cannot be stopped is refused"
 
 
 def boot_of_a_standby(hosts: Hosts) -> str:
@@ -136,7 +139,13 @@ def service_without_a_process(hosts: Hosts) -> str:
         said = await_status(first, "^stuck: tunnel.service has failed to stop")
         first.shell("rm /run/broken; rmdir /shared/tunnel.up; systemctl reset-failed tunnel")
         await_move(first, second)
-    return f"'{said}'"
+    with story(hosts, "unit = app\n", {**files, "app.service": service("Wants=tunnel.service")}) as (first, second):
+        await_run(first, "tunnel")
+        first.shell(f"touch /run/broken; raftctl step-down --lock {NAME} --no-wait")
+        await_status(first, "^stuck: tunnel.service has failed to stop")
+        first.shell("rm /run/broken; rmdir /shared/tunnel.up; systemctl reset-failed tunnel")
+        await_move(first, second)
+    return f"'{said}', also as a companion"
 
 
 def timer(hosts: Hosts) -> str:

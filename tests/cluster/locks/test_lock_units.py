@@ -307,6 +307,17 @@ def test_a_reload_without_the_override_changes_nothing(hosts):
     assert not a.runs() and "stop data.mount" in a.orders()
 
 
+def test_a_reload_with_a_check_that_cannot_fail_changes_nothing(hosts):
+    a = hosts[0]
+    a.write(DISK)
+    a.serve()
+    a.until_it_runs()
+    a.write(DISK + "check = false &\n")
+    done = a.reload()
+    assert done.returncode == FAILED and "has changed nothing" in done.stderr and "in the background" in done.stderr
+    assert a.runs() and "stop db.service" not in a.orders()
+
+
 def test_an_active_bind_mount_needs_no_barrier(hosts):
     """systemd then reports the device below the source."""
     (hosts[0].dir / "properties").write_text('What=/dev/sda1\nRequiresMountsFor=/ "/srv/my data"\n')
@@ -322,6 +333,40 @@ def test_a_unit_that_runs_a_docker_container_is_refused(hosts):
         assert (done.returncode == FAILED) == ("db.service runs a Docker container" in done.stderr) == is_refused
     assert a.dry_run("unit = db.service\nunsupervised = yes\n").returncode == 0
     assert a.dry_run("unit = db.service\n", ("env", "RAFTCTL_UNSUPERVISED=yes")).returncode == 0
+
+
+def test_a_companion_whose_stop_has_failed_keeps_the_lock(hosts):
+    a = hosts[0]
+    tunnel = ("Type=oneshot\nRemainAfterExit=yes\nExecStop={ path=/bin/false }\n"
+              "DropInPaths=/etc/systemd/system.attached/tunnel.service.d/zz-raftd-with@m.conf\n")
+    (a.dir / "properties.db.service").write_text("Wants=tunnel.service\n")
+    (a.dir / "properties.tunnel.service").write_text(tunnel)
+    a.write("unit = db.service\n")
+    job = a.serve()
+    a.until_it_runs()
+    fence = a.node.ok("holder", "m")["fence"]
+    (a.dir / "properties.tunnel.service").write_text(
+        tunnel + "ActiveState=failed\nInactiveExitTimestampMonotonic=1\nActiveEnterTimestampMonotonic=2\n")
+    job.signal(signal.SIGTERM)
+    job.said("stuck: tunnel.service has failed to stop", 30)
+    assert a.node.ok("holder", "m")["fence"] == fence
+    (a.dir / "properties.tunnel.service").write_text(tunnel)
+    assert job.wait() == 0
+
+
+@pytest.mark.parametrize("wanted, reason", [
+    (["stubborn.service"], "systemd refuses to stop stubborn.service"),
+    ([f"w{n}.service" for n in range(256)], "more than 256 units are related to db.service"),
+    ([f"{'w' * 200}{n}.target" for n in range(100)], "db.service has too many dependencies")],
+    ids=["no_stop", "units", "dependencies"])
+def test_a_unit_that_cannot_be_guarded_is_refused(hosts, wanted, reason):
+    a = hosts[0]
+    (a.dir / "properties.db.service").write_text(f"Wants={' '.join(wanted)}\n")
+    (a.dir / "properties.stubborn.service").write_text("CanStop=no\n")
+    done = a.dry_run("unit = db.service\n", options=("--timeout", "60s"))
+    assert done.returncode == FAILED and reason in done.stderr and "unsupervised = yes" in done.stderr, done.stderr
+    done = a.dry_run("unit = db.service\nunsupervised = yes\n", options=("--timeout", "60s"))
+    assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
 
 
 def test_a_unit_that_has_left_the_file_gets_a_warning(hosts):

@@ -44,7 +44,7 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
     if (x->a->settings.is_dry) {
         return false;
     }
-    if (team_is_named(x->t, s) && unit_has_failed_to_stop(&s->unit)) {
+    if (s->is_guarded && unit_has_failed_to_stop(&s->unit)) {
         step_print(why, UNIT_WHY_SIZE, FAILED_TO_STOP, id, shell_operand(id).text);
         return true;
     }

@@ -38,8 +38,9 @@ static bool is_left(const struct team *t, const struct slot *s)
 {
     const struct unit *u = &s->unit;
 
-    return s->is_guarded && (s->may_run || !unit_is_down(u) || u->has_processes ||
-                             (team_is_named(t, s) && unit_has_failed_to_stop(u)));
+    (void)t;
+    return s->is_guarded &&
+           (s->may_run || !unit_is_down(u) || u->has_processes || unit_has_failed_to_stop(u));
 }
 
 static bool is_untold(const struct team *t, const struct slot *s)

@@ -80,7 +80,7 @@ bool team_needs_gate(const struct slot *s);
 bool team_has_gate(const struct team *t, const struct slot *s); /* systemd has loaded it */
 bool team_is_triggered(const struct team *t, const struct slot *s, const char *by_named_suffix);
 /* These return false if there is nothing to say. Why a named unit cannot run under the lock; and
- * what is not guarded although it belongs to the service. */
+ * which unit is not guarded although it may belong to the service. */
 bool team_refuses(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 bool team_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 
@@ -89,7 +89,7 @@ struct team_overrides {
     bool is_unsupervised;  /* unsupervised = yes */
 };
 
-/* Returns true, with the reason, if a guarded unit could continue its work beside the next holder,
+/* Returns true, with the reason, if a unit of the service could continue its work beside the next holder,
  * and the user has not accepted that. Call needs_plan() first. */
 bool team_is_unsafe(const struct team *t, const struct slot *s,
                     const struct team_overrides *overrides, char why[UNIT_WHY_SIZE]);
