@@ -101,6 +101,8 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_FORCE] = {"force", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "do it although it is unsafe; first read the error that comes without --force",
                    KEY_FIXED},
+    [OPT_FEW_VOTERS] = {"few-voters", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                        "with one or two voters, accept the loss of the quorum"},
     [OPT_STOP_SERVICES] = {"stop-services", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                            "continue even if a running service will have nowhere to run"},
     [OPT_UNSUPERVISED] = {"unsupervised", 0, OPTION_FLAG, NULL, 0, 0, NULL,

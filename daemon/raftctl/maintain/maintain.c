@@ -368,8 +368,8 @@ static int refuse(struct run *r)
                         r->m.is_resumed ? way_out(r) : "");
     }
     if (r->facts.lacks_peers || obstacle_is_in(r->facts.risks, OBSTACLE_FILES)) {
-        return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use --force",
-                        buf_str(&r->reason));
+        return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use %s",
+                        buf_str(&r->reason), r->facts.lacks_peers ? "--few-voters" : "--force");
     }
     record_note_rescue(true);
     (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED, "this member does not go: %s", buf_str(&r->reason));

@@ -10,7 +10,7 @@ import sys
 import pytest
 from exec_jobs import Exec, announce, told_of
 from harness import RAFTCTL, ROOT, wait_until
-from maintenance import USUAL_PROOF, Command, holder, is_untouched, line, maintain
+from maintenance import USUAL_PROOF, Command, add_check, holder, is_untouched, line, maintain
 from views import leader_of
 
 # As Restart=always. SIGHUP is `systemctl restart`, which has ended when the file `restart` is gone.
@@ -73,8 +73,8 @@ class Service:
             os.killpg(unit.pid, signal.SIGKILL)
             unit.wait()
 
-    def deploy(self, node, version):
-        return maintain(node, "--", "sh", "-c", DEPLOY, self.dir / str(node.id), version, proof=USUAL_PROOF)
+    def deploy(self, node, version, *options):
+        return maintain(node, *options, "--", "sh", "-c", DEPLOY, self.dir / str(node.id), version, proof=USUAL_PROOF)
 
     def starts(self):
         return [(int(row.split()[0]), row.split()[1]) for row in (self.dir / "starts").read_text().splitlines()]
@@ -331,3 +331,21 @@ def test_the_limit_ends_the_wait_for_a_slow_stop_but_not_the_stop(nodes, lock, t
 def test_a_short_limit_leaves_time_for_the_proof(nodes, service):
     service(nodes)
     maintain(nodes[0], "--wait-timeout", "4s", "--", "true", proof=USUAL_PROOF).ends()
+
+
+@pytest.mark.slow
+def test_two_voters_keep_their_checks_and_the_last_good_version(make_cluster):
+    pair = make_cluster(2).formed()
+    first = leader_of(pair)
+    second, = pair.others(first)
+    with contextlib.closing(Service(pair, "web", "exec", True)) as web:
+        for node in (first, second):
+            web.start(node)
+        web.deploy(second, "bad").ends(125, "use --few-voters")
+        check = add_check(second, "echo not in sync; exit 1")
+        web.deploy(second, "bad", "--few-voters", "--wait-timeout", "1s").ends(124, "not in sync")
+        check.unlink()
+        web.deploy(second, "bad", "--few-voters").ends()
+        web.deploy(first, "bad", "--few-voters").ends(125)
+        wait_until(lambda: web.starts()[-1] == (first.id, "good"), 30, "the good version runs")
+        assert web.turns() == [second.id]
