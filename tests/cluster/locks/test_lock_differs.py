@@ -60,9 +60,10 @@ def test_a_dry_run_shows_the_difference(hosts):
 
 def test_a_dry_run_counts_the_warnings_about_units(hosts):
     host = hosts[0]
-    (host.dir / "properties").write_text("Type=oneshot\nRemainAfterExit=yes\nExecStop={ path=/bin/true }\n")
-    done = host.dry_run("unit = db.timer\n")
-    assert "db.service has no process that could be killed" in done.stderr and "(1 warning)" in done.stdout, done
+    (host.dir / "properties.db.service").write_text("Wants=workers.target\n")
+    (host.dir / "properties.workers.target").write_text("Wants=worker.service\n")
+    done = host.dry_run("unit = db.service\n")
+    assert "workers.target starts units that are not guarded" in done.stderr and "(1 warning)" in done.stdout, done
 
 
 def test_it_is_the_last_resort_unless_a_transfer_names_it(members):
