@@ -187,13 +187,14 @@ def test_beyond_loopback(make_cluster, users):
 
     def in_a_namespace():
         assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0 and os.system("ip link set lo up") == 0
-        node = make_cluster(1, api=True, options=CALM)[1]
+        node = make_cluster(1, api=True, options={**CALM, "api.allow": "root"})[1]
+        node.cluster.accepts_risks = False
         with socket.create_server(("0.0.0.0", node.api_port)) as listener:
             start_on(node, listener)
             does_not_start(node, "other hosts could write through a socket")
         node.cluster.options = {**CALM, "api.listen": f"0.0.0.0:{node.api_port}"}
         does_not_start(node.start(wait=False), "other hosts could read and change all keys")
-        for options in ({"api.open": "yes"}, {"api.users": users}):
+        for options in ({"api.open": "yes"}, {"api.users": users, "api.https": "no"}):
             node.options = options
             log_in(node.start(), "root").ok("kv/put", named("k"))
             node.stop()
