@@ -270,6 +270,11 @@ def test_once(trio, shell):
     assert runs == 1 or (runs == 2 and time.gmtime().tm_hour in (23, 0))  # a period may have ended
 
 
+def test_a_job_with_a_process_substitution(single, shell, tmp_path):
+    output(shell(single[1], example("dump"), {"pg_dumpall": "seq 300000"}))
+    assert subprocess.check_output(["xz", "-dc", tmp_path / "dump.xz"]).endswith(b"\n300000\n")
+
+
 def test_a_line_of_cron_in_place_of_flock(trio, shell):
     command = example("cron", "docs/migrating.md", "").partition(" root ")[2]
     runs = sum(output(shell(node, command, {"/usr/local/bin/report": "./nightly"})) == "ran\n" for node in trio)
