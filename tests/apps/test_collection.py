@@ -1,4 +1,5 @@
 """The collection for Ansible, without hosts. scripts/test-playbook runs its role."""
+import json
 import os
 import re
 import runpy
@@ -8,11 +9,12 @@ import subprocess
 import pytest
 import yaml
 
-from harness import ROOT
+from harness import RAFTCTL, ROOT
 from release_files import VERSION
 from releases import PREVIOUS
 
 COLLECTION = ROOT / "conf/ansible"
+ROLE = COLLECTION / "roles/raftd"
 FILTERS = runpy.run_path(str(COLLECTION / "plugins/filter/plan.py"))
 HOST = {"processor": "x86_64", "package_kinds": ["deb", "archive"], "status": None, "services": [], "lacks": [],
         "installed": None, "running": None}
@@ -90,6 +92,7 @@ def test_a_host_gets_a_name_and_a_port(plan, host, name, address):
     ({"applications": {"a": "billing"}, "locks": {"b": {"unit": "a"}}}, "the role's unit for the application a"),
     ({"locks": {"a": "address = 10.0.0.9"}}, "has to have keys and values"),
     ({"settings": {"election_timeout": "1s"}}, "raftd_settings.election_timeout has to have keys and values"),
+    ({"locks": {"a": {"barrier": "scsi"}}}, "raftd_locks.a.barrier is 'scsi', but it has to be none"),
     ({"package": "other*"}, "has no deb or archive for x86_64")])
 def test_a_mistake_in_the_variables_is_an_objection(plan, given, words):
     assert not objections(plan()) and words in objections(plan(**given))
@@ -108,6 +111,19 @@ def test_the_items_of_a_list_reach_the_program_as_they_are(plan):
     assert own["applications"]["a"]["arguments"] == '-- x true "> " "$$A"'
     assert own["applications"]["a"]["service"] == [["Environment", '"A=b c"'], ["Environment", '"B=5%%$"'],
                                                    ["ReadWritePaths", "%S/x"]]
+
+
+def test_overrides_are_variables_that_the_previous_release_ignores(plan):
+    own = plan(applications={"a": {"command": "docker run a", "unsupervised": True},
+                             "b": {"unit": "b", "unsupervised": False}}, locks={"c": {"barrier": "none", "ttl": "3s"}})
+    assert own["locks"] == {"b": [["unit", "b"]], "c": [["ttl", "3s"]]}
+    assert [(each["path"].split("/")[4], each["setting"]) for each in FILTERS["drop_ins"](own)] == [
+        ("a.service.d", "RAFTCTL_UNSUPERVISED=yes"), ("raftd-lock@c.service.d", "RAFTCTL_BARRIER=none")]
+    assert FILTERS["lock_check"]("c", own, HOST, []).startswith("env RAFTCTL_BARRIER=none raftctl lock c ")
+
+
+def test_the_accounts_of_the_api_are_one_line(plan):
+    assert plan(settings={"api": {"allow": ["postgres", 120]}})["settings"]["api"] == [["allow", "postgres, 120"]]
 
 
 def test_a_misspelt_variable_is_named():
@@ -198,3 +214,102 @@ def test_the_role_installs_no_release_before_the_previous_one(tmp_path, version,
     done = ansible(tmp_path, "ansible", "localhost", "--check", "-M", COLLECTION / "plugins/modules", "-m", "install",
                    "-a", f"path={tmp_path}/raftd.tar.gz kind=archive oldest={PREVIOUS.name}")
     assert (done.returncode != 0, "the role installs only" in done.stdout) == (is_refused, is_refused), done.stdout
+
+
+def play(directory, tasks, variables):
+    """Runs tasks on this machine, with the role's variables. The directory `bin` is first in PATH."""
+    (directory / "collections/ansible_collections/raftd").mkdir(parents=True, exist_ok=True)
+    if not (link := directory / "collections/ansible_collections/raftd/cluster").exists():
+        link.symlink_to(COLLECTION)
+    (directory / "play.yml").write_text(yaml.dump([{
+        "hosts": "localhost", "gather_facts": False, "tasks": tasks,
+        "environment": {"PATH": f"{directory}/bin:/usr/bin:/bin"},
+        "vars": {**yaml.safe_load((ROLE / "vars/main.yml").read_text()), **variables}}]))
+    return ansible(directory, "ansible-playbook", "play.yml")
+
+
+def task_of(file, name):
+    def flat(tasks):
+        return [each for task in tasks for each in [task, *flat(task.get("block", []))]]
+    return next(task for task in flat(yaml.safe_load((ROLE / "tasks" / file).read_text())) if task["name"] == name)
+
+
+def fake_raftctl(directory, script):
+    (directory / "bin").mkdir(exist_ok=True)
+    (directory / "bin/raftctl").write_text(f'#!/bin/sh\necho "$*" >>{directory}/calls\n{script}\n')
+    (directory / "bin/raftctl").chmod(0o755)
+
+
+def test_secrets_are_kept_out_of_temporary_and_public_files():
+    assert task_of("main.yml", "Run raftd and its services").get("vars", {}).get("ansible_pipelining")
+    task = task_of("services.yml", "Write the next files of the locks")
+    assert (task["ansible.builtin.template"]["mode"], task.get("diff")) == ("0600", False)
+
+
+@pytest.mark.heavy
+def test_an_application_has_90_s_to_stop(plan, tmp_path):
+    tasks = [{"template": {"src": f"{ROLE}/templates/application.service.j2", "dest": f"{tmp_path}/{version}"},
+              "vars": {"raftd_host": {"installed": version}}} for version in (VERSION, "0.9.0")]
+    item = {"key": "a", "value": plan(applications={"a": {"command": "x"}})["applications"]["a"]}
+    assert play(tmp_path, tasks, {"item": item}).returncode == 0
+    assert {"ExecStart=raftctl exec --name %N -- x", "TimeoutStopSec=90s"} <= {
+        *(tmp_path / VERSION).read_text().splitlines()}
+    assert "--name %N --grace 4s -- x" in (tmp_path / "0.9.0").read_text()
+    own = plan(applications={"a": {"command": "x", "grace": "2s"}})
+    assert own["applications"]["a"]["arguments"] == "--grace 2s -- x"
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(("answer", "is_accepted"), [
+    ('{"changed": [], "needs_restart": ["api.allow"]}', True), ('{"error": {"message": "a mistake"}}', False)])
+def test_a_reload_may_need_a_restart(tmp_path, answer, is_accepted):
+    fake_raftctl(tmp_path, f"echo '{answer}'; exit 1")
+    done = play(tmp_path, [task_of("turns.yml", "Apply the settings that need no restart")], {})
+    assert (done.returncode == 0) == is_accepted, done.stdout
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(("voters", "version", "options"), [
+    (3, VERSION, ""), (2, VERSION, " --few-voters"), (2, "0.9.0", " --force"), (1, VERSION, " --force")])
+def test_a_turn_is_forced_only_without_an_alternative(tmp_path, voters, version, options):
+    status = json.dumps({"role": "voter", "node": {"id": 1}, "members": [{"role": "voter"}] * voters})
+    fake_raftctl(tmp_path, f"if [ $1 = --version ]; then echo raftctl {version}; else echo '{status}'; fi")
+    assert play(tmp_path, [{"raftd.cluster.turn": {"script": "true"}}], {}).returncode == 0
+    assert f"maintain --wait-timeout=20s{options} -- " in (tmp_path / "calls").read_text()
+
+
+@pytest.mark.heavy
+def test_a_command_that_raftctl_refuses_fails_the_run(plan, tmp_path):
+    (tmp_path / "bin").mkdir()
+    shutil.copy(RAFTCTL, tmp_path / "bin")
+    for more, is_refused in (({}, True), ({"unsupervised": True}, False)):
+        own = plan(applications={"a": {"command": "systemctl start a", "service": {"User": "root"}, **more}})
+        done = play(tmp_path, [task_of("services.yml", "Check the command lines of the applications")],
+                    {"raftd_plan": own})
+        assert (done.returncode != 0, "the application a is refused" in done.stdout) == (is_refused,) * 2, done.stdout
+
+
+@pytest.mark.heavy
+def test_a_turn_gets_more_time_after_a_slow_stop(tmp_path):
+    status = json.dumps({"role": "voter", "node": {"id": 1}, "members": [{"role": "voter"}] * 3,
+                         "maintenance": {"member": 1}})
+    fake_raftctl(tmp_path, f"""case $2 in
+status) echo '{status}'; touch {tmp_path}/seen ;;
+--wait-timeout=20s) mkdir {tmp_path}/tried || exit 1
+    rm {tmp_path}/seen; until [ -e {tmp_path}/seen ]; do sleep 0.1; done; exit 124 ;;
+esac""")
+    done = play(tmp_path, [{"raftd.cluster.turn": {"script": "true", "others": [1]}}], {})
+    assert done.returncode == 0 and "--wait-timeout=260s" in (tmp_path / "calls").read_text(), done.stdout
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("stops_services", [False, True])
+def test_a_removal_stops_a_service_only_with_the_variable(tmp_path, stops_services):
+    fake_raftctl(tmp_path, 'case $* in *--stop-services*) ;; *) echo "use --stop-services" >&2; exit 6 ;; esac')
+    status = {"leader": {}, "term": 1, "role": "voter", "node": {"id": 1},
+              "members": [{"id": 3, "name": "web3", "answers": True}]}
+    tasks = [task for task in task_of("main.yml", "Apply the inventory")["block"] if "remov" in task["name"].lower()]
+    done = play(tmp_path, tasks, {
+        "raftd_host": {"installed": VERSION, "status": status}, "raftd_hosts": {"web1": {"status": status}},
+        "raftd_names": ["web1"], "raftd_away": [], "raftd_remove": ["web3"], "raftd_stop_services": stops_services})
+    assert done.returncode == 0 if stops_services else "use raftd_stop_services: true" in done.stdout, done.stdout

@@ -128,6 +128,8 @@ class Controller:
                 os.killpg(process.pid, signal.SIGKILL)
             process.wait()
         expect(not SECRETS.search(self.log().read_text()), f"{self.log()} has a secret")
+        expect(not re.search(r"PUT .*AnsiballZ_command", self.log().read_text()),
+               f"{self.log()}: the arguments of a command were in a temporary file")
 
     def log(self) -> pathlib.Path:
         return self.dir / f"run{self.runs}.log"

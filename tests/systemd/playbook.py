@@ -10,6 +10,7 @@ import units
 from controller import PROGRAM, Controller
 from harness import ROOT
 from hosts import Host, expect, sh, wait_until
+from releases import PREVIOUS
 
 AT_ONCE_S = 120  # for a whole run
 LOCK: dict[str, object] = {"address": f"{units.ADDRESS}/24", "unit": "vip.service", "check": "true"}
@@ -23,6 +24,13 @@ def install_program(c: Controller, name: str) -> None:
         (host.root / f"usr/lib/systemd/system/{name}.service").write_text(
             f"[Service]\nExecStart=/usr/local/bin/{name}\n[Install]\nWantedBy=multi-user.target\n")
         host.run("systemctl", "daemon-reload")
+
+
+def install_docker(c: Controller) -> None:
+    """A stand-in, whose `run NAME` runs the program NAME."""
+    for host in c.hosts:
+        (host.root / "usr/local/bin/docker").write_text('#!/bin/sh\nexec "/usr/local/bin/$2"\n')
+        (host.root / "usr/local/bin/docker").chmod(0o755)
 
 
 def allow_rpm(host: Host) -> None:
@@ -212,6 +220,47 @@ def take_over(c: Controller) -> None:
     c.expect_rest()
 
 
+def refusals(c: Controller) -> None:
+    """The previous release accepts a port, a lock and an application that this release refuses."""
+    install_docker(c)
+    for name in ("vip", "report"):
+        install_program(c, name)
+    for host in c.hosts:
+        host.unit("vip.service", "[Service]\nExecStart=/usr/local/bin/docker run vip\n")
+    applications = {name: c.program(name, version) for name, version in c.versions.items()}
+    report: dict[str, object] = {"command": "docker run report"}
+    c.settings["api"] = {"listen": "127.0.0.1:2379"}
+    c.vars |= {"raftd_locks": {"vip": LOCK}, "raftd_applications": applications | {"report": report}}
+    c.run()
+    before = c.processes("raftd", "raftd-lock@vip", "report")
+
+    c.vars["raftd_package"] = str(c.packages["deb"])
+    c.run(failures=3, says="not installed.*application report.*raftd.conf.*allow.*lock vip")
+    c.settings["api"]["open"] = report["unsupervised"] = True
+    c.vars["raftd_locks"] = {"vip": LOCK | {"unsupervised": True, "barrier": "none"}}
+    c.run(failures=3, says="not installed.*would not start.*--tags raftd_services")
+    expect(c.processes("raftd", "raftd-lock@vip", "report") == before, "a refusal has restarted something")
+    expect(all(PREVIOUS.name in host.run("raftd", "--version") for host in c.listed), "a host has the new package")
+
+    c.hosts[0].run("chmod", "644", "/etc/raftd/locks/vip.conf")
+    c.run("--tags", "raftd_services")
+    for host in c.listed:
+        expect(host.shell("stat -c %a /etc/raftd/locks/*").split() == ["600"] * 2, f"{host} has a public lock file")
+        expect("RAFTCTL_BARRIER=none" in host.show("Environment", "raftd-lock@vip"), f"{host} lacks the override")
+
+
+def allow(c: Controller) -> None:
+    """The reload exits with 1, because the restriction needs a restart. The previous release lacks that setting."""
+    c.settings["api"] = {"listen": "127.0.0.1:2379", "allow": ["daemon", "bin"]}
+    c.run()
+    for host in c.listed:
+        host.run("runuser", "-u", "bin", "--", "curl", "-fsS", "127.0.0.1:2379/v1/keys")
+        host.fails("runuser -u nobody -- curl -fsS 127.0.0.1:2379/v1/keys")
+    c.vars["raftd_package"] = str(c.packages["previous"])
+    c.run(failures=3, says="not installed.*allow")
+    c.settings["api"] = {"listen": "127.0.0.1:2379", "open": True}
+
+
 def upgrade(c: Controller) -> None:
     """The same run also changes a setting."""
     c.settings["node"] = {"priority": 50}
@@ -347,6 +396,42 @@ def own_unit(c: Controller) -> None:
     c.expect_rest()
 
 
+def slow_stop(c: Controller) -> None:
+    """Each program needs longer to stop than a host waits for its turn. Only the first instances are slow."""
+    for host in c.hosts:
+        (host.root / "usr/local/bin/saver").write_text(
+            "#!/bin/sh\ntrap '[ -e /shared/$1.saved ] || { sleep 45; touch /shared/$1.saved; }; exit 0' TERM\n"
+            "while :; do sleep 0.1; done\n")
+        (host.root / "usr/local/bin/saver").chmod(0o755)
+        host.unit("slow.service", "[Service]\nExecStart=/usr/local/bin/saver lock\nKillMode=mixed\n")
+    c.hosts[0].shared.chmod(0o777)
+    c.vars["raftd_applications"] = {"billing": c.program("billing", c.versions["billing"]),
+                                    "saver": {"command": "saver exec", "service": {"ReadWritePaths": "/shared"}}}
+    c.vars["raftd_locks"] = {"slow": {"unit": "slow.service"}}
+    c.run()
+    c.settings["http"] = {"listen": "127.0.0.1:7481"}
+    c.run()
+    expect(all((c.hosts[0].shared / f"{name}.saved").exists() for name in ("lock", "exec")), "a stop was cut short")
+    c.vars["raftd_locks"] = {"slow": {"state": "absent"}}
+    c.vars["raftd_applications"] = {"billing": c.program("billing", c.versions["billing"]),
+                                    "saver": {"state": "absent"}}
+    c.run()
+    del c.vars["raftd_applications"], c.vars["raftd_locks"]
+
+
+def only_host(c: Controller) -> None:
+    """web3 is to be removed, but it is the only host of a lock."""
+    install_program(c, "archive")
+    c.hosts[2].shell("echo 'unit = archive.service' >/etc/raftd/locks/archive.conf; systemctl start raftd-lock@archive")
+    c.beats.await_version("archive", "0")
+    c.listed, c.vars["raftd_remove"] = c.hosts[:2], ["web3"]
+    c.run(failures=1, says="raftd_stop_services")
+    c.beats.await_version("archive", "0")
+    c.vars["raftd_stop_services"] = True
+    c.run()
+    expect(len(c.hosts[0].ctl("members")["members"]) == 2, "web3 is still a member")
+
+
 # ---- What a new user writes ----
 
 def addresses(c: Controller) -> None:
@@ -361,9 +446,23 @@ def addresses(c: Controller) -> None:
 def two_hosts(c: Controller) -> None:
     c.listed, c.versions = c.hosts[:2], {"billing": "1"}
     c.run()
+    expect("The CA key is in /etc/raftd/tls/ca.key on web1" in c.log().read_text(), "the run does not name the key")
     c.versions["billing"], c.settings["http"] = "2", {"listen": "127.0.0.1:7481"}
     c.run()
     c.expect_rest()
+
+
+def two_checked(c: Controller) -> None:
+    """Two hosts also obey a standing check, and keep a bad version off the second host."""
+    for host in c.listed:
+        host.shell("mkdir -p /etc/raftd/maintain.d; ln -s /bin/false /etc/raftd/maintain.d/never")
+    c.versions["billing"] = "bad"
+    c.run(failures=2, says="maintain.d/never")
+    for host in c.listed:
+        host.shell("rm /etc/raftd/maintain.d/never")
+    c.run(failures=1)
+    c.beats.await_version("billing", "2")
+    roll_back(c)
 
 
 def manual(c: Controller) -> None:
@@ -401,11 +500,11 @@ class Story(NamedTuple):
 STORIES = {
     "new": Story(4, [form, first_deploy, change_lock, setting, deploy, bad_version, repeat, roll_back, worst_day,
                      remove_lock, add, remove, power_loss, rebuild, put_back]),
-    "upgrade": Story(3, [by_hand, unsupported_release, take_over, upgrade, older_package]),
+    "upgrade": Story(3, [by_hand, unsupported_release, take_over, refusals, upgrade, allow, older_package]),
     "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed, two_runs, lock_typo,
-                          own_unit, third_voter]),
+                          own_unit, slow_stop, third_voter, only_host]),
     "addresses": Story(2, [addresses]),
-    "two": Story(2, [two_hosts]),
+    "two": Story(2, [two_hosts, two_checked]),
     "manual": Story(3, [manual, other_kinds])}
 
 

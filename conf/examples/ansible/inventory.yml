@@ -7,8 +7,6 @@ raftd:
     web2: {ansible_host: 10.0.0.2}
     web3: {ansible_host: 10.0.0.3}
   vars:
-    # Otherwise Ansible puts the secrets of a task into a temporary file on the host.
-    ansible_pipelining: true
     raftd_cluster: prod
 
     # Each application runs only on the leader.

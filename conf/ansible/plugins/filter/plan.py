@@ -14,7 +14,10 @@ Lines = list[list[str]]  # keys and values
 
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
 SOURCES = ("file", "command", "unit")
-KEYS = {"file": ("args", "check", "service"), "command": ("args", "check", "service"), "unit": ("check",)}
+PROGRAM_KEYS = ("args", "check", "grace", "service", "unsupervised")
+KEYS = {"file": PROGRAM_KEYS, "command": PROGRAM_KEYS, "unit": ("check", "grace", "unsupervised")}
+# For each key that overrides a refusal: its variable, the value that turns it on, and the values that leave it off.
+OVERRIDES = {"barrier": ("RAFTCTL_BARRIER", "none", ()), "unsupervised": ("RAFTCTL_UNSUPERVISED", "yes", ("no",))}
 PACKAGES = {"deb": r"raftd(?!-dbgsym).*\.deb|(?!raftd).*\.deb", "rpm": r".*\.rpm",
             "archive": r"(?!raftd-cluster-).*\.tar\.gz"}
 PROCESSORS = {"x86_64": "amd64|x86_64", "aarch64": "arm64|aarch64"}
@@ -83,6 +86,8 @@ def settings_of(given: Json, name: str, address: str) -> dict[str, Lines]:
                               "ca": "/etc/raftd/tls/ca.crt"}}
     for section, settings in mapping(given["settings"], "raftd_settings").items():
         sections[section] = {**sections.get(section, {}), **mapping(settings, f"raftd_settings.{section}")}
+    if is_list(accounts := sections.get("api", {}).get("allow")):  # raftd accepts this key only once
+        sections["api"]["allow"] = ", ".join(text(each, "raftd_settings.api.allow") for each in accounts)
     return {section: lines(settings, f"raftd_settings.{section}") for section, settings in sections.items()}
 
 
@@ -143,6 +148,20 @@ def service_lines(given: Any, where: str) -> Lines:
     return lines(settings, where)
 
 
+def take_overrides(settings: Json, where: str) -> dict[str, str]:
+    """Removes the keys that override a refusal, and returns them as environment variables. 0.9.0 would refuse these
+    keys but ignores the variables, so they can be set before an upgrade, and can stay after a downgrade."""
+    variables = {}
+    for key in (key for key in OVERRIDES if key in settings):
+        variable, on, off = OVERRIDES[key]
+        value = text(settings.pop(key), f"{where}.{key}")
+        if value == on:
+            variables[variable] = on
+        elif value not in off:
+            raise Mistake(f"{where}.{key} is {value!r}, but it has to be {' or '.join([on, *off])}")
+    return variables
+
+
 def application(name: str, where: str, settings: Json, directories: list[str]) -> Json:
     """Each version of a file has its own path on the hosts. So copying it changes nothing that runs."""
     file, command = None, words(settings.get("command"), f"{where}.command")
@@ -153,9 +172,11 @@ def application(name: str, where: str, settings: Json, directories: list[str]) -
                           "For a program that the hosts have, use the key command")
         with open(file, "rb") as content:
             command = [f"/opt/{name}/{hashlib.sha1(content.read(), usedforsecurity=False).hexdigest()}/{name}"]
-    check = text(settings.get("check"), f"{where}.check")
-    arguments = [*(["--check", check] if check else []), "--", *command, *words(settings.get("args"), f"{where}.args")]
-    return {"file": file, "program": command[0], "arguments": " ".join(map(for_systemd, arguments)).replace("$", "$$"),
+    options = {f"--{key}": text(settings.get(key), f"{where}.{key}") for key in ("grace", "check")}
+    arguments = [*(each for pair in options.items() if pair[1] for each in pair), "--", *command,
+                 *words(settings.get("args"), f"{where}.args")]
+    return {"file": file, "program": command[0], "words": arguments, "has_grace": bool(options["--grace"]),
+            "arguments": " ".join(map(for_systemd, arguments)).replace("$", "$$"),
             "service": service_lines(settings.get("service"), f"{where}.service")}
 
 
@@ -181,8 +202,13 @@ def check_locks(locks: dict[str, Lines], applications: Iterable[str]) -> None:
                       "follows the leader. To run the program under a lock, install a unit with another name for it")
 
 
+def lock_unit(name: str) -> str:
+    return f"raftd-lock@{name}.service"
+
+
 def services_of(given: Json) -> Json:
     applications, locks, absent = {}, {}, []
+    overrides: dict[str, dict[str, str]] = {}  # by unit
     for kind in VARIABLES:
         for name, where, settings in entries(given[f"{kind}s"], kind):
             older = {key: mapping(given[f"{key}s"], f"raftd_{key}s").get(name) for key in ("check", "service")}
@@ -191,15 +217,17 @@ def services_of(given: Json) -> Json:
             if settings.pop("state", "present") == "absent":
                 absent.append(name)
             elif kind == "application" and source_of(settings, where) != "unit":
+                overrides[f"{name}.service"] = take_overrides(settings, where)
                 applications[name] = application(name, where, settings, given["directories"])
             elif name in locks:
                 raise Mistake(f"{where}: the application {name} has a unit, so it has a lock of that name already")
             else:
+                overrides[lock_unit(name)] = take_overrides(settings, where)
                 locks[name] = lines(settings, where)
     check_locks(locks, applications)
     needs = {"programs": [each["program"] for each in applications.values() if not each["file"]],
              "units": units_of(locks.values())}
-    return {"applications": applications, "locks": locks, "absent": absent, "needs": needs}
+    return {"applications": applications, "locks": locks, "overrides": overrides, "absent": absent, "needs": needs}
 
 
 def plan(given: Json) -> Json:
@@ -269,6 +297,35 @@ def checked_as(lock: str, own: Json, host: Json) -> str:
     a lock that takes over the units of an absent lock is checked under the absent lock's name."""
     units = {*units_of([own["locks"][lock]])}
     return next((old["name"] for old in leftovers(own, host) if old["is_absent"] and units & {*old["gated"]}), lock)
+
+
+def drop_ins(own: Json) -> list[Json]:
+    """Returns a file for each override, because one may have to be added early while another one is removed late."""
+    return [{"path": f"/etc/systemd/system/{unit}.d/raftd-role-{variable}.conf", "setting": f"{variable}={value}"}
+            for unit, variables in own["overrides"].items() for variable, value in variables.items()]
+
+
+def assignments(own: Json, unit: str) -> list[str]:
+    return [f"{variable}={value}" for variable, value in own["overrides"][unit].items()]
+
+
+def lock_check(lock: str, own: Json, host: Json, away: Sequence[str]) -> str:
+    """Returns the command line that checks the file %s of a lock."""
+    return shlex.join(["env", *assignments(own, lock_unit(lock)), "raftctl", "lock",
+                       lock if away else checked_as(lock, own, host), "--config", "%s", "--dry-run"])
+
+
+def application_checks(own: Json) -> list[Json]:
+    """Returns a check for the module `validate` for each application. What raftctl accepts depends on its user."""
+    checks = []
+    for name, each in own["applications"].items():
+        user = dict(each["service"]).get("User")
+        variables = [word for key, value in each["service"] if key == "Environment"
+                     for word in re.findall(r"\bRAFTCTL_UNSUPERVISED=\w+", value)]
+        checks.append({"name": f"the application {name}", "is_exec": True, "is_privileged": user in ("root", "0"),
+                       "command": shlex.join(["env", *variables, *assignments(own, f"{name}.service"), "raftctl",
+                                              "exec", "--dry-run", "--name", name, *each["words"]])})
+    return checks
 
 
 def objections_of_units(own: Json, host: Json) -> Iterator[str]:
@@ -354,6 +411,6 @@ def objections(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        functions: list[Callable[..., Any]] = [checked_as, freed_units, leftovers, member_names, misspelt, objections,
-                                               package, plan, strangers, with_lists]
+        functions: list[Callable[..., Any]] = [application_checks, drop_ins, freed_units, leftovers, lock_check,
+                                               member_names, misspelt, objections, package, plan, strangers, with_lists]
         return {each.__name__: each for each in functions}

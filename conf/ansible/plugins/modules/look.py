@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """Reports all that the role has to know of a host."""
+import glob
 import os
 import platform
 import shutil
+import stat
 from typing import Any, Iterator, List, Optional
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.raftd.cluster.plugins.module_utils.host import (LOCK_HEAD, LOCKS, Json, names_in, raftctl,
-                                                                         read, service)
+from ansible_collections.raftd.cluster.plugins.module_utils.host import (LOCK_HEAD, LOCKS, UNITS, Json, names_in,
+                                                                         raftctl, read, service)
 
 DOCUMENTATION = """
 module: look
@@ -47,6 +49,12 @@ def gated_units(lock: str) -> List[str]:
             if os.path.exists(f"{place}/{name}/zz-raftd-lock@{lock}.conf")]
 
 
+def exposed_files(lock: Json) -> List[str]:
+    """Returns the files of the lock that all users can read."""
+    paths = (lock["file"], lock["next"], f"{lock['file']}.before-raftd-role")
+    return [path for path in paths if os.path.exists(path) and os.stat(path).st_mode & stat.S_IROTH]
+
+
 def warn_of_settings(module: Any, path: str) -> None:
     """systemd ignores a setting that it does not understand, and says so only in the journal."""
     said = module.run_command(["systemd-analyze", "verify", "--man=no", path])[2]
@@ -66,6 +74,8 @@ def own_services(module: Any, status: Json) -> Iterator[Json]:
             yield {**each, "is_enabled": any(states), "runs": all(states),
                    "is_stale": read(each["file"]) not in (None, coming),
                    "is_foreign": "Ansible managed" not in (read(each["file"]) or "Ansible managed"),
+                   "drop_ins": sorted(glob.glob(f"{UNITS}/{each['unit']}.d/raftd-role-*.conf")),
+                   "exposed": exposed_files(each) if each["kind"] == "lock" else [],
                    "gated": gated_units(each["name"]) if each["kind"] == "lock" else [],
                    "has_failed": each["kind"] == "application" and each["name"] in failed_here(status)}
 
@@ -95,6 +105,7 @@ def main() -> None:
         "processor": platform.machine(), "package_kinds": package_kinds(module),
         "installed": installed_version(module), "running": versions.get("raftd"),
         "is_prepared": os.path.exists("/etc/raftd/tls/node.crt") and not os.path.exists("/etc/raftd/tls/UNFINISHED"),
+        "has_ca_key": os.path.exists("/etc/raftd/tls/ca.key"),
         "status": status, "services": list(own_services(module, status or {})),
         "lacks": sorted(lacks(module, module.params["needs"]))}})
 

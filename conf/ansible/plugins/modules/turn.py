@@ -7,7 +7,7 @@ import time
 from typing import Any, Dict, List, Optional, Set, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.raftd.cluster.plugins.module_utils.host import raftctl
+from ansible_collections.raftd.cluster.plugins.module_utils.host import Json, is_0_9, raftctl
 
 DOCUMENTATION = """
 module: turn
@@ -21,7 +21,8 @@ options:
 """
 
 EXIT_TIMEOUT = 124
-TURN_S = 300  # a member that keeps the permit for longer has failed in its turn
+MOVES_S = 240  # the locks and then the applications may each take 90 s to stop, and the next instances are tested
+TURN_S = 600  # a member that keeps the permit for longer has failed in its turn
 
 
 def holder(module: Any) -> Optional[int]:
@@ -41,12 +42,25 @@ def attempt(module: Any, command: List[str]) -> Tuple[int, str, Set[Optional[int
         return process.returncode, output.read(), holders
 
 
-def take_turn(module: Any, command: List[str]) -> Tuple[int, str]:
-    """After Ctrl-C, the turn of the earlier run goes on. raftctl refuses a second one with the code `conflict`."""
+def overrides(module: Any, node: Json) -> List[str]:
+    """Two voters cannot keep their quorum, but can still test each other. A single voter has no standby to wait for,
+    and the raftctl of 0.9.0 has only --force."""
+    voters = sum(member["role"] == "voter" for member in node.get("members", []))
+    if voters == 2 and not module.params["force"] and not is_0_9(module):
+        return ["--few-voters"]
+    return ["--force"] if voters < 3 or module.params["force"] else []
+
+
+def take_turn(module: Any, node: Json, script: List[str]) -> Tuple[int, str]:
+    """--wait-timeout also ends the wait for a service that stops slowly, so the attempt after that gets more time.
+    After Ctrl-C, the turn of the earlier run continues. raftctl refuses a second one with the code `conflict`."""
+    limit, options = module.params["patience"], overrides(module, node)
     first_seen: Dict[Optional[int], float] = {}
     patient_until = time.monotonic() + module.params["patience"]
     while True:
+        command = ["raftctl", "maintain", f"--wait-timeout={limit}s", *options, "--", *script]
         status, output, holders = attempt(module, command)
+        limit = module.params["patience"] + (MOVES_S if node["node"]["id"] in holders else 0)
         busy = [each for each in holders if each in module.params["others"]
                 and first_seen.setdefault(each, time.monotonic()) + TURN_S > time.monotonic()]
         if busy:
@@ -62,15 +76,13 @@ def main() -> None:
                             "patience": {"type": "int", "default": 20}, "force": {"type": "bool", "default": False}},
                            supports_check_mode=True)
     node, script = raftctl(module, "status") or {}, ["sh", "-ec", module.params["script"]]
-    is_small = sum(member["role"] == "voter" for member in node.get("members", [])) < 3
-    options = [f"--wait-timeout={module.params['patience']}s", *["--force"] * (module.params["force"] or is_small)]
     if module.check_mode and node.get("role"):
+        options = overrides(module, node)
         answer = module.run_command(["raftctl", "--json", "maintain", "--dry-run", *options, "--", "true"])[1]
         for obstacle in json.loads(answer).get("obstacles", []):
             module.warn(f"{node['node']['name']} cannot take its turn now: {obstacle['message']}")
     if not module.check_mode:  # a node without a role is no member, and needs no turn
-        maintain = ["raftctl", "maintain", *options, "--"] if node.get("role") else []
-        status, output = take_turn(module, [*maintain, *script])
+        status, output = take_turn(module, node, script) if node.get("role") else attempt(module, script)[:2]
         if status:
             module.fail_json(msg=(output.strip().splitlines() or [f"exit status {status}"])[-1], stdout=output)
     module.exit_json(changed=True)

@@ -11,5 +11,6 @@ raftd_services: {}
 raftd_checks: {}
 raftd_locks: {}
 raftd_remove: []
+raftd_stop_services: false
 raftd_patience: 20
 raftd_force: false

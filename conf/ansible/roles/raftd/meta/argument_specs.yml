@@ -44,6 +44,8 @@ argument_specs:
           - C(service) has more settings for the section [Service] of the unit, and a list repeats its key.
             Without them, the program can write only to /var/lib/NAME.
           - C(unit) is a unit that a package has installed. It runs under a lock with the application's name, and may have a C(check).
+          - C(grace) is the time that the program has to stop in a planned move. The default is 90s.
+          - "C(unsupervised: true) accepts a command whose work raftctl could not stop, such as C(docker run). Two hosts may then run it at once."
           - "C(state: absent) stops the application, and removes its unit and its copied files. A name that you only delete keeps running."
       raftd_services:
         type: dict
@@ -56,6 +58,7 @@ argument_specs:
         description:
           - "The settings of each lock's file, by the lock's name, as in C({db: {address: 10.0.0.100/24, unit: redis-server.service}})."
           - A list repeats its key. C(raftctl help lock) lists the settings.
+          - "C(barrier: none) and C(unsupervised: true) become environment variables of the lock's unit, so they also work with 0.9.0."
           - "C(state: absent) stops the lock, disables its units, and removes its file. A name that you only delete keeps running."
       raftd_remove:
         type: list
@@ -63,6 +66,10 @@ argument_specs:
         description:
           - The names of members that the role may remove although they answer. They must not be in the group.
           - Without it, the role removes only members that are not in the group and do not answer.
+      raftd_stop_services:
+        type: bool
+        default: false
+        description: Remove a member even if a running service will then have nowhere to run. Without it, the role fails, and the member stays.
       raftd_patience:
         type: int
         default: 20
@@ -72,4 +79,4 @@ argument_specs:
         default: false
         description:
           - A host takes its turn although the cluster cannot spare it, so services may pause, and a bad version reaches all hosts.
-          - A cluster of one or two hosts always works like that.
+          - It also skips the standing checks. A cluster of one host always works like that.

@@ -6,12 +6,26 @@
       ansible.builtin.copy: {src: "{{ raftd_file.path }}", dest: "/var/cache/raftd.{{ raftd_file.kind }}", mode: "0644"}
       register: raftd_copy
 
-    - name: Install it
-      raftd.cluster.install:
+    - name: Compare it with the installed version
+      raftd.cluster.install: &package
         path: /var/cache/raftd.{{ raftd_file.kind }}
         kind: "{{ raftd_file.kind }}"
         oldest: "{{ raftd_previous_release }}"
       when: not (ansible_check_mode and raftd_copy is changed)
+      check_mode: true
+      register: raftd_offer
+
+    - name: Ask its programs whether they accept the configuration # noqa: no-handler
+      raftd.cluster.validate:
+        package: /var/cache/raftd.{{ raftd_file.kind }}
+        kind: "{{ raftd_file.kind }}"
+        checks: "{{ lookup('ansible.builtin.template', 'checks.json.j2', convert_data=false) | from_json }}"
+      when: raftd_offer is changed and raftd_host.installed is string
+      any_errors_fatal: true
+
+    - name: Install it # noqa: no-handler
+      raftd.cluster.install: *package
+      when: raftd_offer is changed
       register: raftd_install
 
 - name: Look at the new version, which the next task needs # noqa: no-handler

@@ -3,6 +3,8 @@
   tags: [raftd]
   # The archive installs to /usr/local, which sudo leaves out on some systems.
   environment: {PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+  # Without pipelining, Ansible writes the arguments of each task, such as the CA key, to a temporary file on the host.
+  vars: {ansible_pipelining: true, ansible_ssh_pipelining: true} # noqa: var-naming[no-role-prefix]
   block:
     - name: Check the inventory
       ansible.builtin.import_tasks: check.yml
@@ -25,7 +27,9 @@
 
         # A member has to stay if the host that replaces it has failed.
         - name: Remove the members that the group lacks
-          ansible.builtin.command: raftctl remove-server {{ item.id }} {{ '--dry-run' if ansible_check_mode else '' }}
+          ansible.builtin.command: >-
+            raftctl remove-server {{ item.id }} {{ '--dry-run' if ansible_check_mode else '' }}
+            {{ '--stop-services' if raftd_stop_services | bool and not raftd_is_0_9 else '' }}
           loop: "{{ raftd_hosts | raftd.cluster.strangers(raftd_names) }}"
           loop_control: {label: "{{ item.name }}"}
           when:
@@ -33,7 +37,17 @@
             - not item.answers or (item.name or item.id | string) in (raftd_remove or [])
           run_once: true
           check_mode: false
-          changed_when: true
+          register: raftd_removal
+          changed_when: raftd_removal.rc == 0
+          failed_when: false
+          tags: [raftd_members]
+
+        - name: Show why a removal has failed
+          ansible.builtin.fail:
+            msg: "{{ (item.stderr ~ ' ' ~ item.stdout) | trim | replace('--stop-services', 'raftd_stop_services: true') }}"
+          loop: "{{ raftd_removal.results | default([]) | selectattr('rc', 'defined') | selectattr('rc') | list }}"
+          loop_control: {label: "{{ item.item.name }}"}
+          run_once: true
           tags: [raftd_members]
 
         - name: Apply the changes
@@ -54,6 +68,15 @@
           when: raftd_missed | length > 0 and not ansible_check_mode
           run_once: true
           tags: [raftd_install, raftd_members, raftd_services]
+
+    - name: Say where the CA key is
+      ansible.builtin.debug:
+        msg: >-
+          The CA key is in /etc/raftd/tls/ca.key on {{ inventory_hostname }}, and can admit any host to the cluster.
+          The role uses only {{ raftd_ca_key }} on the controller. If that file is the same key and you have a backup of it,
+          delete the key on {{ inventory_hostname }}.
+      when: raftd_host.has_ca_key
+      tags: [raftd_members]
 
     - name: Test the cluster
       ansible.builtin.command: raftctl health {{ '--tolerates 0' if groups[raftd_group] | length < 3 else '' }}

@@ -20,6 +20,7 @@
     - name: Remove their files
       ansible.builtin.shell: |
         set -e
+        rm -f {{ item.drop_ins | join(' ') }}
         {% if item.kind == 'lock' %}
         sed -n 's/^unit = //p' {{ item.file }} | xargs -r -d '\n' systemctl disable
         {% if ansible_play_batch | map('extract', hostvars, ['raftd_plan', 'locks']) | select('contains', item.name) | list == [] %}
@@ -27,6 +28,7 @@
         raftctl forget {{ item.name }} || true
         {% endif %}
         rm -f {{ item.file }} {{ item.next }}
+        systemctl daemon-reload
         {% else %}
         rm -f {{ item.file }}
         systemctl daemon-reload

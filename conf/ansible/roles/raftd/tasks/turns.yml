@@ -2,7 +2,9 @@
 - name: Apply the settings that need no restart
   ansible.builtin.command: raftctl --json reload
   register: raftd_reload
-  changed_when: raftd_reload.rc == 0 and (raftd_reload.stdout | from_json).changed | length > 0
+  changed_when: (raftd_reload.stdout | default('{}', true) | from_json).changed | default([]) | length > 0
+  # The exit status is also 1 if a setting that restricts access needs the restart that follows below.
+  failed_when: raftd_reload.rc != 0 and not (raftd_reload.stdout | default('{}', true) | from_json).needs_restart | default([])
 
 # If a setting needs a restart, the reload applies nothing. The lock then keeps its file until this host's turn.
 - name: Reload the locks
@@ -47,6 +49,17 @@
     patience: "{{ raftd_patience }}"
     force: "{{ raftd_force }}"
   when: raftd_restarts_itself or raftd_stale | length > 0
+
+# Until its turn, a service had its old file, which may have needed the override.
+- name: Remove the overrides that the inventory lacks
+  ansible.builtin.shell: |
+    set -e
+    rm {{ item | quote }}
+    systemctl daemon-reload
+  loop: >-
+    {{ raftd_services_here | map(attribute='drop_ins') | flatten
+       | reject('in', raftd_plan | raftd.cluster.drop_ins | map(attribute='path') | list) | list }}
+  changed_when: true
 
 # As in remove.yml, an enabled unit would start on all hosts. raftctl refuses until all hosts are back in the queue.
 - name: Free the units that have left a lock
