@@ -171,7 +171,8 @@ def test_an_unprivileged_program_delays_a_stop_only_as_a_service(make_cluster, s
     how = {"prefix": as_nobody(), "program": shutil.copy(RAFTCTL, cluster.dir)}
     for each in cluster:
         each.dir.chmod(0o755)
-    job = runs(stack.enter_context(Exec(leader, *saves(600 if kind == "stray" else 6), options=("--name", "app"), **how)))
+    program = saves(600 if kind == "stray" else 6)
+    job = runs(stack.enter_context(Exec(leader, *program, options=("--name", "app"), **how)))
     if kind == "standby":
         stand_by(stack, cluster.others(leader)[0], **how)
     leader.stop()
