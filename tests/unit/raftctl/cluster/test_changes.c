@@ -144,7 +144,7 @@ static void refusals(void **state)
     }
     expect("demote 1011", 6, "", "raftctl: demote: would_lose_quorum: as asked\n");
     expect("promote 1012", 1, "", "raftctl: promote: not_caught_up: as asked\n");
-    expect("add-server 1013 a:1", 1, "", "raftctl: add-server: unreachable: as asked\n");
+    expect("add-server 1013 a:1", 1, "", "raftctl: add-server: unreachable: as asked. A new node");
     expect("transfer 1001", 1, "", "not_leader: as asked (the leader is node 2)\n");
     fake_start("refusing");
     expect("step-down", 8, "", "permission_denied: not permitted: needs root, raftd's own user");
