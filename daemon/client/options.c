@@ -108,6 +108,9 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_UNSUPERVISED] = {"unsupervised", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                           "run work that raftctl cannot stop, or a check that cannot fail",
                           KEY_FIXED},
+    [OPT_APPLICATIONS_STOPPED] = {"applications-stopped", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                                  "the applications are stopped on all hosts, so keys that may "
+                                  "name an earlier leader can be restored"},
     [OPT_MEMBERS] = {"members", 0, OPTION_TEXT, "ID[@HOST:PORT][,...]", 0, 0, NULL,
                      "the remaining members of the cluster, which all become voters"},
     [OPT_REVISION] = {"revision", 0, OPTION_NUMBER, "N|short", 1, INT64_MAX, revision_choices,

@@ -29,7 +29,8 @@ def restored(cluster, file, node_id=None):
     node.options["cluster.member"] = []
     node.options["cluster.name"] = ""
     cluster.nodes.append(node)
-    answer = node.ok("restore", file, "--data-dir", node.data, "--id", node.id, "--address", node.address)
+    answer = node.ok("restore", file, "--data-dir", node.data, "--id", node.id, "--address", node.address,
+                     "--applications-stopped")
     return node, answer
 
 

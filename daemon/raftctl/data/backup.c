@@ -29,6 +29,7 @@ struct taking {
     uint64_t request;
     uint64_t tell_at; /* when to show progress; UINT64_MAX: never */
     bool told;
+    bool is_unconfirmed; /* no leader has confirmed that the backup has all writes */
 };
 
 /* ---- How far it is ---- */
@@ -46,17 +47,13 @@ static void tell(struct taking *t)
 
 /* ---- Pieces ---- */
 
-static void warn_if_unconfirmed(const struct blob *result)
+static bool says_unconfirmed(const struct blob *result)
 {
     json_t *json = json_loadb((const char *)result->data, result->size, 0, NULL);
+    const bool is_unconfirmed = json_is_true(json_object_get(json, "unconfirmed"));
 
-    if (json_is_true(json_object_get(json, "unconfirmed"))) {
-        (void)fputs("raftctl: warning: no leader has confirmed that this backup has the latest "
-                    "writes. Make one on each member, and restore the one with the highest "
-                    "revision\n",
-                    stderr);
-    }
     json_decref(json);
+    return is_unconfirmed;
 }
 
 /* 0; 1: this was the last piece; or a negative code. */
@@ -72,7 +69,7 @@ static int take_reply(struct taking *t, const struct admin_reply *reply, struct 
             t->ctl->socket);
     }
     if (!reply->more) {
-        warn_if_unconfirmed(reply->json);
+        t->is_unconfirmed = says_unconfirmed(reply->json);
         return 1;
     }
     return backup_add(&t->file, reply->json->data, reply->json->size, e);
@@ -124,6 +121,19 @@ static int take(struct taking *t, const char *path, struct ctl_error *e)
 
 /* ---- The command ---- */
 
+/* Call this after the backup is written to `name`, because it may be the last copy of the data. */
+static int check_confirmed(const struct taking *t, const char *name, struct ctl_error *e)
+{
+    if (!t->is_unconfirmed) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_ENOT_CAUGHT_UP,
+                    "the backup of revision %" PRIu64 " was written to %s, but no leader has "
+                    "confirmed that it has the latest writes. Make one on each member, and restore "
+                    "the one with the highest revision",
+                    t->backup.head.revision, name);
+}
+
 /* `removed`: the number of older backups; NULL: it is not one of a series. */
 static int print(const struct taking *t, const char *name, const uint64_t *removed,
                  struct ctl_error *e)
@@ -153,6 +163,7 @@ static int to_file(struct taking *t, const char *path, struct ctl_error *e)
     int code = take(t, path, e);
 
     code = code ? code : backup_commit(&t->file, path, e);
+    code = code ? code : check_confirmed(t, path, e);
     return code ? code : print(t, path, NULL, e);
 }
 
@@ -166,6 +177,7 @@ static int to_stdout(struct taking *t, struct ctl_error *e)
     ctl_protect_output("backup");
     int code = take(t, NULL, e);
     code = code ? code : backup_send(&t->file, e);
+    code = code ? code : check_confirmed(t, "standard output", e);
     return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
 }
 
@@ -192,6 +204,12 @@ static int add_to_full_series(struct taking *t, struct series *series, uint64_t 
 {
     forget(t);
     int code = take(t, NULL, e);
+    if (code == 0 && t->is_unconfirmed) {
+        return ctl_fail(e, -RD_ENO_SPACE,
+                        "%s has no space for a backup, and no older one was removed, because no "
+                        "leader has confirmed the new one. Write it to another disk",
+                        series->path);
+    }
     if (code == 0) {
         (void)series_name(series, &t->backup.origin.cluster);
         code = series_make_room(series, keep, removed, e);
@@ -231,6 +249,7 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
     if (code == -RD_ENO_SPACE) {
         code = add_to_full_series(t, &series, keep, &removed, e);
     }
+    code = code ? code : check_confirmed(t, buf_str(&series.file), e);
     code = code ? code : series_trim(&series, keep, &removed, e);
     code = code ? code : print(t, buf_str(&series.file), &removed, e);
     backup_close(&t->file); /* while the directory is locked */

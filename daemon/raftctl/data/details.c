@@ -9,16 +9,14 @@
     "as APISIX needs. If the data has a longer revision, or was last written by 0.9.0 or "         \
     "earlier, "                                                                                    \
     "the revision is the microseconds since 1970, which have 16 digits."
-#define OLD_KEYS                                                                                   \
-    "Keys with a lease come back, and may name an earlier leader. The command names the first "    \
-    "ten. "                                                                                        \
-    "Stop Patroni and LavinMQ first, and start them as raftd-recovery(7) says."
 
 const char backup_details[] =
     "The copy has all writes that were acknowledged before the command began. FILE gets its "
     "name only when it is complete, verified and on disk. An existing FILE is replaced. "
     "--timeout applies to each piece, not to the whole backup. restore makes a new cluster "
     "from FILE.\n\n"
+    "A member that has lost its files makes a backup even without a leader. That backup may lack "
+    "writes, so the exit status is 1, and it replaces no backup of --keep.\n\n"
     "If FILE is -, the backup is verified in memory, and then goes to standard output. All other "
     "output goes to standard error, also with --json. FILE has the mode 0600. So has a file on "
     "standard output, unless its mode already excludes other users.\n\n"
@@ -36,7 +34,10 @@ const char restore_details[] =
     "address of its configuration. With --data-dir alone, it has those of the node that made the "
     "backup. It also gets that id if neither the configuration nor the certificate has one. Start "
     "raftd, then add the other nodes with empty data, by invite or "
-    "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS "\n\n" OLD_KEYS;
+    "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS "\n\n"
+    "Old keys may name an earlier leader of an application. So the exit status is 6 if FILE has a "
+    "key with a lease that belongs to no lock, or a record of LavinMQ or DRBD. Stop the "
+    "applications as raftd-recovery(7) says, and give --applications-stopped.";
 
 const char check_details[] =
     "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
@@ -54,7 +55,9 @@ const char recover_details[] =
     "the members that are not listed are removed permanently. If a member has moved, list "
     "it with its new address, as in 3@10.0.1.3:7400. This also helps if all members have "
     "moved. Without --force nothing is changed, and the command prints what it would "
-    "do.\n\n" NEW_NUMBERS "\n\n" OLD_KEYS;
+    "do.\n\n" NEW_NUMBERS "\n\n"
+    "Keys with a lease come back, and may name an earlier leader. The command names the first ten. "
+    "Stop Patroni and LavinMQ first, and start them as raftd-recovery(7) says.";
 
 const char reset_details[] =
     "Makes a new, empty store in the data directory, so that the node can join a cluster with "

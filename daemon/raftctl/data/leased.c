@@ -11,6 +11,16 @@ struct search {
     bool wants_contestants;
 };
 
+static void copy_name(const struct state_kv *kv, char name[LEASED_NAME_SIZE])
+{
+    const bool is_long = kv->key_size > LEASED_NAME_BYTES;
+    const size_t size = is_long ? LEASED_NAME_BYTES : kv->key_size;
+
+    memcpy(name, kv->key, size);
+    utf8_make_printable(name, size);
+    (void)snprintf(name + size, sizeof "...", "%s", is_long ? "..." : "");
+}
+
 static bool note_key(void *arg, const struct state_kv *kv)
 {
     const struct search *search = arg;
@@ -21,13 +31,7 @@ static bool note_key(void *arg, const struct state_kv *kv)
     }
     l->count++;
     if (l->names_count < LEASED_NAMES_MAX) {
-        const bool is_long = kv->key_size > LEASED_NAME_BYTES;
-        const size_t size = is_long ? LEASED_NAME_BYTES : kv->key_size;
-        char *name = l->names[l->names_count++];
-
-        memcpy(name, kv->key, size);
-        utf8_make_printable(name, size);
-        (void)snprintf(name + size, sizeof "...", "%s", is_long ? "..." : "");
+        copy_name(kv, l->names[l->names_count++]);
     }
     return true;
 }
@@ -39,7 +43,35 @@ void leased_find(const struct state *s, struct leased *out)
     state_each(s, NULL, 0, NULL, 0, note_key, &(struct search){out, true});
 }
 
-void leased_put_advice(const struct leased *l, struct buf *out)
+static bool may_name_leader(const struct state_kv *kv)
+{
+    static const char drbd[] = "raftd-drbd/", lavinmq[] = "/isr";
+    const size_t size = kv->key_size, start = strlen(drbd), end = strlen(lavinmq);
+
+    if (kv->lease) {
+        return state_contestant_prefix(kv) == 0;
+    }
+    return (size > start && memcmp(kv->key, drbd, start) == 0) ||
+           (size > end && memcmp(kv->key + size - end, lavinmq, end) == 0);
+}
+
+static bool note_outdated(void *name, const struct state_kv *kv)
+{
+    if (!may_name_leader(kv)) {
+        return true;
+    }
+    copy_name(kv, name);
+    return false;
+}
+
+bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE])
+{
+    name[0] = 0;
+    state_each(s, NULL, 0, NULL, 0, note_outdated, name);
+    return name[0] != 0;
+}
+
+void leased_put_advice(const struct leased *l, bool are_stopped, struct buf *out)
 {
     if (l->count > 0) {
         buf_printf(out, "\n%" PRIu64 " %s back, and may name an earlier leader:", l->count,
@@ -52,11 +84,13 @@ void leased_put_advice(const struct leased *l, struct buf *out)
         buf_printf(out, "\n  and %" PRIu64 " more: after the start, raftctl leases lists them",
                    l->count - l->names_count);
     }
-    buf_put_str(
-        out,
-        "\nPatroni, LavinMQ and a service on DRBD can lose data if they run with old keys. "
-        "Stop them on all hosts before raftd starts. Then read \"After recover or restore\", and "
-        "follow \"Patroni and LavinMQ\" in man raftd-recovery.");
+    buf_printf(out,
+               "\n%s read \"After recover or restore\", and follow \"Patroni and LavinMQ\" in man "
+               "raftd-recovery.",
+               are_stopped
+                   ? "Before you start Patroni, LavinMQ or a service on DRBD,"
+                   : "Patroni, LavinMQ and a service on DRBD can lose data if they run with "
+                     "old keys. Stop them on all hosts before raftd starts. Then");
 }
 
 json_t *leased_add_json(const struct leased *l, json_t *object)

@@ -1,7 +1,7 @@
-/* leased.h - the keys with a lease that `restore` and `recover` bring back.
+/* leased.h - the keys that `restore` and `recover` bring back, and that may name an earlier leader.
  *
- * Such a key names a live host or a leader, and the lost writes may have changed that. For example,
- * Patroni promotes the host that its old key names. Threads: any. */
+ * A key with a lease names a live host or a leader, and the lost writes may have changed that. For
+ * example, Patroni promotes the host that its old key names. Threads: any. */
 #ifndef RAFTD_RAFTCTL_DATA_LEASED_H
 #define RAFTD_RAFTCTL_DATA_LEASED_H
 
@@ -10,20 +10,26 @@
 #include "core/state/state.h"
 
 enum { LEASED_NAMES_MAX = 10, LEASED_NAME_BYTES = 100 };
+enum { LEASED_NAME_SIZE = LEASED_NAME_BYTES + sizeof "..." };
 
 struct leased { /* plain data, so a child can answer with it */
     uint64_t count;
     uint32_t names_count;
-    char names[LEASED_NAMES_MAX]
-              [LEASED_NAME_BYTES + sizeof "..."]; /* printable; may be cut short */
+    char names[LEASED_NAMES_MAX][LEASED_NAME_SIZE]; /* printable; may be cut short */
 };
 
 /* Counts the keys, and names the first ones. The contestants of locks come last, because their
  * eviction makes them harmless. */
 void leased_find(const struct state *s, struct leased *out);
 
-/* Appends lines that name the keys, and the steps of the manual. Each begins with a newline. */
-void leased_put_advice(const struct leased *l, struct buf *out);
+/* Finds a key from which an application could choose a leader that has outdated data. That is a key
+ * with a lease that belongs to no lock, or the record in which LavinMQ or the barrier for DRBD keeps
+ * its current hosts. Returns false if there is none. */
+bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE]);
+
+/* Appends lines that name the keys, and the steps of the manual. Each begins with a newline.
+ * `are_stopped`: the user has confirmed that the applications are stopped. */
+void leased_put_advice(const struct leased *l, bool are_stopped, struct buf *out);
 /* Adds `leased_keys` and `leased_keys_count` to the object, and returns it. */
 json_t *leased_add_json(const struct leased *l, json_t *object);
 

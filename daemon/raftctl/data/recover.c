@@ -340,7 +340,7 @@ static void note_advice(const struct ctl *ctl, const struct leased *leased)
 {
     struct buf advice = BUF_INIT;
 
-    leased_put_advice(leased, &advice);
+    leased_put_advice(leased, false, &advice);
     for (const char *at = buf_str(&advice); at; at = strchr(at + 1, '\n')) {
         ctl_note(ctl, "%.*s", (int)strcspn(at + 1, "\n"), at + 1);
     }
@@ -414,7 +414,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                p->after.index, n->term, n->revision);
     (void)put_members(&p->after, NULL, &out);
     buf_put_str(&out, NUMBERS_EVICTED);
-    leased_put_advice(&p->leased, &out);
+    leased_put_advice(&p->leased, false, &out);
     buf_printf(&out, "\nStart raftd on them%s.",
                p->after.members_count < p->look.membership.members_count
                    ? ", then add the others again, with empty data (raftctl invite and join; "

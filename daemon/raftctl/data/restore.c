@@ -25,6 +25,7 @@ struct plan {
     const char *file;
     const struct config *config; /* of the node; NULL: only --data-dir is given */
     struct backup backup;        /* its state becomes the new one */
+    bool are_stopped;            /* --applications-stopped */
     struct numbers numbers;
     struct look_founding new;
 };
@@ -85,6 +86,21 @@ static int fill_beginning(struct plan *p, const struct invocation *inv, struct c
     return 0;
 }
 
+static int check_applications(const struct plan *p, struct ctl_error *e)
+{
+    char key[LEASED_NAME_SIZE];
+
+    if (p->are_stopped || !leased_find_outdated(p->backup.state, key)) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EWOULD_LOSE_QUORUM,
+                    "%s has keys that may name an earlier leader, such as %s. If Patroni, LavinMQ "
+                    "or a service on DRBD runs with old keys, it can discard newer data. Nothing "
+                    "was restored. Follow \"Stopping everything\" in man raftd-recovery, and then "
+                    "repeat the command with --applications-stopped",
+                    p->file, key);
+}
+
 /* ---- The command ---- */
 
 static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *e)
@@ -116,7 +132,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                    "\n" NUMBERS_LONG " For that, empty %s before raftd starts, and restore again.",
                    f->data_dir);
     }
-    leased_put_advice(&leased, &out);
+    leased_put_advice(&leased, p->are_stopped, &out);
     buf_put_str(&out, "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
                       "(raftctl invite and join; add-server if they were set up by hand).");
     return ctl_print_line(&out, e);
@@ -184,6 +200,7 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         return code;
     }
     struct plan p = {.file = backup_file_name(inv->args[0]),
+                     .are_stopped = inv->set[OPT_APPLICATIONS_STOPPED],
                      .new.data_dir = target.data_dir,
                      .config = target.has_config ? &target.config : NULL};
     code = backup_load_file(inv->args[0], &p.backup, e);
@@ -191,6 +208,7 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     code = code ? code : fill_beginning(&p, inv, e);
     code = code || inv->set[OPT_FORCE] ? code
                                        : check_callers(ctl, inv, &target, p.new.self.address, e);
+    code = code ? code : check_applications(&p, e);
     code = code ? code : make_for_raftd(target.data_dir, inv, e);
     code = code ? code : make_store(&p, inv, e);
     code = code ? code : print(ctl, &p, e);

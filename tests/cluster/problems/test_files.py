@@ -1,5 +1,7 @@
 """The files of a running raftd are lost or damaged."""
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 
@@ -69,9 +71,10 @@ def rebuild(node):
     run(cluster, steps[0], f"# on web{helper.id}\n" + steps[1].partition("\n")[2])
 
 
-def restore(cluster, source):
+def restore(cluster, source, is_confirmed=True):
     """Saves the data, and restores it on the first node. Returns that node."""
-    run(cluster, exchanged(SAVE, 1, source.id))
+    save = exchanged(SAVE, 1, source.id)
+    run(cluster, save if is_confirmed else save.replace("raftctl backup", "! raftctl backup"))
     for node in cluster:
         node.hurry()
         node.data.mkdir(exist_ok=True)
@@ -173,6 +176,9 @@ def test_a_leader_that_loses_its_files_hands_over_and_is_rebuilt(brisk):
 @pytest.mark.parametrize("has_leader", [True, False], ids=["leader", "no-leader"])
 def test_all_members_lose_their_files(brisk, has_leader):
     leader = brisk.leader()
+    series = brisk.dir / "series"
+    made = pathlib.Path(leader.ok("backup", series, "--keep", 1)["file"])
+    older = made.rename(series / re.sub(r"-\d{4}", "-2020", made.name, count=1))
     done = write(leader, 20, "a")
     for node in [*brisk.others(leader), leader]:
         shutil.rmtree(node.data)
@@ -182,9 +188,11 @@ def test_all_members_lose_their_files(brisk, has_leader):
             node.kill()
         wait_until(lambda: not leader.status()["leader"], 10, "the leader has lost its majority")
     assert refuses_writes(leader)
-    saved = leader.run("backup", brisk.dir / "first.backup", text=True)
-    assert saved.returncode == 0 and ("no leader has confirmed" in saved.stderr) != has_leader, saved.stderr
-    assert data_of(restore(brisk, leader)) == done
+    saved = leader.run("backup", series, "--keep", 1, text=True)
+    assert saved.returncode == (0 if has_leader else 1), saved.stderr
+    assert ("no leader has confirmed" in saved.stderr) != has_leader, saved.stderr
+    assert older.exists() != has_leader and len({*series.iterdir()} - {older}) == 1
+    assert data_of(restore(brisk, leader, is_confirmed=has_leader)) == done
 
 
 @pytest.mark.problem("files_lost")

@@ -190,13 +190,29 @@ def fence_of_a_lock(node):
     return int(done.stdout)
 
 
+@pytest.mark.parametrize("key, options", [("/service/db/leader", ["--ttl", "1h"]), ("lavinmq/isr", []), ("raftd-drbd/r0", [])])
+def test_restore_refuses_keys_that_name_a_leader(single, key, options):
+    node, backup, target = single[1], single.dir / "backup", single.dir / "restored"
+    lease = node.ok("add-lease", "--ttl", "1h")["lease"]
+    node.ok("put", f"a-lock/{lease.lstrip('0')}", "v", "--lease", lease)
+    node.ok("put", "plain", "v")
+    node.ok("backup", backup)
+    node.ok("restore", backup, "--data-dir", single.dir / "harmless")
+    node.ok("put", key, "web1", *options)
+    node.ok("backup", backup)
+    refused = node.ctl("restore", backup, "--data-dir", target, "--force")
+    assert refused.code == 6 and key in refused.message and not target.exists(), refused
+    assert recovery_page.blocks(re.search(r'"(.*)" in man raftd-recovery.* --applications-stopped$', refused.message)[1])
+    node.ok("restore", backup, "--data-dir", target, "--applications-stopped")
+
+
 @pytest.mark.parametrize("command", ["restore", "recover"])
 def test_the_keys_with_a_lease_that_come_back_are_named(single, command):
     node = single[1]
 
     def run(*options):
         if command == "restore":
-            words = [node.dir / "backup", "--data-dir", node.dir / f"restored{len(options)}"]
+            words = [node.dir / "backup", "--data-dir", node.dir / f"restored{len(options)}", "--applications-stopped"]
         else:
             words = ["--data-dir", node.data, "--members", node.id, "--force"]
         return node.run(*options, command, *words).stdout.decode()
