@@ -21,7 +21,7 @@ int ctl_print_line(struct buf *out, struct ctl_error *e); /* with a newline afte
 int ctl_print_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e);
 int ctl_print_json(json_t *value, struct ctl_error *e); /* as a line; takes over the reference */
 
-/* Call this before a command writes the cluster's data to stdout. If stdout is a file that all users
+/* Call this before a command writes secret data to stdout. If stdout is a file that all users
  * can access, only its owner can do so afterwards. If that change fails, as it does for a file of
  * another user, the command continues after a warning. */
 void ctl_protect_output(const char *command);

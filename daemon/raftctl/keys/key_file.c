@@ -1,5 +1,6 @@
 #include "raftctl/keys/key_file.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -139,13 +140,25 @@ static int refuse_long_line(struct lines *l, uint64_t number, struct ctl_error *
     return key_list_refuse(l->list, number, e);
 }
 
+/* Text has no control characters but blanks, in whatever encoding. UTF-16 also has NUL bytes. */
+static bool is_binary(const struct buf *in)
+{
+    for (size_t i = 0; i < in->size; i++) {
+        if (in->data[i] && iscntrl(in->data[i]) && !isspace(in->data[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int refuse_encoding(const struct lines *l, uint64_t number, const char *error,
                            struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_EINVALID, "line %" PRIu64 ": %s. Nothing was imported%s", number, error,
-                   l->list->count ? ""
-                                  : ". import cannot read a compressed file or a snapshot of etcd, "
-                                    "and a backup needs raftctl restore");
+                   l->list->count || !is_binary(l->reader.in)
+                       ? ""
+                       : ". import cannot read a compressed file or a snapshot of etcd, "
+                         "and a backup needs raftctl restore");
     e->line = number;
     return e->code;
 }
@@ -274,13 +287,15 @@ static int read_last_lines(struct lines *l, struct buf *in, struct ctl_error *e)
 }
 
 /* Takes what is left at the end of the input. */
-static int read_rest(struct lines *l, struct buf *in, bool is_file, struct ctl_error *e)
+static int read_rest(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     const char *text = buf_str(in);
 
-    if (l->reader.number == 0 && is_file && in->size == 0 && !l->list->force) {
+    if (l->reader.number == 0 && strspn(text, " \t\r\n") == in->size && !l->list->force) {
         return ctl_fail(e, -RD_EINVALID,
-                        "%s is empty: check that the command that wrote it has succeeded", l->name);
+                        "%s is empty: check that the command that wrote it has succeeded. If it "
+                        "may be empty, give --force",
+                        l->name);
     }
     if (l->reader.number || !key_json_is(text, in->size)) {
         return read_last_lines(l, in, e);
@@ -300,7 +315,7 @@ int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struc
     int code = path ? open_as_input(path) : 0;
 
     code = code ? fail_reading(l.name, code, e) : read_steps(&l, &in, e);
-    code = code ? code : read_rest(&l, &in, path != NULL, e);
+    code = code ? code : read_rest(&l, &in, e);
     buf_done(&l.key);
     buf_done(&l.value);
     buf_done(&l.lease);

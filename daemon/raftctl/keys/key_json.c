@@ -22,7 +22,7 @@ struct reader {
     json_t *cut;   /* the last list, if it has more keys than it shows; owned */
     uint64_t cut_line;
     uint64_t doubt_line; /* of the first key outside a list that may be etcd's; 0: none */
-    bool has_guess;      /* only the order of its fields says that such a key is raftd's */
+    uint64_t guess_line; /* the same, if the order of its fields is that of raftd */
     bool has_plain;      /* a key outside a list cannot be etcd's */
 };
 
@@ -135,7 +135,7 @@ static int take_single(struct reader *r, json_t *kv)
     if (!read_as_etcd(r, kv)) {
         r->has_plain = true;
     } else if (has_order_of_raftd(kv)) {
-        r->has_guess = true;
+        r->guess_line = r->guess_line ? r->guess_line : r->line;
     } else {
         r->doubt_line = r->doubt_line ? r->doubt_line : r->line;
         if (!field(kv, "value")) {
@@ -338,9 +338,10 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
     if (code == 0 && r.doubt_line && !r.has_plain) {
         code = refuse_single(&r);
     }
-    if (code == 0 && r.has_guess && !r.has_plain) {
-        ctl_warn("import", "all keys and values could be base64, but are taken as text. If they "
-                           "are from etcdctl, keep its header, as in jq '.kvs |= map(...)'");
+    if (code == 0 && r.guess_line && !r.has_plain && !out->force) {
+        code = refuse(&r, r.guess_line, "all keys and values could be base64",
+                      "If they are from etcdctl, keep its header, as in jq '.kvs |= map(...)'. If "
+                      "they are text, give --force");
     }
     json_decref(r.cut);
     buf_done(&r.key);

@@ -60,6 +60,7 @@ int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
                               : "the prefix is empty; for a user of all keys, leave it out");
     }
     warn_of_prefix(&user);
+    ctl_protect_output("new-user");
     if (getentropy(random, sizeof random)) {
         return ctl_fail(e, -errno, "the system gives no random numbers: %s", err_text(-errno));
     }

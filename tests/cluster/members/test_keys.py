@@ -1,5 +1,6 @@
 """Commands about many keys: export, import, del --prefix."""
 import concurrent.futures
+import gzip
 import json
 import os
 import select
@@ -105,8 +106,20 @@ def test_a_mistake_prevents_the_whole_import(single):
                        (b"a\t1\rb\t2\r", "line 1: found a carriage return"),
                        (b"a\t1\r" * 2000000, "line 1: found a carriage return")]:
         answer = node.ctl("import", "--force", stdin=data)
-        assert answer.code == 1 and what in answer.message, answer
+        assert answer.code == 1 and what in answer.message and "compressed" not in answer.message, answer
+    assert "compressed file" in node.ctl("import", stdin=gzip.compress(b"a\t1\n")).message
     assert node.ok("list")["kvs"] == []
+
+
+@pytest.mark.parametrize("text, what, count", [
+    (b"", "standard input is empty", 0), (b"\n", "standard input is empty", 0),
+    (b'{"key":"YXBwL2E=","value":"MjA=","create_revision":2,"mod_revision":2,"version":1}', "could be base64", 1)])
+def test_import_of_doubtful_input_needs_force(single, text, what, count):
+    node = single[1]
+    refused = node.ctl("import", stdin=text)
+    assert refused.code == 1 and what in refused.message and "--force" in refused.message, refused
+    assert node.ok("list")["kvs"] == []
+    assert node.ok("import", "--force", stdin=text)["imported"] == count
 
 
 def test_import_of_our_own_json(single):
@@ -123,11 +136,8 @@ def test_import_of_our_own_json(single):
         assert "skipped 1 key with a lease or of a lock: a/leased." in done.stderr
         assert {key: value_of(node, f"a/{key}") for key in values} == values and len(node.ok("list")["kvs"]) == 3
     assert node.ok("import", "-", stdin=file.read_bytes())["imported"] == 3
-    reordered = b'{"key":"YXBwL2E=","value":"MjA=","create_revision":2,"mod_revision":2,"version":1}'
-    assert "could be base64" in node.run("import", stdin=reordered, text=True).stderr
     assert "cannot read /nonexistent: No such file" in node.ctl("import", "/nonexistent").message
     assert "/dev/null is empty" in node.ctl("import", "/dev/null").message
-    assert node.ok("import", stdin=b"")["imported"] == 0  # a script may have no lines to give
     assert "--keys-only" in node.ctl("import", stdin=node.run("--json", "list", "--keys-only").stdout).message
 
 
@@ -369,3 +379,12 @@ def test_this_raftctl_with_the_previous_raftd(make_cluster, old):
         lease = client.ok("/v1/locks/db?ttl=1h")["lease"]
     assert b"skipped 1 key" in node.run("del", "--prefix", "db/", program=RAFTCTL).stderr
     assert b"raftd is older than raftctl" in node.run("remove-lease", lease, program=RAFTCTL).stderr
+
+
+@pytest.mark.parametrize("before, after", [(0o644, 0o600), (0o640, 0o640)])
+def test_new_user_writes_to_no_public_file(tmp_path, before, after):
+    users = tmp_path / "users"
+    with users.open("a") as file:
+        users.chmod(before)
+        subprocess.run([RAFTCTL, "new-user", "ann"], stdout=file, check=True)
+    assert users.stat().st_mode & 0o777 == after and users.read_text().startswith("ann")

@@ -44,7 +44,7 @@ static const struct row accepted[] = {
     {"{'revision':3,'kvs':[" OURS("a") "],'more':true,'next':'b'}\n"
                                        "{'revision':3,'kvs':[" OURS("b") "],'more':false}",
      "a=MQ== b=MQ== "},
-    {OURS("name") "\n" OURS("port") "\n", "name=MQ== port=MQ== "},
+    {OURS("name") "\n" OURS("a") "\n", "name=MQ== a=MQ== "},
     {"{'key':'name','mod_revision':2,'value':''}{'key':'a','mod_revision':2,'value':''}",
      "name= a= "},
 };
@@ -71,6 +71,7 @@ static const struct row refused[] = {
     {ETCD ",'kvs':[{'key':'AHJhZnRkL3g=','value':'MQ=='}]}", "key '\\x00raftd/x': keys that begin"},
     {ETCD ",'kvs':[" A "]}\n" ETCD ",'kvs':[" A,
      "line 2: the JSON that begins here ends too early"},
+    {OURS("name") "\n" OURS("port") "\n", "line 1: all keys and values could be base64"},
     {ETCD "}\n{\n'a':1,,", "line 3: invalid JSON"},
     {ETCD "}\nError: context deadline exceeded", "line 2: invalid JSON"},
 };
