@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "client/output.h"
 #include "raftctl/top/runs.h"
 #include "supervisor/once.h"
 
@@ -11,7 +10,12 @@
 static const char *mistake_of(const struct invocation *inv)
 {
     const bool has_command = inv->rest[0] != NULL;
+    const char *every = inv->text[OPT_EVERY];
 
+    if (every && strcmp(every + strspn(every, "0123456789. "), "M") == 0) {
+        return "the unit M of --every could mean minutes, or months as for systemd: write m or "
+               "month";
+    }
     if (inv->set[OPT_FORGET] && (has_command || !inv->args_count)) {
         return "--forget takes a NAME and no command";
     }
@@ -28,16 +32,12 @@ static const char *mistake_of(const struct invocation *inv)
 
 int once_run_or_show(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    const char *mistake = mistake_of(inv), *every = inv->text[OPT_EVERY];
+    const char *mistake = mistake_of(inv);
 
     if (mistake) {
         (void)ctl_fail(e, -RD_EUSAGE, "%s", mistake);
         e->status = inv->command->usage_status;
         return e->code;
-    }
-    if (every && strcmp(every + strspn(every, "0123456789. "), "M") == 0) {
-        ctl_warn("once", "--every %s is minutes, but for systemd M is a month: write m or month",
-                 every);
     }
     return inv->rest[0] ? once_run(ctl, inv, e) : runs_show(ctl, inv, e);
 }
