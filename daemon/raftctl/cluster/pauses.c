@@ -194,20 +194,24 @@ static int await_first(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-/* `before`: the last answer during the pause. */
-static void warn_of_move(const struct wait *w, const json_t *before)
+/* Fails if the holder of the pause has lost the lock to another host. If the member of the pause had
+ * no holder, the move is what resume is for. `before` is the last answer during the pause. */
+static int check_move(const struct wait *w, const json_t *before, struct ctl_error *e)
 {
     const json_t *pause = json_object_get(before, "paused"), *last = json_object_get(pause, "last");
     const json_t *first = last ? last : pause;
-    struct buf name = BUF_INIT;
+    struct buf name = BUF_INIT, next = BUF_INIT;
+    int code = 0;
 
     const bool has_moved = fence_of(w->lock) && holder_put_member(first, &name) &&
                            answer_number(first, "member", 0) != answer_number(w->lock, "member", 0);
     if (has_moved && fence_of(before)) {
-        ctl_warn("resume",
-                 "the service has failed on %s, so another host has taken the lock. The log of "
-                 "raftctl lock on %s says why",
-                 buf_str(&name), buf_str(&name));
+        code = ctl_fail(e, -RD_ECONFLICT,
+                        "the pause has ended, but the service has failed on %s, so it now runs on "
+                        "%s. The log of raftctl lock on %s says why",
+                        buf_str(&name),
+                        holder_put_member(w->lock, &next) ? buf_str(&next) : "another host",
+                        buf_str(&name));
     } else if (has_moved) {
         ctl_warn("resume",
                  "no contestant could take the lock on %s, so another host has taken the lock. "
@@ -215,6 +219,8 @@ static void warn_of_move(const struct wait *w, const json_t *before)
                  buf_str(&name));
     }
     buf_done(&name);
+    buf_done(&next);
+    return code;
 }
 
 static int resume(struct wait *w, struct ctl_error *e)
@@ -227,11 +233,12 @@ static int resume(struct wait *w, struct ctl_error *e)
         return await_settled(w, e);
     }
     json_t *before = json_incref(w->lock);
+    struct ctl_error ignored; /* an error of the wait takes precedence */
     const int code = change_and_await(w, false, e);
+    const int moved = check_move(w, before, code ? &ignored : e);
 
-    warn_of_move(w, before);
     json_decref(before);
-    return code;
+    return code ? code : moved;
 }
 
 int pauses_change_lock(struct ctl *ctl, const struct invocation *inv, struct buf *answer,

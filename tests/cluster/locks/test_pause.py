@@ -175,7 +175,8 @@ def test_resume_says_that_the_service_has_failed_first(pair, start, tmp_path):
     a.ok("pause", "m")
     works.unlink()
     resumed = b.run("resume", "m", text=True)
-    assert resumed.stdout.startswith("m runs on n2") and "has failed on n1" in resumed.stderr
+    assert resumed.returncode == 1 and "has failed on n1, so it now runs on n2" in resumed.stderr
+    assert not any(pause_of(b))
 
 
 def test_refusals(single, start):
