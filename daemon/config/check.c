@@ -1,9 +1,12 @@
 /* check.c - checks that concern several options, and defaults that depend on others. */
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "config/load.h"
@@ -246,6 +249,34 @@ static bool may_have_data(const struct config *c)
 
     (void)snprintf(path, sizeof path, "%s/log", c->data_dir);
     return access(path, F_OK) == 0;
+}
+
+/* Looks at the parent directory if raftd has yet to create the data directory. */
+static bool is_in_memory(const struct config *c)
+{
+    char path[sizeof c->data_dir];
+    struct statfs fs;
+
+    memcpy(path, c->data_dir, sizeof path);
+    if (statfs(path, &fs) != 0 && (errno != ENOENT || statfs(dirname(path), &fs) != 0)) {
+        return false;
+    }
+    return (uint32_t)fs.f_type == TMPFS_MAGIC || (uint32_t)fs.f_type == RAMFS_MAGIC;
+}
+
+/* Clusters for tests use such directories, and /tmp is one on many systems. */
+static void check_data_dir(struct load *l)
+{
+    struct buf why = BUF_INIT;
+
+    if (l->warnings && !is_refused(l, "node", "data_dir") && is_in_memory(&l->config)) {
+        buf_printf(&why,
+                   "%s is on tmpfs or ramfs, so a reboot loses all data of this node; unless this "
+                   "is a test, choose a directory on a local disk",
+                   l->config.data_dir);
+        load_warning(l, option_find("node", "data_dir"), place_of(l, "node", "data_dir"), &why);
+    }
+    buf_done(&why);
 }
 
 static void check_own_member(struct load *l, uint32_t position)
@@ -540,6 +571,7 @@ void load_check(struct load *l)
     fill_name(l);
     fill_show_locks(l);
     fill_advertise(l);
+    check_data_dir(l);
     check_timing(l);
     check_members(l);
     check_tls(l);

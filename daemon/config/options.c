@@ -207,8 +207,8 @@ const struct option option_table[OPTIONS] = {
      "Control group of a local application, such as system.slice/lavinmq.service. When no "
      "process is left in the group, raftd revokes the leases that the application has created or "
      "renewed, without waiting for their TTL. Only for an application whose work ends with its "
-     "processes, and whose leases no later process uses. Not for Patroni: PostgreSQL keeps "
-     "running when Patroni has ended, so there would be two primaries. One line for each, at "
+     "processes, and whose leases no later process uses. A path that contains patroni is "
+     "refused, because PostgreSQL keeps running when Patroni has ended. One line for each, at "
      "most 8.",
      0, 0, FIELD(api_lease_cgroups), OPTION_CGROUP,
      OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_RELOADABLE},

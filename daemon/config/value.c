@@ -192,6 +192,13 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
             "ControlGroup %s` prints, such as /system.slice/%.100s",
             value, shell_operand(value).text, value);
     }
+    if (strcasestr(value, "patroni")) {
+        return buf_fail(why, -RD_EINVALID,
+                        "\"%.300s\" is a group of Patroni. PostgreSQL keeps running when Patroni "
+                        "has ended, so an early end of its lease could give two primaries; remove "
+                        "this group",
+                        value);
+    }
     buf_printf(&whole, "/%s", path + (path[0] == '/'));
     buf_put_str(&whole, whole.data[whole.size - 1] == '/' ? "" : "/");
     const char *p = buf_str(&whole);

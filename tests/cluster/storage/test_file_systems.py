@@ -2,7 +2,7 @@
 import subprocess
 
 import pytest
-from harness import EXIT_DISK_FULL
+from harness import EXIT_DISK_FULL, RAFTD
 from small_disk import disk_state, put_data_on
 
 VALUE = "v" * 100_000
@@ -69,3 +69,12 @@ def test_a_full_disk_is_not_reported_as_damaged(small_disks, make_cluster, tmp_p
 def test_a_file_system_without_a_size(small_disks, make_cluster):
     node = node_with_a_key(small_disks(1)[0], make_cluster)
     assert disk_state(node) == "ok" and node.status()["disk"]["free_bytes"] is None
+
+
+@pytest.mark.parametrize("small_disks", ["tmpfs", "ramfs"], indirect=True)
+def test_a_data_directory_in_memory_is_reported(small_disks, make_cluster):
+    node = put_data_on(make_cluster(1)[1], small_disks(1)[0])
+    node.write_conf()
+    done = subprocess.run([RAFTD, "-c", node.conf, "--check-config"], capture_output=True, text=True, check=True)
+    assert "a reboot loses all data" in done.stderr
+    assert "a reboot loses all data" in node.start().log_text()
