@@ -287,6 +287,7 @@ def test_a_command_that_raftctl_refuses_fails_the_run(plan, tmp_path):
         done = play(tmp_path, [task_of("services.yml", "Check the command lines of the applications")],
                     {"raftd_plan": own})
         assert (done.returncode != 0, "the application a is refused" in done.stdout) == (is_refused,) * 2, done.stdout
+        assert ("set 'unsupervised: true' in the inventory" in done.stdout) == is_refused
 
 
 @pytest.mark.heavy

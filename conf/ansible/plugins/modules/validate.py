@@ -32,6 +32,9 @@ UNPACK = {"deb": 'dpkg-deb -x "$1" .', "archive": 'tar -xzf "$1"',
           "rpm": 'rpm2archive - <"$1" | tar -xz || rpm2cpio "$1" | cpio -id'}
 CHECK = {"name": {"required": True}, "command": {"required": True}, "file": {"no_log": True},
          "is_exec": {"type": "bool", "default": False}, "is_privileged": {"type": "bool", "default": True}}
+OVERRIDES = {"RAFTCTL_UNSUPERVISED=yes": "unsupervised: true", "RAFTCTL_BARRIER=none": "barrier: none"}
+BEFORE_UPGRADE = (" Apply the corrected inventory with --tags raftd_services, and then run the role again. Until the "
+                  "upgrade, use only settings that the installed release knows, such as open in place of allow.")
 CLONE_NEWNS = 0x20000
 
 
@@ -82,6 +85,14 @@ def refusals_of_checks(module: Any, checks: List[Json]) -> Iterator[str]:
             yield f"{check['name']} is refused: {'; '.join(line for line in lines if 'warning: ' not in line)}"
 
 
+def explain(refusals: List[str]) -> str:
+    """Joins the programs' messages, and names each override as the inventory does."""
+    text = ". Also, ".join(refusals)
+    for variable, key in OVERRIDES.items():
+        text = text.replace(variable, f"'{key}' in the inventory")
+    return f"{text}."
+
+
 def validate_package(module: Any) -> None:
     with tempfile.TemporaryDirectory(dir=os.path.dirname(module.params["package"])) as directory:
         try:
@@ -92,12 +103,8 @@ def validate_package(module: Any) -> None:
             return
         planned, present = [*refusals_of_checks(module, module.params["checks"])], refusals_of_units(module)
     if planned or present:
-        advice = ["Correct the inventory"] if planned else []
-        advice += ["Apply the corrected inventory with --tags raftd_services first, and then run the role again. "
-                   "Until the upgrade, use only settings that the installed release knows, as the changelog's upgrade "
-                   "steps do"] if present else []
-        module.fail_json(msg=f"The package was not installed, because {'. Also, '.join(planned or present)}. "
-                             f"{'. '.join(advice)}.")
+        module.fail_json(msg=f"The package was not installed, because {explain(planned or present)}"
+                             f"{BEFORE_UPGRADE if present else ''}")
 
 
 def main() -> None:
@@ -109,7 +116,7 @@ def main() -> None:
     else:
         refusals = [*refusals_of_checks(module, module.params["checks"])]
         if refusals:
-            module.fail_json(msg=f"Correct the inventory, because {'. Also, '.join(refusals)}.")
+            module.fail_json(msg=f"Correct the inventory, because {explain(refusals)}")
     module.exit_json(changed=False)
 
 
