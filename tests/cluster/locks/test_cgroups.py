@@ -12,7 +12,7 @@ import pytest
 from admin_socket import AdminSocket
 from certs import Certs
 from gateway import Client
-from harness import CALM, RAFTD, SLOWDOWN, UnixHTTPConnection, free_ports, wait_until
+from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, UnixHTTPConnection, free_ports, wait_until
 
 HOUR_S = 3600
 MOVED = "has left its control group"
@@ -254,3 +254,11 @@ def test_raftd_says_why_a_group_has_no_effect(make_cluster, new_group):
     for path, reason in reasons.items():
         assert f"/{path}, leases 0; no effect: {reason}" in shown
         assert f"warning: api.lease_cgroup: /{path} has no effect: {reason}" in checked
+
+
+@pytest.mark.parametrize("group", ["system.slice/patroni.service", "system.slice/system-patroni.slice/patroni@17.service"])
+def test_lease_cgroup_is_refused_for_patroni(make_cluster, group):
+    node = make_cluster(1, api=True, options={"api.lease_cgroup": group})[1]
+    node.write_conf()
+    done = subprocess.run([RAFTD, "-c", node.conf, "--check-config"], capture_output=True, text=True, check=False)
+    assert done.returncode == EXIT_CONFIG and "two primaries" in done.stderr, done.stderr

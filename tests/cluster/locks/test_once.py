@@ -68,11 +68,27 @@ def test_a_monthly_job(single, tmp_path):
     waiter = on(4, 1, "monthly", "--retry")
     (tmp_path / "end").touch()
     assert (runner.result(), waiter.result()) == ((3, ""), (0, "ran\n"))
-    status, output = on(4, 2, "1M").result()
-    assert status == 0 and "for systemd M is a month" in output and output.endswith("ran\n")
-    assert output.count("another --every than 1M") == 1
-    assert on(4, 3, "1m").result() == (0, "ran\n")
-    assert "another --every than month" in on(4, 4).result()[1]
+
+
+def test_a_capital_m_is_no_period(single):
+    status, output = Timer(single[1], calendar.timegm((2027, 3, 1, 0, 0, 0)), "job", "--every", "1M", "--", "true").result()
+    assert status == 125 and "write m or month" in output
+
+
+def test_months_and_fixed_periods_do_not_mix(single):
+    def on(month, day, every):
+        return Timer(single[1], calendar.timegm((2027, month, day, 0, 0, 0)), "the job", "--every", every,
+                     "--", "echo", "ran").result()
+
+    def is_refused(status, output):
+        return status == 125 and "raftctl once --forget 'the job'" in output and not output.endswith("ran\n")
+
+    assert on(3, 1, "month") == (0, "ran\n")
+    assert is_refused(*on(3, 31, "30d"))
+    assert on(4, 15, "30d") == (0, "ran\n"), "the monthly host has missed its turn"
+    assert is_refused(*on(5, 1, "month"))
+    single[1].ok("once", "the job", "--forget")
+    assert on(5, 1, "month") == (0, "ran\n")
 
 
 def test_a_long_run_delays_the_next_period(single, tmp_path):

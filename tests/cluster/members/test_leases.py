@@ -136,7 +136,7 @@ def test_leases_survive_a_crash_and_a_restore(single):
     node.ok("backup", node.dir / "backup")
     node.stop()
     node.data.rename(node.dir / "before")
-    node.ok("restore", node.dir / "backup", "--data-dir", node.data)
+    node.ok("restore", node.dir / "backup", "--data-dir", node.data, "--applications-stopped")
     assert node.ok("check", "--data-dir", node.data)["format"] == 2
     node.start()
     assert node.ok("remove-lease", lease)["deleted"] == 1
