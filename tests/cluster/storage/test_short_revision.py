@@ -28,7 +28,7 @@ def words_of(node, command):
     if command == "recover":
         return ["recover", "--data-dir", node.data, "--members", node.id, "--force"]
     shutil.rmtree(node.data, ignore_errors=True)
-    return ["restore", node.dir / "backup", "--data-dir", node.data]
+    return ["restore", node.dir / "backup", "--data-dir", node.data, "--applications-stopped"]
 
 
 def resume(node, command, *options):
