@@ -17,7 +17,8 @@ def dial(node):
 
 def request(path, body, headers="", version="1.1"):
     text = json.dumps(body)
-    return f"POST /v3/{path} HTTP/{version}\r\nHost: localhost\r\n{headers}Content-Length: {len(text)}\r\n\r\n{text}".encode()
+    return (f"POST /v3/{path} HTTP/{version}\r\nHost: localhost\r\n{headers}"
+            f"Content-Length: {len(text)}\r\n\r\n{text}").encode()
 
 
 def exchange(node, data):

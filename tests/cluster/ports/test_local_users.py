@@ -40,7 +40,8 @@ def may_put(uid, node):
 def check_config(node, *options):
     node.write_conf()
     words = [word for option in options for word in ("-o", option)]
-    return subprocess.run([RAFTD, "-c", node.conf, "--check-config", *words], capture_output=True, text=True, check=False)
+    return subprocess.run([RAFTD, "-c", node.conf, "--check-config", *words], capture_output=True, text=True,
+                          check=False)
 
 
 @pytest.fixture(name="idle")
@@ -145,7 +146,8 @@ def test_accounts_and_groups_change_while_raftd_runs(idle, tmp_path):
     group.write_text("operators:x:50:ann\n")
     idle.options.update({"api.allow": "app", "admin.group": "operators"})
     idle.wrapper = ["unshare", "--mount", "sh", "-c",
-                    'mount --bind "$0" /etc/passwd && mount --bind "$1" /etc/group && shift && exec "$@"', passwd, group]
+                    'mount --bind "$0" /etc/passwd && mount --bind "$1" /etc/group && shift && exec "$@"',
+                    passwd, group]
     idle.start(wait=False).wrapped = False
     idle.wait_ready()
     idle.cluster.settled()
@@ -211,8 +213,8 @@ def test_the_names_in_etc_hosts_are_accepted(make_cluster, tmp_path):
     node.wrapper = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', tmp_path / "hosts"]
     node.start(wait=False).wrapped = False
     node.wait_ready()
-    assert [status_with(host, node.http, "/v1/status") for host in ("web1.example.org:7480", "web1", "web2.example.org")] \
-        == [200, 200, 421]
+    hosts = ("web1.example.org:7480", "web1", "web2.example.org")
+    assert [status_with(host, node.http, "/v1/status") for host in hosts] == [200, 200, 421]
 
 
 def test_each_host_name_is_accepted_by_a_port_that_is_open_or_has_users(own_network, make_cluster, users):
