@@ -190,7 +190,8 @@ def fence_of_a_lock(node):
     return int(done.stdout)
 
 
-@pytest.mark.parametrize("key, options", [("/service/db/leader", ["--ttl", "1h"]), ("lavinmq/isr", []), ("raftd-drbd/r0", [])])
+@pytest.mark.parametrize("key, options",
+                         [("/service/db/leader", ["--ttl", "1h"]), ("lavinmq/isr", []), ("raftd-drbd/r0", [])])
 def test_restore_refuses_keys_that_name_a_leader(single, key, options):
     node, backup, target = single[1], single.dir / "backup", single.dir / "restored"
     lease = node.ok("add-lease", "--ttl", "1h")["lease"]
@@ -202,7 +203,8 @@ def test_restore_refuses_keys_that_name_a_leader(single, key, options):
     node.ok("backup", backup)
     refused = node.ctl("restore", backup, "--data-dir", target, "--force")
     assert refused.code == 6 and key in refused.message and not target.exists(), refused
-    assert recovery_page.blocks(re.search(r'"(.*)" in man raftd-recovery.* --applications-stopped$', refused.message)[1])
+    section = re.search(r'"(.*)" in man raftd-recovery.* --applications-stopped$', refused.message)[1]
+    assert recovery_page.blocks(section)
     node.ok("restore", backup, "--data-dir", target, "--applications-stopped")
 
 
