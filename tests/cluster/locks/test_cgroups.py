@@ -256,7 +256,8 @@ def test_raftd_says_why_a_group_has_no_effect(make_cluster, new_group):
         assert f"warning: api.lease_cgroup: /{path} has no effect: {reason}" in checked
 
 
-@pytest.mark.parametrize("group", ["system.slice/patroni.service", "system.slice/system-patroni.slice/patroni@17.service"])
+@pytest.mark.parametrize("group", ["system.slice/patroni.service",
+                                   "system.slice/system-patroni.slice/patroni@17.service"])
 def test_lease_cgroup_is_refused_for_patroni(make_cluster, group):
     node = make_cluster(1, api=True, options={"api.lease_cgroup": group})[1]
     node.write_conf()

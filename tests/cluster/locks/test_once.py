@@ -71,7 +71,8 @@ def test_a_monthly_job(single, tmp_path):
 
 
 def test_a_capital_m_is_no_period(single):
-    status, output = Timer(single[1], calendar.timegm((2027, 3, 1, 0, 0, 0)), "job", "--every", "1M", "--", "true").result()
+    at = calendar.timegm((2027, 3, 1, 0, 0, 0))
+    status, output = Timer(single[1], at, "job", "--every", "1M", "--", "true").result()
     assert status == 125 and "write m or month" in output
 
 
