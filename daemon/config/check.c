@@ -264,12 +264,13 @@ static bool is_in_memory(const struct config *c)
     return (uint32_t)fs.f_type == TMPFS_MAGIC || (uint32_t)fs.f_type == RAMFS_MAGIC;
 }
 
-/* Clusters for tests use such directories, and /tmp is one on many systems. */
+/* Clusters for tests use such directories. Nobody expects /tmp to last, and it is often tmpfs. */
 static void check_data_dir(struct load *l)
 {
     struct buf why = BUF_INIT;
 
-    if (l->warnings && !is_refused(l, "node", "data_dir") && is_in_memory(&l->config)) {
+    if (l->warnings && !is_refused(l, "node", "data_dir") &&
+        strncmp(l->config.data_dir, "/tmp/", strlen("/tmp/")) != 0 && is_in_memory(&l->config)) {
         buf_printf(&why,
                    "%s is on tmpfs or ramfs, so a reboot loses all data of this node; unless this "
                    "is a test, choose a directory on a local disk",
