@@ -167,7 +167,8 @@ def lease_cgroup(hosts: Hosts) -> str:
     """A client of etcd's API wins the election `app`, with the same lease id each time. Then its unit is killed."""
     host = hosts[2]
     before = host.conf().read_text()
-    host.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379\nallow = nobody\nlease_cgroup = system.slice/client.service"))
+    host.edit(("#listen = 127.0.0.1:2379",
+               "listen = 127.0.0.1:2379\nallow = nobody\nlease_cgroup = system.slice/client.service"))
     host.run("systemctl", "restart", "raftd")
     host.ctl("wait", "--for", "has-leader")
     (host.root / "usr/local/bin/client").write_text(ETCD_CLIENT)

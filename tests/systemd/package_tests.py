@@ -149,7 +149,8 @@ def without_tls(hosts: Hosts) -> str:
     install_anew(hosts[:4])
     for host in hosts[:4]:
         host.edit((f"\nid = {host.id()}\n", f"\nid = {host.number}\n"),
-                  ("#listen = 0.0.0.0:7400", f"listen = {host.address}:7400\nopen = yes"), ("#name = prod", "name = prod"),
+                  ("#listen = 0.0.0.0:7400", f"listen = {host.address}:7400\nopen = yes"),
+                  ("#name = prod", "name = prod"),
                   ("#member = 1@10.0.0.1:7400\n", lines if host.number <= 3 else ""))
         host.run("systemctl", "start", "raftd")
     hosts[0].ctl("wait", "--for", "has-leader")
