@@ -71,7 +71,6 @@ def test_a_file_system_without_a_size(small_disks, make_cluster):
     assert disk_state(node) == "ok" and node.status()["disk"]["free_bytes"] is None
 
 
-@pytest.mark.parametrize("small_disks", ["tmpfs", "ramfs"], indirect=True)
 def test_a_data_directory_in_memory_is_reported(make_cluster):
     node = make_cluster(1)[1]
     node.data = "/dev/shm/raftd-data-that-is-never-made"
