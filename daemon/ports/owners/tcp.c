@@ -19,8 +19,17 @@ struct answer {
     uint8_t attributes[1024];
 };
 
+static int netlink = -1;
+
+void tcp_prepare(void)
+{
+    if (netlink < 0) {
+        netlink = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    }
+}
+
 /* The kernel answers within send(). 0, or -errno. */
-static int exchange(int netlink, const struct tcp_end *end, struct answer *out)
+static int exchange(const struct tcp_end *end, struct answer *out)
 {
     const struct {
         struct nlmsghdr head;
@@ -51,14 +60,9 @@ static int exchange(int netlink, const struct tcp_end *end, struct answer *out)
 /* If there is no such connection, the kernel answers with a listener on its port. */
 static int ask(const struct tcp_end *end, struct answer *out)
 {
-    int netlink = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-
     memset(out, 0, sizeof *out);
-    if (netlink < 0) {
-        return -EIO;
-    }
-    int code = exchange(netlink, end, out);
-    (void)close(netlink);
+    tcp_prepare();
+    int code = exchange(end, out);
     bool is_same = out->socket.id.idiag_sport == end->id.idiag_sport &&
                    out->socket.id.idiag_dport == end->id.idiag_dport;
     return code || is_same ? code : -ENOENT;

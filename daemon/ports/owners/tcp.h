@@ -1,5 +1,5 @@
 /* tcp.h - asks the kernel about the client's end of a local TCP connection (sock_diag(7)). That
- * needs no privileges. Threads: any. */
+ * needs no privileges. Threads: one. */
 #ifndef RAFTD_PORTS_OWNERS_TCP_H
 #define RAFTD_PORTS_OWNERS_TCP_H
 
@@ -12,6 +12,9 @@ struct tcp_end {
     uint8_t family;
     struct inet_diag_sockid id;
 };
+
+/* Opens the socket for these queries now, so that they also work when no descriptor is left. */
+void tcp_prepare(void);
 
 /* Returns the id of the control group in which the other end of `fd` was made. 0: it is unknown, or
  * the client is on another host or in another network namespace. */

@@ -187,7 +187,7 @@ def rest_on_the_last_host(site):
 
 
 @pytest.mark.parametrize("words, code", [("step-down --lock m", 1), ("transfer n2 --lock m", 1), ("drain", 1),
-                                         ("maintain", 125), ("remove-server n3", 0), ("resume m", 1)])
+                                         ("maintain", 125), ("remove-server n3 --stop-services", 0), ("resume m", 1)])
 def test_no_command_waits_for_a_last_resort(members, words, code):
     rest_on_the_last_host(members)
     if words == "resume m":
