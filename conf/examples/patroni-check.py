@@ -83,7 +83,7 @@ def main() -> str | None:
     if sys.argv[1:] not in (["before"], ["after"]):
         return __doc__
     try:
-        with open(CONFIG, encoding="utf-8") as file:
+        with open(CONFIG, encoding="utf-8-sig") as file:
             config = yaml.safe_load(file)
         api, name = Api(config), str(config["name"])
     except (OSError, KeyError, TypeError, yaml.YAMLError) as error:

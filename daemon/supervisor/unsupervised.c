@@ -159,7 +159,10 @@ static bool scan_client(struct scan *s, struct words c, const struct client *cli
     if (is_restart(s, verb, client->has_verb_last ? word[0] : last)) {
         return true;
     }
-    if (enables || is_in(client->starts, verb)) {
+    /* A restart also starts a service that was stopped, and nothing stops it after a move. */
+    const bool restarts = s->is_service && *client->starts && is_in("restart", verb);
+
+    if (enables || restarts || is_in(client->starts, verb)) {
         refuse(s, name_of(*c.argv), enables ? "enable --now" : verb, OUTSIDE, client->remedy);
     } else if (runs && c.is_main && s->is_service) {
         refuse(s, name_of(*c.argv), verb, OUTSIDE, RUN_IT_THERE);

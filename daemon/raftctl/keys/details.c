@@ -47,7 +47,8 @@ const char remove_lease_details[] =
 const char export_details[] =
     "One line for each key: the key, a tab, the value. \\n, \\t, \\\\ and \\xHH stand for "
     "bytes, and \"\" for an empty value, so any value can be imported again. The last line is a "
-    "comment, by which import knows that the export is complete. Keys with a lease, such as those "
+    "comment, by which import knows that the export is complete; --json has no such line. Keys "
+    "with a lease, such as those "
     "of locks, are left out, and a note says how many. Use backup for a copy with leases.\n\n"
     "All keys are of one revision. If the node's history loses that revision before a large "
     "export is read, the command fails and prints no key. If standard output is a file that all "

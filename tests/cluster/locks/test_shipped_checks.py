@@ -15,6 +15,7 @@ PATRONI = {"yaml": 'name: a\nscope: "15-main"  # of Debian\nnamespace: /postgres
 def _host(node, tmp_path):
     """Returns a function that runs the installed `maintain`, and returns its exit status and its output."""
     raftctl = install_shipped_checks(tmp_path / "usr")
+    (tmp_path / "patroni.yml").touch()
     variables = {**environment(node), "LAVINMQ_CONFIGURATION_DIRECTORY": str(tmp_path),
                  "PATRONICTL_CONFIG_FILE": str(tmp_path / "patroni.yml")}
 
@@ -67,6 +68,14 @@ def test_the_check_of_patroni_applies_also_while_patroni_is_stopped(node, host, 
     assert "maintain.d/patroni fails" in objection(host)
 
 
+def test_a_mistake_in_the_file_of_patroni_does_not_disable_the_check(node, host, tmp_path):
+    node.ok("put", "/service/pg/config", "{}")
+    (tmp_path / "patroni.yml").write_text("scope: pg\n", encoding="utf-8-sig")
+    assert "maintain.d/patroni fails" in objection(host)
+    (tmp_path / "patroni.yml").unlink()
+    assert "is not a file" in objection(host)
+
+
 def test_a_file_of_the_same_name_replaces_a_shipped_check(node, host, tmp_path):
     configure_lavinmq(tmp_path)
     node.ok("put", "mq/isr", "a")
@@ -83,6 +92,7 @@ def test_a_file_of_the_same_name_replaces_a_shipped_check(node, host, tmp_path):
 @pytest.mark.parametrize("is_configured", [False, True])
 def test_a_check_that_does_not_apply_needs_only_sh(node, tmp_path, is_configured):
     programs = install_shipped_checks(tmp_path / "usr").parent
+    (tmp_path / "patroni.yml").touch()
     if is_configured:
         configure_lavinmq(tmp_path)
         (tmp_path / "patroni.yml").write_text(PATRONI["yaml"])

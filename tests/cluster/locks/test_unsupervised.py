@@ -25,15 +25,17 @@ ALWAYS_REFUSED = [
     "sh -c 'if true; then systemctl start s; fi'", "sh -c 'systemctl stop other; systemctl start s'",
     """sh -c 'sh -c "systemctl start s"'"""]
 ALWAYS_ACCEPTED = [
-    "systemctl restart y", "systemctl reload y", "systemctl status start", "systemctl enable y", "service y restart",
-    "docker pull db", "docker restart db", "docker compose pull", "docker logs run",
+    "systemctl try-restart y", "systemctl reload y", "systemctl status start", "systemctl enable y",
+    "docker pull db", "docker compose pull", "docker logs run",
     "echo docker run", "app --engine docker run",
     "nice app docker run", "setpriv --reuid=7 app", "ssh -N -L 80:db:80 host", "ssh -R 80:db:80 host sleep 1d",
     "sh -c 'echo systemctl start s # docker run'", "sh -c 'command -v sudo'", "sh script docker run",
     "sh -c 'systemd-run ./upload; ./rebuild'", "sh -c 'ssh host prepare; exec app'", "sh -c 'app || sudo alarm'",
-    "sh -c 'sudo prepare && app'", "sudo systemctl restart y", "sudo sh -c 'cd /; systemctl restart y'",
+    "sh -c 'sudo prepare && app'", "sudo systemctl reload y", "sudo sh -c 'cd /; systemctl reload y'",
     "sh -c 'cat <<END\nsystemctl start s\nEND'", "sh -c ''", "sh -c", "env", "sudo", "systemctl"]
 ONLY_FOR_JOBS = ["ssh -p 22 host app", "docker exec db app", "kubectl -n x exec pod -- app",
+                 "systemctl restart y", "service y restart", "docker restart db", "sudo systemctl restart y",
+                 "sh -c 'systemctl restart y; exec sleep 1d'",
                  "sh -c 'systemctl stop y; backup; systemctl start y'", "sh -c 'docker stop db; docker start -a db'"]
 ONLY_FOR_ROOT = ["sudo -u other app", "sudo app", "doas -u other app", "pkexec app", "su other -c app",
                  "nice sudo -n app", "sh -c 'cd /; sudo app 2>&1 | logger'", "sh -c 'prepare; exec sudo app'",

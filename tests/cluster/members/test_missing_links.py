@@ -39,7 +39,7 @@ def test_each_view_names_the_pair(walled):
     with Exec(leader, "sleep", "1d", lock="m"):
         fence = wait_until(lambda: leader.run("holder", "m").returncode == 0 and leader.ok("holder", "m"), 30,
                            "the lock is held")["fence"]
-        refusal = first.run("remove-server", leader.id, timeout="60s")
+        refusal = first.run("remove-server", leader.id, "--stop-services", timeout="60s")
         assert leader.ok("holder", "m")["fence"] == fence
     assert refusal.returncode
     assert f"n{first.id} (node {first.id}) cannot reach n{second.id} (node {second.id})" in str(refusal)
