@@ -36,6 +36,7 @@ def test_the_second_exec_waits_for_the_first(single, named, end):
     assert not first.commands()
 
 
+@pytest.mark.smoke
 def test_a_duplicate_that_has_left_does_not_take_the_name(node, named):
     first = named(node)
     first.running()

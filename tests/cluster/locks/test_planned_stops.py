@@ -64,6 +64,7 @@ def test_a_move_of_a_lock_reports_sigkill(trio, start, how):
     assert any(change.get("killed") for change in trio[1].ok("history", "--lock", "m")["changes"])
 
 
+@pytest.mark.smoke
 def test_a_failed_check_keeps_its_short_time(node, start, tmp_path):
     job = runs(start(node, *TTL, "--check", f"echo >>{tmp_path}/checks; test ! -e {tmp_path}/broken",
                      "--check-interval", "50ms", command=DEAF))

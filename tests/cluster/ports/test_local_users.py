@@ -54,7 +54,6 @@ def _idle(make_cluster):
 
 # ---- The configuration ----
 
-@pytest.mark.smoke
 def test_a_tcp_address_has_to_say_who_may_use_it(idle):
     refused = check_config(idle)
     assert refused.returncode == EXIT_CONFIG
@@ -191,7 +190,6 @@ def status_with(host, address, path):
         return client.call(path, method="GET").status
 
 
-@pytest.mark.smoke
 def test_a_foreign_host_name_is_refused_on_loopback(make_cluster):
     node = make_cluster(1, api=True, options={"api.allow": "root"}).formed()[1]
     for address, path in ((node.http, "/v1/status"), (node.api, "/v1/keys")):

@@ -42,6 +42,7 @@ def test_the_commands_for_a_paused_lock(make_cluster, tmp_path, name):
     assert pasted(history, r"(raftctl resume .*) ends that", tmp_path) == resume
 
 
+@pytest.mark.smoke
 def test_the_commands_for_a_job_and_a_standby(make_cluster, tmp_path):
     node, name = make_cluster(1).formed()[1], NAMES[0]
     node.run("once", name, "--every", "1h", "--", "false")
