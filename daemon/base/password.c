@@ -63,7 +63,10 @@ static struct span find_in_address(const char *user, const char *end, bool is_ur
     const char *after_port = find_other(s.start, s.end, DIGITS);
     const bool is_port = after_port > s.start && strchr("/?#,", *after_port);
 
-    return is_port || (!is_url && is_lookalike(user, s, end)) ? (struct span){0} : s;
+    if (is_port || (!is_url && is_lookalike(user, s, end))) {
+        return (struct span){0};
+    }
+    return s;
 }
 
 static struct span find_in_word(const char *at, const char *end)

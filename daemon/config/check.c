@@ -258,6 +258,7 @@ static bool is_in_memory(const struct config *c)
     struct statfs fs;
 
     memcpy(path, c->data_dir, sizeof path);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): glibc's dirname() keeps no state */
     if (statfs(path, &fs) != 0 && (errno != ENOENT || statfs(dirname(path), &fs) != 0)) {
         return false;
     }

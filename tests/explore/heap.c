@@ -45,6 +45,11 @@ void *mem_dup(const void *p, size_t size)
 }
 
 /* A block that grows also gets the bytes behind it, which do no harm. */
+char *mem_strdup(const char *s)
+{
+    return mem_dup(s, strlen(s) + 1);
+}
+
 void *mem_realloc(void *p, size_t size)
 {
     void *moved = p ? memmove(mem_alloc(size), p, size) : mem_alloc(size);

@@ -171,7 +171,7 @@ static const char *unquote(const char *at, const char *ends, struct buf *out)
         const bool is_blank = !quote && strchr(" \t\r", *at);
 
         if (quote ? *at == quote : *at == '"' || *at == '\'') {
-            quote = quote ? 0 : *at;
+            quote = (char)(quote ? 0 : *at);
         } else if (*at == '\\' && at[1] && quote != '\'') {
             at++;
             buf_put(out, at, *at != '\n');
