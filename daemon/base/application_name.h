@@ -2,7 +2,6 @@
 #ifndef RAFTD_BASE_APPLICATION_NAME_H
 #define RAFTD_BASE_APPLICATION_NAME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

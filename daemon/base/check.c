@@ -15,7 +15,7 @@ void check_set_context(check_context_cb *cb, void *arg)
     context_arg = arg;
 }
 
-_Noreturn void check_fail(const char *expr, const char *file, int line, const char *function)
+[[noreturn]] void check_fail(const char *expr, const char *file, int line, const char *function)
 {
     char context[256] = "";
     char words[1024];

@@ -14,6 +14,6 @@ typedef void check_context_cb(void *arg, char *text, unsigned text_size);
 /* Sets the callback; NULL removes it. Loop thread, at start. */
 void check_set_context(check_context_cb *cb, void *arg);
 
-_Noreturn void check_fail(const char *expr, const char *file, int line, const char *function);
+[[noreturn]] void check_fail(const char *expr, const char *file, int line, const char *function);
 
 #endif

@@ -6,7 +6,6 @@
 #ifndef RAFTD_BASE_JW_H
 #define RAFTD_BASE_JW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef RAFTD_BASE_LAST_WORDS_H
 #define RAFTD_BASE_LAST_WORDS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

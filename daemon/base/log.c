@@ -96,7 +96,7 @@ void log_flush(void)
     log_file_flush(FLUSH_MS);
 }
 
-_Noreturn void log_exit(int status)
+[[noreturn]] void log_exit(int status)
 {
     log_flush();
     _exit(status);

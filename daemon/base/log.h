@@ -20,7 +20,6 @@
 #ifndef RAFTD_BASE_LOG_H
 #define RAFTD_BASE_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -49,7 +48,7 @@ void log_init(enum log_level level, enum log_format format);
 void log_use_thread(uint32_t wait_ms);
 /* Before the process ends: waits up to 2 s for lines that this thread has not written yet. */
 void log_flush(void);
-_Noreturn void log_exit(int status); /* log_flush(), then _exit() */
+[[noreturn]] void log_exit(int status); /* log_flush(), then _exit() */
 void log_set_level(enum log_level level);
 bool log_level_by_name(const char *name, enum log_level *out); /* "info", "WARN" */
 const char *log_level_name(enum log_level level);

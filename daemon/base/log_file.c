@@ -34,7 +34,7 @@ static void write_gathered(void)
     file.result = result;
 }
 
-static _Noreturn void *write_for_ever(void *unused)
+[[noreturn]] static void *write_for_ever(void *unused)
 {
     (void)unused;
     (void)pthread_mutex_lock(&file.mutex);

@@ -9,7 +9,6 @@
 #ifndef RAFTD_BASE_LOG_FILE_H
 #define RAFTD_BASE_LOG_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -9,7 +9,6 @@
 #ifndef RAFTD_BASE_TEXT_H
 #define RAFTD_BASE_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

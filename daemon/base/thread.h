@@ -5,7 +5,6 @@
 #define RAFTD_BASE_THREAD_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Starts a thread that leaves the signals to the loop thread. 0, or -errno. */

@@ -2,7 +2,6 @@
 #ifndef RAFTD_BASE_TTL_H
 #define RAFTD_BASE_TTL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A short TTL has its own timing: see docs/design/supervisor.md. */

@@ -14,7 +14,6 @@
 #ifndef RAFTD_BASE_TYPED_H
 #define RAFTD_BASE_TYPED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <netinet/in.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -99,9 +100,8 @@ static const struct unit *add_part(const char **text, const struct unit *units, 
     }
     const struct unit *u = find_unit(units, name, size);
     /* The last digit must matter: 0.5ms is not a whole number of milliseconds. */
-    if (!u || u->factor < scale || __builtin_mul_overflow(whole, u->factor, &value) ||
-        __builtin_add_overflow(value, part * u->factor / scale, &value) ||
-        __builtin_add_overflow(*sum, value, sum)) {
+    if (!u || u->factor < scale || ckd_mul(&value, whole, u->factor) ||
+        ckd_add(&value, value, part * u->factor / scale) || ckd_add(sum, *sum, value)) {
         return NULL;
     }
     *text = typed_skip_blanks(name + size);

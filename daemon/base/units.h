@@ -2,7 +2,6 @@
 #ifndef RAFTD_BASE_UNITS_H
 #define RAFTD_BASE_UNITS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

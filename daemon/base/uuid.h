@@ -3,7 +3,6 @@
 #ifndef RAFTD_BASE_UUID_H
 #define RAFTD_BASE_UUID_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct uuid {

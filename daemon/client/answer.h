@@ -3,7 +3,6 @@
 #define RAFTD_CLIENT_ANSWER_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -8,7 +8,6 @@
 #define RAFTD_CLIENT_CLIENT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/error.h"

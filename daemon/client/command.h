@@ -8,7 +8,6 @@
 #define RAFTD_CLIENT_COMMAND_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

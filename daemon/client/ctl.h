@@ -3,7 +3,6 @@
 #define RAFTD_CLIENT_CTL_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/mono.h"

@@ -3,8 +3,6 @@
 #ifndef RAFTD_CLIENT_INTERRUPTION_H
 #define RAFTD_CLIENT_INTERRUPTION_H
 
-#include <stdbool.h>
-
 /* A signal that is ignored stays so. The second one ends the process at once. */
 void interruption_catch(bool catches);
 int interruption_signal(void); /* 0: none was caught */

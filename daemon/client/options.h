@@ -6,7 +6,6 @@
 #ifndef RAFTD_CLIENT_OPTIONS_H
 #define RAFTD_CLIENT_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/error.h"

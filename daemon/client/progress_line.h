@@ -13,7 +13,6 @@
 #ifndef RAFTD_CLIENT_PROGRESS_LINE_H
 #define RAFTD_CLIENT_PROGRESS_LINE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef RAFTD_CLIENT_TERMINAL_H
 #define RAFTD_CLIENT_TERMINAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <wchar.h>

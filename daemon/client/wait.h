@@ -2,8 +2,6 @@
 #ifndef RAFTD_CLIENT_WAIT_H
 #define RAFTD_CLIENT_WAIT_H
 
-#include <stdbool.h>
-
 #include "base/mono.h"
 
 /* Sleeps for the interval, but not beyond the deadline. False, at once: the deadline has passed, or

@@ -6,7 +6,6 @@
 #ifndef RAFTD_CONFIG_LOAD_H
 #define RAFTD_CONFIG_LOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -6,7 +6,6 @@
 #ifndef RAFTD_CONFIG_OPTIONS_H
 #define RAFTD_CONFIG_OPTIONS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -54,7 +53,7 @@ struct option {
 
 enum { OPTIONS = 46 };
 extern const struct option option_table[OPTIONS];
-_Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
+static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 
 /* The row for users of config.h, with the name of its variable. */
 struct config_option_info option_info(const struct option *o);

@@ -1,6 +1,5 @@
 #include "manual/manual.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

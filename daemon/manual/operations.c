@@ -69,10 +69,10 @@ int operations_put_paths(const char *word, struct buf *out)
 
 static void put_field(struct buf *out, const struct flat_field *f)
 {
-    static const char *const types[] = {
-        [F_INTEGER] = "number", [F_STRING] = "string", [F_BOOLEAN] = "boolean",
-        [F_BYTES] = "base64",   [F_KEY] = "string",    [F_NAMES] = "object",
-        [F_OBJECT] = "object"};
+    static const char *const types[] = {[F_INTEGER] = "number",  [F_STRING] = "string",
+                                        [F_BOOLEAN] = "boolean", [F_BYTES] = "base64",
+                                        [F_KEY] = "string",      [F_NAMES] = "object",
+                                        [F_OBJECT] = "object"};
     unsigned type = f->type & F_TYPE;
 
     buf_printf(out, ".It Cm %s Pq %s%s%s%s\n", f->name, f->type & F_LIST ? "list of " : "",

@@ -1,6 +1,5 @@
 #include "manual/manual.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 enum { COLUMNS = 74 }; /* a word that is escaped takes a few more */

@@ -3,8 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-struct template
-{
+struct template {
     const char *path;
     unsigned line;
     int names_count;

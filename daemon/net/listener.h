@@ -12,7 +12,6 @@
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
-#include <stdbool.h>
 #include <sys/socket.h>
 
 #include "base/mono.h"

@@ -9,7 +9,6 @@
 #ifndef RAFTD_NET_LOG_LIMIT_H
 #define RAFTD_NET_LOG_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/mono.h"

@@ -2,8 +2,6 @@
 #ifndef RAFTD_NET_MODULES_H
 #define RAFTD_NET_MODULES_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Keeps a static program from loading the host's modules, which are built for the host's glibc and OpenSSL and crash

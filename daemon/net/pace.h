@@ -13,7 +13,6 @@
 #ifndef RAFTD_NET_PACE_H
 #define RAFTD_NET_PACE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

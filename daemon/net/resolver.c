@@ -24,7 +24,7 @@ struct lookup_result {
     struct address_list list; /* without ports */
     int code;                 /* of getaddrinfo() */
 };
-_Static_assert(sizeof(struct lookup_result) <= PIPE_BUF, "a result is written atomically");
+static_assert(sizeof(struct lookup_result) <= PIPE_BUF, "a result is written atomically");
 
 struct resolver_request {
     LIST_ENTRY(resolver_request) entry;

@@ -17,7 +17,6 @@
 #ifndef RAFTD_NET_TLS_H
 #define RAFTD_NET_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

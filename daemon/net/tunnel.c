@@ -257,7 +257,7 @@ static void deadline_cb(evutil_socket_t fd, short what, void *tunnel)
         tunnel_close(t);
         return;
     }
-    _Static_assert(TUNNEL_SHAKE_MS == 5000, "the line below and docs/design/network.md say 5 s");
+    static_assert(TUNNEL_SHAKE_MS == 5000, "the line below and docs/design/network.md say 5 s");
     log_refused(t, "has not finished the TLS handshake within 5 s");
     enter(t, TUNNEL_BROKEN);
 }

@@ -6,7 +6,6 @@
 #ifndef RAFTD_NET_UNIX_SOCKET_H
 #define RAFTD_NET_UNIX_SOCKET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 #include <sys/un.h>

@@ -16,7 +16,6 @@
 #ifndef RAFTD_RAFTD_STOP_H
 #define RAFTD_RAFTD_STOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { STOP_REPEAT_MS = 500 };

@@ -7,7 +7,6 @@
 #ifndef RAFTD_STORE_BLOCKS_H
 #define RAFTD_STORE_BLOCKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Both are false if the file system does not say. */

@@ -6,8 +6,6 @@
 #ifndef RAFTD_STORE_DIR_H
 #define RAFTD_STORE_DIR_H
 
-#include <stdbool.h>
-
 #define STORE_LOCK_NAME "LOCK"
 #define STORE_UNFINISHED_NAME "UNFINISHED"
 

@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <lmdb.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -162,7 +161,7 @@ static bool is_readable(const void *address)
     return access(address, F_OK) == 0 || errno != EFAULT;
 }
 
-static _Noreturn void end_with(const char *words, int status)
+[[noreturn]] static void end_with(const char *words, int status)
 {
     last_words_say(words);
     _exit(status);
@@ -206,7 +205,7 @@ void store_fault_guard(const char *data_dir)
     (void)sigaction(SIGBUS, &action, NULL);
 }
 
-_Noreturn void store_fault_die(const char *what, const char *path, int rc)
+[[noreturn]] void store_fault_die(const char *what, const char *path, int rc)
 {
     log_exit(err_exit_daemon(store_fault_report_running(what, path, rc)));
 }

@@ -31,7 +31,7 @@ void store_fault_offline(void);
 /* Reports the error as store_fault_report_running() does, and ends the process with the exit
  * status of the code. So nothing that depended on the operation can leave, and nothing is tried
  * again. */
-_Noreturn void store_fault_die(const char *what, const char *path, int rc);
+[[noreturn]] void store_fault_die(const char *what, const char *path, int rc);
 
 /* After a failed write or sync it is unknown what the disk has, and the next sync would report
  * success for pages that the kernel dropped. So this ends the process in the same way. Only a full

@@ -11,7 +11,6 @@
 #ifndef RAFTD_STORE_LOCK_TABLE_H
 #define RAFTD_STORE_LOCK_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Does another process, such as mdb_copy, have the environment in `path` open? The table then has

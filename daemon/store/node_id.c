@@ -28,7 +28,7 @@ static bool become_owner(int dir_fd)
 }
 
 /* The store's log lines and a core file would only repeat what the next start reports. */
-static _Noreturn void tell(int dir_fd, const char *name, int to)
+[[noreturn]] static void tell(int dir_fd, const char *name, int to)
 {
     char here[] = ".";
     bool is_used = false;

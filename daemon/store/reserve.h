@@ -15,7 +15,6 @@
 #define RAFTD_STORE_RESERVE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/env.h"

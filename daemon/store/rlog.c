@@ -10,7 +10,7 @@
 #include "store/long_work.h"
 #include "store/record.h"
 
-_Static_assert(sizeof(size_t) == sizeof(raft_index), "MDB_INTEGERKEY takes keys of size_t");
+static_assert(sizeof(size_t) == sizeof(raft_index), "MDB_INTEGERKEY takes keys of size_t");
 
 static raft_index index_of(const MDB_val *key)
 {
@@ -357,8 +357,8 @@ int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, s
 
 /* The core needs an entry that is missing or damaged, so there is no right answer. The service
  * manager may start raftd again: the next start finds out whether the entry is still needed. */
-_Noreturn static void die_of_bad_entry(const struct store_reader *r, raft_index index,
-                                       const char *why)
+[[noreturn]] static void die_of_bad_entry(const struct store_reader *r, raft_index index,
+                                          const char *why)
 {
     log_error("store", "a log entry cannot be trusted, raftd ends", LOG_STR("path", r->env->path),
               LOG_U64("index", index), LOG_STR("reason", why),

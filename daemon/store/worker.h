@@ -12,7 +12,6 @@
 #define RAFTD_STORE_WORKER_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/mono.h"

@@ -53,7 +53,7 @@ struct world { /* all that a step changes, so that a copy can take it back */
     uint64_t chain[NUMBERS_MAX];
 
     uint32_t top, freed[HEAP_SIZES]; /* offsets in the heap */
-    _Alignas(8) char heap[HEAP_BYTES];
+    alignas(8) char heap[HEAP_BYTES];
 };
 extern struct world w;
 
@@ -99,6 +99,6 @@ void fingerprint_init(void);
 uint64_t fingerprint(void);
 uint64_t fingerprint_without(raft_id down); /* and without the messages and budgets */
 
-_Noreturn void violation(const char *what); /* main.c */
+[[noreturn]] void violation(const char *what); /* main.c */
 
 #endif

@@ -56,10 +56,10 @@ static void check_round_trip(const ProtobufCMessage *message)
 
 static bool is_same(const struct token *t, const json_t *value)
 {
-    static const json_type types[] = {
-        [TOKEN_OBJECT] = JSON_OBJECT,   [TOKEN_ARRAY] = JSON_ARRAY, [TOKEN_STRING] = JSON_STRING,
-        [TOKEN_INTEGER] = JSON_INTEGER, [TOKEN_REAL] = JSON_REAL,   [TOKEN_TRUE] = JSON_TRUE,
-        [TOKEN_FALSE] = JSON_FALSE,     [TOKEN_NULL] = JSON_NULL};
+    static const json_type types[] = {[TOKEN_OBJECT] = JSON_OBJECT, [TOKEN_ARRAY] = JSON_ARRAY,
+                                      [TOKEN_STRING] = JSON_STRING, [TOKEN_INTEGER] = JSON_INTEGER,
+                                      [TOKEN_REAL] = JSON_REAL,     [TOKEN_TRUE] = JSON_TRUE,
+                                      [TOKEN_FALSE] = JSON_FALSE,   [TOKEN_NULL] = JSON_NULL};
 
     return value && json_typeof(value) == types[t->type] &&
            (t->type != TOKEN_ARRAY || t->size == json_array_size(value)) &&

@@ -10,7 +10,7 @@
 const char *script_name;
 uint32_t script_line;
 
-_Noreturn void bad(const char *what, const char *word)
+[[noreturn]] void bad(const char *what, const char *word)
 {
     (void)fprintf(stderr, "%s:%" PRIu32 ": %s: %s\n", script_name, script_line, what, word);
     exit(2);

@@ -14,7 +14,7 @@ struct words {
 extern const char *script_name;
 extern uint32_t script_line;
 
-_Noreturn void bad(const char *what, const char *word);
+[[noreturn]] void bad(const char *what, const char *word);
 void split(char *line, struct words *w);
 uint64_t number(const char *text);
 char *value_of(const struct words *w, const char *key); /* of key=value, or NULL */

@@ -2,8 +2,6 @@
 #ifndef RAFTD_TESTS_CHANCE_H
 #define RAFTD_TESTS_CHANCE_H
 
-#include <stdbool.h>
-
 #include "base/prng.h"
 
 static inline bool prng_chance(struct prng *p, uint32_t per_million)

@@ -19,5 +19,5 @@ static ssize_t write_and_show(int fd, const void *data, size_t size, off_t offse
 }
 
 /* A library may use either name. */
-__typeof__(write_and_show) as_pwrite __asm__("pwrite") __attribute__((alias("write_and_show")));
-__typeof__(write_and_show) as_pwrite64 __asm__("pwrite64") __attribute__((alias("write_and_show")));
+typeof(write_and_show) as_pwrite __asm__("pwrite") __attribute__((alias("write_and_show")));
+typeof(write_and_show) as_pwrite64 __asm__("pwrite64") __attribute__((alias("write_and_show")));

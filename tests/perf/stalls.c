@@ -6,7 +6,6 @@
  * Otherwise a delay is followed by a time without delays, so that thousands of writes can end. */
 #include <errno.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,7 +63,7 @@ static int wait_for_descriptors(struct pollfd *fds, nfds_t count, int ms)
 
 static int sync_slowly(long call, int fd)
 {
-    static _Thread_local uint64_t quick_until;
+    static thread_local uint64_t quick_until;
     const uint64_t now = now_ms(), length = draw(now, SYNC_MAX_MS + 1);
 
     if (is_under_test() && (now >= quick_until || getenv("STALL_EACH_SYNC"))) {
@@ -84,7 +83,7 @@ static int sync_file(int fd)
     return sync_slowly(SYS_fsync, fd);
 }
 
-#define REPLACE(name, by) __typeof__(by) as_##name __asm__(#name) __attribute__((alias(#by)))
+#define REPLACE(name, by) typeof(by) as_##name __asm__(#name) __attribute__((alias(#by)))
 REPLACE(epoll_wait, wait_for_events);
 REPLACE(poll, wait_for_descriptors);
 REPLACE(fdatasync, sync_data);

@@ -57,5 +57,5 @@ static ssize_t write_at(int fd, const void *data, size_t size, off_t offset)
 }
 
 /* A library may use either name. */
-__typeof__(write_at) as_pwrite __asm__("pwrite") __attribute__((alias("write_at")));
-__typeof__(write_at) as_pwrite64 __asm__("pwrite64") __attribute__((alias("write_at")));
+typeof(write_at) as_pwrite __asm__("pwrite") __attribute__((alias("write_at")));
+typeof(write_at) as_pwrite64 __asm__("pwrite64") __attribute__((alias("write_at")));

@@ -509,11 +509,11 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
 
 /* Something happened that must never happen: print it with seed and time, and exit. host may be
  * NULL. */
-_Noreturn void sim_violation(struct sim *s, const struct sim_host *h, const char *format, ...)
+[[noreturn]] void sim_violation(struct sim *s, const struct sim_host *h, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The same for one of the invariants, by its number. */
-_Noreturn void sim_breaks(struct sim *s, const struct sim_host *h, unsigned invariant,
-                          const char *format, ...) __attribute__((format(printf, 4, 5)));
+[[noreturn]] void sim_breaks(struct sim *s, const struct sim_host *h, unsigned invariant,
+                             const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Print one line, with --verbose only. */
 void sim_trace(struct sim *s, const struct sim_host *h, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

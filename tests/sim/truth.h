@@ -88,8 +88,8 @@ struct truth {
 #define SERVICE_EACH(v, t)                                                                         \
     for (struct service * (v) = (t)->services; (v) < (t)->services + TRUTH_SERVICES; (v)++)
 #define PROGRAM_EACH(p, v)                                                                         \
-    for (__typeof__ (&*(v)->programs)(p) = (v)->programs;                                          \
-         (p) < (v)->programs + (v)->sim->knobs.hosts; (p)++)
+    for (typeof (&*(v)->programs)(p) = (v)->programs; (p) < (v)->programs + (v)->sim->knobs.hosts; \
+         (p)++)
 
 /* ---- truth.c: what happens ---- */
 

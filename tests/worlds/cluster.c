@@ -189,9 +189,9 @@ static void elect(uint32_t leader)
 
 static mono_ms end_of_work(const struct copy *k)
 {
-    static const uint32_t lasts_ms[128] = {
-        ['x'] = 100,  ['j'] = 100,  ['o'] = 100,   ['d'] = 100,   ['e'] = 6000,
-        ['f'] = 5000, ['k'] = 5000, ['l'] = 15000, ['m'] = 15000, ['c'] = 64000};
+    static const uint32_t lasts_ms[128] = {['x'] = 100,   ['j'] = 100,  ['o'] = 100,  ['d'] = 100,
+                                           ['e'] = 6000,  ['f'] = 5000, ['k'] = 5000, ['l'] = 15000,
+                                           ['m'] = 15000, ['c'] = 64000};
     const mono_ms sound_until = EPOCH_MS + 1000 * (mono_ms)c->w.sound_s;
     const mono_ms end = mono_later(c->now, sound_until) + lasts_ms[(uint8_t)k->condition];
     const bool is_over = k->condition == 'd' && end >= sound_until + DATABASE_MS;

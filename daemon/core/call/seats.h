@@ -8,7 +8,6 @@
 #ifndef RAFTD_CORE_CALL_SEATS_H
 #define RAFTD_CORE_CALL_SEATS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SEAT_CONNECTIONS = 1024, SEAT_USERS = 256 };

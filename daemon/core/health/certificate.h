@@ -4,7 +4,6 @@
 #ifndef RAFTD_CORE_HEALTH_CERTIFICATE_H
 #define RAFTD_CORE_HEALTH_CERTIFICATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct certificate_facts { /* of what is loaded */

@@ -1,7 +1,6 @@
 #include "core/health/differences.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/application_name.h"

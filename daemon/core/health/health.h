@@ -8,7 +8,6 @@
 #ifndef RAFTD_CORE_HEALTH_HEALTH_H
 #define RAFTD_CORE_HEALTH_HEALTH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/health/problem.h"

@@ -7,8 +7,6 @@
 #ifndef RAFTD_CORE_HEALTH_ONSETS_H
 #define RAFTD_CORE_HEALTH_ONSETS_H
 
-#include <stdbool.h>
-
 #include "base/mem.h"
 
 enum { ONSETS_TOLD_MAX = 256 };

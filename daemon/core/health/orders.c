@@ -6,7 +6,7 @@
 
 enum { SKEW_MS = 1000 }; /* a smaller difference of two clocks may be the delay of the message */
 
-_Static_assert((sizeof(struct order) + 32) * ORDERS_MAX <= ORDERS_BYTES_MAX, "all orders fit");
+static_assert((sizeof(struct order) + 32) * ORDERS_MAX <= ORDERS_BYTES_MAX, "all orders fit");
 
 const struct order *orders_find(const struct orders *o, uint64_t id)
 {

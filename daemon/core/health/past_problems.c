@@ -20,11 +20,11 @@ enum {
     GROWTH_MIN_MS = 10000,
 };
 
-_Static_assert((int)PAST_PROBLEMS_MAX >= (int)PROBLEMS_MAX, "each listed problem has a place");
-_Static_assert((2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX) *
-                       (PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 128) <=
-                   PAST_PROBLEMS_BYTES_MAX,
-               "all problems fit");
+static_assert((int)PAST_PROBLEMS_MAX >= (int)PROBLEMS_MAX, "each listed problem has a place");
+static_assert((2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX) *
+                      (PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 128) <=
+                  PAST_PROBLEMS_BYTES_MAX,
+              "all problems fit");
 
 #define PAST_EACH(p, h)                                                                            \
     for (struct past_problem * (p) = (h)->items; (p) && (p) < (h)->items + (h)->count; (p)++)

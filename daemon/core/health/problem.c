@@ -9,8 +9,8 @@
 #include "base/utf8.h"
 
 #define CHECK(symbol, word, kind, severity, delay_s, flags, meaning, advice)                       \
-    _Static_assert(sizeof(meaning) > 1 && sizeof(advice) > 1,                                      \
-                   word " needs a meaning and an advice");
+    static_assert(sizeof(meaning) > 1 && sizeof(advice) > 1, word " needs a meaning and an "       \
+                                                                  "advice");
 PROBLEM_CODES(CHECK)
 
 #define ROW(symbol, word, kind, severity, delay_s, flags, meaning, advice)                         \

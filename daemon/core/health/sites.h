@@ -4,7 +4,6 @@
 #ifndef RAFTD_CORE_HEALTH_SITES_H
 #define RAFTD_CORE_HEALTH_SITES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

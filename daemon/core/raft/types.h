@@ -4,7 +4,6 @@
 #ifndef RAFTD_CORE_RAFT_TYPES_H
 #define RAFTD_CORE_RAFT_TYPES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/mem.h"

@@ -7,7 +7,6 @@
 #ifndef RAFTD_CORE_STATE_AUDIT_H
 #define RAFTD_CORE_STATE_AUDIT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,7 @@
  * u64 time_ms, u64 quota, the transaction (txn.c). */
 enum { COMMAND_VERSION = 1, COMMAND_KIND_TXN = 1 };
 
-_Static_assert(STATE_COMMAND_HEADER_SIZE == 1 + 1 + 4 + 5 * 8, "as documented above");
+static_assert(STATE_COMMAND_HEADER_SIZE == 1 + 1 + 4 + 5 * 8, "as documented above");
 
 void state_command_encode(const struct state_command *c, struct buf *out)
 {

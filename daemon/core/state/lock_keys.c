@@ -3,7 +3,7 @@
 #include "core/state/own.h"
 
 enum { PREFIX_MAX = sizeof OWN_PREFIX "forgot-" - 1 };
-_Static_assert(PREFIX_MAX + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have these keys");
+static_assert(PREFIX_MAX + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have these keys");
 
 #define PREFIX(word) {OWN_PREFIX word, sizeof OWN_PREFIX word - 1}
 

@@ -7,8 +7,8 @@
 
 enum { FORMAT = 1, HAS_BEFORE = 1, HAS_AFTER = 2 };
 
-_Static_assert((int)SAVED_REMAINS_MAX == (int)REMAINS_BYTES_MAX,
-               "a change takes less than its cost");
+static_assert((int)SAVED_REMAINS_MAX == (int)REMAINS_BYTES_MAX,
+              "a change takes less than its cost");
 
 static const struct saved_owner NO_OWNER;
 

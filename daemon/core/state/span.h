@@ -2,7 +2,6 @@
 #ifndef RAFTD_CORE_STATE_SPAN_H
 #define RAFTD_CORE_STATE_SPAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

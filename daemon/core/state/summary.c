@@ -8,7 +8,7 @@
 
 enum { WORDS = SUMMARY_KEY_SIZE / 8, HINT_BITS = 12, MERGES_MIN = SUMMARY_PARTS_MAX / 4 };
 
-_Static_assert(WORDS == 6, "cut_set() and mask_of() are written for this size");
+static_assert(WORDS == 6, "cut_set() and mask_of() are written for this size");
 
 /* A key that is cut, or filled up with zeros. Two keys keep their order, or become equal. */
 struct cut {

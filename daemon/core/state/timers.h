@@ -2,8 +2,6 @@
 #ifndef RAFTD_CORE_STATE_TIMERS_H
 #define RAFTD_CORE_STATE_TIMERS_H
 
-#include <stdbool.h>
-
 #include "base/mono.h"
 #include "core/state/tree.h"
 

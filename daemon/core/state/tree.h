@@ -10,7 +10,7 @@
 #define TREE_FUNCTIONS(name, type, field, compare)                                                 \
     _Pragma("GCC diagnostic push")                                                                 \
     _Pragma("GCC diagnostic ignored \"-Wnull-dereference\"")                                       \
-    RB_GENERATE_INTERNAL(name, type, field, compare, __attribute__((unused)) static)               \
+    RB_GENERATE_INTERNAL(name, type, field, compare, [[maybe_unused]] static)               \
     _Pragma("GCC diagnostic pop")
 /* clang-format on */
 

@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "base/minmax.h"
 
-_Static_assert(STATE_END_MAX <= UINT16_MAX && STATE_OPS_MAX <= UINT16_MAX, "sizes of the fields");
+static_assert(STATE_END_MAX <= UINT16_MAX && STATE_OPS_MAX <= UINT16_MAX, "sizes of the fields");
 
 enum {
     KEY = 1,

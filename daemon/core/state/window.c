@@ -10,9 +10,8 @@
 
 #define SLOTS_MIN 16U
 
-_Static_assert((STATE_WINDOW_MAX & (STATE_WINDOW_MAX - 1)) == 0 &&
-                   STATE_WINDOW_MAX % SLOTS_MIN == 0,
-               "slots are addressed by the low bits of seq");
+static_assert((STATE_WINDOW_MAX & (STATE_WINDOW_MAX - 1)) == 0 && STATE_WINDOW_MAX % SLOTS_MIN == 0,
+              "slots are addressed by the low bits of seq");
 
 static const uint64_t WINDOW_SEED = 0x77696e646f772d31U; /* never change it: the digest is stored */
 static const uint64_t SLOT_SEED = 0x736c6f742d2d2d31U;

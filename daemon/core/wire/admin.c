@@ -10,8 +10,8 @@
 #include "core/wire/arena.h"
 #include "core/wire/field.h"
 
-_Static_assert(FRAME_HEAD + FRAME_HEADER_MAX + STATE_VALUE_MAX <= FRAME_ADMIN_MAX,
-               "a request fits its frame");
+static_assert(FRAME_HEAD + FRAME_HEADER_MAX + STATE_VALUE_MAX <= FRAME_ADMIN_MAX,
+              "a request fits its frame");
 
 struct admin_request admin_request_take(struct admin_request *r)
 {

@@ -9,7 +9,6 @@
 #ifndef RAFTD_CORE_WIRE_ADMIN_H
 #define RAFTD_CORE_WIRE_ADMIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -9,8 +9,6 @@
 #ifndef RAFTD_CORE_WIRE_ARENA_H
 #define RAFTD_CORE_WIRE_ARENA_H
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef RAFTD_CORE_WIRE_FIELD_H
 #define RAFTD_CORE_WIRE_FIELD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -18,11 +18,11 @@ enum {
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
     HELLO_FOUND_MAX = (PEER_FOUND_MAX - 1) * (4 + 6 + 3 + RAFT_ADDRESS_SIZE - 1),
 };
-_Static_assert(HELLO_REST_MAX + HELLO_LIST_MAX + PEER_URL_SIZE + 3 + HELLO_SETTINGS_MAX <=
-                   FRAME_HELLO_MAX,
-               "a founder's hello fits");
-_Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HELLO_MAX,
-               "a member's hello fits");
+static_assert(HELLO_REST_MAX + HELLO_LIST_MAX + PEER_URL_SIZE + 3 + HELLO_SETTINGS_MAX <=
+                  FRAME_HELLO_MAX,
+              "a founder's hello fits");
+static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HELLO_MAX,
+              "a member's hello fits");
 
 /* clang-format off */
 #define HELLO_FIELDS(X) \

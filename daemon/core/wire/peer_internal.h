@@ -7,15 +7,15 @@
 #include "peer.pb-c.h"
 
 /* This value of an enum is sent as it is. */
-#define SAME(ours, theirs) _Static_assert((int)(ours) == (int)(theirs), #ours)
+#define SAME(ours, theirs) static_assert((int)(ours) == (int)(theirs), #ours)
 
 /* Copies the fields that a message and its body in the envelope have in common, in either direction.
  * FIELDS(X) has X(name) for each. */
 #define COPY_FIELD(name) target->name = source->name;
 #define COPY_FIELDS(FIELDS, to, from)                                                              \
     do {                                                                                           \
-        __typeof__(to) target = (to);                                                              \
-        __typeof__(from) source = (from);                                                          \
+        typeof(to) target = (to);                                                                  \
+        typeof(from) source = (from);                                                              \
         FIELDS(COPY_FIELD)                                                                         \
     } while (0)
 

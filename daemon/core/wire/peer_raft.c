@@ -8,10 +8,10 @@
 /* The worst envelope has the most entries, each with a size (3 bytes) and a run of its own: term
  * (9), type (1), count (2). The rest of the message needs much less than what is left. */
 enum { ENTRY_COST_MAX = 3 + 9 + 1 + 2, HEAD_COST_MAX = 256 };
-_Static_assert(PEER_ENTRIES_MAX *ENTRY_COST_MAX + HEAD_COST_MAX <= FRAME_HEADER_MAX,
-               "an append fits its envelope");
-_Static_assert(PEER_PAYLOAD_MAX + FRAME_HEAD + FRAME_HEADER_MAX <= FRAME_PEER_MAX,
-               "an append fits a frame");
+static_assert(PEER_ENTRIES_MAX * ENTRY_COST_MAX + HEAD_COST_MAX <= FRAME_HEADER_MAX,
+              "an append fits its envelope");
+static_assert(PEER_PAYLOAD_MAX + FRAME_HEAD + FRAME_HEADER_MAX <= FRAME_PEER_MAX,
+              "an append fits a frame");
 
 SAME(RAFT_MSG_PRE_VOTE, RAFTD__PEER__RAFT_TYPE__PRE_VOTE);
 SAME(RAFT_MSG_PRE_VOTE_REPLY, RAFTD__PEER__RAFT_TYPE__PRE_VOTE_REPLY);

@@ -24,7 +24,6 @@
 #define RAFTD_PORTS_ADMIN_ADMIN_H
 
 #include <event2/event.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

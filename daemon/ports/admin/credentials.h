@@ -5,7 +5,6 @@
 #ifndef RAFTD_PORTS_ADMIN_CREDENTIALS_H
 #define RAFTD_PORTS_ADMIN_CREDENTIALS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

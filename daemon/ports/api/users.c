@@ -20,7 +20,7 @@
 #define BASIC "Basic "
 #define BEARER "Bearer "
 
-_Static_assert((int)USER_PREFIX_MAX == (int)STATE_SHORT_KEY_MAX, "a prefix is a key");
+static_assert((int)USER_PREFIX_MAX == (int)STATE_SHORT_KEY_MAX, "a prefix is a key");
 
 struct users {
     struct user *items;

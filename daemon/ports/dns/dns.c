@@ -23,7 +23,7 @@ struct client {
     struct sockaddr_storage address;
     socklen_t address_size;
     /* The address of this host that the query was sent to. The answer leaves from it. */
-    _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+    alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(struct in6_pktinfo))];
     size_t control_size;
 };
 

@@ -5,7 +5,6 @@
 #ifndef RAFTD_PORTS_HTTP_OPERATION_H
 #define RAFTD_PORTS_HTTP_OPERATION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define HTTP_DOCUMENT_PATH "/v1/openapi.json"

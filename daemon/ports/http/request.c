@@ -63,9 +63,9 @@ void requests_free_spare(struct http_server *h)
 
 /* ---- Reading ---- */
 
-const char *const http_verbs[] = {
-    [HTTP_GET] = "GET",   [HTTP_HEAD] = "HEAD", [HTTP_OPTIONS] = "OPTIONS",
-    [HTTP_POST] = "POST", [HTTP_PUT] = "PUT",   [HTTP_DELETE] = "DELETE"};
+const char *const http_verbs[] = {[HTTP_GET] = "GET",         [HTTP_HEAD] = "HEAD",
+                                  [HTTP_OPTIONS] = "OPTIONS", [HTTP_POST] = "POST",
+                                  [HTTP_PUT] = "PUT",         [HTTP_DELETE] = "DELETE"};
 
 struct http_conn *http_conn_of(const struct http_request *r)
 {

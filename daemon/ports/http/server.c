@@ -18,8 +18,8 @@
 enum { BACKLOG = 4096 }; /* the clients of a member that has died come all at once */
 enum { SILENCE_MS = HTTP_STALL_MS + 2000 }; /* the kernel waits longer than the sweep does */
 
-_Static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
-               "a listener has space for all addresses, and for the inherited sockets");
+static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
+              "a listener has space for all addresses, and for the inherited sockets");
 
 /* ---- Listening ---- */
 

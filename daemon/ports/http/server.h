@@ -25,7 +25,6 @@
 #ifndef RAFTD_PORTS_HTTP_SERVER_H
 #define RAFTD_PORTS_HTTP_SERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -5,7 +5,6 @@
 #ifndef RAFTD_PORTS_OPENAPI_SCHEMA_H
 #define RAFTD_PORTS_OPENAPI_SCHEMA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "ports/http/operation.h"

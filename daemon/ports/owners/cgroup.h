@@ -3,7 +3,6 @@
 #ifndef RAFTD_PORTS_OWNERS_CGROUP_H
 #define RAFTD_PORTS_OWNERS_CGROUP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -4,7 +4,6 @@
 #define RAFTD_PORTS_OWNERS_TCP_H
 
 #include <linux/inet_diag.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -7,7 +7,6 @@
 #define RAFTD_RAFTCTL_BENCH_LOAD_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/command.h"

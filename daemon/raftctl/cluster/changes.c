@@ -17,8 +17,8 @@
 #include "raftctl/cluster/invite_line.h"
 #include "raftctl/cluster/member_word.h"
 
-_Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
-               "what was checked fits");
+static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
+              "what was checked fits");
 
 /* ---- Requests ---- */
 

@@ -394,7 +394,7 @@ int backup_add(struct backup_writer *w, const void *piece, size_t size, struct c
 {
     uint32_t frame[2] = {htole32((uint32_t)size), htole32(sum_piece((uint32_t)size, piece))};
 
-    _Static_assert(sizeof frame == FRAME_SIZE, "a size and a sum");
+    static_assert(sizeof frame == FRAME_SIZE, "a size and a sum");
     int code = write_all(w, frame, sizeof frame, e);
     return code ? code : write_all(w, piece, size, e);
 }

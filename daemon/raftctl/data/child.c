@@ -34,8 +34,8 @@ static void become_owner(const char *data_dir)
     }
 }
 
-static _Noreturn void run(const char *data_dir, child_job *job, const void *arg,
-                          struct shared *shared, int log_fd)
+[[noreturn]] static void run(const char *data_dir, child_job *job, const void *arg,
+                             struct shared *shared, int log_fd)
 {
     if (dup2(log_fd, STDERR_FILENO) < 0) {
         _exit(1);

@@ -3,8 +3,6 @@
 #ifndef RAFTD_RAFTCTL_DATA_SERVICE_H
 #define RAFTD_RAFTCTL_DATA_SERVICE_H
 
-#include <stdbool.h>
-
 #define SERVICE_CONFIG "/etc/raftd/raftd.conf" /* an installation elsewhere has no units */
 #define SERVICE_SOCKET "raftd-api.socket"
 #define SERVICE_STOP "systemctl stop " SERVICE_SOCKET " raftd"

@@ -2,7 +2,6 @@
 #ifndef RAFTD_RAFTCTL_FOLLOW_HOOK_LIST_H
 #define RAFTD_RAFTCTL_FOLLOW_HOOK_LIST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/error.h"

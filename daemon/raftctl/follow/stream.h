@@ -6,7 +6,6 @@
 #define RAFTD_RAFTCTL_FOLLOW_STREAM_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/ctl.h"

@@ -5,7 +5,6 @@
 #ifndef RAFTD_RAFTCTL_KEYS_PIPELINE_H
 #define RAFTD_RAFTCTL_KEYS_PIPELINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/command.h"

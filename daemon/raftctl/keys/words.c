@@ -1,6 +1,5 @@
 #include "raftctl/keys/words.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/err.h"

@@ -57,7 +57,7 @@ static void note_process(pid_t pid, const char *program)
 }
 
 /* Until the exec, this process shares the lock of the record. So no repeat can miss it. */
-static _Noreturn void become_program(char *const *argv, const sigset_t *mask)
+[[noreturn]] static void become_program(char *const *argv, const sigset_t *mask)
 {
     note_process(getpid(), argv[0]);
     interruption_catch(false);

@@ -3,7 +3,6 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_HOST_H
 #define RAFTD_RAFTCTL_MAINTAIN_HOST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "raftctl/maintain/drain.h"

@@ -4,7 +4,6 @@
 #define RAFTD_RAFTCTL_MAINTAIN_LAUNCH_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #ifndef RAFTD_RAFTCTL_SETUP_CERTIFICATE_H
 #define RAFTD_RAFTCTL_SETUP_CERTIFICATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

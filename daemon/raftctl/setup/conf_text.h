@@ -5,8 +5,6 @@
 #ifndef RAFTD_RAFTCTL_SETUP_CONF_TEXT_H
 #define RAFTD_RAFTCTL_SETUP_CONF_TEXT_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Appends what follows the = in the last line of this key, with quotes and comment. Returns the

@@ -168,7 +168,7 @@ static void dial(struct net *net, const struct inquiry *q)
 {
     struct node_target targets[INVITATION_MEMBERS_MAX] = {0};
 
-    _Static_assert(sizeof targets[0].address == UNITS_ADDRESS_SIZE, "an address fits");
+    static_assert(sizeof targets[0].address == UNITS_ADDRESS_SIZE, "an address fits");
     for (uint32_t i = 0; i < q->in->members_count; i++) {
         targets[i].id = q->in->members[i].id;
         memcpy(targets[i].address, q->in->members[i].address, sizeof targets[i].address);

@@ -5,7 +5,6 @@
 #ifndef RAFTD_RAFTCTL_SETUP_INVITATION_H
 #define RAFTD_RAFTCTL_SETUP_INVITATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -2,7 +2,6 @@
 #ifndef RAFTD_RAFTCTL_TOP_VIEW_H
 #define RAFTD_RAFTCTL_TOP_VIEW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

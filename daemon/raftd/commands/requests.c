@@ -78,7 +78,7 @@ const char *request_check_replace(const struct admin_request *r)
 void request_change(const struct admin_request *r, enum peer_change_kind kind, unsigned uses,
                     struct peer_change *out)
 {
-    _Static_assert(sizeof out->address == sizeof r->address, "an address of one fits the other");
+    static_assert(sizeof out->address == sizeof r->address, "an address of one fits the other");
     *out = (struct peer_change){
         .kind = kind,
         .id = uses & REQUEST_MEMBER ? r->member_id : 0,

@@ -106,7 +106,7 @@ bool errand_take(struct errand *e, uint32_t wait_ms)
     return true;
 }
 
-static _Noreturn void exit_at_once(int status, void *unused)
+[[noreturn]] static void exit_at_once(int status, void *unused)
 {
     (void)unused;
     _exit(status);

@@ -9,7 +9,6 @@
 #define RAFTD_RAFTD_SERVER_ERRAND_H
 
 #include <event2/event.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { ERRAND_HANGS_MS = 500 }; /* no request waits longer for a result that it can do without */

@@ -251,7 +251,7 @@ void server_files_open(struct server *s)
 
 /* The files are valid as they are, so a disk that does not answer must not keep the process from
  * ending. */
-_Noreturn void server_end_without_read(const struct server *s)
+[[noreturn]] void server_end_without_read(const struct server *s)
 {
     log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
               LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", SERVER_READ_WAIT_MS),

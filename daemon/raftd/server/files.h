@@ -46,8 +46,8 @@ void server_files_turn(struct server *s); /* before the node hears of a complete
 void server_files_check_batch(struct server *s);
 void server_files_note(struct server *s, const struct node_out *out); /* a refused snapshot */
 mono_ms server_files_due(const struct server *s);
-_Noreturn void server_end_without_read(const struct server *s); /* one hangs at a stop */
-void server_files_close(struct server *s);                      /* before the store is closed */
+[[noreturn]] void server_end_without_read(const struct server *s); /* one hangs at a stop */
+void server_files_close(struct server *s);                         /* before the store is closed */
 
 /* A snapshot or a backup has met damage. `is_certain`: its rows did not match their digest. */
 void server_files_suspect(struct server *s, bool is_certain);

@@ -1,7 +1,7 @@
 /* [api] lease_cgroup: passes the list to owners/, and says why a group of it has no effect. */
 #include "raftd/server/server.h"
 
-_Static_assert((int)CONFIG_LIST_MAX <= (int)OWNERS_LISTED_MAX, "the list fits");
+static_assert((int)CONFIG_LIST_MAX <= (int)OWNERS_LISTED_MAX, "the list fits");
 
 static void set_list(struct owners *owners, const struct config_list *list)
 {

@@ -12,8 +12,6 @@
 #ifndef RAFTD_RAFTD_SERVER_HOLDERS_H
 #define RAFTD_RAFTD_SERVER_HOLDERS_H
 
-#include <stdbool.h>
-
 #include "base/application_name.h"
 #include "base/mono.h"
 

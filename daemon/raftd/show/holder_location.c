@@ -12,7 +12,7 @@
 
 /* ---- Is it held through this node? ---- */
 
-_Static_assert((int)MONITOR_NAME_MAX == (int)STATE_NAME_MAX, "the port checks the names of locks");
+static_assert((int)MONITOR_NAME_MAX == (int)STATE_NAME_MAX, "the port checks the names of locks");
 
 enum { VALUE_MAX = 4096 }; /* a longer one is no address, and any local user may ask for it */
 

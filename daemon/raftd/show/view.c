@@ -345,7 +345,7 @@ static void view_groups(const struct server *s, struct report_status *out)
 
 static void view_addresses(const struct config_list *listen, const char **out)
 {
-    _Static_assert((int)CONFIG_LIST_MAX <= (int)REPORT_LISTEN_MAX, "the list fits");
+    static_assert((int)CONFIG_LIST_MAX <= (int)REPORT_LISTEN_MAX, "the list fits");
     for (uint32_t i = 0; i < listen->count; i++) {
         out[i] = listen->items[i];
     }
@@ -358,8 +358,8 @@ static struct report_limit view_limit(const struct client_limit *l, mono_ms now)
 
 static void view_limits(const struct server *s, struct report_status *out)
 {
-    _Static_assert((int)LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
-    _Static_assert((int)ADMIN_LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
+    static_assert((int)LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
+    static_assert((int)ADMIN_LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
     for (uint32_t i = 0; i < LIMITS; i++) {
         out->limits[out->limits_count++] = view_limit(&api_limits(s->api)[i], s->now);
     }

@@ -3,7 +3,6 @@
 #define RAFTD_SUPERVISOR_ADDRESS_CIDR_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cidr {

@@ -45,7 +45,7 @@ static void *begin(struct request *r, uint16_t type, uint16_t flags, size_t head
 
 static int exchange(const struct mnl_socket *s, struct request *r)
 {
-    static _Alignas(struct nlmsghdr) char answer[ANSWER_SIZE];
+    static alignas(struct nlmsghdr) char answer[ANSWER_SIZE];
     struct iovec all = {r->bytes, r->head.nlmsg_len};
     const struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
     int fd = mnl_socket_get_fd(s), state = MNL_CB_OK;

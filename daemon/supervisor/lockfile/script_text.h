@@ -2,8 +2,6 @@
 #ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_TEXT_H
 #define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_TEXT_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 struct script_word {

@@ -6,8 +6,6 @@
 #ifndef RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_WARNINGS_H
 #define RAFTD_SUPERVISOR_LOCKFILE_SCRIPT_WARNINGS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 struct script_use {

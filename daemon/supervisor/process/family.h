@@ -8,7 +8,6 @@
 #ifndef RAFTD_SUPERVISOR_PROCESS_FAMILY_H
 #define RAFTD_SUPERVISOR_PROCESS_FAMILY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

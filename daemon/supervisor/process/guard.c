@@ -129,7 +129,7 @@ static void report(const struct guardian *g, enum guard_news news, int value)
     send_report(g, &(struct guard_report){.news = news, .value = value});
 }
 
-static _Noreturn void give_up(const struct guardian *g, int error)
+[[noreturn]] static void give_up(const struct guardian *g, int error)
 {
     report(g, GUARD_FAILED, error);
     _exit(1);
@@ -519,7 +519,7 @@ static void outlive_raftctl(const struct guardian *g)
     } while (n > 0 || (n < 0 && errno == EINTR));
 }
 
-static _Noreturn void guardian_run(struct guardian *g, const struct spawn *command, pid_t parent)
+[[noreturn]] static void guardian_run(struct guardian *g, const struct spawn *command, pid_t parent)
 {
     settle_down(g, parent);
     if (command->argv && !g->alone) {

@@ -35,7 +35,6 @@
 #ifndef RAFTD_SUPERVISOR_PROCESS_GUARD_H
 #define RAFTD_SUPERVISOR_PROCESS_GUARD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
 #ifndef RAFTD_SUPERVISOR_PROCESS_LAST_LINE_H
 #define RAFTD_SUPERVISOR_PROCESS_LAST_LINE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -11,8 +11,6 @@
 #ifndef RAFTD_SUPERVISOR_PROCESS_PIN_H
 #define RAFTD_SUPERVISOR_PROCESS_PIN_H
 
-#include <stdbool.h>
-
 enum { PIN_STACK_BYTES = 128 * 1024 };
 
 /* A fork does not inherit the locks and has to call it again, which then needs no disk. False: not

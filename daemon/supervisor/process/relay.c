@@ -117,7 +117,7 @@ void relay_widen(struct relay *r)
 }
 
 /* The pipe carries the records of a signalfd, so relay_next() reads both alike. */
-static _Noreturn void be_front(const struct relay *r, pid_t keeper, int pipe)
+[[noreturn]] static void be_front(const struct relay *r, pid_t keeper, int pipe)
 {
     sigset_t awaited = those_of(RULES_OF_FRONT), blocked;
     int status = 0;
@@ -232,7 +232,7 @@ bool relay_take(int number)
     return sigtimedwait(&one, NULL, &(struct timespec){0}) == number;
 }
 
-_Noreturn void relay_end_by(int number)
+[[noreturn]] void relay_end_by(int number)
 {
     const sigset_t one = only(number);
 

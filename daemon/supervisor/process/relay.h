@@ -16,7 +16,6 @@
 #define RAFTD_SUPERVISOR_PROCESS_RELAY_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct relay {
@@ -61,7 +60,7 @@ struct relay_rule {
 const struct relay_rule *relay_rule(int number); /* never NULL for what relay_next() returned */
 
 /* End raftctl in the same way as the signal would have. */
-_Noreturn void relay_end_by(int number);
+[[noreturn]] void relay_end_by(int number);
 /* Do so if the program's exit status says that ^C or ^\ ended it, and raftctl got that signal, too. A
  * shell ends its script only if its child was killed by the signal. */
 void relay_end_if_interrupted(const struct relay *r, int status);

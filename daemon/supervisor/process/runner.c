@@ -70,8 +70,8 @@ static int execute(const struct runner_task *t, pid_t parent)
     return errno;
 }
 
-static _Noreturn void become_script(const struct runner_task *t, const struct child_fds *fds,
-                                    pid_t parent)
+[[noreturn]] static void become_script(const struct runner_task *t, const struct child_fds *fds,
+                                       pid_t parent)
 {
     enter_group(t);
     (void)dup2(fds->input, STDIN_FILENO);

@@ -47,7 +47,7 @@ void spawn_close_from(int first)
 }
 
 /* The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
-static _Noreturn void idle(const struct spawn *s)
+[[noreturn]] static void idle(const struct spawn *s)
 {
     const sigset_t ending = relay_ending();
 

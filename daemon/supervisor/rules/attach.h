@@ -5,8 +5,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_ATTACH_H
 #define RAFTD_SUPERVISOR_RULES_ATTACH_H
 
-#include <stdbool.h>
-
 #include "supervisor/rules/retry.h"
 
 struct attach_rules {

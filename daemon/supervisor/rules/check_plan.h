@@ -8,7 +8,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_CHECK_PLAN_H
 #define RAFTD_SUPERVISOR_RULES_CHECK_PLAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct check_rules {

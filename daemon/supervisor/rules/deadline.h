@@ -16,7 +16,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_DEADLINE_H
 #define RAFTD_SUPERVISOR_RULES_DEADLINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

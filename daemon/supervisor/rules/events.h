@@ -2,7 +2,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_EVENTS_H
 #define RAFTD_SUPERVISOR_RULES_EVENTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

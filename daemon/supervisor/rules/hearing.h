@@ -15,7 +15,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_HEARING_H
 #define RAFTD_SUPERVISOR_RULES_HEARING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { HEARING_DECOYS = 3 };

@@ -12,7 +12,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_LIFETIME_H
 #define RAFTD_SUPERVISOR_RULES_LIFETIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

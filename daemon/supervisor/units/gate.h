@@ -8,8 +8,6 @@
 #ifndef RAFTD_SUPERVISOR_UNITS_GATE_H
 #define RAFTD_SUPERVISOR_UNITS_GATE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "supervisor/rules/units/unit.h"
 

@@ -158,8 +158,8 @@ static void kill_picked(struct unit_manager *s, enum chore_type chore)
 
 static void treat_users(struct unit_manager *s, enum chore_type chore)
 {
-    static const int signals[CHORE_TYPES] = {
-        [CHORE_END_USERS] = SIGTERM, [CHORE_KILL_USERS] = SIGKILL};
+    static const int signals[CHORE_TYPES] = {[CHORE_END_USERS] = SIGTERM,
+                                             [CHORE_KILL_USERS] = SIGKILL};
 
     TEAM_EACH (&s->agenda.team, slot) {
         if (slot->is_picked) {

@@ -218,7 +218,7 @@ static void another_process_is_refused_until_the_close(void **state)
 }
 
 /* Reads until the other end of the socket is closed. */
-static _Noreturn void read_as_a_tool(const char *dir, int socket)
+[[noreturn]] static void read_as_a_tool(const char *dir, int socket)
 {
     char path[PATH_MAX], byte = 0;
     MDB_env *mdb;

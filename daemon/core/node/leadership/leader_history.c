@@ -381,7 +381,7 @@ static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
  * limit of the file. */
 static void encode_names(const struct leader_history *c, size_t start, struct buf *out)
 {
-    _Static_assert(LEADER_HISTORY_MAX <= 256 && APPLICATION_NAME_SIZE <= 256, "a byte for each");
+    static_assert(LEADER_HISTORY_MAX <= 256 && APPLICATION_NAME_SIZE <= 256, "a byte for each");
     for (uint32_t i = c->count; i > 0; i--) {
         const char *name = leader_history_get(c, i - 1)->application;
         const size_t size = strlen(name), summed = sizeof(uint32_t) + 2 + size;

@@ -16,10 +16,10 @@ enum {
 enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
 enum { IS_VALUE_CUT = 1, WAS_KILLED = 2 }; /* the flags of a change */
 
-_Static_assert(FRAME_BYTES + LOCK_HISTORY_NAMES * (RECORD_BYTES + STATE_SHORT_KEY_MAX +
-                                                   CHANGE_BYTES + LOCK_HISTORY_VALUE_MAX) <=
-                   LOCK_HISTORY_FILE_MAX,
-               "one change of each lock fits");
+static_assert(FRAME_BYTES + LOCK_HISTORY_NAMES * (RECORD_BYTES + STATE_SHORT_KEY_MAX +
+                                                  CHANGE_BYTES + LOCK_HISTORY_VALUE_MAX) <=
+                  LOCK_HISTORY_FILE_MAX,
+              "one change of each lock fits");
 
 static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
 {

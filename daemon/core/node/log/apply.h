@@ -2,8 +2,6 @@
 #ifndef RAFTD_CORE_NODE_LOG_APPLY_H
 #define RAFTD_CORE_NODE_LOG_APPLY_H
 
-#include <stdbool.h>
-
 struct node;
 
 bool apply_is_behind(const struct node *n);

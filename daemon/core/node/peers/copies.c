@@ -184,8 +184,8 @@ void copies_heard(struct node *n, raft_id from)
 /* ---- Bytes: refused_at, the number of rows, the rows, and a sum with format and store ---- */
 
 enum { FORMAT = 1, ROW_BYTES = 4 + sizeof(struct uuid) + 8 + 8 + 4 };
-_Static_assert(8 + 1 + NODE_ADDRESSES_MAX * ROW_BYTES + 4 <= NODE_COPIES_BYTES_MAX,
-               "all rows are read");
+static_assert(8 + 1 + NODE_ADDRESSES_MAX * ROW_BYTES + 4 <= NODE_COPIES_BYTES_MAX,
+              "all rows are read");
 
 static uint32_t sum(const struct node *n, const void *data, size_t size)
 {

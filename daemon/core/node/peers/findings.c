@@ -5,7 +5,7 @@
 #include "core/node/internal.h"
 
 #define FINDING_EACH(f, n)                                                                         \
-    for (__typeof__ (&*(n)->findings.items)(f) = (n)->findings.items;                              \
+    for (typeof (&*(n)->findings.items)(f) = (n)->findings.items;                                  \
          (f) && (f) < (n)->findings.items + (n)->findings.count; (f)++)
 
 void findings_free(struct node *n)

@@ -425,8 +425,8 @@ int names_check_change(const struct node *n, const struct peer_change *change,
 
 enum { FORMAT = 1, ROW_BYTES_MAX = 4 + sizeof(struct uuid) + 8 + 8 + 1 + PEER_NAME_SIZE - 1 };
 enum { SITE_BYTES_MAX = 4 + 1 + PEER_NAME_SIZE - 1 };
-_Static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 + 1 + 4 <= NODE_NAMES_BYTES_MAX,
-               "all rows are read");
+static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 + 1 + 4 <= NODE_NAMES_BYTES_MAX,
+              "all rows are read");
 
 static uint32_t sum(const struct node *n, const void *data, size_t size)
 {

@@ -2,7 +2,6 @@
 #ifndef RAFTD_CORE_NODE_REQUESTS_REQUESTS_H
 #define RAFTD_CORE_NODE_REQUESTS_REQUESTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node;

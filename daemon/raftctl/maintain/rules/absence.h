@@ -8,7 +8,6 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_ABSENCE_H
 #define RAFTD_RAFTCTL_MAINTAIN_RULES_ABSENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

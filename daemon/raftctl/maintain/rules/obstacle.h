@@ -4,7 +4,6 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RULES_OBSTACLE_H
 #define RAFTD_RAFTCTL_MAINTAIN_RULES_OBSTACLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum planned_step {

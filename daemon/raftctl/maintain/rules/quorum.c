@@ -3,7 +3,7 @@
 #include "base/minmax.h"
 #include "core/raft/mesh.h"
 
-_Static_assert((int)CLUSTER_VIEW_MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "a view has all members");
+static_assert((int)CLUSTER_VIEW_MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "a view has all members");
 
 static struct mesh mesh_of(const struct cluster_view *v)
 {

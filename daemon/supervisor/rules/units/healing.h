@@ -5,8 +5,6 @@
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_HEALING_H
 #define RAFTD_SUPERVISOR_RULES_UNITS_HEALING_H
 
-#include <stdbool.h>
-
 #include "base/mono.h"
 
 struct healing {

@@ -54,7 +54,7 @@ struct team {
 };
 
 #define TEAM_EACH(t, s)                                                                            \
-    for (__typeof__ (&(t)->slots[0])(s) = (t)->slots; (s) < (t)->slots + (t)->count; (s)++)
+    for (typeof (&(t)->slots[0])(s) = (t)->slots; (s) < (t)->slots + (t)->count; (s)++)
 
 void team_name(struct team *t, const char *name); /* the next unit of the file */
 void team_add(struct team *t, const char *name);  /* a unit that may be a companion */

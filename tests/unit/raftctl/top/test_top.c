@@ -14,7 +14,7 @@
 #include "raftctl/top/locks.h"
 #include "raftctl/top/top.h"
 
-_Static_assert((int)VIEW_NAME_MAX >= (int)STATE_SHORT_KEY_MAX, "the cursor holds each name");
+static_assert((int)VIEW_NAME_MAX >= (int)STATE_SHORT_KEY_MAX, "the cursor holds each name");
 
 static json_t *overview;
 static struct scene scene;
