@@ -2,10 +2,11 @@
 #   podman build --format docker -t raftd .
 #   docker build -f Containerfile -t raftd .
 
-# Debian 12 or 13
+# The same release of Debian, 12 or 13: without and with GCC 16
 ARG BASE=debian:13-slim
+ARG BUILDER=gcc:16-trixie
 
-FROM $BASE AS build
+FROM $BUILDER AS build
 WORKDIR /src
 COPY scripts/packages scripts/
 RUN apt-get update && \

@@ -28,6 +28,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the upgrade tests build the previous release
+      - uses: ./.github/actions/micromamba
       - run: for part in ${{ matrix.parts }}; do set -- "$@" --only "$part"; done; .ci/run "$@"
       - uses: actions/upload-artifact@v6
         if: failure()
@@ -43,6 +44,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
+      - uses: ./.github/actions/micromamba
       - run: .ci/run --only unit --only sim --only docs --only cluster
 
   archives:
@@ -53,6 +55,7 @@ jobs:
     container: debian:13
     steps:
       - uses: actions/checkout@v6
+      - uses: ./.github/actions/micromamba
       - run: apt-get update && apt-get install -y --no-install-recommends ansible-core
       - run: LC_ALL=C.UTF-8 ansible-galaxy collection build conf/ansible --output-path dist
       # Each writes an archive and an RPM, and SHA256SUMS for all files in dist.
@@ -75,6 +78,7 @@ jobs:
     container: debian:${{ matrix.debian }}
     steps:
       - uses: actions/checkout@v6
+      - uses: ./.github/actions/micromamba
       - run: scripts/build-deb
       - uses: actions/upload-artifact@v6
         with:

@@ -21,12 +21,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the attack and the upgrade tests build the previous release
-      - name: Install micromamba, which brings the programs of etcd-programs and the newest gcc
-        uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-          generate-run-shell: false
+      - uses: ./.github/actions/micromamba
       - run: scripts/soak
       - uses: actions/upload-artifact@v6
         if: ${{ !success() }}
@@ -50,6 +45,7 @@ jobs:
       - name: Install Python for the script
         run: apt-get update && apt-get install -y --no-install-recommends python3
       - uses: actions/checkout@v6
+      - uses: ./.github/actions/micromamba
       - run: scripts/test-systemd
       - run: scripts/test-systemd --remove-rules
 
@@ -63,4 +59,5 @@ jobs:
       - name: Install Python for the script
         run: apt-get update && apt-get install -y --no-install-recommends python3
       - uses: actions/checkout@v6
+      - uses: ./.github/actions/micromamba
       - run: scripts/test-vm

@@ -144,8 +144,8 @@ def test_clang_tidy_leaves_out_only_what_has_passed(tree, tmp_path_factory, monk
 
     outside = tmp_path_factory.mktemp("outside")
     log, both = outside / "clang-tidy.log", ["a.c", "b.c"]
-    (outside / "clang-tidy").write_text(CLANG_TIDY)
-    (outside / "clang-tidy").chmod(0o755)
+    (outside / "clang-tidy-22").write_text(CLANG_TIDY)
+    (outside / "clang-tidy-22").chmod(0o755)
     monkeypatch.setenv("PATH", str(outside), prepend=os.pathsep)
     monkeypatch.setenv("XDG_CACHE_HOME", str(outside))
     for name, text in {".clang-tidy": "", "daemon/a.c": '#include "a.h"\n', "daemon/a.h": "", "daemon/b.c": ""}.items():
@@ -154,7 +154,7 @@ def test_clang_tidy_leaves_out_only_what_has_passed(tree, tmp_path_factory, monk
     assert checked(shutil.copytree(tree, outside / "clone")) == []
     assert checked(tree, flags="-DOTHER") == both
     for path, expected in {tree / "daemon/a.h": ["a.c"], tree / "daemon/b.c": ["b.c"], tree / ".clang-tidy": both,
-                           outside / "clang-tidy": both}.items():
+                           outside / "clang-tidy-22": both}.items():
         path.write_text(path.read_text() + "\n")
         assert checked(tree) == expected, path
     (tree / "daemon/a.h").unlink()

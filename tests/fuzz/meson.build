@@ -4,7 +4,7 @@ fuzz_args = []
 fuzz_driver = files('driver.c', 'finding.c')
 if get_option('fuzz')
   if cc.get_id() != 'clang'
-    error('-Dfuzz=true needs libFuzzer: configure with CC=clang')
+    error('-Dfuzz=true needs libFuzzer: configure with CC=clang-22')
   endif
   fuzz_args = ['-fsanitize=fuzzer']
   fuzz_driver = files('finding.c')

@@ -73,19 +73,6 @@ def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
                     "--print-errorlogs"], check=True, env={**os.environ, "RAFTD_TEST_PERCENT": "100"})
 
 
-@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba installs the compiler")
-def test_the_newest_gcc_has_no_warning(tmp_path):
-    """It takes the headers and libraries of this system."""
-    subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", tmp_path / "gcc", "--override-channels",
-                    "--channel", "conda-forge", "gcc_impl_linux-64"], check=True)
-    gcc = tmp_path / "gcc/bin/x86_64-conda-linux-gnu-gcc"
-    subprocess.run([gcc, "--version"], check=True)
-    compiler = f"{gcc} --sysroot=/ -B/usr/lib/x86_64-linux-gnu -idirafter/usr/include/x86_64-linux-gnu"
-    subprocess.run(["meson", "setup", tmp_path / "build", ROOT, "-Dwerror=true", "-Dbuildtype=release"], check=True,
-                   env={**os.environ, "CC": compiler})
-    subprocess.run(["ninja", "-C", tmp_path / "build", "-k", "0"], check=True)
-
-
 def test_both_processors_agree_on_the_state(make_cluster, arm64):
     cluster = make_cluster(3)
     cluster[1].build = cluster[2].build = arm64

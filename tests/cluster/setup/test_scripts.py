@@ -185,7 +185,7 @@ def missing(done):
 
 @pytest.mark.slow
 def test_without_apt_the_scripts_name_what_their_parts_lack(no_apt, tmp_path):
-    for program in ("ninja", "strace", "git", "chromium", "psql", "shellcheck", "clang", "mandoc", "jq"):
+    for program in ("ninja", "strace", "git", "chromium", "psql", "shellcheck", "clang-22", "mandoc", "jq"):
         (no_apt.bin / program).unlink(missing_ok=True)
     assert missing(no_apt.run("dev-cluster", "--dir", tmp_path / "c")) == ["program ninja"]
     assert missing(no_apt.run("test", "--quick")) == ["program ninja"]
