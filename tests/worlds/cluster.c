@@ -49,6 +49,7 @@ void raft_set_host(struct raft *r, raft_id id, struct successor_host host) { r->
 void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms) { r->had_application = had_one; }
 bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out) { out->contact = c->now; return true; }
 bool node_is_unwritable(const struct node *n, mono_ms now) { return false; }
+bool node_is_unsteady(const struct node *n, raft_id id) { return false; }
 bool node_has_finding(const struct node *n, raft_id member, enum problem_code code) { return false; }
 raft_id refusals_survivor(const struct node *n, mono_ms now) { return 0; }
 raft_id node_in_maintenance(const struct node *n, struct permit *out) { return 0; }

@@ -110,14 +110,15 @@ static inline bool motive_is_application(uint32_t motive)
     return motive >= MOTIVE_ABSENT && motive <= MOTIVE_MAJORITY;
 }
 
-/* Why the leadership goes to a member, or does not. The numbers are in the peer protocol. */
+/* Why the leadership goes to a member, or does not. The numbers are in the peer protocol, except
+ * that of VOTER_UNSTEADY. */
 enum voter_verdict {
     VOTER_NONE, /* it leads, or the leader has not reported yet */
     /* A move would stop an application: */
     VOTER_LACKS,
     VOTER_SUSPECT,
     VOTER_NO_RIGHTS, /* its copy has none, and the leader's has */
-    /* The vetoes. These four rule out the member, */
+    /* The vetoes. These rule out the member (takeover.h), as does VOTER_LOW_SPACE, */
     VOTER_LEARNER,
     VOTER_SILENT,
     VOTER_UNABLE, /* to write */
@@ -132,7 +133,7 @@ enum voter_verdict {
     VOTER_MAINTAINED, /* `maintain` has drained the leader, and hands over itself */
     /* and these a move for a priority. */
     VOTER_MAINTENANCE,
-    VOTER_UNUSED, /* only a leader of 0.9.0 sends it, until each voter has reported */
+    VOTER_UNSTEADY,
     VOTER_FEWER_LINKS,
     /* Its priority does not help: */
     VOTER_HAS_FAILED,
@@ -202,6 +203,10 @@ struct application_cell {
     bool has_crashed;           /* the last program has ended by itself */
     bool failed_again; /* it has failed after a move for a priority, and was not repaired */
     uint32_t start_ms; /* a copy that is starting has so long for that; 0: not told */
+    /* Its last start on this member failed. Since then it has not run for APPLICATION_LASTS_MS, and no
+     * operator has restarted or replaced it. Time alone does not clear this. */
+    bool needs_repair;
+    bool has_run; /* an instance was connected while this member led */
 };
 extern const struct application_cell application_cell_empty;
 void application_cell_age(struct application_cell *c, mono_ms ms);

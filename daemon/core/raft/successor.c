@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-enum { SCORES = 17 };
+enum { SCORES = 18 };
 
 struct scores { /* the first one that differs decides, and the higher one is better */
     uint64_t of[SCORES];
@@ -14,9 +14,10 @@ static struct scores scores_of(const struct successor *v, bool had_application)
 {
     return (struct scores){{
         v->can_be_elected,
-        v->has_space, /* a leader with a low disk would hand over again */
+        had_application ? !v->host.is_full : v->has_space, /* a low disk is better than an outage */
         had_application || !v->host.is_drained,
         v->host.applications,
+        v->has_space,
         !v->host.is_drained,
         !v->is_damaged,
         /* Otherwise two broken hosts would pass the leadership between them. */

@@ -9,6 +9,7 @@
 
 struct successor_host {    /* what a voter offers to the applications of the leader */
     uint64_t applications; /* a weight: more is better */
+    bool is_full;          /* its disk, so it would hand over again */
     bool is_drained;
     uint32_t suspicions; /* so many of them have failed there */
     bool has_lost;       /* one has ended there lately while it led, */
@@ -20,8 +21,8 @@ struct successor_host {    /* what a voter offers to the applications of the lea
 struct successor { /* a voter that answers, and can write */
     raft_id id;
     bool can_be_elected; /* it reaches a majority */
-    bool has_space;
-    bool is_damaged; /* its state on disk, so it could send no snapshot */
+    bool has_space;      /* beyond raftd's reserve */
+    bool is_damaged;     /* its state on disk, so it could send no snapshot */
     struct successor_host host;
     uint32_t reach;    /* the voters that it could count on */
     bool has_declined; /* it has just failed to take over, so it may be failing itself */

@@ -29,6 +29,8 @@ static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
     m->crashed = e->cell.has_crashed;
     m->failed_again = e->cell.failed_again;
     m->start_ms = e->cell.start_ms;
+    m->needs_repair = e->cell.needs_repair;
+    m->has_run = e->cell.has_run;
 }
 
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
@@ -81,6 +83,8 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .is_starting = m->starting,
                                             .has_crashed = m->crashed,
                                             .failed_again = m->failed_again,
+                                            .needs_repair = m->needs_repair,
+                                            .has_run = m->has_run,
                                             .start_ms = m->start_ms}};
     field_copy_text(&m->name, e->key.name);
 }

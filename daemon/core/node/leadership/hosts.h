@@ -9,7 +9,7 @@
 
 struct node;
 
-enum { HOSTS_SOURCES = 7 };
+enum { HOSTS_SOURCES = 8 };
 
 struct told_host {
     raft_id id; /* 0: this place is free */

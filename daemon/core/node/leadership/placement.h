@@ -21,8 +21,9 @@ struct placement_facts {
     mono_ms retry_ms; /* until it may try again after a hand-over that has failed */
     mono_ms pace_ms;  /* until it may move for an application without rights */
     /* Of the voter: */
-    uint32_t vetoes;   /* a bit for each such `enum voter_verdict` that is true of it */
-    mono_ms steady_ms; /* for so long, the voter has answered and could write */
+    enum voter_verdict obstacle; /* takeover_obstacle() of the member itself */
+    uint32_t vetoes;             /* a bit for each such `enum voter_verdict` that is true of it */
+    mono_ms steady_ms;           /* for so long, the voter has answered and could write */
 };
 
 struct placement {

@@ -148,7 +148,7 @@ static void say_verdicts(void)
         "-",         "lacks",        "suspect",    "no-rights",    "learner",
         "silent",    "unable",       "drained",    "transfer",     "removal",
         "low-space", "stepped-down", "unheard",    "maintained",   "maintenance",
-        "unused",    "fewer-links",  "has-failed", "failed-again", "repeats-job",
+        "unsteady",  "fewer-links",  "has-failed", "failed-again", "repeats-job",
         "unknown",   "no-better",    "paced",      "pauses",       "waits",
         "preferred", "try",          "better"};
     raft_id via = 1;
