@@ -6,7 +6,7 @@
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_TAKEOVER_H
 #define RAFTD_CORE_NODE_LEADERSHIP_TAKEOVER_H
 
-#include "core/node/cells.h"
+#include "core/node/types.h"
 
 /* Each fact is an obstacle, so a caller leaves out what it does not know or ask about. */
 struct takeover_facts {
