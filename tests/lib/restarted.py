@@ -10,10 +10,11 @@ SOUND, BROKEN = "exec sleep 1d", "exit 1"
 class Unit:
     """Runs `raftctl exec`, and restarts it as systemd would. Each start of the program adds its node to a file."""
 
-    def __init__(self, node, name, script=SOUND, is_named=True, options=()):
+    def __init__(self, node, name, script=SOUND, is_named=True, options=(), kind="exec"):
         self.node, self.log, self.job = node, node.cluster.dir / f"{name}.starts", None
         self.command = ("sh", "-c", f"echo $RAFTD_NODE_ID >>{self.log}; {script}")
-        self.options = [*["--name", name] * is_named, *options]
+        self.options = [*["--name", name] * (is_named and kind == "exec"), *options]
+        self.lock = name if kind == "lock" else None
         self.log.touch()
         self.is_stopped = threading.Event()
         self.thread = threading.Thread(target=self.supervise)
@@ -21,7 +22,7 @@ class Unit:
 
     def supervise(self):
         while not self.is_stopped.is_set():
-            with Exec(self.node, *self.command, options=self.options) as self.job:
+            with Exec(self.node, *self.command, options=self.options, lock=self.lock) as self.job:
                 while self.job.process.poll() is None and not self.is_stopped.wait(0.05):
                     pass
                 self.job.process.terminate()

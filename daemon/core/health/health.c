@@ -136,6 +136,9 @@ static size_t put_part(const char *text, struct buf *out)
 }
 
 #define RESCUE_ADVICE "Restart no raftd yet: first follow the advice for the lost or damaged files."
+#define ELECTION_ADVICE "Wait a few seconds for the election."
+#define REFUSAL_ADVICE                                                                             \
+    "raftd runs on NAME, but the connection is refused. Remove the cause that the refusal names."
 
 /* Has this problem, or one that it replaces, passed its delay? Those delays differ, and a cluster
  * that regains its quorum is no better until it has a leader. */
@@ -163,7 +166,10 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
         [PROBLEM_MEMBER_BEHIND] = " is behind"};
     const uint64_t key = problem_key(code == PROBLEM_NOT_MEMBER ? code : PROBLEM_NO_LEADER,
                                      problem_subject(NULL), 0);
-    struct problem_draft draft = {.code = code, .has_own_times = true};
+    const bool is_electing = code == PROBLEM_NO_LEADER && f->awaits_election;
+    struct problem_draft draft = {.code = is_electing ? PROBLEM_NO_QUORUM : code,
+                                  .has_own_times = true,
+                                  .advice = is_electing ? ELECTION_ADVICE : NULL};
     struct buf text = BUF_INIT;
 
     if (list->onsets) {
@@ -175,7 +181,8 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
         draft.member = (uint32_t)f->self;
         human_node(&text, f->self, f->name);
     }
-    buf_put_str(&text, texts[code]);
+    buf_put_str(&text,
+                is_electing ? "the quorum is back, but there is no leader yet" : texts[code]);
     if (code == PROBLEM_NOT_MEMBER) {
         put_outside(f, &text);
     } else if (code == PROBLEM_NO_QUORUM) {
@@ -222,6 +229,12 @@ static void find_silent(const struct health_member *m, struct problem_list *list
         return;
     }
     draft.age_ms = is_timed ? m->silent_ms : 0;
+    if (m->refusal) {
+        draft.advice = REFUSAL_ADVICE;
+        problem_add(list, &draft, "%s cannot take part: %s", human_node_text(m->id, m->name).text,
+                    m->refusal);
+        return;
+    }
     problem_add(list, &draft, "%s %s%s%s", human_node_text(m->id, m->name).text,
                 is_timed ? "has not answered for " : "does not answer",
                 is_timed ? human_duration_text(m->silent_ms).text : "",
@@ -449,6 +462,12 @@ static struct health judge_led(const struct health_facts *f, const struct proble
     put_counts(f, h.tolerates, line);
     h.headline_size = line->size;
     put_problems(list, line);
+    MEMBER_EACH (m, f) {
+        if (m->is_maintained) {
+            buf_printf(line, "; %s is in maintenance",
+                       text_of(m->name)[0] ? m->name : human_node_text(m->id, NULL).text);
+        }
+    }
     h.remark_size = put_part(f->moves && !reason_of_disk(f) ? f->reason : NULL, line);
     return h;
 }

@@ -31,6 +31,8 @@ struct health_member {
     const char *name; /* "" or NULL: none */
     bool answers;     /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
+    const char *refusal;   /* why the last connection to it was refused; NULL: it was not */
+    bool is_maintained;    /* it is in maintenance */
     const char *disk;      /* "ok", "low", "slow", "stalled"; NULL: not known */
     const char *lag;       /* of a voter that cannot write for it: "is far behind"; NULL: none */
     const char *no_return; /* why its links would not come back after a break; NULL: they would */
@@ -44,9 +46,10 @@ struct health_facts { /* text may be NULL or "" */
     const char *state, *reason;       /* as in `status` */
     const char *two_clusters, *quota; /* sentences on these problems, which `reason` then lacks */
     bool leader_known;
-    bool is_behind;  /* this node cannot apply what its leader sends, and `reason` says so */
-    bool is_cut_off; /* it hears its leader but has no link to it, and `reason` says so */
-    bool moves;      /* the leadership is about to move, and `reason` says why */
+    bool is_behind;       /* this node cannot apply what its leader sends, and `reason` says so */
+    bool is_cut_off;      /* it hears its leader but has no link to it, and `reason` says so */
+    bool awaits_election; /* a lost quorum has just returned, so no leader is to be expected yet */
+    bool moves;           /* the leadership is about to move, and `reason` says why */
     uint64_t voters, need, reachable;
     uint64_t unable;   /* reachable voters that cannot write */
     uint64_t low;      /* those that can, but only from the reserve of their disk */

@@ -20,7 +20,8 @@ enum {
     GROWTH_MIN_MS = 10000,
 };
 
-static_assert((int)PAST_PROBLEMS_MAX >= (int)PROBLEMS_MAX, "each listed problem has a place");
+static_assert((int)PAST_PROBLEMS_MAX >= (int)PROBLEMS_MAX + (int)PROBLEM_OVERFLOW_MAX,
+              "each problem of a look has a place");
 static_assert((2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX) *
                       (PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 128) <=
                   PAST_PROBLEMS_BYTES_MAX,
@@ -67,14 +68,18 @@ static uint32_t count_repeats(const struct past_problems *h, const struct past_p
     return count;
 }
 
-/* Returns the ended problem that is missed least: the shortest one of those that flap, or else the
- * oldest. NULL: none has ended. */
+/* Returns the problem that is missed least: the shortest one of those that flap, or else the oldest
+ * one that has ended, or else the oldest one that the last look could not see. NULL: all still last. */
 static struct past_problem *find_dispensable(const struct past_problems *h, enum past_rank rank)
 {
-    struct past_problem *oldest = NULL, *shortest = NULL;
+    struct past_problem *oldest = NULL, *shortest = NULL, *unseen = NULL;
 
     PAST_EACH (p, h) {
-        if (!p->has_ended || past_problem_rank(p) != rank) {
+        if (past_problem_rank(p) != rank) {
+            continue;
+        }
+        if (!p->has_ended) {
+            unseen = unseen || p->seen_at == h->looked_at ? unseen : p;
             continue;
         }
         oldest = oldest ? oldest : p;
@@ -83,7 +88,7 @@ static struct past_problem *find_dispensable(const struct past_problems *h, enum
             shortest = p;
         }
     }
-    return shortest ? shortest : oldest;
+    return shortest ? shortest : oldest ? oldest : unseen;
 }
 
 /* Frees a place of this rank if all are taken. False: their problems still last. */
@@ -175,19 +180,31 @@ static void end(struct past_problems *h, struct past_problem *p, const struct pa
 static bool may_be_hidden(const struct past_problem *p, const struct past_look *look)
 {
     const struct problem_list *list = look->list;
-    const struct problem *last = list->left_out ? &list->items[list->count - 1] : NULL;
 
-    if (last && past_problem_rank(p) <= rank_of(last->is_minor, last->severity)) {
+    if (list->overflow && list->overflow->dropped_codes >> p->code & 1) {
         return true;
     }
     return list->is_partial && !(problem_table[p->code].flags & PROBLEM_LOCAL) &&
            p->member != look->self;
 }
 
-static const struct problem *find_listed(const struct problem_list *list,
-                                         const struct past_problem *past)
+/* Returns the problem with this number, counting through the list and then through its overflow.
+ * Returns NULL after the last one. */
+static const struct problem *problem_at(const struct problem_list *list, uint32_t at)
 {
-    PROBLEM_EACH (p, list) {
+    if (at < list->count) {
+        return &list->items[at];
+    }
+    at -= list->count;
+    return list->overflow && at < list->overflow->count ? &list->overflow->items[at] : NULL;
+}
+
+static const struct problem *find_present(const struct problem_list *list,
+                                          const struct past_problem *past)
+{
+    const struct problem *p;
+
+    for (uint32_t at = 0; (p = problem_at(list, at)); at++) {
         if (is_about(past, p->code, p->member, p->subject)) {
             return p;
         }
@@ -215,6 +232,7 @@ static void begin(struct past_problems *h, const struct problem *present,
     struct past_problem item = {.code = present->code,
                                 .severity = present->severity,
                                 .is_minor = present->is_minor,
+                                .is_consequence = present->is_consequence,
                                 .member = present->member,
                                 .since_ms = before(look->wall_ms, present->age_ms),
                                 .length_ms = present->age_ms,
@@ -230,6 +248,7 @@ static void begin(struct past_problems *h, const struct problem *present,
         item.since_ms = min_u64(item.since_ms, old->since_ms);
         item.length_ms = max_u64(item.length_ms, look->wall_ms - item.since_ms);
         item.severity = old->severity == SEVERITY_CRITICAL ? old->severity : item.severity;
+        item.is_consequence &= item.severity != SEVERITY_CRITICAL;
         drop(h, old);
     }
     struct past_problem *p = append(h, item, present);
@@ -254,7 +273,7 @@ static bool is_doubtful(struct past_problems *h, mono_ms now)
 void past_problems_follow(struct past_problems *h, const struct past_look *look)
 {
     PAST_EACH (p, h) {
-        const struct problem *present = p->has_ended ? NULL : find_listed(look->list, p);
+        const struct problem *present = p->has_ended ? NULL : find_present(look->list, p);
 
         if (present) {
             extend(h, p, present, look);
@@ -265,9 +284,10 @@ void past_problems_follow(struct past_problems *h, const struct past_look *look)
     if (is_doubtful(h, look->now)) {
         return;
     }
-    PROBLEM_EACH (p, look->list) {
-        if (p->has_lasted) {
-            begin(h, p, look);
+    const struct problem *found;
+    for (uint32_t at = 0; (found = problem_at(look->list, at)); at++) {
+        if (found->has_lasted) {
+            begin(h, found, look);
         }
     }
 }
@@ -298,6 +318,7 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
         records_put_text(out, problem_table[p->code].word);
         records_put_text(out, p->subject);
         records_put_text(out, p->text);
+        buf_put_u8(out, p->is_consequence);
         records_end(out, at);
     }
     records_close(out);
@@ -320,6 +341,9 @@ static void decode(struct past_problems *h, struct cursor *in)
     records_take_text(in, code, sizeof code);
     records_take_text(in, words.subject, sizeof words.subject);
     records_take_text(in, words.text, sizeof words.text);
+    if (in->left) { /* a record of 0.9.0 ends here */
+        item.is_consequence = cursor_u8(in);
+    }
     item.code = problem_code_of(code, strlen(code));
     if (!in->bad && item.code < PROBLEM_CODE_COUNT) {
         (void)append(h, item, &words);

@@ -25,6 +25,7 @@ struct past_problem {
     enum problem_code code;
     enum problem_severity severity; /* the worst that it has had */
     bool is_minor;
+    bool is_consequence; /* of a lost quorum */
     uint32_t member;
     char *subject, *text; /* the sentence is from the time when it got that severity */
     uint64_t since_ms;    /* wall clock */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/minmax.h"
 #include "base/shell.h"
 #include "base/utf8.h"
 
@@ -160,6 +161,39 @@ static unsigned importance(const struct problem *p)
     return 8U * !p->is_minor + badness(p);
 }
 
+void problem_list_clear(struct problem_list *list)
+{
+    list->count = list->left_out = 0;
+    list->degrades = false;
+    list->context = (struct problem_context){0};
+    if (list->overflow) {
+        list->overflow->count = 0;
+        list->overflow->dropped_codes = 0;
+    }
+}
+
+/* Copies a problem that the list leaves out to the overflow. Returns the copy, or NULL if there is no
+ * room for it. */
+static struct problem *leave_out(struct problem_list *list, const struct problem *p)
+{
+    struct problem_overflow *overflow = list->overflow;
+    uint32_t same_code = 0;
+
+    list->left_out++;
+    if (!overflow) {
+        return NULL;
+    }
+    PROBLEM_EACH (other, overflow) {
+        same_code += other->code == p->code;
+    }
+    if (overflow->count == PROBLEM_OVERFLOW_MAX || same_code == PROBLEM_OVERFLOW_PER_CODE) {
+        overflow->dropped_codes |= UINT64_C(1) << p->code;
+        return NULL;
+    }
+    overflow->items[overflow->count] = *p;
+    return &overflow->items[overflow->count++];
+}
+
 /* Makes room in a full list. False: each listed problem is at least as important as `p`. */
 static bool make_room(struct problem_list *list, const struct problem *p)
 {
@@ -168,20 +202,20 @@ static bool make_room(struct problem_list *list, const struct problem *p)
     for (struct problem *other = least; other < list->items + list->count; other++) {
         least = importance(other) <= importance(least) ? other : least;
     }
-    list->left_out++;
     if (importance(least) >= importance(p)) {
         return false;
     }
+    (void)leave_out(list, least);
     list->count--;
     memmove(least, least + 1, (size_t)(list->items + list->count - least) * sizeof *least);
     return true;
 }
 
-/* Returns the place of the problem in the list; NULL: it is left out. */
+/* Returns the place of the problem in the list or in its overflow, or NULL if both are full. */
 static struct problem *insert(struct problem_list *list, const struct problem *p)
 {
     if (list->count == PROBLEMS_MAX && !make_room(list, p)) {
-        return NULL;
+        return leave_out(list, p);
     }
     uint32_t at = list->count++;
     for (; at > 0 && badness(&list->items[at - 1]) < badness(p); at--) {
@@ -191,44 +225,83 @@ static struct problem *insert(struct problem_list *list, const struct problem *p
     return &list->items[at];
 }
 
+static uint64_t key_of(const struct problem_draft *draft)
+{
+    return problem_key(draft->code, draft->subject, draft->member);
+}
+
 static uint64_t age_of(const struct problem_list *list, const struct problem_draft *draft)
 {
     if (draft->has_own_times || !list->onsets) {
         return draft->age_ms;
     }
-    return onsets_note(list->onsets, problem_key(draft->code, draft->subject, draft->member),
-                       draft->age_ms, problem_table[draft->code].flags & PROBLEM_LOCAL);
+    return onsets_note(list->onsets, key_of(draft), draft->age_ms,
+                       problem_table[draft->code].flags & PROBLEM_LOCAL);
+}
+
+/* Returns true if the maintenance has caused the problem. Such a problem gets no onset, so its delay
+ * begins only when the maintenance has ended. */
+static bool is_planned(const struct problem_list *list, const struct problem_draft *draft)
+{
+    enum { SLACK_MS = 1000 }; /* the look that finds the maintenance may come after the drain */
+    const struct problem_row *row = &problem_table[draft->code];
+    const struct problem_context *context = &list->context;
+    uint64_t known_ms = 0;
+
+    if (!context->maintained || !(row->flags & PROBLEM_PLANNED) || draft->has_own_times ||
+        (row->kind == SUBJECT_MEMBER && draft->member != context->maintained)) {
+        return false;
+    }
+    if (list->onsets) {
+        (void)onsets_find(list->onsets, key_of(draft), &known_ms);
+    }
+    return max_u64(known_ms, draft->age_ms) <= context->maintenance_ms + SLACK_MS;
+}
+
+/* Fills in all of a problem but its words. Returns false if it is too young to be listed. */
+static bool evaluate(const struct problem_list *list, const struct problem_draft *draft,
+                     struct problem *out)
+{
+    const struct problem_row *row = &problem_table[draft->code];
+    const uint64_t age_ms = age_of(list, draft);
+    const bool is_due = (draft->has_own_times ? draft->lasted_ms : age_ms) >= row->delay_ms;
+    const bool has_lasted = is_due && !(draft->has_never_run && list->context.is_new_cluster);
+    const bool is_consequence = draft->follows_quorum_loss && list->context.has_regained_quorum;
+
+    if (!is_due && !is_consequence && !(row->flags & PROBLEM_DEGRADES)) {
+        return false;
+    }
+    *out = (struct problem){.code = draft->code,
+                            .severity =
+                                has_lasted && !is_consequence ? row->severity : SEVERITY_WARNING,
+                            .member = draft->member,
+                            .age_ms = age_ms,
+                            .proving_ms = draft->proving_ms,
+                            .has_lasted = has_lasted || is_consequence,
+                            .degrades = draft->degrades || row->flags & PROBLEM_DEGRADES,
+                            .is_minor = draft->is_minor,
+                            .is_consequence = is_consequence};
+    return true;
 }
 
 void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
                  ...)
 {
-    const struct problem_row *row = &problem_table[draft->code];
-    const uint64_t age_ms = age_of(list, draft);
-    const bool has_lasted = (draft->has_own_times ? draft->lasted_ms : age_ms) >= row->delay_ms;
-    const bool degrades = draft->degrades || row->flags & PROBLEM_DEGRADES;
+    const enum problem_kind kind = problem_table[draft->code].kind;
     struct buf text = BUF_INIT;
+    struct problem found;
     va_list args;
 
-    if (!has_lasted && !(row->flags & PROBLEM_DEGRADES)) {
+    if (is_planned(list, draft) || !evaluate(list, draft, &found)) {
         return;
     }
-    list->degrades |= degrades;
-    struct problem *p =
-        insert(list, &(struct problem){.code = draft->code,
-                                       .severity = has_lasted ? row->severity : SEVERITY_WARNING,
-                                       .member = draft->member,
-                                       .age_ms = age_ms,
-                                       .proving_ms = draft->proving_ms,
-                                       .has_lasted = has_lasted,
-                                       .degrades = degrades,
-                                       .is_minor = draft->is_minor});
+    list->degrades |= found.degrades;
+    struct problem *p = insert(list, &found);
     if (p) {
         va_start(args, format);
         buf_vprintf(&text, format, args);
         va_end(args);
-        set_words(p, draft,
-                  list->hides_locks && (row->kind == SUBJECT_LOCK || row->kind == SUBJECT_JOB),
+        set_words(p, draft, list->hides_locks && (kind == SUBJECT_LOCK || kind == SUBJECT_JOB),
                   &text);
         buf_done(&text);
     }

@@ -1,7 +1,7 @@
 /* problem.h - the list of what is wrong with a cluster. Each view prints this list, and the verdict
  * of health.h comes from it. problem_codes.h has the table of all problems.
  *
- * Pure. Threads: any. Ownership: plain data, which borrows only `onsets`. */
+ * Pure. Threads: any. Ownership: plain data, which borrows only `onsets` and `overflow`. */
 #ifndef RAFTD_CORE_HEALTH_PROBLEM_H
 #define RAFTD_CORE_HEALTH_PROBLEM_H
 
@@ -31,6 +31,9 @@ enum {
     PROBLEM_LOCAL = 2,   /* each member finds it for itself, also without a leader */
     PROBLEM_IN_LINE = 4, /* the line of the verdict has it, also beside worse ones */
     PROBLEM_IS_HEAD = 8, /* that line begins with it */
+    /* A maintenance causes it. So it is not listed if it began during one, and is about the member in
+     * maintenance or about a service. */
+    PROBLEM_PLANNED = 16,
     PROBLEM_HEADLINE = PROBLEM_IS_HEAD | PROBLEM_LOCAL | PROBLEM_DEGRADES,
 };
 
@@ -50,6 +53,8 @@ enum problem_code problem_code_of(const void *word, size_t size);
 
 enum {
     PROBLEMS_MAX = 32,
+    PROBLEM_OVERFLOW_MAX = 24,
+    PROBLEM_OVERFLOW_PER_CODE = 8, /* so that a flood of one code leaves room for the others */
     PROBLEM_SUBJECT_SIZE = 256,
     PROBLEM_TEXT_SIZE = 1024,
     PROBLEM_ADVICE_SIZE = 512,
@@ -64,6 +69,7 @@ struct problem {
     bool has_lasted;     /* its delay is over */
     bool degrades;       /* it makes the cluster degraded */
     bool is_minor;       /* any local user could have caused it */
+    bool is_consequence; /* of a lost quorum, which is listed as the critical problem instead */
     /* A name, in which %XX stands for %, a control character or a byte that is not UTF-8. "": the
      * subject is the cluster, or is hidden. */
     char subject[PROBLEM_SUBJECT_SIZE];
@@ -71,12 +77,30 @@ struct problem {
     char advice[PROBLEM_ADVICE_SIZE]; /* whole sentences */
 };
 
-struct problem_list {
-    /* The caller sets these, and zeros the counts: */
-    struct onsets *onsets; /* NULL: each problem is as old as its draft says */
-    bool hides_locks;      /* the names of locks and jobs */
-    bool is_partial;       /* there is no leader's report, so services and findings are missing */
+/* The problems that a full list leaves out. Only the history reads them. */
+struct problem_overflow {
+    uint32_t count;
+    uint64_t dropped_codes; /* a bit for each code of which a problem is missing here, too */
+    struct problem items[PROBLEM_OVERFLOW_MAX];
+};
+static_assert(PROBLEM_CODE_COUNT <= 64, "each code has a bit");
 
+/* The circumstances that explain some problems. All zeros: there are none. */
+struct problem_context {
+    uint32_t maintained;      /* the member that is in maintenance; 0: none */
+    uint64_t maintenance_ms;  /* the age of that maintenance */
+    bool is_new_cluster;      /* its services are still being set up */
+    bool has_regained_quorum; /* so recently that the services are still starting again */
+};
+
+struct problem_list {
+    /* The caller sets these, and calls problem_list_clear(): */
+    struct problem_overflow *overflow; /* may be NULL */
+    struct onsets *onsets;             /* NULL: each problem is as old as its draft says */
+    bool hides_locks;                  /* the names of locks and jobs */
+    bool is_partial; /* there is no leader's report, so services and findings are missing */
+
+    struct problem_context context;
     uint32_t count, left_out;
     bool degrades;                      /* one of them does, also one that is left out */
     struct problem items[PROBLEMS_MAX]; /* the worst first */
@@ -94,15 +118,20 @@ struct problem_draft {
     uint64_t lasted_ms;
     uint32_t proving_ms;
     bool is_minor;
-    bool degrades;      /* after its delay, although the table does not say so */
-    const char *advice; /* NULL: that of the table */
+    bool degrades; /* after its delay, although the table does not say so */
+    bool
+        follows_quorum_loss; /* the service has stopped for lack of a leader, and not failed since */
+    bool has_never_run;      /* the service is listed, but no instance of it has been seen yet */
+    const char *advice;      /* NULL: that of the table */
 };
 
 struct cursor problem_subject(const char *name); /* `name` may be NULL */
 /* The key of its onset. */
 uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t member);
 
-/* Adds a problem, unless its delay hides it. `format` makes its text. A full list leaves out the
+/* Empties the list, its overflow and its context for the next look. */
+void problem_list_clear(struct problem_list *list);
+/* Adds a problem, unless its delay hides it or a maintenance explains it. `format` makes its text. A full list leaves out the
  * least important problem. */
 void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));

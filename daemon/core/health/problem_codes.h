@@ -43,7 +43,7 @@
     X(APPLICATION_STOPPED, "application_stopped", APPLICATION, WARNING, 10, 0, \
       "An application was stopped on all hosts.", \
       "Start NAME again. If it was stopped for good, this warning ends after 10 minutes.") \
-    X(APPLICATION_NO_STANDBY, "application_no_standby", APPLICATION, WARNING, 5, 0, \
+    X(APPLICATION_NO_STANDBY, "application_no_standby", APPLICATION, WARNING, 5, PROBLEM_PLANNED, \
       "An application runs, but no other voter has it, or it has lately failed on each of them.", \
       "Start NAME on another voter. If it has failed there and the cause is gone, restart it " \
       "there, or wait: a failure counts for 10 minutes, and longer if it repeats.") \
@@ -62,7 +62,7 @@
     X(LOCK_PAUSED, "lock_paused", LOCK, WARNING, 0, 0, \
       "A lock is paused, so no other host takes over.", \
       "When the work is done, run raftctl resume NAME.") \
-    X(LOCK_NO_STANDBY, "lock_no_standby", LOCK, WARNING, 5, 0, \
+    X(LOCK_NO_STANDBY, "lock_no_standby", LOCK, WARNING, 5, PROBLEM_PLANNED, \
       "The service under a lock runs, but no other host could take it over.", \
       "Start the service on another host, or repair a host that raftctl locks shows as out or unfit.") \
     X(LOCK_FLAPS, "lock_flaps", LOCK, WARNING, 0, 0, \
@@ -87,13 +87,13 @@
     X(NO_REPORT, "no_report", MEMBER, WARNING, 10, PROBLEM_HEADLINE, \
       "This member knows a leader, but has no report from it. So this member cannot judge the other members and the services.", \
       "Ask the leader for the list. Repair the link between NAME and the leader if its round trip takes over half a second.") \
-    X(MEMBER_SILENT, "member_silent", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
+    X(MEMBER_SILENT, "member_silent", MEMBER, WARNING, 1, PROBLEM_DEGRADES | PROBLEM_PLANNED, \
       "A member does not answer.", \
       "Start raftd on NAME, or repair the network. If that host is lost for good, run raftctl remove-server NAME.") \
-    X(MEMBER_LAGS, "member_lags", MEMBER, WARNING, 5, PROBLEM_DEGRADES, \
+    X(MEMBER_LAGS, "member_lags", MEMBER, WARNING, 5, PROBLEM_DEGRADES | PROBLEM_PLANNED, \
       "A voter is far behind the leader, or needs a snapshot.", \
       "Wait until NAME has caught up. If it does not, repair its disk or its link.") \
-    X(MEMBER_DRAINED, "member_drained", MEMBER, WARNING, 10, 0, \
+    X(MEMBER_DRAINED, "member_drained", MEMBER, WARNING, 10, PROBLEM_PLANNED, \
       "A member is drained, so it takes no locks and runs no jobs.", \
       "When the work on NAME is done, run raftctl undrain there.") \
     X(VOTER_UNSTEADY, "voter_unsteady", MEMBER, WARNING, 0, 0, \

@@ -92,6 +92,7 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
         membership_find(raft_membership(n->raft), peer)) {
         refusals_note_conflict(n, &n->refusals.estranged, peer);
     }
+    refusals_note_failed_dial(n, peer, code, why);
     change_server_unreachable(n, peer, code, why, signs);
     address_failed(n, peer, signs.is_unresolved);
 }

@@ -107,4 +107,11 @@ void locks_put_names(const struct look *l, struct buf *out);
 void jobs_find(const struct look *l);
 void quorum_find(const struct look *l);
 
+/* These two fill in the context of the list, before any problem is added. */
+void planned_begin_look(const struct look *l);
+void quorum_loss_begin_look(const struct look *l);
+/* Returns true if a lost quorum has returned so recently that the election is a part of its loss. */
+bool quorum_loss_awaits_election(const struct look *l);
+void quorum_loss_find(const struct look *l); /* after the problems of the services */
+
 #endif

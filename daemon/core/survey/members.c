@@ -62,6 +62,29 @@ static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk di
                                          node_has_finding(node, id, PROBLEM_FILES_DAMAGED));
 }
 
+/* Returns true if the member does not answer only because it, or this node, has just arrived. */
+static bool is_expected(const struct look *l, const struct node_member_health *m)
+{
+    return !m->answers && node_expects_member(l->node, m->id, l->members->by != 0,
+                                              l->in->now - l->survey->planned.membership_seen_at);
+}
+
+static struct health_member member_facts(const struct look *l, const struct node_member_health *m,
+                                         const struct mesh *mesh)
+{
+    return (struct health_member){.id = m->id,
+                                  .name = node_member_name(l->node, m->id),
+                                  .answers = m->answers || is_expected(l, m),
+                                  .silent_ms = m->silent_ms,
+                                  .refusal = node_member_refusal(l->node, m->id),
+                                  .is_maintained = m->id == l->list->context.maintained,
+                                  .disk = peer_disk_text(m->disk),
+                                  .has_bad_files = has_bad_files(l->node, m->id, m->disk),
+                                  .lag = lag_text(m),
+                                  .no_return = tls_fault_text(l->node, m),
+                                  .lacks = lacks_of(l->members, mesh, m->id)};
+}
+
 void members_facts(const struct look *l, struct health_member *members, struct health_facts *out)
 {
     const struct node_health *now = l->members;
@@ -83,6 +106,7 @@ void members_facts(const struct look *l, struct health_member *members, struct h
                                  .leader_known = p->leader && !is_unled,
                                  .is_behind = p->is_behind,
                                  .is_cut_off = p->is_cut_off,
+                                 .awaits_election = quorum_loss_awaits_election(l),
                                  .moves = leadership_moves(l) && !is_unled,
                                  .voters = now->voters,
                                  .need = now->need,
@@ -100,15 +124,12 @@ void members_facts(const struct look *l, struct health_member *members, struct h
     for (uint32_t i = 0; i < out->members_count; i++) {
         const struct node_member_health *m = &now->members[i];
 
-        members[i] = (struct health_member){.id = m->id,
-                                            .name = node_member_name(l->node, m->id),
-                                            .answers = m->answers,
-                                            .silent_ms = m->silent_ms,
-                                            .disk = peer_disk_text(m->disk),
-                                            .has_bad_files = has_bad_files(l->node, m->id, m->disk),
-                                            .lag = lag_text(m),
-                                            .no_return = tls_fault_text(l->node, m),
-                                            .lacks = lacks_of(now, &links.mesh, m->id)};
+        members[i] = member_facts(l, m, &links.mesh);
+        /* Such a voter does not degrade the cluster, but does not add to its tolerance yet. */
+        if (m->role == RAFT_VOTER && is_expected(l, m) && !l->list->is_partial) {
+            out->reachable++;
+            out->unable++;
+        }
     }
 }
 

@@ -46,6 +46,7 @@ static void judge(const struct look *l, struct buf *line)
     for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
         families[i](l);
     }
+    quorum_loss_find(l);
     l->out->verdict = health_judge(&facts, l->list, line);
     buf_done(&sentences.reason);
     buf_done(&sentences.quota);
@@ -83,14 +84,16 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
     node_health_get(node, in->now, &out->members);
     note_lease(survey, node, &l);
     out->applications_down = 0;
-    l.list->count = l.list->left_out = 0;
-    l.list->degrades = false;
+    l.list->overflow = &survey->overflow;
+    problem_list_clear(l.list);
     l.list->onsets = node_onsets(node);
     l.list->hides_locks = in->hides_locks;
     l.list->is_partial =
         !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
     onsets_begin_look(l.list->onsets, in->now);
     outage_begin_look(&l);
+    planned_begin_look(&l);
+    quorum_loss_begin_look(&l);
     judge(&l, line);
     onsets_end_look(l.list->onsets, !l.list->is_partial);
     survey->term = l.list->is_partial ? survey->term : l.public.term;

@@ -14,7 +14,23 @@
 
 enum { SURVEY_LOOK_MS = 500 }; /* the caller looks at least this often */
 
+struct survey_planned {      /* planned.c */
+    raft_id maintained;      /* at the last look; 0: no member was in maintenance */
+    mono_ms permit_ended_at; /* the first look without a permit; 0: there is one */
+    bool has_seen_formation;
+    raft_index membership; /* at the last look */
+    mono_ms membership_seen_at;
+};
+
+struct survey_quorum_loss { /* quorum_loss.c */
+    mono_ms missed_at;      /* the last look without a quorum; 0: there has been a leader since */
+    mono_ms elected_at;     /* the first leader after the loss; 0: no loss is remembered */
+};
+
 struct survey {
+    struct survey_planned planned;
+    struct survey_quorum_loss quorum_loss;
+    struct problem_overflow overflow; /* of the last look */
     struct resumed_outage {
         uint64_t key;      /* problem_key(); 0: the place is free */
         uint64_t since_ms; /* wall clock */

@@ -114,6 +114,7 @@ const struct schema node_schemas[] = {
         FIELD("member", INTEGER_OR_NULL, "The id of the subject, if that is a member.")
         FIELD("since_ms", F_INTEGER, "When the problem began, in milliseconds since 1970.")
         FIELD("age_ms", F_INTEGER, "The time since then.")
+        FIELD("consequence_of", STRING_OR_NULL, "`no_quorum` for a service that a lost quorum has stopped. That problem is then the critical one.")
         FIELD("summary", F_STRING, "What is wrong, for people.")
         FIELD("advice", F_STRING, "What to do, for people."))},
 
@@ -336,6 +337,7 @@ const struct schema node_schemas[] = {
         FIELD("until_ms", INTEGER_OR_NULL, "Its end, or null while it lasts.")
         FIELD("length_ms", F_INTEGER, "How long it has lasted.")
         FIELD("end_unseen", F_BOOLEAN, "True if the node was stopped or cut off, so the problem may have lasted longer.")
+        FIELD("consequence_of", STRING_OR_NULL, "As in the problems of the status.")
         FIELD("summary", F_STRING, "The sentence from its beginning."))},
     {"Order", "A command of an operator, on any member.", FIELDS(
         FIELD("at_ms", F_INTEGER, "Its beginning on the node's wall clock.")

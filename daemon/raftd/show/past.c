@@ -55,6 +55,8 @@ static void put_problem(struct jw *j, const struct past_problem *p, bool shows_l
     jw_u64_or_null(j, "until_ms", p->has_ended, p->since_ms + p->length_ms);
     jw_u64(j, "length_ms", p->length_ms);
     jw_bool(j, "end_unseen", p->is_end_unseen);
+    jw_str_or_null(j, "consequence_of",
+                   p->is_consequence ? problem_table[PROBLEM_NO_QUORUM].word : NULL);
     jw_str(j, "summary", is_hidden ? row->meaning : p->text);
     jw_object_end(j);
 }

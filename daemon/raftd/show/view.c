@@ -110,7 +110,9 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
     view_progress(s, out);
-    view_health(health, out);
+    if (!node_is_removed(s->node)) { /* the members refuse a removed node, so it cannot tell */
+        view_health(health, out);
+    }
     if (!out->connected) {
         (void)snprintf(out->trouble, sizeof out->trouble, "%s", net_trouble(s->net, member->id));
     }

@@ -18,23 +18,14 @@ def told_by(node, leader):
     return state if state["health"]["told_by"] == leader.id else None
 
 
-def logged(node, text, mark=0):
-    return [line for line in node.logged_since(mark).splitlines() if text in line]
-
-
-def marks_after_the_start(nodes):
-    """The ends of the logs, by id. The log of a slowly founded cluster begins with silent members."""
-    wait_until(lambda: all(len(logged(n, "a problem has begun code=member_silent")) ==
-                           len(logged(n, "a problem has ended code=member_silent")) for n in nodes),
-               10, "the silences of the start have ended")
-    return {node.id: node.log_mark() for node in nodes}
+def logged(node, text):
+    return [line for line in node.log_text().splitlines() if text in line]
 
 
 @pytest.mark.smoke
 @pytest.mark.parametrize("role", ["follower", "leader"])
 def test_every_node_reports_a_frozen_member(brisk, role):
     healthy(brisk)
-    marks = marks_after_the_start(brisk)
     leader = brisk.leader()
     frozen = leader if role == "leader" else brisk.others(leader)[0]
     frozen.pause()
@@ -54,13 +45,12 @@ def test_every_node_reports_a_frozen_member(brisk, role):
             line = rf"\b{cells.format(frozen.id)} .* NO, for \d"
             wait_until(lambda n=node, w=word, p=line: re.search(p, n.run(w, text=True).stdout), 10, f"{word} shows it")
     begun, ended = (f"a problem has {word} code=member_silent subject=n{frozen.id} " for word in ("begun", "ended"))
-    wait_until(lambda: all(logged(n, begun, marks[n.id]) for n in others), 10, "each member logs it")
+    wait_until(lambda: all(logged(n, begun) for n in others), 10, "each member logs it")
     frozen.resume()
     healthy(brisk)
-    wait_until(lambda: all(logged(n, ended, marks[n.id]) for n in others), 10, "each member logs that it answers")
-    assert all(len(logged(n, text, marks[n.id])) == 1 for n in others for text in (begun, ended))
-    assert not logged(frozen, "code=member_silent", marks[frozen.id]), \
-        "its own pause is not the silence of another member"
+    wait_until(lambda: all(logged(n, ended) for n in others), 10, "each member logs that it answers")
+    assert all(len(logged(n, text)) == 1 for n in others for text in (begun, ended))
+    assert not logged(frozen, "code=member_silent"), "its own pause is not the silence of another member"
 
 
 @pytest.mark.problem("no_quorum")

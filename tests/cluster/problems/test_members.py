@@ -1,16 +1,12 @@
 """Problems of members and of the quorum that no other test raises, and clusters that must have none."""
-import concurrent.futures
-import contextlib
-import threading
-
 import pytest
 from certs import Certs
 from delay import behind_delays
-from harness import CALM, DEFAULT_TIMING, wait_until
+from harness import CALM, DEFAULT_TIMING, SLOWDOWN, wait_until
 from inject import Attached
 from needs import needs_strace
 from offline import reset
-from problems import await_end, await_problem, codes, listed
+from problems import await_end, await_problem, codes, listed, past, watched
 from proxy import behind_proxies
 from views import SHORT
 
@@ -21,28 +17,6 @@ def all_is_well(cluster):
 
 
 # ---- No false alarm ----
-
-@contextlib.contextmanager
-def watched(cluster):
-    """Yields a list that gets each problem that a member shows meanwhile. Each member has to answer often."""
-    seen, is_over = [], threading.Event()
-
-    def watch(node):
-        answers = 0
-        while not is_over.wait(0.05):
-            if status := node.ask("status"):
-                answers += 1
-                seen.extend({"on": node.id, **problem} for problem in status["problems"])
-        return answers
-
-    with concurrent.futures.ThreadPoolExecutor(len(cluster.nodes)) as pool:
-        watchers = [pool.submit(watch, node) for node in cluster]
-        try:
-            yield seen
-        finally:
-            is_over.set()
-        assert all(watcher.result() for watcher in watchers)
-
 
 @pytest.mark.slow
 @pytest.mark.parametrize("voters", [1, 3, 5])
@@ -202,3 +176,51 @@ def test_answers_that_come_too_late_for_a_claim(make_cluster):
         node.restart()
     cluster.leader(seconds=60)
     all_is_well(cluster)
+
+
+# ---- The history, and the cause of a silence ----
+
+@pytest.mark.slow
+def test_a_full_list_does_not_change_the_history(brisk):
+    leader = brisk.leader()
+    absent = brisk.others(leader)[0]
+    for number in range(33):
+        assert leader.run("once", f"job{number}", "--every", "24h", "--", "false").returncode == 1
+    wait_until(lambda: leader.status()["problems_left_out"], 10, "the list is full")
+    for count in 1, 2:
+        absent.kill()
+        wait_until(lambda: await_problem(leader, "member_silent")["age_ms"] >= 4000, 20, "it is away", poll_s=0.1)
+        absent.start()
+        wait_until(lambda: len([each for each in past(leader, "member_silent") if each["until_ms"]]) == count, 10,
+                   "its absence has ended in the history", poll_s=0.2)
+        wait_until(lambda: absent.status()["process"]["uptime_ms"] > 3000, 10, "it has stayed", poll_s=0.2)
+    assert all(4000 <= each["length_ms"] < 4000 + 3000 * SLOWDOWN for each in past(leader, "member_silent"))
+    assert len(past(leader, "job_failed")) == 33
+
+
+def test_a_removed_node_does_not_judge_the_members(make_cluster):
+    cluster = make_cluster(4).formed()
+    leader = cluster.leader()
+    removed = cluster.others(leader)[0]
+    leader.ok("remove-server", removed.id)
+    await_problem(removed, "not_member")
+    wait_until(lambda: not any(each["connected"] for each in removed.status()["members"] if each["id"] != removed.id),
+               20, "the members have closed their links")
+    assert codes(removed) == ["not_member"]
+    assert {each["answers"] for each in removed.status()["members"]} == {None}
+    assert "NO, for" not in removed.run("status", text=True).stdout
+
+
+def test_a_member_that_is_refused_has_that_cause(make_cluster):
+    cluster = make_cluster(3, options={"cluster.name": "prod"}).formed()
+    leader = cluster.leader()
+    refused, other = cluster.others(leader)
+    refused.stop()
+    refused.options["cluster.name"] = "test"
+    refused.start()
+    for node in leader, other:
+        problem, = wait_until(lambda: [each for each in listed(node, "member_silent", f"n{refused.id}")
+                                       if "cluster.name of node" in each["summary"]], 20, "the cause is listed")
+        assert "Start raftd" not in problem["advice"]
+    refused.stop()
+    wait_until(lambda: "Start raftd" in await_problem(leader, "member_silent")["advice"], 20, "it is only silent")

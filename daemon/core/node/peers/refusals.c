@@ -126,10 +126,56 @@ const char *refusals_advice(const struct node *n, raft_id peer)
                                               : "";
 }
 
+const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer)
+{
+    for (uint32_t i = 0; i < n->refusals.dials_count; i++) {
+        if (n->refusals.dials[i].peer == peer) {
+            return &n->refusals.dials[i];
+        }
+    }
+    return NULL;
+}
+
+const char *node_member_refusal(const struct node *n, raft_id id)
+{
+    const struct failed_dial *dial = refusals_failed_dial(n, id);
+
+    return dial && dial->was_refused ? dial->why : NULL;
+}
+
+/* Forgets the failed dial to this peer, and those to nodes that are not members any more. */
+static void forget_dials(struct node *n, raft_id peer)
+{
+    struct refusals *r = &n->refusals;
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < r->dials_count; i++) {
+        if (r->dials[i].peer != peer && known_address(n, r->dials[i].peer)) {
+            r->dials[kept++] = r->dials[i];
+        }
+    }
+    r->dials_count = kept;
+}
+
+void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why)
+{
+    struct refusals *r = &n->refusals;
+
+    forget_dials(n, peer);
+    if (known_address(n, peer)) {
+        r->dials = mem_grow(r->dials, r->dials_count, &r->dials_capacity, sizeof *r->dials);
+        struct failed_dial *dial = &r->dials[r->dials_count++];
+
+        *dial = (struct failed_dial){.peer = peer, .was_refused = code != -RD_EUNREACHABLE};
+        (void)snprintf(dial->why, sizeof dial->why, "%s", why);
+    }
+}
+
 void refusals_forget(struct node *n, raft_id peer)
 {
     struct node_refusal *r = find(n, peer);
 
+    forget_dials(n, peer);
     if (r) {
         n->refusals.count--;
         memmove(r, r + 1, (size_t)(n->refusals.items + n->refusals.count - r) * sizeof *r);
@@ -139,6 +185,7 @@ void refusals_forget(struct node *n, raft_id peer)
 void refusals_free(struct node *n)
 {
     mem_free(n->refusals.items);
+    mem_free(n->refusals.dials);
 }
 
 static const char *address_of(const struct node *n, raft_id id)

@@ -17,6 +17,12 @@ struct node_refusal {
     char why[PEER_WHY_SIZE];
 };
 
+struct failed_dial { /* the last attempt to connect to a node, if no hello has come since */
+    raft_id peer;
+    bool was_refused; /* the node runs, but one side has refused the hello of the other */
+    char why[PEER_WHY_SIZE];
+};
+
 struct conflict { /* with a node of another cluster */
     raft_id peer;
     mono_ms until;
@@ -37,9 +43,15 @@ struct refusals {
     struct conflict survivor;
     struct conflict estranged; /* a member at whose address another cluster answers */
     struct calls_of_strangers calls;
+    struct failed_dial *dials;
+    uint32_t dials_count, dials_capacity;
 };
 
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal);
+/* Remembers why a connection to a member has failed. `why` is copied. */
+void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why);
+/* Returns NULL if no attempt has failed since the last hello of that member. Borrowed. */
+const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer);
 /* Returns since when such refusals have proved that this node was removed; 0: this one does not. */
 mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal);
 bool refusals_is_lost_to(const struct node *n, raft_id peer); /* by its last refusal */

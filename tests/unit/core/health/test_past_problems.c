@@ -148,17 +148,55 @@ static void a_partial_list_ends_only_what_this_node_knows(void **state)
     assert_true(w.h.items[1].is_end_unseen && w.h.items[1].length_ms == 0);
 }
 
-static void a_full_list_ends_only_what_it_would_have(void **state)
+/* Makes a list with this many critical problems of one code, which push any warning out. */
+static void flood(uint32_t first, uint32_t count)
+{
+    static struct problem_overflow overflow;
+
+    w.list.overflow = &overflow;
+    problem_list_clear(&w.list);
+    for (uint32_t i = first; i < first + count; i++) {
+        char name[16];
+
+        (void)snprintf(name, sizeof name, "db%u", i);
+        problem_add(
+            &w.list,
+            &(struct problem_draft){.code = PROBLEM_LOCK_STUCK, .subject = problem_subject(name)},
+            "it is stuck");
+    }
+}
+
+static void the_history_has_what_a_full_list_leaves_out(void **state)
+{
+    const struct problem_draft drained = {
+        .code = PROBLEM_MEMBER_DRAINED, .member = 2, .age_ms = 10000};
+    const uint32_t recorded = PROBLEMS_MAX + PROBLEM_OVERFLOW_PER_CODE;
+
+    (void)state;
+    for (uint32_t i = 0; i < 2; i++) {
+        flood(0, 100);
+        problem_add(&w.list, &drained, "it is drained");
+        pass(4000);
+        flood(0, 100);
+        pass(20000);
+        assert_int_equal(w.h.count, recorded + i + 1);
+        assert_true(w.h.items[recorded + i].has_ended);
+        assert_int_equal(w.h.items[recorded + i].length_ms, 14000);
+    }
+}
+
+static void a_flood_ends_nothing_that_may_last_and_blocks_no_place(void **state)
 {
     (void)state;
-    list(PROBLEM_LOCK_DOWN, "db", 10000);
-    list(PROBLEM_LOCK_PAUSED, "mail", 0);
+    for (uint32_t first = 0; first < 300; first += 100) {
+        flood(first, 100);
+        pass(1000);
+    }
+    assert_int_equal(w.ended, 0);
+    assert_string_equal(w.h.items[w.h.count - 1].subject, "db239");
+    flood(0, 0);
     look();
-    w.list.count = 0;
-    w.list.left_out = 1;
-    list(PROBLEM_JOB_FAILED, "job", 0);
-    look();
-    assert_true(w.h.items[0].has_ended && !w.h.items[1].has_ended);
+    assert_int_equal(w.ended, PAST_PROBLEMS_MAX);
 }
 
 static void a_power_cut_keeps_most_of_the_length(void **state)
@@ -322,7 +360,8 @@ int main(void)
         TEST(an_outage_lasts_from_its_onset),
         TEST(an_outage_ends_with_the_start_of_the_copy_that_lasts),
         TEST(a_partial_list_ends_only_what_this_node_knows),
-        TEST(a_full_list_ends_only_what_it_would_have),
+        TEST(the_history_has_what_a_full_list_leaves_out),
+        TEST(a_flood_ends_nothing_that_may_last_and_blocks_no_place),
         TEST(a_power_cut_keeps_most_of_the_length),
         TEST(a_problem_that_outlasts_a_restart_is_one),
         TEST(a_clock_that_jumps_changes_no_length),

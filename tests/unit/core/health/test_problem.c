@@ -147,6 +147,55 @@ static void the_advice_can_be_pasted(void **state)
     assert_non_null(strstr(list.items[2].advice, "raftctl resume NAME."));
 }
 
+static void a_maintenance_hides_only_what_it_causes(void **state)
+{
+    static struct problem_list list;
+    const struct {
+        struct problem_draft draft;
+        bool is_listed;
+    } cases[] = {
+        {{.code = PROBLEM_MEMBER_DRAINED, .member = 2, .age_ms = 20000}, false},
+        {{.code = PROBLEM_MEMBER_SILENT, .member = 2, .age_ms = 20000}, false},
+        {{.code = PROBLEM_LOCK_NO_STANDBY, .age_ms = 20000}, false},
+        {{.code = PROBLEM_MEMBER_DRAINED, .member = 2, .age_ms = 40000}, true},
+        {{.code = PROBLEM_LOCK_NO_STANDBY, .age_ms = 40000}, true},
+        {{.code = PROBLEM_MEMBER_SILENT, .member = 3, .age_ms = 20000}, true},
+        {{.code = PROBLEM_DISK_LOW, .member = 2, .age_ms = 20000}, true},
+        {{.code = PROBLEM_LOCK_DOWN, .age_ms = 20000}, true},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        problem_list_clear(&list);
+        list.context = (struct problem_context){.maintained = 2, .maintenance_ms = 30000};
+        problem_add(&list, &cases[i].draft, "it is wrong");
+        assert_int_equal(list.count, cases[i].is_listed);
+    }
+}
+
+static void an_explained_outage_is_only_a_warning(void **state)
+{
+    static struct problem_list list;
+    const struct problem_draft stopped = {
+        .code = PROBLEM_LOCK_DOWN, .age_ms = 20000, .follows_quorum_loss = true};
+    const struct problem_draft missing = {
+        .code = PROBLEM_LOCK_DOWN, .age_ms = 20000, .has_never_run = true};
+
+    (void)state;
+    list.context.has_regained_quorum = true;
+    problem_add(&list, &stopped, "it is down");
+    problem_add(&list, &missing, "it is down");
+    assert_true(list.items[0].severity == SEVERITY_CRITICAL && !list.items[0].is_consequence);
+    assert_true(list.items[1].severity == SEVERITY_WARNING && list.items[1].is_consequence);
+
+    problem_list_clear(&list);
+    list.context.is_new_cluster = true;
+    problem_add(&list, &stopped, "it is down");
+    problem_add(&list, &missing, "it is down");
+    assert_true(list.items[0].severity == SEVERITY_CRITICAL && !list.items[0].is_consequence);
+    assert_true(list.items[1].severity == SEVERITY_WARNING && !list.items[1].has_lasted);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +205,8 @@ int main(void)
         cmocka_unit_test(names_without_rights_push_nothing_out),
         cmocka_unit_test(subjects_are_escaped_or_hidden),
         cmocka_unit_test(the_advice_can_be_pasted),
+        cmocka_unit_test(a_maintenance_hides_only_what_it_causes),
+        cmocka_unit_test(an_explained_outage_is_only_a_warning),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,78 @@
+/* Finds the planned work that is under way: a maintenance, the setup of a new cluster, or the arrival
+ * of a member. problem_add() and members.c then raise no alarm for what that work explains. */
+#include <string.h>
+
+#include "base/crc.h"
+#include "core/survey/look.h"
+
+enum {
+    /* The permit does not expire, and a host may never return from its reboot. So the usual warnings
+     * appear after this time. */
+    MAINTENANCE_MS = 15 * 60 * 1000,
+    SETUP_MS = 5 * 60 * 1000, /* for the first start of the services of a new cluster */
+};
+
+/* Returns the key of an onset that is not a problem. Members of different releases compare it. */
+static uint64_t key_of(const char *condition, raft_id member)
+{
+    return hash64(member, condition, strlen(condition));
+}
+
+/* A follower learns that the permit was returned before it learns that the member is undrained. So a
+ * maintenance lasts until the leader's report is newer than its end. */
+static raft_id find_maintained(const struct look *l)
+{
+    struct survey_planned *planned = &l->survey->planned;
+    const raft_id permitted = node_in_maintenance(l->node, &(struct permit){0});
+
+    if (permitted) {
+        planned->maintained = permitted;
+        planned->permit_ended_at = 0;
+    } else if (!planned->permit_ended_at) {
+        planned->permit_ended_at = l->in->now;
+    }
+    if (!permitted && l->members->age_ms <= l->in->now - planned->permit_ended_at) {
+        planned->maintained = 0;
+    }
+    return planned->maintained;
+}
+
+static void note_maintenance(const struct look *l, struct problem_context *out)
+{
+    const raft_id member = find_maintained(l);
+
+    /* Without a leader, the absence of that member may be the reason why there is none. */
+    if (member && !l->list->is_partial) {
+        out->maintenance_ms = onsets_note(l->list->onsets, key_of("maintenance", member), 0, false);
+        out->maintained = out->maintenance_ms < MAINTENANCE_MS ? member : 0;
+    }
+}
+
+/* The founders know when the cluster began. Members that join or restart learn it from the leader. */
+static bool is_new_cluster(const struct look *l)
+{
+    struct survey_planned *planned = &l->survey->planned;
+    const uint64_t key = key_of("formation", 0);
+    const bool has_just_formed = !planned->has_seen_formation && node_witnessed_formation(l->node);
+    uint64_t age_ms;
+
+    planned->has_seen_formation |= has_just_formed;
+    if ((!onsets_find(l->list->onsets, key, &age_ms) && !has_just_formed) || age_ms >= SETUP_MS) {
+        return false;
+    }
+    (void)onsets_note(l->list->onsets, key, 0, false);
+    return true;
+}
+
+void planned_begin_look(const struct look *l)
+{
+    struct survey_planned *planned = &l->survey->planned;
+    const raft_index membership = raft_membership(node_raft(l->node))->index;
+
+    if (planned->membership != membership) {
+        planned->membership = membership;
+        planned->membership_seen_at = l->in->now;
+    }
+    note_maintenance(l, &l->list->context);
+    l->list->context.is_new_cluster = is_new_cluster(l);
+}

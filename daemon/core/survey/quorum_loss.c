@@ -1,0 +1,101 @@
+/* Keeps a lost quorum one critical problem, from the loss until its consequences are over.
+ *
+ * When the quorum returns, the voters have to elect a leader, and the services have to start again.
+ * Meanwhile `no_quorum` stays listed, and problem_add() lists those services as its consequences. The
+ * members that were down learn of the loss through an onset. */
+#include "core/survey/look.h"
+
+/* A service that is still down so long after the election is a critical problem of its own. The time
+ * covers the expiry of a lock with the default TTL, and the start of its next holder. */
+enum { RECOVERY_MS = 30000 };
+
+static uint64_t key_of_loss(void)
+{
+    return problem_key(PROBLEM_NO_QUORUM, problem_subject(NULL), 0);
+}
+
+bool quorum_loss_awaits_election(const struct look *l)
+{
+    const mono_ms missed_at = l->survey->quorum_loss.missed_at;
+
+    return missed_at && l->in->now < missed_at + problem_table[PROBLEM_NO_LEADER].delay_ms;
+}
+
+void quorum_loss_begin_look(const struct look *l)
+{
+    struct survey_quorum_loss *loss = &l->survey->quorum_loss;
+    uint64_t age_ms;
+
+    if (l->list->is_partial) {
+        return;
+    }
+    /* If the leader is an old one, the other members have had a quorum all the time. */
+    const bool was_cut_off = loss->missed_at && !l->list->onsets->has_new_leader;
+
+    if (was_cut_off || !onsets_find(l->list->onsets, key_of_loss(), &age_ms)) {
+        loss->elected_at = 0;
+    } else if (!loss->elected_at) {
+        loss->elected_at = l->in->now - min_u64(l->leader_ms, l->in->now - 1);
+    }
+    loss->missed_at = 0;
+    l->list->context.has_regained_quorum =
+        loss->elected_at && l->in->now < loss->elected_at + RECOVERY_MS;
+}
+
+/* Remembers that the quorum is missing, if that has become critical. */
+static void note_loss(const struct look *l)
+{
+    const bool is_missing = l->members->tally.able < l->members->need;
+
+    PROBLEM_EACH (p, l->list) {
+        if (p->code == PROBLEM_NO_QUORUM && p->has_lasted && is_missing) {
+            (void)onsets_note(l->list->onsets, key_of_loss(), p->age_ms, false);
+            l->survey->quorum_loss = (struct survey_quorum_loss){.missed_at = l->in->now};
+        }
+    }
+}
+
+/* Appends the services that are listed as consequences. Returns their number. */
+static uint32_t put_consequences(const struct problem_list *list, struct buf *out)
+{
+    uint32_t count = 0;
+
+    PROBLEM_EACH (p, list) {
+        if (p->is_consequence) {
+            buf_printf(out, "%s%s", count++ ? ", " : "", p->subject[0] ? p->subject : "a lock");
+        }
+    }
+    return count;
+}
+
+static void find_recovery(const struct look *l)
+{
+    struct buf names = BUF_INIT;
+    const uint32_t count = put_consequences(l->list, &names);
+    struct problem_draft draft = {
+        .code = PROBLEM_NO_QUORUM,
+        .has_own_times = true,
+        .lasted_ms = UINT64_MAX,
+        .proving_ms = (uint32_t)(l->in->now - l->survey->quorum_loss.elected_at),
+        .advice = "The quorum is back. Start each service that its unit does not restart. A lock "
+                  "whose holder has stopped moves when its TTL has passed."};
+
+    /* A new leader may have yet to hear which services have stopped. */
+    if (count || l->list->onsets->has_new_leader) {
+        draft.age_ms = onsets_note(l->list->onsets, key_of_loss(), 0, false);
+    }
+    if (count) {
+        problem_add(l->list, &draft, "the cluster had lost its quorum, and %s %s not up again yet",
+                    buf_str(&names), count == 1 ? "is" : "are");
+    }
+    buf_done(&names);
+}
+
+void quorum_loss_find(const struct look *l)
+{
+    if (l->list->is_partial) {
+        note_loss(l);
+    } else if (l->list->context.has_regained_quorum) {
+        find_recovery(l);
+    }
+}

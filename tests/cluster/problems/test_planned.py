@@ -1,0 +1,82 @@
+"""Planned work raises no alarm: a new cluster, a new member, and a maintenance."""
+import contextlib
+
+import pytest
+from harness import wait_until
+from lock_jobs import holding, waiting
+from maintenance import USUAL_PROOF, maintain
+from problems import await_problem, listed, past, watched
+from restarted import Unit
+from sites import stays_true
+from views import all_agree, healthy, verdict
+
+
+def uptime_ms(node):
+    return node.status()["process"]["uptime_ms"]
+
+
+@pytest.mark.smoke
+def test_the_members_of_a_slowly_founded_cluster_are_not_silent(make_cluster):
+    cluster = make_cluster(3)
+    early = [node.start() for node in cluster.nodes[:2]]
+    wait_until(lambda: uptime_ms(early[1]) > 5000, 20, "two founders have waited", poll_s=0.2)
+    with watched(early) as seen:
+        cluster[3].start()
+        healthy(cluster)
+    assert not [each for each in seen if each["code"] == "member_silent"]
+    assert not [each for node in cluster for each in past(node)]
+
+
+def test_a_member_that_joins_degrades_nothing(make_cluster):
+    cluster = make_cluster(3).formed()
+    members = list(cluster)
+    healthy(cluster)
+    newcomers = [cluster.add_node() for _ in range(2)]
+    wait_until(lambda: uptime_ms(newcomers[1]) > 2000, 20, "the new nodes have waited", poll_s=0.2)
+    with watched(members, poll_s=0) as seen, watched(newcomers, poll_s=0) as seen_there:
+        for node in newcomers:
+            members[0].ok("add-server", node.id, node.address, timeout="30s")
+        all_agree(cluster, 0, "healthy: 5 voters, tolerates 2 failures")
+    assert not seen and not [each for each in seen_there if each["code"] == "member_silent"]
+    assert not [each for node in cluster for each in past(node) if each["code"] != "not_member"]
+
+
+@pytest.mark.slow
+def test_a_maintenance_is_one_line_and_no_warning(make_cluster, start, tmp_path):
+    """The host in maintenance has the only standbys, and its raftd is down for a part of the time."""
+    cluster, done = make_cluster(3).formed(), tmp_path / "done"
+    leader = cluster.leader()
+    host, other = cluster.others(leader)
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(contextlib.closing(Unit(leader, "billing"))).runs()
+        stack.enter_context(contextlib.closing(Unit(host, "billing")))
+        holding(start(leader, "--check", "true"))
+        waiting(start(host, "--check", "true"))
+        wait_until(lambda: leader.status()["applications"][0]["waits_on"], 30, "the standby waits")
+        with watched([leader, other]) as seen:
+            command = maintain(host, "--", "sh", "-c", f"echo works; until [ -e {done} ]; do sleep 0.1; done",
+                               proof=USUAL_PROOF).says("works\n")
+            stays_true(lambda: not seen, 12, "nothing is listed")
+            assert verdict(other) == (0, f"healthy: 3 voters, tolerates 1 failure; n{host.id} is in maintenance")
+            host.stop()
+            wait_until(lambda: verdict(other) == (1, "degraded: 2 of 3 voters reachable, tolerates no failure; "
+                                                     f"n{host.id} is in maintenance"), 20, "the verdict is true")
+            stays_true(lambda: not seen, 2, "nothing is listed")
+            host.start()
+            done.touch()
+            command.ends()
+            healthy(cluster)
+        assert not seen and not [each for node in cluster for each in past(node)]
+
+
+@pytest.mark.slow
+def test_a_maintenance_hides_no_older_warning_and_no_other_member(make_cluster):
+    cluster = make_cluster(5).formed()
+    leader = cluster.leader()
+    host, dead, *_ = cluster.others(leader)
+    host.ok("drain")
+    await_problem(leader, "member_drained", f"n{host.id}")
+    maintain(host).ends()
+    dead.kill()
+    await_problem(leader, "member_silent", f"n{dead.id}")
+    assert listed(leader, "member_drained", f"n{host.id}")
