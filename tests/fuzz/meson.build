@@ -13,7 +13,7 @@ fuzz_targets = {
   'api': [api, proto, jansson],
   'config': [config],
   'conn': [net, raft],
-  'dns': [dns, cc.find_library('resolv')],
+  'dns': [dns, declare_dependency(link_args: '-lresolv')],
   'frame': [wire],
   'grpc': [port],
   'http': [http],
