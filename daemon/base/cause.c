@@ -1,0 +1,198 @@
+#include "base/cause.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/application_name.h"
+#include "base/err.h"
+#include "base/human.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
+
+enum value_kind { VALUE_NONE, VALUE_STATUS, VALUE_SIGNAL, VALUE_ERRNO, VALUE_TIMEOUT };
+enum { ERRNO_MAX = 255 };
+
+static const struct {
+    const char *word, *text; /* the text of a unit's cause follows the unit's name */
+    enum value_kind value;
+} codes[CAUSE_CODES] = {
+    [CAUSE_NONE] = {"none", "no cause is known", VALUE_NONE},
+    [CAUSE_OTHER] = {"other", "it failed", VALUE_NONE},
+    [CAUSE_STOPPED] = {"stopped", "it was stopped", VALUE_NONE},
+    [CAUSE_EXIT] = {"exit", "its program ended", VALUE_STATUS},
+    [CAUSE_SIGNAL] = {"signal", "its program was killed", VALUE_SIGNAL},
+    [CAUSE_NOT_STARTED] = {"not_started", "its program cannot be started", VALUE_ERRNO},
+    [CAUSE_DAEMONIZED] = {"daemonized", "its program exited and left background processes",
+                          VALUE_NONE},
+    [CAUSE_CHECK_EXIT] = {"check_exit", "its check fails", VALUE_STATUS},
+    [CAUSE_CHECK_SIGNAL] = {"check_signal", "its check fails", VALUE_SIGNAL},
+    [CAUSE_CHECK_TIMEOUT] = {"check_timeout", "its check fails", VALUE_TIMEOUT},
+    [CAUSE_CHECK_NOT_RUN] = {"check_not_run", "its check cannot be run", VALUE_NONE},
+    [CAUSE_UNIT_FAILED] = {"unit_failed", "failed", VALUE_NONE},
+    [CAUSE_UNIT_TIMEOUT] = {"unit_timeout", "did not start", VALUE_TIMEOUT},
+    [CAUSE_UNIT_STOPPED] = {"unit_stopped", "was stopped", VALUE_NONE},
+    [CAUSE_ADDRESS_TAKEN] = {"address_taken", "its address was in use by another host when it ran",
+                             VALUE_NONE},
+    [CAUSE_ATTACH_TIMEOUT] = {"attach_timeout", "its address was not attached in time", VALUE_NONE},
+    [CAUSE_CLAIM_LOST] = {"claim_lost", "it lost the leadership or its lock", VALUE_NONE},
+    [CAUSE_RAFTCTL_DIED] = {"raftctl_died", "its raftctl was killed", VALUE_NONE},
+    [CAUSE_RAFTCTL_HANGS] = {"raftctl_hangs", "its raftctl stopped responding", VALUE_NONE},
+    [CAUSE_SIDECAR_CLOSED] = {"sidecar_closed", "its sidecar disconnected", VALUE_NONE},
+};
+
+void cause_copy_text(char *field, size_t size, struct cursor text)
+{
+    size_t used = 0;
+
+    memset(field, 0, size);
+    while (used < text.left) {
+        const size_t valid = utf8_sequence(text.data + used, text.left - used);
+        const size_t step = valid ? valid : 1;
+
+        if (used + step >= size) {
+            return;
+        }
+        if (valid && !utf8_is_control(utf8_decode(text.data + used, valid))) {
+            memcpy(field + used, text.data + used, step);
+        } else {
+            memset(field + used, '?', step);
+        }
+        used += step;
+    }
+}
+
+/* ---- Text and JSON ---- */
+
+static bool is_of_unit(const struct cause *c)
+{
+    return c->code >= CAUSE_UNIT_FAILED && c->code <= CAUSE_UNIT_STOPPED;
+}
+
+/* Returns what `value` means. For a unit, systemd's result decides that. */
+static enum value_kind value_kind_of(const struct cause *c)
+{
+    if (c->code != CAUSE_UNIT_FAILED || !c->value) {
+        return codes[c->code].value;
+    }
+    if (strcmp(c->result, "signal") == 0 || strcmp(c->result, "core-dump") == 0) {
+        return VALUE_SIGNAL;
+    }
+    return strcmp(c->result, "exit-code") == 0 ? VALUE_STATUS : VALUE_NONE;
+}
+
+void cause_put_text(const struct cause *c, const char *member, struct buf *out)
+{
+    if (is_of_unit(c)) {
+        buf_printf(out, "its unit %s%s", c->unit, c->unit[0] ? " " : "");
+    }
+    buf_put_str(out, codes[c->code].text);
+    if (member && member[0]) {
+        buf_printf(out, " on %s", member);
+    }
+    switch (value_kind_of(c)) {
+    case VALUE_NONE:
+        buf_printf(out, "%s%s", c->result[0] ? ": " : "", c->result);
+        break;
+    case VALUE_STATUS:
+        buf_printf(out, ": exit %" PRIu32, c->value);
+        break;
+    case VALUE_SIGNAL:
+        buf_printf(out, ": signal %" PRIu32, c->value);
+        break;
+    case VALUE_ERRNO:
+        buf_printf(out, ": %s", err_text(-(int)min_u32(c->value, ERRNO_MAX)));
+        break;
+    case VALUE_TIMEOUT:
+        buf_printf(out, ": timeout after %s", human_duration_text(c->value).text);
+        break;
+    }
+}
+
+void cause_put_fields(struct jw *j, const struct cause *c, const char *member, bool is_privileged)
+{
+    static const char *const keys[] = {[VALUE_STATUS] = "status",
+                                       [VALUE_SIGNAL] = "signal",
+                                       [VALUE_ERRNO] = "errno",
+                                       [VALUE_TIMEOUT] = "timeout_ms"};
+    const char *key = keys[value_kind_of(c)];
+    struct buf text = BUF_INIT;
+
+    cause_put_text(c, member, &text);
+    jw_str(j, "code", codes[c->code].word);
+    jw_str(j, "text", buf_str(&text));
+    buf_done(&text);
+    if (key) {
+        jw_u64(j, key, c->value);
+    }
+    if (c->unit[0]) {
+        jw_str(j, "unit", c->unit);
+    }
+    if (c->result[0]) {
+        jw_str(j, "result", c->result);
+    }
+    if (is_privileged && c->output[0]) {
+        jw_str(j, "output", c->output);
+    }
+}
+
+void cause_put_json(struct jw *j, const char *key, const struct cause *c, const char *member,
+                    bool is_privileged)
+{
+    if (!c || !c->code) {
+        jw_null(j, key);
+        return;
+    }
+    jw_object(j, key);
+    cause_put_fields(j, c, member, is_privileged);
+    jw_object_end(j);
+}
+
+/* ---- The encoding: u8 code, u32 value, and three texts, each after its size as a u8 ---- */
+
+static void put_text(const char *text, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)strlen(text));
+    buf_put_str(out, text);
+}
+
+void cause_encode(const struct cause *c, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)c->code);
+    buf_put_u32(out, c->value);
+    put_text(c->unit, out);
+    put_text(c->result, out);
+    put_text(c->output, out);
+}
+
+static void take_text(struct cursor *in, char *field, size_t size)
+{
+    const size_t length = cursor_u8(in);
+    const uint8_t *text = cursor_bytes(in, length);
+
+    cause_copy_text(field, size, cursor_over(text, in->bad ? 0 : length));
+}
+
+/* Any local user can report a cause, and these fields go into public sentences. So each has to be
+ * a single word, as the name of a unit is. */
+static void take_word(struct cursor *in, char *field, size_t size)
+{
+    take_text(in, field, size);
+    if (!application_is_name(field, strlen(field))) {
+        memset(field, 0, size);
+    }
+}
+
+struct cause cause_decode(struct cursor *in)
+{
+    const uint8_t code = cursor_u8(in);
+    struct cause c = {.code = code < CAUSE_CODES ? (enum cause_code)code : CAUSE_OTHER};
+
+    c.value = cursor_u32(in);
+    take_word(in, c.unit, sizeof c.unit);
+    take_word(in, c.result, sizeof c.result);
+    take_text(in, c.output, sizeof c.output);
+    if (in->bad || !c.code) {
+        return (struct cause){0};
+    }
+    return c;
+}
