@@ -3,7 +3,8 @@ weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
     'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
-    'planned': planned_sources, 'survey': survey_sources, 'certificate': files('../../daemon/core/health/certificate.c')}
+    'planned': planned_sources, 'survey': survey_sources + files('../../daemon/core/health/service.c'),
+    'certificate': files('../../daemon/core/health/certificate.c')}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)

@@ -271,16 +271,17 @@ static bool evaluate(const struct problem_list *list, const struct problem_draft
     if (!is_due && !is_consequence && !(row->flags & PROBLEM_DEGRADES)) {
         return false;
     }
-    *out = (struct problem){.code = draft->code,
-                            .severity =
-                                has_lasted && !is_consequence ? row->severity : SEVERITY_WARNING,
-                            .member = draft->member,
-                            .age_ms = age_ms,
-                            .proving_ms = draft->proving_ms,
-                            .has_lasted = has_lasted || is_consequence,
-                            .degrades = draft->degrades || row->flags & PROBLEM_DEGRADES,
-                            .is_minor = draft->is_minor,
-                            .is_consequence = is_consequence};
+    *out = (struct problem){
+        .code = draft->code,
+        .severity = has_lasted && !is_consequence && !draft->is_only_warning ? row->severity
+                                                                             : SEVERITY_WARNING,
+        .member = draft->member,
+        .age_ms = age_ms,
+        .proving_ms = draft->proving_ms,
+        .has_lasted = has_lasted || is_consequence,
+        .degrades = draft->degrades || (row->flags & PROBLEM_DEGRADES && !draft->is_only_warning),
+        .is_minor = draft->is_minor,
+        .is_consequence = is_consequence};
     return true;
 }
 

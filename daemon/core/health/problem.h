@@ -122,6 +122,7 @@ struct problem_draft {
     bool
         follows_quorum_loss; /* the service has stopped for lack of a leader, and not failed since */
     bool has_never_run;      /* the service is listed, but no instance of it has been seen yet */
+    bool is_only_warning;    /* it never becomes critical, and does not degrade the cluster */
     const char *advice;      /* NULL: that of the table */
 };
 

@@ -25,6 +25,7 @@ static void problems_done(struct peer_problems *p)
 {
     blob_unref(blob_take(&p->findings));
     blob_unref(blob_take(&p->onsets));
+    blob_unref(blob_take(&p->services));
 }
 
 void peer_msg_done(struct peer_msg *m)

@@ -35,14 +35,16 @@ static void add_unready(struct lock_hosts *h, struct lock_unready unready)
     }
 }
 
-static void add_waiting(struct reading *r, const struct note *n, uint32_t obstacles,
+static void add_waiting(struct reading *r, const struct note *n, uint64_t lease, uint32_t obstacles,
                         struct lock_unready host)
 {
     const struct standby_words words = standby_words_of(obstacles);
 
     host.state = obstacles ? words.state : "doubtful";
     host.why = words.why ? cursor_over(words.why, strlen(words.why)) : n->why;
-    r->hosts->standbys += !obstacles;
+    if (!obstacles) {
+        r->hosts->able[r->hosts->standbys++] = (struct lock_standby){lease, host.member};
+    }
     r->hosts->steps++;
     (void)add_member(r, host.member);
     if (obstacles || n->flags & NOTE_DOUBTFUL) {
@@ -84,7 +86,7 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
                                           .place = place};
         const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
 
-        add_waiting(r, &n, obstacles & counted, host);
+        add_waiting(r, &n, at.lease, obstacles & counted, host);
         if (!is_paused && takes_over(&n, obstacles & (counted | STANDBY_DIFFERS), &of_holder)) {
             r->hosts->preferred = host.member;
         }
@@ -180,6 +182,9 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
     const bool is_blocked = !is_held && !is_paused && h.has_outsider;
     const bool was_left = !is_held && !is_paused && r && lock_verdict_is_abandoned(r, s->now_ms);
     const struct lock_marks m = lock_marks_of(state, name, h.line.first.lease);
+    const struct service_record *service =
+        services_find(node_services(s->node), SERVICE_LOCK, name);
+    const bool is_critical = service && service_is_down(&service->status, (service_time)s->now);
 
     *steps += 1 + h.steps;
     return (struct lock_facts){.name = name,
@@ -191,10 +196,9 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
                                .is_abandoned = was_left || (is_blocked && h.is_service),
                                .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
                                .is_stuck = m.is_stuck,
-                               .has_standby = has_note ? h.standbys > 0 : h.line.length > 1,
                                .has_leftover = h.has_leftover,
                                .is_paused = is_paused,
-                               .is_down = m.is_down,
+                               .is_down = m.is_down || is_critical,
                                .is_starting = m.is_starting && !is_paused,
                                .lacks_standby = h.lacks_standby,
                                .is_moving = m.is_evicted || m.is_stopping || m.is_starting,
@@ -288,4 +292,22 @@ void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
     pauses_each(node_state(node), add_paused_lock, &s);
     notes_each(node_state(node), cursor_over(NULL, 0), add_noted_lock, &s);
     out->steps += s.notes;
+}
+
+void lock_survey_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
+                            const struct application_list *listed, struct lock_survey *survey)
+{
+    for (uint32_t i = 0; i < listed->count && survey->count < LOCK_SURVEY_MAX; i++) {
+        const struct cursor name = cursor_over(listed->names[i], strlen(listed->names[i]));
+        uint32_t at = 0;
+
+        while (at < survey->count && by_name(survey->locks[at].name, name) != 0) {
+            at++;
+        }
+        if (at == survey->count) {
+            const struct lock_facts f = lock_survey_one(node, now, now_ms, name);
+
+            insert(survey, &f);
+        }
+    }
 }

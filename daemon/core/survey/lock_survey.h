@@ -37,6 +37,10 @@ struct lock_hosts {
     uint32_t preferred;  /* the member of one of them that will ask for the lock; 0: none */
     uint32_t steps;      /* what it took to read them */
     struct cursor units; /* of the holder; without one, of the first host that names any */
+    struct lock_standby {
+        uint64_t lease;
+        uint32_t member;
+    } able[LOCK_HOSTS_MAX]; /* the standbys */
     uint32_t unready_count;
     struct lock_unready unready[LOCK_UNREADY_MAX];
     uint32_t differing_count;
@@ -51,10 +55,9 @@ struct lock_facts {
     const struct lock_record *record; /* NULL: the lock has no log */
     uint64_t waiting, holders, failures;
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
-    bool has_standby;  /* a waiting contestant could take over */
     bool has_leftover; /* as in struct lock_hosts */
-    bool is_down;      /* as in struct lock_marks */
-    bool is_starting;  /* the same, but not in a pause */
+    bool is_down;      /* as in struct lock_marks, or the outage of its service is critical */
+    bool is_starting;  /* as in struct lock_marks, but not in a pause */
     bool is_moving;    /* its holder is evicted, stops or starts */
     bool is_blocked;   /* it is free, and a host waits outside the line */
 };
@@ -68,6 +71,9 @@ struct lock_survey { /* the locks that are held or were lately, have notes or ar
 /* `now_ms` is the wall clock. */
 void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
                       struct lock_survey *out);
+/* Adds those of the listed locks that the survey has left out. It borrows their names. */
+void lock_survey_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
+                            const struct application_list *listed, struct lock_survey *survey);
 /* The same for one lock, also if the survey would leave it out. It borrows `name`. */
 struct lock_facts lock_survey_one(const struct node *node, mono_ms now, uint64_t now_ms,
                                   struct cursor name);

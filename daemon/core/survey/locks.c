@@ -1,38 +1,23 @@
-/* The problems of locks and jobs. */
-#include <inttypes.h>
+/* The adapter for locks. It feeds the records of their services from the replicated state and the
+ * history of locks, and words the problems of locks. */
 #include <string.h>
 
 #include "base/minmax.h"
 #include "core/native/lock.h"
-#include "core/native/once.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/survey/look.h"
 
-/* By default, a check has failed for about so long before raftctl gives up. The clients have waited for
- * that time, so it is a part of the delay. The state does not have the settings of a lock's check. */
-enum { CHECKS_MS = 5000 };
-
-struct lock { /* all that the rules need to know of one lock */
+struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_facts *facts;
     struct lock_marks holder;
-    struct problem_name name;
+    const struct state_lease *lease; /* of the holder; NULL: the lock is free */
+    uint32_t flags;                  /* of the holder's note */
     bool is_listed;
-    bool is_supervised;     /* raftctl holds it, with a file, a check, a unit or an address */
-    uint64_t silent_ms;     /* of that holder's member; 0: it answers */
-    uint64_t held_ms;       /* since the last change */
-    uint64_t ttl_ms;        /* of the holder's lease */
-    bool was_member_silent; /* the holder's member is silent, or dropped out within a TTL */
-    uint32_t flags;         /* of the holder's note */
-    uint64_t doubt_ms;      /* outage_doubt_ms() */
-    bool is_doubted;        /* the present holder has not ended that doubt */
-    bool has_stopped;       /* that doubt is older than the TTL, so the holder has stopped */
+    bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
+    uint64_t held_ms;   /* since the last change */
+    uint64_t silent_ms; /* of a supervised holder's member; 0: it answers */
     const struct lock_change *end; /* of the last holder; NULL: none is known */
 };
-
-static uint64_t age_of(const struct look *l, uint64_t at_ms)
-{
-    return l->in->wall_ms > at_ms ? l->in->wall_ms - at_ms : 0;
-}
 
 static bool is_listed(const struct look *l, struct cursor name)
 {
@@ -46,7 +31,7 @@ static bool is_listed(const struct look *l, struct cursor name)
     return false;
 }
 
-/* Returns the last change before `next` that has ended a holder; NULL: there is none. */
+/* Returns the last change before `next` that has ended a holder, or NULL if there is none. */
 static const struct lock_change *end_before(const struct lock_log *log,
                                             const struct lock_change *next)
 {
@@ -55,42 +40,7 @@ static const struct lock_change *end_before(const struct lock_log *log,
             return next;
         }
     }
-    return NULL;
-}
-
-/* Returns the age of the holder's last sign of life, if the next one is overdue; else 0. raftctl renews
- * after a quarter of the TTL. A raftctl that has not renewed for half a TTL has probably ended with its
- * member, if that member dropped out within a TTL before the change of the leader. */
-static uint64_t overdue_of(const struct lock *k, uint64_t idle_ms, uint64_t dropped_ms)
-{
-    if (k->is_supervised && idle_ms > k->ttl_ms / 2 &&
-        dropped_ms < min_u64(k->held_ms, idle_ms + k->ttl_ms)) {
-        return max_u64(dropped_ms, idle_ms);
-    }
-    return idle_ms > k->ttl_ms ? idle_ms : 0;
-}
-
-/* Finds whether the holder may have stopped before the present leader began. A new leader gives each
- * lease its whole TTL, so the lock is still held then. The first renewals prove nothing: they may have
- * waited for that leader, and their client may have given up meanwhile. If the holder's member has dropped
- * out, its return ends no outage either: only a renewal does. */
-static void find_doubt(const struct look *l, const struct state_lease *lease, struct lock *k)
-{
-    const struct problem_draft draft = {.code = PROBLEM_LOCK_DOWN, .subject = k->facts->name};
-    const bool is_renewed = !lease || node_lease_is_renewed(l->node, lease);
-    const uint64_t idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, lease);
-    const uint64_t dropped_ms = node_dropped_ms_ago(l->node, k->holder.member);
-    const bool has_dropped = dropped_ms < k->held_ms;
-    const uint64_t overdue_ms = overdue_of(k, idle_ms, dropped_ms);
-
-    k->is_doubted =
-        !is_renewed || (l->leader_ms < OUTAGE_NEW_LEADER_MS && k->held_ms > l->leader_ms);
-    if (k->is_doubted) {
-        outage_note_doubt(l, &draft, overdue_ms);
-    }
-    k->doubt_ms = max_u64(outage_doubt_ms(l, &draft), overdue_ms);
-    k->is_doubted &= k->doubt_ms > 0 || (!is_renewed && has_dropped && outage_is_open(l, &draft));
-    k->has_stopped = k->is_doubted && k->doubt_ms > k->ttl_ms + (is_renewed ? l->leader_ms : 0);
+    return nullptr;
 }
 
 static struct lock lock_of(const struct look *l, const struct lock_facts *f)
@@ -98,144 +48,216 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
     const struct state *state = node_state(l->node);
     const uint64_t lease = state_line(state, f->name.data, f->name.left).first.lease;
     const struct note note = notes_find(state, f->name, lease);
-    const struct state_lease *held = state_lease(state, lease);
-    const struct lock_record *r = f->record;
+    const struct lock_log *log = f->record ? f->record->log : nullptr;
+    const struct lock_change *after = log ? log->changes + log->count : nullptr;
     struct lock k = {.facts = f,
                      .holder = lock_marks_of(state, f->name, lease),
-                     .name = problem_name(f->name),
+                     .lease = state_lease(state, lease),
+                     .flags = note.flags,
                      .is_listed = is_listed(l, f->name),
                      .is_supervised = note.flags & (NOTE_SERVICE | NOTE_STARTS) || note.setup,
-                     .flags = note.flags,
-                     .held_ms =
-                         r ? age_of(l, min_u64(r->since_ms, r->seen_ms ? r->seen_ms : UINT64_MAX))
-                           : UINT64_MAX,
-                     .end = r ? end_before(r->log, r->log->changes + r->log->count) : NULL};
+                     .held_ms = log ? lock_change_age_ms(after - 1, l->in->wall_ms) : UINT32_MAX,
+                     .end = log ? end_before(log, after) : nullptr};
     const struct node_member_health *member = look_member(l, k.holder.member);
 
-    k.ttl_ms = held ? 1000 * held->ttl_s : 0;
     k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
-    k.was_member_silent = member && (member->silent_ms || node_dropped_ms_ago(l->node, member->id) <
-                                                              k.ttl_ms + OUTAGE_SETTLE_MS);
-    if (!l->list->is_partial) {
-        find_doubt(l, held, &k);
-    }
     return k;
 }
 
-/* ---- Up or down ---- */
+/* ---- The runs that have ended ---- */
 
-/* Has the holder yet to last, because two holders in a row have failed before it? */
-static bool is_on_probation(const struct lock *k)
+/* The preferred member asks for the lock by itself. The program of a job ends by itself, too. */
+static enum service_ending ending_of(const struct lock *k, const struct lock_change *c)
 {
-    if (!k->end || !lock_verdict_is_failure(k->end) || k->held_ms >= OUTAGE_PROOF_MS) {
-        return false;
+    if (lock_verdict_is_failure(c)) {
+        return SERVICE_END_FAILED;
     }
-    const struct lock_change *before = end_before(k->facts->record->log, k->end);
-
-    return before && lock_verdict_is_failure(before) &&
-           k->end->at_ms < before->at_ms + OUTAGE_ROW_MS;
+    if (c->cause == LOCK_END_MOVED && k->flags & NOTE_PREFERRED) {
+        return SERVICE_END_OWN_MOVE;
+    }
+    if (c->cause == LOCK_END_RELEASED && (c->was_service || (k->is_listed && c->said_why))) {
+        return SERVICE_END_EXITED;
+    }
+    return c->cause == LOCK_END_STOPPED ? SERVICE_END_STOPPED : SERVICE_END_ORDERED;
 }
 
-/* Does all that is known say that the holder works? */
-static bool runs(const struct lock *k)
+/* A holder whose lease has expired was last known to run one TTL before that. */
+static void note_end(const struct look *l, const struct lock *k, const struct lock_change *c,
+                     struct service_status *s)
 {
-    return k->facts->is_held && !k->facts->is_moving && !k->silent_ms && !k->is_doubted &&
-           !k->holder.is_down;
+    const struct service_end end = {.how = ending_of(k, c),
+                                    .member = c->cause == LOCK_END_EXPIRED ? 0 : c->previous,
+                                    .serial = c->revision,
+                                    .age_ms = lock_change_age_ms(c, l->in->wall_ms),
+                                    .failing_ms =
+                                        c->cause == LOCK_END_CHECK_FAILED ? 5000 : c->ttl_ms};
+
+    service_note_end(s, &end, look_time(l));
 }
 
-/* A holder that does not report its start may not even know yet that it holds the lock. If its member
- * has been silent, it may have died while it waited, and only its TTL tells. */
-static bool is_up(const struct lock *k)
+/* Reports the ends that the record has not counted, the oldest first. A new record gets only the
+ * last end, and only if no holder has been up since. */
+static void note_ends(const struct look *l, const struct lock *k, bool is_new,
+                      struct service_status *s)
 {
-    const uint64_t settle_ms = OUTAGE_SETTLE_MS + (k->was_member_silent ? k->ttl_ms : 0);
+    const struct lock_change *first = k->end;
 
-    return runs(k) && !is_on_probation(k) && (k->flags & NOTE_STARTS || k->held_ms >= settle_ms);
+    if (k->end && is_new) {
+        if (!k->facts->is_held || k->facts->is_starting || k->held_ms < SERVICE_PROOF_MS) {
+            note_end(l, k, k->end, s);
+        }
+        s->end_serial = k->end->revision;
+    }
+    if (!k->end || k->end->revision <= s->end_serial) {
+        return;
+    }
+    while (first > k->facts->record->log->changes && first[-1].revision > s->end_serial) {
+        first--;
+    }
+    for (; first <= k->end; first++) {
+        if (lock_cause_is_end(first->cause)) {
+            note_end(l, k, first, s);
+        }
+    }
 }
 
-/* Is a host outside the queue for another reason than a drain? */
-static bool has_faulty_host(const struct look *l, const struct lock *k)
+/* ---- The present ---- */
+
+/* Returns the age of the holder's last sign of life if the next one is overdue, and otherwise 0. A
+ * new leader gives each lease its whole TTL again, so the lock is still held then. raftctl renews
+ * after a quarter of the TTL. If it has not renewed for half a TTL and its member has dropped out, it
+ * has probably ended with that member. */
+static uint64_t overdue_ms(const struct look *l, const struct lock *k)
 {
+    const uint64_t ttl_ms = 1000 * k->lease->ttl_s;
+    const uint64_t dropped_ms = node_dropped_ms_ago(l->node, k->holder.member);
+    const uint64_t idle_ms =
+        node_lease_is_renewed(l->node, k->lease) ? 0 : node_lease_idle_ms(l->node, k->lease);
+
+    if (k->is_supervised && idle_ms > ttl_ms / 2 &&
+        dropped_ms < min_u64(k->held_ms, idle_ms + ttl_ms)) {
+        return max_u64(dropped_ms, idle_ms);
+    }
+    return idle_ms > ttl_ms ? idle_ms : 0;
+}
+
+static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
+{
+    const struct lock_facts *f = k->facts;
+
+    if (failing_ms || k->holder.is_failing || k->flags & NOTE_FAILED || k->holder.is_down ||
+        f->is_stuck || (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS)) {
+        return SERVICE_PHASE_FAILS;
+    }
+    if (k->holder.is_stopping || k->holder.is_evicted) {
+        return SERVICE_PHASE_STOPS;
+    }
+    return k->holder.is_starting ? SERVICE_PHASE_STARTS : SERVICE_PHASE_RUNS;
+}
+
+/* The first renewals under a new leader prove nothing, because they may have waited for that leader
+ * while their client gave up. A holder without a check may not even know that it holds the lock. If
+ * its member was silent, it may have died while it waited, and only its TTL shows that. */
+static void observe_holder(const struct look *l, const struct lock *k,
+                           struct service_observation *o)
+{
+    const struct node_member_health *member = look_member(l, k->holder.member);
+    const uint64_t ttl_ms = 1000 * k->lease->ttl_s;
+    const bool is_renewed = node_lease_is_renewed(l->node, k->lease);
+    const bool was_silent =
+        member && (member->silent_ms ||
+                   node_dropped_ms_ago(l->node, member->id) < ttl_ms + SERVICE_SETTLE_MS);
+
+    o->failing_ms = max_u64(k->silent_ms, overdue_ms(l, k));
+    o->is_silent = o->failing_ms > 0;
+    o->phase = phase_of_holder(k, o->failing_ms);
+    if (k->holder.is_failing || k->flags & NOTE_CHECK_FAILED) {
+        o->failing_ms = max_u64(o->failing_ms, 5000);
+    }
+    o->member = k->holder.member;
+    o->running_ms = k->held_ms;
+    o->has_check = k->flags & NOTE_STARTS;
+    o->settle_ms = o->has_check ? 0 : SERVICE_SETTLE_MS + (was_silent ? ttl_ms : 0);
+    o->is_unheard =
+        !is_renewed || (l->leader_ms < OUTAGE_NEW_LEADER_MS && k->held_ms > l->leader_ms);
+    o->survives_ms = ttl_ms + (is_renewed ? l->leader_ms : 0);
+}
+
+/* A free lock is missing its service if it is listed, or if a failure keeps the hosts away. */
+static enum service_phase phase_of_free(const struct lock *k, const struct lock_hosts *hosts)
+{
+    bool is_wanted = k->is_listed || (k->end && lock_verdict_is_failure(k->end));
+
+    if (!k->is_listed && !k->facts->is_abandoned) {
+        return SERVICE_PHASE_UNKNOWN;
+    }
+    for (uint32_t i = 0; i < hosts->unready_count; i++) {
+        is_wanted |= strcmp(hosts->unready[i].state, "drained") != 0;
+    }
+    return is_wanted ? SERVICE_PHASE_MISSING : SERVICE_PHASE_GONE;
+}
+
+/* A pause excuses a service, unless it is listed and known not to run. */
+static struct service_observation observe(const struct look *l, const struct lock *k)
+{
+    struct service_observation o = {.member = k->holder.member};
     struct lock_hosts hosts;
 
     lock_hosts_read(l->node, l->in->now, k->facts->name, &hosts);
-    for (uint32_t i = 0; i < hosts.unready_count; i++) {
-        if (strcmp(hosts.unready[i].state, "drained") != 0) {
-            return true;
-        }
+    if (k->facts->is_paused && !(k->is_listed && (k->holder.is_down || !k->lease))) {
+        o.phase = SERVICE_PHASE_PAUSED;
+    } else if (k->lease) {
+        observe_holder(l, k, &o);
+    } else {
+        o.phase = phase_of_free(k, &hosts);
     }
-    return false;
+    for (uint32_t i = 0; i < min_u32(hosts.standbys, LOCK_HOSTS_MAX); i++) {
+        service_add_standby(&o, (struct service_standby){.member = hosts.able[i].member,
+                                                         .instance = hosts.able[i].lease});
+    }
+    return o;
 }
 
-/* Returns for how long the holder that this change has ended has not run. A holder whose lease has
- * expired was last known to run one TTL before that. */
-static uint64_t gone_ms(const struct look *l, const struct lock_change *end)
+static struct service_record *advance(const struct look *l, const struct lock *k, uint64_t key)
 {
-    return end ? age_of(l, end->at_ms) + end->ttl_ms : 0;
+    const bool is_new = !services_get(l->services, key);
+    const struct service_observation o = observe(l, k);
+    struct service_record *r = services_open(l, key);
+
+    if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
+        service_note_doubt(&r->status, l->unled_ms, look_time(l));
+    }
+    note_ends(l, k, is_new, &r->status);
+    service_observe(r, &o, look_time(l));
+    return r;
 }
 
-/* Returns the end of the last holder that has been up. Several may fail between two looks. */
-static const struct lock_change *first_end(const struct lock *k)
-{
-    const struct lock_change *end = k->end, *before;
-
-    while (end && lock_verdict_is_failure(end) &&
-           (before = end_before(k->facts->record->log, end)) && lock_verdict_is_failure(before) &&
-           (lock_change_follows_idle(end) ||
-            end->at_ms < before->at_ms + end->ttl_ms + OUTAGE_SETTLE_MS)) {
-        end = before;
-    }
-    return end;
-}
-
-static struct outage_facts outage_of(const struct look *l, const struct lock *k)
-{
-    const struct lock_facts *f = k->facts;
-    const bool has_failed = k->end && lock_verdict_is_failure(k->end);
-    const bool is_new = has_failed && k->held_ms < OUTAGE_SLACK_MS; /* the holder */
-    const uint64_t ended_ms = gone_ms(l, first_end(k));
-    /* A holder that gives up for lack of a leader releases the lock as after a stop. */
-    struct outage_facts facts = {
-        .is_failing = k->held_ms < k->doubt_ms && k->doubt_ms > l->leader_ms + OUTAGE_SETTLE_MS,
-        .failed_ms = has_failed ? gone_ms(l, k->end) : UINT64_MAX,
-        .checks_ms = has_failed && k->end->cause == LOCK_END_CHECK_FAILED ? CHECKS_MS : 0};
-
-    if (!f->is_held) {
-        facts.down_ms = ended_ms;
-        facts.is_absent = k->is_listed || has_faulty_host(l, k);
-        facts.is_stopped = !facts.is_absent && !has_failed;
-        return facts;
-    }
-    if (k->holder.is_failing || k->flags & NOTE_FAILED) { /* the present holder has failed */
-        facts.failed_ms = 0;
-        facts.checks_ms = k->holder.is_failing || k->flags & NOTE_CHECK_FAILED ? CHECKS_MS : 0;
-    }
-    facts.down_ms = max_u64(is_new ? ended_ms : k->silent_ms, k->doubt_ms);
-    facts.is_failing |= k->silent_ms || k->has_stopped || k->holder.is_down || f->is_stuck ||
-                        (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS);
-    facts.is_starting = f->is_starting;
-    facts.running_ms = runs(k) ? k->held_ms : 0;
-    return facts;
-}
+/* ---- The problems ---- */
 
 /* Says why a holder does not count as up. */
-static const char *holder_text(const struct lock *k)
+static const char *holder_text(const struct lock *k, const struct service_status *s)
 {
-    return k->silent_ms             ? "does not answer, and keeps the lock until its lease expires"
-           : k->is_doubted          ? "has not renewed its lease under the present leader"
+    return k->silent_ms ? "does not answer, and keeps the lock until its lease expires"
+           : s->at[SERVICE_DOUBTED] != SERVICE_NEVER
+               ? "has not renewed its lease under the present leader"
            : k->holder.is_failing   ? "fails its check, and no other host is better"
            : k->flags & NOTE_FAILED ? "has failed, and is still stopping"
            : k->facts->is_starting  ? "has not passed its check yet"
            : k->facts->is_moving    ? "is stopping"
-           : is_on_probation(k)     ? "has not run for 10s yet"
+           : s->failures > 1        ? "has not run for 10s yet"
                                     : "has only just begun";
 }
 
 /* Appends the state of a lock that is down, and how its last holder has left. */
-static void put_why(const struct look *l, const struct lock *k, struct buf *out)
+static void put_why(const struct look *l, const struct lock *k, const struct service_status *s,
+                    struct buf *out)
 {
     const raft_id holder = k->holder.member;
     const struct lock_facts *f = k->facts;
 
+    if (s->lost_quorum) {
+        buf_put_str(out, "it stopped when the cluster had no leader. Now ");
+    }
     if (f->is_paused) {
         buf_put_str(out, "it is paused");
     } else if (!f->is_held) {
@@ -243,97 +265,93 @@ static void put_why(const struct look *l, const struct lock *k, struct buf *out)
                    f->is_blocked ? "each of its hosts is out" : "no host waits for it");
     } else {
         buf_printf(out, "its holder%s%s %s", holder ? " on " : "",
-                   holder ? node_label(l->node, holder).text : "", holder_text(k));
+                   holder ? node_label(l->node, holder).text : "", holder_text(k, s));
     }
-    if (k->end && !k->silent_ms) {
+    if (k->end && !k->silent_ms && !s->lost_quorum) {
         buf_printf(out, ". The last change was %s ago: ",
-                   human_duration_text(age_of(l, k->end->at_ms)).text);
+                   human_duration_text(lock_change_age_ms(k->end, l->in->wall_ms)).text);
         lock_verdict_put_reason(k->end, node_member_name(l->node, k->end->previous), out);
     }
 }
 
-/* Judges a service that is not up. */
-static void find_outage(const struct look *l, const struct lock *k)
+static void add_down(const struct look *l, const struct lock *k, const struct service_status *s,
+                     struct problem_draft draft)
 {
-    struct problem_draft draft = {
-        .code = PROBLEM_LOCK_DOWN, .subject = k->facts->name, .degrades = k->is_listed};
-    const struct outage_facts facts = outage_of(l, k);
-    const enum outage outage = outage_note(l, facts, &draft);
     struct buf why = BUF_INIT;
 
-    if (outage == OUTAGE_STOPPED) {
-        draft.code = PROBLEM_LOCK_STOPPED;
-        draft.lasted_ms = draft.age_ms;
-        problem_add(l->list, &draft, "the service of the lock %s was %s on all hosts", k->name.text,
-                    k->facts->is_blocked ? "stopped or drained" : "stopped");
-    } else if (outage == OUTAGE_COUNTS && (!k->facts->is_stuck || k->is_listed)) {
-        draft.proving_ms = is_on_probation(k) ? (uint32_t)facts.running_ms : 0;
-        draft.advice = k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
-                       : k->is_listed      ? PROBLEM_LOCK_REPAIR
-                           " If it was stopped for good, take it out of locks in [cluster]."
-                                      : NULL;
-        put_why(l, k, &why);
-        problem_add(l->list, &draft, "the service of the lock %s is down: %s", k->name.text,
-                    buf_str(&why));
-    }
+    draft.has_never_run &= !k->facts->is_blocked;
+    draft.advice = k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
+                   : k->is_listed      ? PROBLEM_LOCK_REPAIR
+                       " If it was stopped for good, take it out of locks in [cluster]."
+                                  : nullptr;
+    put_why(l, k, s, &why);
+    problem_add(l->list, &draft, "the service of the lock %s is down: %s",
+                problem_name(draft.subject).text, buf_str(&why));
     buf_done(&why);
 }
 
-/* ---- All problems of a lock ---- */
-
-static void add(const struct look *l, const struct lock *k, enum problem_code code,
-                const char *text)
-{
-    problem_add(l->list, &(struct problem_draft){.code = code, .subject = k->facts->name},
-                "the lock %s %s", k->name.text, text);
-}
-
-static void find_standby(const struct look *l, const struct lock *k)
+static void add_service_problems(const struct look *l, const struct lock *k,
+                                 const struct service_record *r, struct problem_draft draft)
 {
     const struct lock_facts *f = k->facts;
+    const struct service_status *s = &r->status;
 
-    if (!f->has_standby) {
-        outage_warn_of_standby(
-            l, &(struct problem_draft){.code = PROBLEM_LOCK_NO_STANDBY, .subject = f->name},
-            f->lacks_standby || k->is_listed || (f->record && f->record->had_waiter),
-            "has no standby");
+    if ((service_is_down(s, look_time(l)) || (s->lost_quorum && service_is_in_outage(s))) &&
+        (!f->is_stuck || k->is_listed)) {
+        add_down(l, k, s, services_draft(l, s, draft));
+    } else if (s->state == SERVICE_STOPPED) {
+        draft = services_draft(l, s, draft);
+        draft.code = PROBLEM_LOCK_STOPPED;
+        problem_add(l->list, &draft, "the service of the lock %s was %s on all hosts",
+                    problem_name(f->name).text, f->is_blocked ? "stopped or drained" : "stopped");
+    } else if (s->state == SERVICE_UP && (k->is_listed || k->is_supervised)) {
+        services_check_standbys(
+            l, r, (struct problem_draft){.code = PROBLEM_LOCK_NO_STANDBY, .subject = f->name},
+            f->lacks_standby || k->is_listed || (f->record && f->record->had_waiter));
     }
 }
 
-/* A free lock has no holder whose note could tell a service from a job. So the guess of
- * lock_verdict.h counts then. */
+static void add_if(const struct look *l, bool is_true, enum problem_code code, struct cursor name,
+                   const char *text)
+{
+    if (is_true) {
+        problem_add(l->list, &(struct problem_draft){.code = code, .subject = name},
+                    "the lock %s %s", problem_name(name).text, text);
+    }
+}
+
+/* A free lock has no holder whose note could tell a service from a job, so the history decides
+ * then. A lock that has a record keeps it until its outage is over. */
+static bool is_service(const struct look *l, const struct lock *k, uint64_t key)
+{
+    const struct service_record *r = services_get(l->services, key);
+
+    return k->is_listed || k->is_supervised || k->facts->is_abandoned ||
+           (!k->lease && k->end && k->end->was_service && k->held_ms < SERVICE_RESTART_MS) ||
+           (r && (!k->lease || service_is_in_outage(&r->status)));
+}
+
 static void find_of_lock(const struct look *l, const struct lock_facts *f)
 {
     const struct lock k = lock_of(l, f);
-    const bool is_service = k.is_listed || k.is_supervised || f->is_abandoned;
+    const uint64_t key = services_key(SERVICE_LOCK, f->name);
+    const struct problem_draft draft = {
+        .code = PROBLEM_LOCK_DOWN, .subject = f->name, .degrades = k.is_listed};
 
     if (l->list->is_partial) {
-        outage_recall(l, (struct problem_draft){.code = PROBLEM_LOCK_DOWN,
-                                                .subject = f->name,
-                                                .degrades = k.is_listed});
+        services_recall(l, key, draft);
         return;
     }
-    if (is_service && !is_up(&k) &&
-        (!f->is_paused || (k.is_listed && (f->is_down || !f->is_held)))) {
-        find_outage(l, &k);
-    } else if (is_service && !f->is_paused) {
-        outage_note_up(l, &(struct problem_draft){.code = PROBLEM_LOCK_DOWN, .subject = f->name});
-        find_standby(l, &k);
+    if (is_service(l, &k, key)) {
+        add_service_problems(l, &k, advance(l, &k, key), draft);
     }
-    if (f->is_stuck) {
-        add(l, &k, PROBLEM_LOCK_STUCK, "is stuck: its holder cannot stop its work");
-    }
-    if (f->has_leftover) {
-        add(l, &k, PROBLEM_LOCK_LEFTOVER,
-            "has a leftover: a host without the lock cannot stop a unit");
-    }
-    if (f->is_paused) {
-        add(l, &k, PROBLEM_LOCK_PAUSED,
-            f->is_down ? "is paused, and its service is down" : "is paused");
-    }
-    if (f->is_flapping) {
-        add(l, &k, PROBLEM_LOCK_FLAPS, "changes its holder often");
-    }
+    add_if(l, f->is_stuck, PROBLEM_LOCK_STUCK, f->name,
+           "is stuck: its holder cannot stop its work");
+    add_if(l, f->has_leftover, PROBLEM_LOCK_LEFTOVER, f->name,
+           "has a leftover: a host without the lock cannot stop a unit");
+    add_if(l, f->is_paused, PROBLEM_LOCK_PAUSED, f->name,
+           k.holder.is_down ? "is paused, and its service is down" : "is paused");
+    add_if(l, f->is_flapping, PROBLEM_LOCK_FLAPS, f->name, "changes its holder often");
 }
 
 void locks_find(const struct look *l)
@@ -357,42 +375,7 @@ void locks_put_names(const struct look *l, struct buf *out)
         const struct lock k = lock_of(l, &l->locks->locks[i]);
 
         if (k.is_listed || k.is_supervised) {
-            buf_printf(out, "%s%s", out->size ? ", " : "", k.name.text);
+            buf_printf(out, "%s%s", out->size ? ", " : "", problem_name(k.facts->name).text);
         }
-    }
-}
-
-/* ---- Jobs ---- */
-
-struct jobs {
-    const struct look *look;
-    uint32_t count;
-};
-
-static bool find_of_job(void *arg, const struct run_record *r)
-{
-    enum { JOBS_MAX = 10000 }; /* a look has to be quick */
-    struct jobs *jobs = arg;
-    const struct look *l = jobs->look;
-    const struct run_result result = run_result(node_state(l->node), r);
-    const struct problem_draft draft = {.code = PROBLEM_JOB_FAILED,
-                                        .subject = cursor_over(r->name, r->name_size),
-                                        .age_ms = age_of(l, r->began_ms + r->took_ms)};
-
-    if (result.failures == 1) {
-        problem_add(l->list, &draft, "the job %s has failed on %s",
-                    problem_name(draft.subject).text,
-                    problem_name(cursor_over(r->host, r->host_size)).text);
-    } else if (result.failures) {
-        problem_add(l->list, &draft, "the job %s has failed %" PRIu32 " times in a row",
-                    problem_name(draft.subject).text, result.failures);
-    }
-    return ++jobs->count < JOBS_MAX;
-}
-
-void jobs_find(const struct look *l)
-{
-    if (!l->list->is_partial) {
-        runs_each(node_state(l->node), find_of_job, &(struct jobs){.look = l});
     }
 }

@@ -1,4 +1,4 @@
-survey_sources = files('lock_survey.c', 'outage.c', 'applications.c', 'locks.c', 'members.c', 'quorum.c',
+survey_sources = files('lock_survey.c', 'services.c', 'applications.c', 'locks.c', 'jobs.c', 'members.c', 'quorum.c',
   'planned.c', 'quorum_loss.c', 'survey.c')
 survey_lib = static_library('survey', survey_sources,
   include_directories: inc, dependencies: [base, native], c_args: warnings)

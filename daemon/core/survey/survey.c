@@ -77,6 +77,7 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
                      .self = node_id(node),
                      .members = &out->members,
                      .locks = in->locks,
+                     .services = node_edit_services(node),
                      .list = &out->problems,
                      .out = out};
 
@@ -91,10 +92,10 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
     l.list->is_partial =
         !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
     onsets_begin_look(l.list->onsets, in->now);
-    outage_begin_look(&l);
+    services_begin_look(&l);
     planned_begin_look(&l);
     quorum_loss_begin_look(&l);
     judge(&l, line);
     onsets_end_look(l.list->onsets, !l.list->is_partial);
-    survey->term = l.list->is_partial ? survey->term : l.public.term;
+    services_end_look(&l);
 }

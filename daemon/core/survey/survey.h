@@ -35,7 +35,8 @@ struct survey {
         uint64_t key;      /* problem_key(); 0: the place is free */
         uint64_t since_ms; /* wall clock */
     } resumed[PROBLEMS_MAX];
-    raft_term term;         /* at the last look with a leader's report */
+    bool has_polled;        /* some poll has had a report from a leader */
+    bool was_partial;       /* the last poll had no report from a leader */
     mono_ms unleased_since; /* this node has led without a lease since then; 0: it does not */
 };
 
@@ -48,8 +49,9 @@ struct survey_input {
     enum peer_disk disk;
     uint64_t free_bytes, reserve_bytes; /* of that disk, or HEALTH_UNKNOWN */
     /* Appends where an application that is down has failed and waits, and why it does not move. May
-     * be NULL. `column` is NULL if the leader tells no names. */
-    void (*put_application)(const void *arg, const struct table_column *column, struct buf *out);
+     * be NULL. `column` and `record` are NULL if the leader reports no names. */
+    void (*put_application)(const void *arg, const struct table_column *column,
+                            const struct service_record *record, struct buf *out);
     uint32_t proving_ms; /* as in struct health_facts */
     const void *arg;
 };

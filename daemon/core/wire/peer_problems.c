@@ -1,4 +1,4 @@
-/* The findings and the onsets that a member tells. */
+/* The findings, the start times of problems and the records of services that a member sends. */
 #include <string.h>
 
 #include "base/check.h"
@@ -9,7 +9,80 @@ struct problems_memory {
     struct peer_finding findings[PEER_FINDINGS_MAX];
     Raftd__Peer__Finding packed[PEER_FINDINGS_MAX], *pointers[PEER_FINDINGS_MAX];
     uint64_t keys[ONSETS_TOLD_MAX], ages[ONSETS_TOLD_MAX];
+    Raftd__Peer__Services services;
+    Raftd__Peer__Service *service_pointers[SERVICES_SENT_MAX];
+    struct service_memory {
+        Raftd__Peer__Service m;
+        uint64_t clocks[SERVICE_CLOCKS], failed_starts[2 * SERVICE_STANDBYS_MAX];
+    } service_items[SERVICES_SENT_MAX];
 };
+
+static bool is_age(uint64_t age_ms)
+{
+    return age_ms >> 42 == 0; /* 139 years */
+}
+
+/* ---- Encoding ---- */
+
+static uint64_t age_of(service_time at)
+{
+    return at < 0 ? (uint64_t)-at : 0;
+}
+
+static Raftd__Peer__Service *service_encode(const struct service_status *s,
+                                            struct service_memory *memory)
+{
+    Raftd__Peer__Service *m = &memory->m;
+
+    raftd__peer__service__init(m);
+    m->key = s->key;
+    m->application = field_text(s->application, sizeof s->application);
+    m->state = s->state;
+    m->clocks = memory->clocks;
+    for (; m->n_clocks < SERVICE_CLOCKS; m->n_clocks++) {
+        const service_time at = s->at[m->n_clocks];
+
+        m->clocks[m->n_clocks] = at == SERVICE_NEVER ? 0 : 1 + age_of(at);
+    }
+    m->end_serial = s->end_serial;
+    m->member = s->member;
+    m->failures = s->failures;
+    m->aborts = s->aborts;
+    m->startup_ms = s->startup_ms;
+    m->retry_ms = s->retry_ms;
+    m->has_run = s->has_run;
+    m->has_started = s->has_started;
+    m->lost_quorum = s->lost_quorum;
+    m->failed_starts = memory->failed_starts;
+    for (uint32_t i = 0; i < SERVICE_STANDBYS_MAX; i++) {
+        if (s->failed_starts[i].member) {
+            m->failed_starts[m->n_failed_starts++] = s->failed_starts[i].member;
+            m->failed_starts[m->n_failed_starts++] = s->failed_starts[i].instance;
+        }
+    }
+    return m;
+}
+
+/* Records that do not fit are left out, so that the message keeps room for the members' rows. */
+static Raftd__Peer__Services *services_encode(const struct blob *blob,
+                                              struct problems_memory *memory)
+{
+    enum { BYTES_MAX = 8 << 10 };
+    const struct sent_services *sent = (const void *)blob->data;
+    Raftd__Peer__Services *m = &memory->services;
+
+    rd_assert(sent->count <= SERVICES_SENT_MAX);
+    raftd__peer__services__init(m);
+    m->term = sent->term;
+    m->age_ms = age_of(sent->polled_at);
+    m->is_of_leader = sent->is_of_leader;
+    m->items = memory->service_pointers;
+    for (size_t i = 0, size = 0; i < sent->count && size < BYTES_MAX; i++) {
+        m->items[m->n_items++] = service_encode(&sent->items[i], &memory->service_items[i]);
+        size += raftd__peer__service__get_packed_size(m->items[i]);
+    }
+    return m;
+}
 
 static void finding_encode(struct peer_finding *f, Raftd__Peer__Finding *m)
 {
@@ -22,7 +95,7 @@ static void finding_encode(struct peer_finding *f, Raftd__Peer__Finding *m)
 
 Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *room)
 {
-    if (!p->findings && !p->onsets) {
+    if (!p->findings && !p->onsets && !p->services) {
         return NULL;
     }
     struct problems_memory *memory = mem_alloc(sizeof *memory);
@@ -47,11 +120,14 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
         m->keys[i] = onset->key;
         m->ages_ms[i] = onset->age_ms;
     }
+    m->services = p->services ? services_encode(p->services, memory) : NULL;
     const size_t size = raftd__peer__problems__get_packed_size(m);
     rd_assert(size <= *room);
     *room -= size;
     return m;
 }
+
+/* ---- Decoding ---- */
 
 /* A finding of a later release, whose code is not known here, is left out. */
 static struct blob *findings_decode(const Raftd__Peer__Problems *m)
@@ -80,15 +156,72 @@ static struct blob *onsets_decode(const Raftd__Peer__Problems *m)
     uint32_t count = 0;
 
     for (size_t i = 0; i < m->n_keys && i < m->n_ages_ms && count < ONSETS_TOLD_MAX; i++) {
-        if (m->ages_ms[i] >> 42 == 0) { /* 139 years */
+        if (is_age(m->ages_ms[i])) {
             onsets[count++] = (struct told_onset){m->keys[i], m->ages_ms[i]};
         }
     }
     return count ? blob_copy(onsets, count * sizeof *onsets) : NULL;
 }
 
+static void service_decode(const Raftd__Peer__Service *m, struct service_status *s)
+{
+    s->key = m->key;
+    field_copy_text(&m->application, s->application);
+    s->state = m->state;
+    for (size_t i = 0; i < SERVICE_CLOCKS; i++) {
+        const bool is_set = i < m->n_clocks && m->clocks[i] && is_age(m->clocks[i]);
+
+        s->at[i] = is_set ? 1 - (service_time)m->clocks[i] : SERVICE_NEVER;
+    }
+    s->end_serial = m->end_serial;
+    s->member = m->member;
+    s->failures = m->failures;
+    s->aborts = m->aborts;
+    s->startup_ms = m->startup_ms;
+    s->retry_ms = m->retry_ms;
+    s->has_run = m->has_run;
+    s->has_started = m->has_started;
+    s->lost_quorum = m->lost_quorum;
+    for (size_t i = 0, count = 0; i + 1 < m->n_failed_starts && count < SERVICE_STANDBYS_MAX;
+         i += 2) {
+        if ((uint32_t)m->failed_starts[i]) {
+            s->failed_starts[count].member = (uint32_t)m->failed_starts[i];
+            s->failed_starts[count++].instance = m->failed_starts[i + 1];
+        }
+    }
+}
+
+/* A record of a later release, whose state is not known here, is left out. */
+static struct blob *services_decode(const Raftd__Peer__Services *m)
+{
+    if (!m || !m->term || !is_age(m->age_ms)) {
+        return NULL;
+    }
+    const size_t most = m->n_items < SERVICES_SENT_MAX ? m->n_items : SERVICES_SENT_MAX;
+    struct sent_services *sent = mem_zalloc(sizeof *sent + most * sizeof *sent->items);
+
+    sent->term = m->term;
+    sent->polled_at = -(service_time)m->age_ms;
+    sent->is_of_leader = m->is_of_leader;
+    for (size_t i = 0; i < most; i++) {
+        const Raftd__Peer__Service *item = m->items[i];
+
+        if (item->state < SERVICE_STATES &&
+            (!item->application.len ||
+             application_is_name((const char *)item->application.data, item->application.len))) {
+            service_decode(item, &sent->items[sent->count++]);
+        }
+    }
+    struct blob *blob = blob_copy(sent, sizeof *sent + sent->count * sizeof *sent->items);
+    mem_free(sent);
+    return blob;
+}
+
 struct peer_problems peer_problems_decode(const Raftd__Peer__Problems *m)
 {
-    return m ? (struct peer_problems){findings_decode(m), onsets_decode(m)}
-             : (struct peer_problems){0};
+    if (!m) {
+        return (struct peer_problems){0};
+    }
+    return (struct peer_problems){findings_decode(m), onsets_decode(m),
+                                  services_decode(m->services)};
 }

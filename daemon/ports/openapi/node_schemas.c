@@ -100,7 +100,17 @@ const struct schema node_schemas[] = {
         FIELD("start_limit_ms", INTEGER_OR_NULL, "The time in which that copy has to pass its check, while it is starting.")
         FIELD("waits_on", F_INTEGER | F_LIST, "The ids of the other members with a copy, as they have reported last.")
         FIELD_OF("losses", F_OBJECT | F_LIST, "ApplicationLoss", "Where it has ended lately, other than for a hand-over.")
+        FIELD_OF("record", F_OBJECT | F_ABSENT, "ServiceRecord", "Absent until this node has had a report from a leader.")
         FIELD("summary", F_STRING, "All of that, for people."))},
+    {"ServiceRecord", "The record of a service. It is the same for applications and locks, and on all members.", FIELDS(
+        FIELD("state", F_STRING, "`up`, `stopping`, `starting`, `moving`, `missing`, `down`, `proving`, `unconfirmed`, `stopped` or `paused`.")
+        FIELD("state_ms", F_INTEGER, "The time in that state.")
+        FIELD("down_ms", INTEGER_OR_NULL, "The time since the service was last up. Null while it is up or paused.")
+        FIELD("critical", F_BOOLEAN, "True if its outage has lasted long enough to be a critical problem.")
+        FIELD("failures", F_INTEGER, "The number of consecutive runs that have failed. It returns to 0 when an instance has run for 10 s.")
+        FIELD("member", INTEGER_OR_NULL, "The id of the member with the active instance.")
+        FIELD("standbys", F_INTEGER | F_LIST, "The ids of up to 8 members that could take over.")
+        FIELD("failed_standbys", F_INTEGER | F_LIST, "The ids of the other waiting members, on which the service has failed."))},
     {"ApplicationLoss", "The end of an application on a member.", FIELDS(
         FIELD("member", F_INTEGER, "The id of the member.")
         FIELD("cause", F_STRING, "`failed`, `stopped` or `lost_majority`.")
@@ -284,6 +294,7 @@ const struct schema node_schemas[] = {
         FIELD_OF("changes", F_OBJECT | F_LIST, "BriefLockChange", "The newest 4 to 32 changes, as far as the node knows any.")
         CUT
         FLAG("service", "if a contestant says that the lock should have a standby.")
+        FIELD_OF("record", F_OBJECT | F_ABSENT, "ServiceRecord", "Only for the lock of a service.")
         FLAG("leftover", "if a host that does not hold the lock cannot stop one of its units.")
         FIELD("units", F_STRING | F_LIST | F_ABSENT, "The holder's systemd units, or without a holder those of another host. Names beyond 1,000 bytes are left out.")
         FIELD_OF("unready", F_OBJECT | F_LIST | F_ABSENT, "UnreadyHost", "Up to 8 hosts that wait but have a fault, or are outside the queue."))},

@@ -61,14 +61,12 @@ static const char *verb_of(const struct application_row *r)
 }
 
 /* What keeps this member from leading; NULL: nothing does. */
-static const char *obstacle_of(const struct report_member *m)
+static const char *obstacle_of(const struct report_status *s, const struct report_member *m)
 {
-    return m->answers == REPORT_NO       ? "does not answer"
-           : m->role != RAFT_VOTER       ? "is a learner"
-           : m->host.is_drained          ? "is drained"
-           : m->ability == RAFT_LOW      ? "is low on disk space"
-           : !raft_can_write(m->ability) ? "cannot write"
-                                         : NULL;
+    const struct application_table *t = s->application.table;
+    const enum raft_ability ability = m->answers == REPORT_NO ? RAFT_SILENT : m->ability;
+
+    return takeover_obstacle_text(table_obstacle(t, NULL, table_place_of(t, m->id), ability));
 }
 
 static void put_loss(const char *before, struct application_copy copy, struct buf *out)
@@ -116,12 +114,12 @@ static bool put_standbys(const struct report_status *s, const struct application
         if (copy.waits) {
             buf_put_str(out, out->size > begin ? ", and on " : ". It waits on ");
             human_node(out, m->id, m->name);
-            if (obstacle_of(m)) {
-                buf_printf(out, ", which %s", obstacle_of(m));
+            if (obstacle_of(s, m)) {
+                buf_printf(out, ", which %s", obstacle_of(s, m));
             } else if (copy.loss == LOSS_FAILED) {
                 put_loss(", where it", copy, out);
             }
-            could_lead |= !obstacle_of(m) && r->column->rank != APPLICATION_TIMED;
+            could_lead |= !obstacle_of(s, m) && r->column->rank != APPLICATION_TIMED;
         }
     }
     return could_lead;
@@ -132,7 +130,7 @@ static void put_other_losses(const struct report_status *s, const struct applica
 {
     MEMBER_EACH (m, s) {
         const struct application_copy copy = application_copy(s, r, m->id);
-        const bool is_said = m->id == s->public.leader || (copy.waits && !obstacle_of(m));
+        const bool is_said = m->id == s->public.leader || (copy.waits && !obstacle_of(s, m));
 
         if (copy.loss == LOSS_MAJORITY) {
             buf_put_str(out, ". ");
@@ -279,7 +277,7 @@ static void put_line(const struct report_status *s, struct buf *out)
 }
 
 void application_list_put_down(const struct report_status *s, const struct table_column *column,
-                               struct buf *out)
+                               const struct service_record *record, struct buf *out)
 {
     APPLICATION_ROW_EACH (r, s) {
         struct application_row down = *r;
@@ -290,7 +288,11 @@ void application_list_put_down(const struct report_status *s, const struct table
         if (s->application.rows_count > 1 || column->key.kind == KIND_NAMED) {
             buf_printf(out, "%s ", application_label(&column->key).text);
         }
-        if (!r->is_down) {
+        if (record->status.lost_quorum) {
+            buf_put_str(out, "is down: it stopped when the cluster had no leader. It ");
+        } else if (!r->is_down && r->state == APPLICATION_NOWHERE) {
+            buf_put_str(out, "is down. It ");
+        } else if (!r->is_down) {
             buf_put_str(out, r->is_starting ? "is down, because no copy has passed its check. It "
                                             : "is down until a copy has run for 10s. It ");
         }
@@ -298,17 +300,26 @@ void application_list_put_down(const struct report_status *s, const struct table
         put_summary(s, &down, out);
         return;
     }
-    buf_put_str(out, s->application.line);
+    if (column) {
+        buf_printf(out, "%s is down, and no member has an instance of it",
+                   application_label(&column->key).text);
+    } else {
+        buf_put_str(out, s->application.line);
+    }
 }
 
-void application_list_mark_down(struct report_status *s, uint64_t columns)
+void application_list_add_records(struct report_status *s, const struct service_table *records,
+                                  uint64_t down)
 {
     struct report_application *all = &s->application;
 
     for (struct application_row *r = all->rows; r < all->rows + all->rows_count; r++) {
-        r->is_down |= columns >> (r->column - all->table->columns) & 1;
+        const struct application_label label = application_label(&r->column->key);
+
+        r->record = services_find(records, SERVICE_APPLICATION, problem_subject(label.text));
+        r->is_down |= down >> (r->column - all->table->columns) & 1;
     }
-    all->is_down = columns ? 1 : all->is_down;
+    all->is_down = down ? 1 : all->is_down;
 }
 
 /* ---- The rows ---- */
@@ -435,6 +446,7 @@ void application_list_put(struct jw *j, const struct report_status *s)
         jw_u64(j, "finishes", r->finishes);
         jw_u64(j, "proving_ms", r->proving_ms);
         put_copies(j, s, r);
+        service_json_put(j, r->record, s->application.view);
         jw_str(j, "summary", buf_str(&summary));
         jw_object_end(j);
     }

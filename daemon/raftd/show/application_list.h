@@ -23,9 +23,10 @@ struct application_copy application_copy(const struct report_status *s,
 void application_list_fill(struct report_status *s);
 /* Appends the sentences on an application that is down, with its label. NULL: those on all. */
 void application_list_put_down(const struct report_status *s, const struct table_column *column,
-                               struct buf *out);
-/* `columns` has a bit for each application that the list of problems has as down. */
-void application_list_mark_down(struct report_status *s, uint64_t columns);
+                               const struct service_record *record, struct buf *out);
+/* Gives each row its record. `down` has a bit for each column that is listed as a problem. */
+void application_list_add_records(struct report_status *s, const struct service_table *records,
+                                  uint64_t down);
 void application_list_put(struct jw *j, const struct report_status *s);
 
 #endif

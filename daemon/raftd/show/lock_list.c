@@ -11,6 +11,7 @@
 #include "core/state/own.h"
 #include "core/survey/lock_survey.h"
 #include "raftd/show/lock_changes.h"
+#include "raftd/show/service_json.h"
 
 static const struct state_lease *lease_after(const struct state *state, const struct state_lease *l)
 {
@@ -113,6 +114,8 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
         jw_u64(j, "preferred", h.preferred);
     }
     lock_put_pause(j, v->node, name);
+    service_json_put(j, services_find(node_services(v->node), SERVICE_LOCK, name),
+                     (struct service_view){(service_time)v->now, v->has_report});
     jw_flag(j, "service", h.is_service);
     jw_flag(j, "no_standby", h.lacks_standby);
     jw_flag(j, "leftover", h.has_leftover);
@@ -198,7 +201,7 @@ static enum group group_of(const struct lock_facts *f)
 {
     if (f->is_held) {
         return f->is_moving || f->is_flapping || f->is_stuck || f->has_leftover || f->is_paused ||
-                       f->lacks_standby
+                       f->is_down || f->lacks_standby
                    ? HELD_IN_TROUBLE
                    : OTHER;
     }

@@ -34,6 +34,7 @@ struct lock_view {
     uint64_t now_ms; /* wall clock */
     mono_ms now;
     const struct leader_history *leaders;
+    bool has_report; /* the last poll had a report from a leader */
 };
 
 /* Appends fields of an object, without braces. Returns the number of steps that it took. */

@@ -11,7 +11,8 @@ enum { LOCK_LIST_AGE_MS = 500 }; /* its verdicts also change with the time */
 
 static struct lock_view view_of(const struct server *s, enum lock_list_access access)
 {
-    return (struct lock_view){s->node, access, mono_wall_ms(), s->now, &s->leaders};
+    return (struct lock_view){s->node, access,      mono_wall_ms(),
+                              s->now,  &s->leaders, !s->problems.survey.was_partial};
 }
 
 static const struct buf *lock_list(struct server *s, enum lock_list_access access)
@@ -64,8 +65,14 @@ void show_overview_all(struct server *s, struct buf *out)
     put_overview(s, LOCK_LIST_ALL, out);
 }
 
-void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out)
+/* The first page advances the records, so that they agree with the other fields of each lock. */
+void show_locks(struct server *s, bool has_rights, const struct blob *from, struct buf *out)
 {
+    if (!from) {
+        struct report_status status;
+
+        show_status(s, true, &status);
+    }
     struct jw j = jw_open(out);
     const struct lock_view locks = view_of(s, has_rights ? LOCK_LIST_ALL : public_access(s));
     struct node_public view;

@@ -4,9 +4,10 @@
 #include "raftd/show/application_list.h"
 #include "raftd/show/show.h"
 
-static void put_application(const void *status, const struct table_column *column, struct buf *out)
+static void put_application(const void *status, const struct table_column *column,
+                            const struct service_record *record, struct buf *out)
 {
-    application_list_put_down(status, column, out);
+    application_list_put_down(status, column, record, out);
 }
 
 /* With the vote of a node that has just joined, the cluster may no longer be fragile. */
@@ -50,7 +51,9 @@ void show_problems(struct server *s, const struct lock_survey *locks, bool shows
     h->by = result.members.by;
     h->age_ms = h->by ? result.members.age_ms : REPORT_UNKNOWN;
     memcpy(h->differences, result.differences, sizeof h->differences);
-    application_list_mark_down(out, result.applications_down);
+    out->application.view =
+        (struct service_view){(service_time)s->now, !result.problems.is_partial};
+    application_list_add_records(out, node_services(s->node), result.applications_down);
     note_start(s, h, &line);
     (void)snprintf(h->line, sizeof h->line, "%s", buf_str(&line));
     buf_done(&line);

@@ -10,6 +10,7 @@
 #include "core/health/differences.h"
 #include "core/health/health.h"
 #include "core/native/report.h"
+#include "raftd/show/service_json.h"
 
 #define REPORT_SCHEMA "raftd/1"
 #define REPORT_UNKNOWN UINT64_MAX /* a number that this node does not know: null */
@@ -93,6 +94,7 @@ struct application_row {
     bool is_starting; /* the leader's copy has not passed its check yet */
     bool needs_lock;  /* it is down, because no voter has it and all others */
     uint32_t finishes, proving_ms;
+    const struct service_record *record; /* NULL: it has none */
 };
 
 struct report_application { /* of all applications together */
@@ -106,7 +108,8 @@ struct report_application { /* of all applications together */
     uint64_t count;   /* on this host */
     /* application_list_fill() sets these: */
     char line[REPORT_LINE_SIZE / 2]; /* "": there is none */
-    uint32_t proving_ms; /* the longest of the rows; 0 if one is down without a new copy */
+    uint32_t proving_ms;      /* the longest of the rows; 0 if one is down without a new copy */
+    struct service_view view; /* of the records */
     uint32_t rows_count;
     struct application_row rows[TABLE_APPLICATIONS_MAX];
 };

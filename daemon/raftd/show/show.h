@@ -48,7 +48,7 @@ uint64_t show_overview_mark(void *server);
 void show_overview_all(struct server *s, struct buf *out);      /* for a client with rights */
 void show_history_all(const struct server *s, struct buf *out); /* the same */
 /* One page of the locks. `from` is the first name, or NULL. */
-void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out);
+void show_locks(struct server *s, bool has_rights, const struct blob *from, struct buf *out);
 /* False: the locks are hidden from this client. */
 bool show_lock_history(const struct server *s, bool has_rights, struct cursor name,
                        struct buf *out);

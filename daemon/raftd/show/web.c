@@ -218,10 +218,11 @@ void show_metrics(void *server, bool with_names, struct buf *out)
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
     run_list_fill(&view.jobs);
-    if (shows_locks) {
-        lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
-    }
     show_status(s, shows_locks, &view.status);
+    if (shows_locks) { /* after the status, which advances the records */
+        lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
+        lock_survey_add_listed(s->node, s->now, mono_wall_ms(), &s->config->locks, &view.locks);
+    }
     view.status.application.rows_count *= with_names;
     show_record_claim(s, &view.status.public);
     monitor_stats_get(s->monitor, &view.http);

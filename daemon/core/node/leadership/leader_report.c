@@ -1,6 +1,6 @@
 /* The leader's report on all members, which every node shows.
  *
- * A follower asks the leader once per election timeout, and once per turn if clients wait for a
+ * A follower asks the leader once per election timeout or as the services require, and once per turn if clients wait for a
  * fresh report. A question or its answer can be lost with a link, so a client's question is
  * repeated until its deadline. Any answer to a question since then is fresh.
  *
@@ -223,7 +223,8 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         n->report.refreshed_by = leader;
         n->report.refreshed_term = term;
         n->report.refreshed_membership = raft_membership(n->raft)->index;
-        n->report.refresh_at = n->now + n->config.raft.election_timeout_ms;
+        n->report.refresh_at = n->now + min_u32(n->config.raft.election_timeout_ms,
+                                                services_refresh_ms(&n->findings.services));
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
             .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now)),

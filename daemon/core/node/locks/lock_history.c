@@ -8,6 +8,7 @@
 #include "base/password.h"
 #include "core/node/locks/lock_verdict.h"
 #include "core/state/forgotten.h"
+#include "core/state/notes.h"
 #include "core/state/own.h"
 #include "core/state/runs.h"
 
@@ -175,6 +176,7 @@ bool lock_history_restore(struct lock_history *h, const struct lock_record *reco
         return false;
     }
     list(h, add(h, record, name));
+    h->is_dated = false;
     return true;
 }
 
@@ -264,6 +266,7 @@ static void append(struct lock_log *log, const struct lock_change *change)
 struct lock_change lock_history_last(const struct lock_record *r, const struct state_kv *holder)
 {
     struct lock_change last = {.at_ms = r->since_ms,
+                               .local_ms = r->seen_ms,
                                .fence = r->fence,
                                .gap_ms = LOCK_HISTORY_NO_GAP,
                                .member = r->member,
@@ -305,6 +308,9 @@ static void take_holder(struct lock_record *r, const struct event *e, const stru
     r->ttl_ms = lease ? lease->ttl_s * 1000 : 0;
     r->member = marks.member;
     r->says_why = marks.yields;
+    r->is_service =
+        lease && notes_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
+                     NOTE_SERVICE;
 }
 
 static bool is_run_once(const struct state *state, const struct lock_record *r)
@@ -333,6 +339,8 @@ static void retract_holder(struct lock_change *begin, struct lock_change *end)
                                   .gap_ms = LOCK_HISTORY_NO_GAP,
                                   .ttl_ms = begin->ttl_ms,
                                   .term = begin->term,
+                                  .local_ms = begin->local_ms,
+                                  .revision = begin->revision,
                                   .previous = begin->previous,
                                   .cause = begin->cause};
 }
@@ -343,6 +351,10 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
                                  .fence = holder->create_revision,
                                  .gap_ms = LOCK_HISTORY_NO_GAP,
                                  .term = e->command ? state_term(e->state) : 0,
+                                 .local_ms = e->seen_ms,
+                                 .revision = e->command ? state_revision(e->state) : 0,
+                                 .was_service = r->is_service,
+                                 .said_why = r->says_why,
                                  .previous = r->member,
                                  .cause = LOCK_CAUSE_UNSEEN};
 
@@ -384,6 +396,7 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
         list(h, r);
     }
     h->floor = min_u64(worth, h->floor);
+    h->is_dated &= r->log->changes[r->log->count - 1].local_ms != 0;
     h->edits++;
 }
 
@@ -442,6 +455,46 @@ static void drop_forgotten(struct lock_history *h, const struct state *state)
         }
     }
     h->count = kept;
+}
+
+/* ---- Ages ---- */
+
+/* Returns the local time of a change that this process has not seen. A time far in the future means
+ * that the clock was set back since, so the change is old. */
+static uint64_t local_time_of(const struct lock_change *change, uint64_t now_ms)
+{
+    enum { SKEW_MS = 60000 }; /* between the clocks of two members */
+
+    return change->at_ms > now_ms + SKEW_MS ? 1 : max_u64(min_u64(change->at_ms, now_ms), 1);
+}
+
+uint64_t lock_change_age_ms(const struct lock_change *change, uint64_t now_ms)
+{
+    const uint64_t at_ms = change->local_ms ? change->local_ms : local_time_of(change, now_ms);
+
+    return now_ms - min_u64(at_ms, now_ms);
+}
+
+static uint64_t shifted(uint64_t at_ms, int64_t step_ms)
+{
+    return (int64_t)at_ms + step_ms > 0 ? (uint64_t)((int64_t)at_ms + step_ms) : 1;
+}
+
+void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now_ms)
+{
+    enum { STEP_MIN_MS = 1000 }; /* the two clocks are not read at the same moment */
+    const int64_t drift_ms = h->clock_offset ? (int64_t)(now_ms - now - h->clock_offset) : 0;
+    const int64_t step_ms = drift_ms > STEP_MIN_MS || drift_ms < -STEP_MIN_MS ? drift_ms : 0;
+
+    h->clock_offset = now_ms - now;
+    for (uint32_t i = 0; i < h->count && (step_ms || !h->is_dated); i++) {
+        const struct lock_log *log = h->logged[i]->log;
+
+        for (struct lock_change *c = log->changes; c < log->changes + log->count; c++) {
+            c->local_ms = c->local_ms ? shifted(c->local_ms, step_ms) : local_time_of(c, now_ms);
+        }
+    }
+    h->is_dated = true;
 }
 
 /* ---- Following the state ---- */

@@ -5,7 +5,7 @@
  * LOCK_HISTORY_NAMES records also have a log of their changes, and stay when their lock is free.
  * docs/design/holders.md has the reasons for the rules.
  *
- * Times are on the wall clock. Threads: that of the state. Ownership: all zeros is an empty
+ * Times are on the wall clock, but ages do not change when that clock is set. Threads: that of the state. Ownership: all zeros is an empty
  * history. Records are borrowed until the next call that changes it. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
@@ -38,12 +38,17 @@ static inline bool lock_cause_is_end(unsigned cause)
 
 struct lock_change {
     uint64_t at_ms;
-    uint64_t fence;   /* of the holder from then on; 0: there is none */
-    uint64_t gap_ms;  /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
-    uint64_t ttl_ms;  /* of the previous holder if its lease expired and it may have run, else 0 */
-    raft_term term;   /* of the entry */
-    raft_id member;   /* of the holder; 0: not known */
-    raft_id previous; /* the member of the previous holder */
+    uint64_t fence;  /* of the holder from then on; 0: there is none */
+    uint64_t gap_ms; /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
+    uint64_t ttl_ms; /* of the previous holder if its lease expired and it may have run, else 0 */
+    raft_term term;  /* of the entry */
+    /* These four are not stored: */
+    uint64_t local_ms; /* its time by this node's present clock; 0: not known yet */
+    uint64_t revision; /* of the entry, so it is the same on all members; 0: not known */
+    bool was_service;  /* the previous holder had a lock file */
+    bool said_why;     /* the previous holder could tell a stop from the end of its work */
+    raft_id member;    /* of the holder; 0: not known */
+    raft_id previous;  /* the member of the previous holder */
     uint8_t cause;
     bool is_evicted; /* the holder was evicted while it waited, so it does not run */
     bool was_killed; /* the previous holder needed SIGKILL in a planned move */
@@ -58,6 +63,9 @@ static inline bool lock_change_follows_idle(const struct lock_change *change)
 {
     return change->cause == LOCK_END_EXPIRED && !change->ttl_ms;
 }
+
+/* Returns the time since a change. `now_ms` is the wall clock. */
+uint64_t lock_change_age_ms(const struct lock_change *change, uint64_t now_ms);
 
 struct lock_log {
     struct lock_change *changes; /* the oldest first; at least one */
@@ -82,6 +90,7 @@ struct lock_record {
     raft_id member;
     uint8_t cause;   /* of the last change */
     bool says_why;   /* the holder tells a stop from the end of its work */
+    bool is_service; /* the holder has a lock file */
     bool had_waiter; /* since `busy_ms` */
     uint16_t name_size;
     uint8_t name[];
@@ -102,13 +111,17 @@ struct lock_history {
     uint64_t revision; /* it has the changes up to this one */
     bool is_current;   /* it was compared with the state, and has seen each entry since */
     struct lock_search search;
-    uint64_t edits;  /* grows whenever the logs differ */
-    uint64_t untold; /* changes that lock_news.h cannot tell, because no log has them */
+    uint64_t clock_offset; /* the wall clock minus the monotonic clock; 0: not known */
+    bool is_dated;         /* each change has its `local_ms` */
+    uint64_t edits;        /* grows whenever the logs differ */
+    uint64_t untold;       /* changes that lock_news.h cannot tell, because no log has them */
     uint64_t floor, floor_until_ms; /* until then, no log that may be dropped is worth less */
 };
 
 void lock_history_done(struct lock_history *h);
 
+/* Call it in each turn. If the wall clock was set, it shifts the local times by the same amount. */
+void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now_ms);
 /* Compares the history with a state that it has not followed, as after a start or a snapshot. It
  * waits while the state is older than the history. Call it in each turn: many locks take several
  * calls, and after that it costs nothing. */

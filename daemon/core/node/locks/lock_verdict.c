@@ -287,7 +287,7 @@ struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_m
     for (uint32_t i = r->log->count; i-- > 0;) {
         const struct lock_change *c = &r->log->changes[i];
 
-        if (since(c->at_ms, now_ms) >= LOCK_FLAP_MS) {
+        if (max_u64(since(c->at_ms, now_ms), lock_change_age_ms(c, now_ms)) >= LOCK_FLAP_MS) {
             break;
         }
         flaps.holders += c->fence != 0;

@@ -94,6 +94,7 @@ void apply_turn(struct node *n)
     uint32_t left = n->config.apply_max;
     uint32_t keys = 0; /* few entries with many keys are enough for a turn, too */
 
+    lock_history_follow_clock(n->locks, n->now, n->wall_ms);
     lock_history_catch_up(n->locks, n->state, n->wall_ms);
     const struct raft_view view = view_of(n);
     while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {

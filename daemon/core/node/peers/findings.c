@@ -12,6 +12,17 @@ void findings_free(struct node *n)
 {
     mem_free(n->findings.items);
     onsets_done(&n->findings.onsets);
+    services_done(&n->findings.services);
+}
+
+const struct service_table *node_services(const struct node *n)
+{
+    return &n->findings.services;
+}
+
+struct service_table *node_edit_services(struct node *n)
+{
+    return &n->findings.services;
 }
 
 struct onsets *node_onsets(struct node *n)
@@ -109,11 +120,12 @@ bool findings_take_news(struct node *n)
     return has_news;
 }
 
-/* Critical findings come first, in case not all fit. */
+/* Critical findings come first, in case not all fit. A follower sends its records only to a new leader. */
 struct peer_problems findings_tell(const struct node *n)
 {
     const raft_id self = n->config.raft.id;
     const bool leads = view_of(n).state == RAFT_LEADER;
+    const bool sends_services = leads || n->findings.services.term < view_of(n).term;
     struct peer_finding told[PEER_FINDINGS_MAX];
     uint32_t count = 0;
 
@@ -126,8 +138,10 @@ struct peer_problems findings_tell(const struct node *n)
             }
         }
     }
-    return (struct peer_problems){count ? blob_copy(told, count * sizeof *told) : NULL,
-                                  onsets_tell(&n->findings.onsets, n->now)};
+    return (struct peer_problems){
+        count ? blob_copy(told, count * sizeof *told) : NULL,
+        onsets_tell(&n->findings.onsets, n->now),
+        sends_services ? services_send(&n->findings.services, (service_time)n->now) : NULL};
 }
 
 /* Is this a finding that the message replaces? A node knows best what it has found on itself. */
@@ -160,5 +174,11 @@ void findings_take(struct node *n, raft_id from, const struct peer_problems *tol
     }
     if (is_report || view_of(n).state == RAFT_LEADER) {
         onsets_take(&n->findings.onsets, told->onsets, n->now, is_report);
+    }
+    if (is_report) {
+        services_adopt(&n->findings.services, told->services, (service_time)n->now);
+    } else if (view_of(n).state == RAFT_LEADER) {
+        services_inherit(&n->findings.services, told->services, view_of(n).term,
+                         (service_time)n->now);
     }
 }

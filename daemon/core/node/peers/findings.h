@@ -14,6 +14,7 @@ struct findings {
     uint32_t count, capacity;
     bool has_news; /* this node has changed its own since it has last told them */
     struct onsets onsets;
+    struct service_table services;
 };
 
 void findings_free(struct node *n);

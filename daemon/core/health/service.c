@@ -1,0 +1,438 @@
+#include "core/health/service.h"
+
+#include "base/minmax.h"
+
+enum {
+    /* Ages travel in messages, so two reports of one end can differ by this much. */
+    JITTER_MS = 100,
+    /* An operator may stop a starting service twice. A third time, something keeps restarting it. */
+    ABORTS_MAX = 3,
+    /* A service in a restart loop is expected to come back for at least this long. */
+    RETRY_MS_MIN = 600000,
+};
+
+/* ---- The transition table ---- */
+
+enum event {
+    /* What has happened since the last poll: */
+    FAILED,   /* a run has failed, or the active instance is failing */
+    ENDED,    /* a run has ended without a failure */
+    ORDERED,  /* an operator has moved the service */
+    OWN_MOVE, /* raftd has moved it */
+    ELECTION, /* the loss of the leader has stopped it */
+    OVERDUE,  /* the time limit of its state has passed */
+    /* What is true now: */
+    WORKS,
+    YOUNG, /* an instance runs, but has not run for long enough */
+    UNHEARD,
+    STARTS,
+    STOPS,
+    ABSENT,
+    FADES,   /* no host has an instance, but one may be about to return */
+    GONE,    /* that has lasted */
+    UNKNOWN, /* and no member remembers the service */
+    PAUSES,
+    EVENTS,
+};
+
+#define RET SERVICE_RETIRED
+#define UP_ SERVICE_UP
+#define STP SERVICE_STOPPING
+#define STA SERVICE_STARTING
+#define MOV SERVICE_MOVING
+#define MIS SERVICE_MISSING
+#define DWN SERVICE_DOWN
+#define PRV SERVICE_PROVING
+#define UNC SERVICE_UNCONFIRMED
+#define OFF SERVICE_STOPPED
+#define PAU SERVICE_PAUSED
+
+/* The next state. Only WORKS, or the intent of an operator, leads out of an outage. */
+/* clang-format off */
+static const uint8_t transitions[EVENTS][SERVICE_STATES] = {
+    /* from:      RET  UP_  STP  STA  MOV  MIS  DWN  PRV  UNC  OFF  PAU */
+    [FAILED]   = {DWN, DWN, DWN, DWN, DWN, DWN, DWN, DWN, DWN, DWN, DWN},
+    [ENDED]    = {RET, STA, STA, STA, MOV, MIS, DWN, DWN, STA, OFF, PAU},
+    [ORDERED]  = {RET, STA, STA, STA, MOV, MIS, DWN, PRV, STA, OFF, PAU},
+    [OWN_MOVE] = {RET, MOV, MOV, STA, MOV, MIS, DWN, PRV, MOV, OFF, PAU},
+    [ELECTION] = {RET, DWN, DWN, DWN, DWN, DWN, DWN, DWN, DWN, OFF, PAU},
+    [OVERDUE]  = {RET, UP_, STP, STA, DWN, DWN, DWN, PRV, DWN, OFF, PAU},
+
+    [WORKS]    = {UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_},
+    [YOUNG]    = {STA, UP_, STA, STA, PRV, PRV, PRV, PRV, STA, STA, STA},
+    [UNHEARD]  = {UNC, UNC, UNC, UNC, MOV, MIS, DWN, PRV, UNC, UNC, UNC},
+    [STARTS]   = {STA, STA, STA, STA, MOV, STA, DWN, STA, STA, STA, STA},
+    [STOPS]    = {STA, STP, STP, STA, MOV, MIS, DWN, PRV, UNC, STA, STA},
+    [ABSENT]   = {MIS, MIS, MIS, MIS, MOV, MIS, DWN, DWN, MIS, MIS, MIS},
+    [FADES]    = {RET, STP, STP, STA, MOV, MIS, DWN, DWN, STA, OFF, PAU},
+    [GONE]     = {OFF, OFF, OFF, OFF, OFF, OFF, OFF, OFF, OFF, OFF, OFF},
+    [UNKNOWN]  = {RET, RET, RET, RET, RET, RET, RET, RET, RET, RET, RET},
+    [PAUSES]   = {PAU, PAU, PAU, PAU, PAU, PAU, PAU, PAU, PAU, PAU, PAU},
+};
+
+static const struct {
+    const char *word;
+    bool is_idle;   /* no client expects an answer, so a later outage begins anew */
+    bool is_outage; /* the time in this state counts towards the critical problem */
+} states[SERVICE_STATES] = {
+    [RET] = {"retired", .is_idle = true},
+    [UP_] = {"up"},
+    [STP] = {"stopping"},
+    [STA] = {"starting"},
+    [MOV] = {"moving", .is_outage = true},
+    [MIS] = {"missing", .is_outage = true},
+    [DWN] = {"down", .is_outage = true},
+    [PRV] = {"proving", .is_outage = true},
+    [UNC] = {"unconfirmed"},
+    [OFF] = {"stopped", .is_idle = true},
+    [PAU] = {"paused", .is_idle = true},
+};
+/* clang-format on */
+
+static service_time ago(service_time now, uint64_t age_ms)
+{
+    return now - (service_time)min_u64(age_ms, UINT64_C(1) << 41);
+}
+
+static void set_earliest(struct service_status *s, enum service_clock clock, service_time at)
+{
+    s->at[clock] = at < s->at[clock] ? at : s->at[clock];
+}
+
+/* Applies an event that began at `since`, and sets the clocks of the new state. */
+static void step(struct service_status *s, enum event event, service_time since, service_time now)
+{
+    const enum service_state from = s->state, to = transitions[event][from];
+
+    if (to != from) {
+        s->state = to;
+        s->at[SERVICE_ENTERED] = now;
+    }
+    if (to == UP_ || (states[to].is_idle && to != from) || (from == PRV && to == STA)) {
+        s->at[SERVICE_WENT_DOWN] = SERVICE_NEVER;
+        s->lost_quorum = false;
+    }
+    if (to != UP_ && !states[to].is_idle) {
+        set_earliest(s, SERVICE_WENT_DOWN, since);
+    }
+    if (!states[to].is_outage) {
+        s->at[SERVICE_COUNTS] = SERVICE_NEVER;
+    } else if (from == UNC && to == DWN) {
+        set_earliest(s, SERVICE_COUNTS,
+                     s->at[SERVICE_DOUBTED] < since ? s->at[SERVICE_DOUBTED] : since);
+    } else if (!states[from].is_outage || to == DWN) {
+        set_earliest(s, SERVICE_COUNTS, since);
+    }
+}
+
+struct service_status service_new(uint64_t key, service_time now)
+{
+    struct service_status s = {.key = key};
+
+    for (enum service_clock clock = 0; clock < SERVICE_CLOCKS; clock++) {
+        s.at[clock] = clock == SERVICE_ENTERED ? now : SERVICE_NEVER;
+    }
+    return s;
+}
+
+/* ---- Standbys whose last start has failed ---- */
+
+/* Returns the entry of this member, or a free entry for the member 0. NULL: there is none. */
+static struct service_failed_start *failed_start_of(struct service_status *s, uint32_t member)
+{
+    for (uint32_t i = 0; i < SERVICE_STANDBYS_MAX; i++) {
+        if (s->failed_starts[i].member == member) {
+            return &s->failed_starts[i];
+        }
+    }
+    return nullptr;
+}
+
+static void set_failed_start(struct service_status *s, uint32_t member, bool has_failed)
+{
+    struct service_failed_start *entry = failed_start_of(s, member);
+
+    entry = entry ? entry : failed_start_of(s, 0);
+    if (entry && member) {
+        *entry = (struct service_failed_start){.member = has_failed ? member : 0};
+    }
+}
+
+void service_add_standby(struct service_observation *o, struct service_standby standby)
+{
+    if (o->standbys_count < SERVICE_STANDBYS_MAX) {
+        o->standbys[o->standbys_count++] = standby;
+    } else if (!standby.has_failed) {
+        o->standbys[SERVICE_STANDBYS_MAX - 1] = standby;
+    }
+}
+
+/* The first instance that waits after a failure was restarted by its unit, which repairs nothing.
+ * A waiting instance does not run the program, so it takes an operator to replace that one. */
+static void take_standbys(struct service_record *r, const struct service_observation *o)
+{
+    r->standbys_count = o->standbys_count;
+    for (uint32_t i = 0; i < o->standbys_count; i++) {
+        struct service_standby standby = o->standbys[i];
+        struct service_failed_start *start =
+            standby.member ? failed_start_of(&r->status, standby.member) : nullptr;
+
+        if (start &&
+            (standby.is_repaired || (start->instance && start->instance != standby.instance))) {
+            *start = (struct service_failed_start){};
+        } else if (start) {
+            start->instance = standby.instance;
+            standby.has_failed = true;
+        }
+        r->standbys[i] = standby;
+    }
+}
+
+/* ---- What has happened ---- */
+
+static bool is_counted(const struct service_status *s, const struct service_end *end,
+                       service_time at)
+{
+    if (end->serial) {
+        return end->serial <= s->end_serial;
+    }
+    return s->at[SERVICE_ENDED] != SERVICE_NEVER && at <= s->at[SERVICE_ENDED] + JITTER_MS;
+}
+
+static void count_failure(struct service_status *s, service_time at, service_time now)
+{
+    const uint64_t gap_ms = service_age_ms(s, SERVICE_FAILED, at);
+
+    s->retry_ms = s->failures ? (uint32_t)min_u64(gap_ms, UINT32_MAX) : 0;
+    s->failures += s->failures < UINT32_MAX;
+    s->at[SERVICE_FAILED] = at < now ? at : now;
+}
+
+/* A run that was never up has failed if it ended by itself, or if that keeps happening. */
+static bool is_failure(const struct service_status *s, const struct service_end *end, bool was_up)
+{
+    return end->how == SERVICE_END_FAILED || (end->how == SERVICE_END_EXITED && !was_up) ||
+           (end->how == SERVICE_END_STOPPED && s->aborts >= ABORTS_MAX);
+}
+
+void service_note_end(struct service_status *s, const struct service_end *end, service_time now)
+{
+    static const enum event events[] = {[SERVICE_END_EXITED] = ENDED,
+                                        [SERVICE_END_STOPPED] = ENDED,
+                                        [SERVICE_END_ORDERED] = ORDERED,
+                                        [SERVICE_END_OWN_MOVE] = OWN_MOVE};
+    const service_time at = ago(now, end->age_ms);
+    const bool was_up = s->has_started && (!end->member || end->member == s->member);
+
+    if (is_counted(s, end, at)) {
+        return;
+    }
+    s->end_serial = max_u64(s->end_serial, end->serial);
+    s->at[SERVICE_ENDED] = at;
+    s->at[SERVICE_LEFT] = SERVICE_NEVER;
+    s->has_started = false;
+    s->aborts += end->how == SERVICE_END_STOPPED && !was_up;
+    if (is_failure(s, end, was_up)) {
+        count_failure(s, at, now);
+        set_failed_start(s, end->member, !was_up);
+        step(s, FAILED, ago(at, end->failing_ms), now);
+        s->lost_quorum &= !end->member;
+    } else if (s->state == UNC && s->lost_quorum) {
+        step(s, ELECTION, at, now); /* a holder that gives up releases its lock as after a stop */
+    } else {
+        s->retry_ms = 0;
+        step(s, events[end->how], at, now);
+    }
+}
+
+/* A listed service keeps the allowance of its first start, however late that start comes. */
+static bool awaits_first_start(const struct service_status *s)
+{
+    return s->state == MIS && !s->has_run;
+}
+
+void service_note_own_move(struct service_status *s, service_time now)
+{
+    step(s, OWN_MOVE, now, now);
+}
+
+void service_note_election(struct service_status *s, uint64_t unled_ms, service_time now)
+{
+    const bool had_failed = s->state == DWN;
+
+    if (!awaits_first_start(s)) {
+        step(s, ELECTION, ago(now, unled_ms), now);
+    }
+    s->lost_quorum |= s->state == DWN && !had_failed;
+}
+
+void service_note_doubt(struct service_status *s, uint64_t unled_ms, service_time now)
+{
+    set_earliest(s, SERVICE_DOUBTED, ago(now, unled_ms));
+    if (!states[s->state].is_idle) {
+        step(s, UNHEARD, s->at[SERVICE_DOUBTED], now);
+    }
+    s->lost_quorum |= (s->state == UNC || s->state == RET) && unled_ms > SERVICE_SETTLE_MS;
+}
+
+void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now)
+{
+    step(s, FAILED, ago(now, down_ms), now);
+}
+
+/* ---- What is true now ---- */
+
+/* Returns true if the instance has run for long enough. A planned move does not restart a proof. */
+static bool has_lasted(const struct service_status *s, const struct service_observation *o,
+                       service_time now)
+{
+    const uint64_t running_ms =
+        max_u64(o->running_ms, s->state == PRV ? service_age_ms(s, SERVICE_RESUMED, now) : 0);
+    const bool needs_proof = s->failures > 1 && states[s->state].is_outage;
+
+    return running_ms >= max_u64(o->settle_ms, needs_proof ? SERVICE_PROOF_MS : 0);
+}
+
+/* Returns true if the service keeps failing, and its unit is probably waiting to start it again. */
+static bool awaits_retry(const struct service_status *s, service_time now)
+{
+    return s->state == DWN && s->retry_ms &&
+           service_age_ms(s, SERVICE_FAILED, now) <
+               max_u64(2 * (uint64_t)s->retry_ms, RETRY_MS_MIN);
+}
+
+static enum event event_of(const struct service_status *s, const struct service_observation *o,
+                           service_time now)
+{
+    const bool is_doubted = s->at[SERVICE_DOUBTED] != SERVICE_NEVER;
+
+    switch (o->phase) {
+    case SERVICE_PHASE_UNKNOWN:
+    case SERVICE_PHASE_GONE:
+        if (service_age_ms(s, SERVICE_LEFT, now) < SERVICE_RESTART_MS || awaits_retry(s, now)) {
+            return FADES;
+        }
+        return o->phase == SERVICE_PHASE_GONE ? GONE : UNKNOWN;
+    case SERVICE_PHASE_MISSING:
+        return ABSENT;
+    case SERVICE_PHASE_STARTS:
+        return is_doubted ? UNHEARD : STARTS;
+    case SERVICE_PHASE_RUNS:
+        return is_doubted ? UNHEARD : has_lasted(s, o, now) ? WORKS : YOUNG;
+    case SERVICE_PHASE_STOPS:
+        return s->state == PRV && has_lasted(s, &(struct service_observation){}, now) ? WORKS
+                                                                                      : STOPS;
+    case SERVICE_PHASE_FAILS:
+        return FAILED;
+    case SERVICE_PHASE_PAUSED:
+        break;
+    }
+    return PAUSES;
+}
+
+static bool is_overdue(const struct service_status *s, const struct service_observation *o,
+                       service_time now)
+{
+    if (s->state == UNC) {
+        return service_age_ms(s, SERVICE_DOUBTED, now) > o->survives_ms;
+    }
+    return service_is_down(s, now) && !awaits_first_start(s);
+}
+
+/* Sets the clocks that follow the observation directly. */
+static void note_presence(struct service_status *s, const struct service_observation *o,
+                          service_time now)
+{
+    if (o->phase > SERVICE_PHASE_GONE) {
+        s->at[SERVICE_LEFT] = SERVICE_NEVER;
+    } else {
+        set_earliest(s, SERVICE_LEFT, now);
+    }
+    if (o->is_silent) {
+        set_earliest(s, SERVICE_DOUBTED, now);
+    } else if (!o->is_unheard && (o->phase != SERVICE_PHASE_STOPS || s->state != UNC)) {
+        s->at[SERVICE_DOUBTED] = SERVICE_NEVER;
+    }
+    s->has_started &= o->phase != SERVICE_PHASE_STARTS && (!o->member || o->member == s->member);
+    s->member = o->member;
+}
+
+/* Notes that an instance works. Any end that is reported later, but was before its start, is over. */
+static void note_success(struct service_status *s, const struct service_observation *o,
+                         service_time now)
+{
+    const service_time began = ago(now, o->running_ms) - JITTER_MS;
+
+    if (o->has_check && (s->state == STA || s->state == MOV || !s->has_run)) {
+        const uint64_t waited_ms = service_age_ms(s, SERVICE_WENT_DOWN, now);
+
+        s->startup_ms = (uint32_t)min_u64(min_u64(o->running_ms, waited_ms), UINT32_MAX);
+    }
+    if (s->at[SERVICE_ENDED] == SERVICE_NEVER || s->at[SERVICE_ENDED] < began) {
+        s->at[SERVICE_ENDED] = began;
+    }
+    if (o->has_check || o->running_ms >= SERVICE_PROOF_MS) {
+        s->has_started = true;
+        set_failed_start(s, o->member, false);
+    }
+    if (o->running_ms >= SERVICE_PROOF_MS) {
+        s->failures = s->retry_ms = 0;
+    }
+    s->aborts = 0;
+    s->has_run = true;
+}
+
+void service_observe(struct service_record *r, const struct service_observation *o,
+                     service_time now)
+{
+    struct service_status *s = &r->status;
+
+    note_presence(s, o, now);
+    const enum event event = event_of(s, o, now);
+    if (event == WORKS && o->phase == SERVICE_PHASE_RUNS) {
+        note_success(s, o, now);
+    } else if (event == YOUNG && s->state != PRV) {
+        s->at[SERVICE_RESUMED] = ago(now, o->running_ms);
+    }
+    const service_time since = event == UNHEARD ? s->at[SERVICE_DOUBTED] : ago(now, o->failing_ms);
+    step(s, event, since, now);
+    if (is_overdue(s, o, now)) {
+        step(s, OVERDUE, now, now);
+    }
+    take_standbys(r, o);
+}
+
+/* ---- Output ---- */
+
+const char *service_state_word(enum service_state state)
+{
+    return states[state].word;
+}
+
+uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now)
+{
+    return s->at[clock] < now ? (uint64_t)(now - s->at[clock]) : 0;
+}
+
+bool service_is_in_outage(const struct service_status *s)
+{
+    return states[s->state].is_outage;
+}
+
+/* The time in which an instance proves itself is no part of the outage. After raftd's own move, a
+ * slow service has twice its usual start-up time. */
+uint64_t service_counted_ms(const struct service_status *s, service_time now)
+{
+    const uint64_t age_ms = service_age_ms(s, SERVICE_COUNTS, now);
+    const uint64_t limit_ms = max_u64(2 * (uint64_t)s->startup_ms, SERVICE_CRITICAL_MS);
+    const uint64_t free_ms = s->state == PRV   ? service_age_ms(s, SERVICE_RESUMED, now)
+                             : s->state == MOV ? limit_ms - SERVICE_CRITICAL_MS
+                                               : 0;
+
+    return age_ms - min_u64(age_ms, free_ms);
+}
+
+bool service_is_down(const struct service_status *s, service_time now)
+{
+    return service_counted_ms(s, now) >= SERVICE_CRITICAL_MS;
+}

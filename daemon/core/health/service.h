@@ -1,0 +1,168 @@
+/* service.h - the record of one service, and the transition table that advances it.
+ *
+ * A service is an application that follows the leader, or a lock that supervises a program. The
+ * record is the same for both kinds. An adapter in core/survey feeds it with the runs that have
+ * ended and with an observation of the present, and all views read it.
+ *
+ * Pure. Threads: any. Ownership: plain data. */
+#ifndef RAFTD_CORE_HEALTH_SERVICE_H
+#define RAFTD_CORE_HEALTH_SERVICE_H
+
+#include <stdint.h>
+
+#include "base/application_name.h"
+
+enum {
+    SERVICE_CRITICAL_MS = 10000, /* an outage without an excuse is critical after this time */
+    SERVICE_SETTLE_MS = 2000,    /* an instance without a check is up after it has run this long */
+    SERVICE_PROOF_MS = 10000,    /* the same for any instance after two consecutive failures */
+    /* All instances can be absent for a moment, for example after a restart of raftd. A service
+     * therefore counts as stopped only after this time. */
+    SERVICE_RESTART_MS = 5000,
+    SERVICE_STANDBYS_MAX = 8,
+};
+
+/* A time on this node's monotonic clock. It is negative if it precedes the start of that clock. */
+typedef int64_t service_time;
+#define SERVICE_NEVER INT64_MAX
+
+/* The numbers are in the peer protocol, so a new state goes to the end. */
+enum service_state {
+    SERVICE_RETIRED, /* no member knows the service, so no view shows it */
+    SERVICE_UP,
+    SERVICE_STOPPING,    /* it was up, and is stopping for a move */
+    SERVICE_STARTING,    /* for the first time or by order of an operator, within its allowance */
+    SERVICE_MOVING,      /* it is starting after a move that raftd made by itself */
+    SERVICE_MISSING,     /* it should run and no instance is active, but nothing has failed */
+    SERVICE_DOWN,        /* it has failed or run out of time, and has not been up since */
+    SERVICE_PROVING,     /* an instance runs after an outage, but has not run for long enough */
+    SERVICE_UNCONFIRMED, /* its instance has not been heard from since a time without a leader */
+    SERVICE_STOPPED,     /* on all hosts */
+    SERVICE_PAUSED,
+    SERVICE_STATES,
+};
+
+enum service_clock { /* indexes of service_status.at. The numbers are in the peer protocol */
+                     SERVICE_ENTERED, /* the present state began */
+                     SERVICE_WENT_DOWN,
+                     SERVICE_COUNTS,  /* the outage lost its excuse, and began to count */
+                     SERVICE_RESUMED, /* the instance of SERVICE_PROVING began to run */
+                     SERVICE_DOUBTED, /* since then, the instance has to show a sign of life */
+                     SERVICE_LEFT,    /* the last instance disappeared from all hosts */
+                     SERVICE_ENDED,   /* the last run ended */
+                     SERVICE_FAILED,  /* the last run failed */
+                     SERVICE_CLOCKS,
+};
+
+struct service_failed_start {
+    uint32_t member;   /* 0: the entry is free */
+    uint64_t instance; /* that has waited there since the failure; 0: none was seen yet */
+};
+
+/* The part of a record that depends on the past. The leader sends it to all members. */
+struct service_status {
+    uint64_t key;                            /* services_key() */
+    char application[APPLICATION_NAME_SIZE]; /* "": it is a lock, or has no name */
+    enum service_state state;
+    service_time at[SERVICE_CLOCKS]; /* or SERVICE_NEVER */
+    uint64_t end_serial;             /* of the last end that was counted */
+    uint32_t member;                 /* that has the active instance; 0: none */
+    uint32_t failures;               /* consecutive ones */
+    uint32_t aborts;                 /* consecutive runs that were stopped before they were up */
+    uint32_t startup_ms;             /* of the last successful start */
+    uint32_t retry_ms;               /* between the last two consecutive failures */
+    bool has_run;                    /* it has been up at some time */
+    bool has_started;                /* the instance on `member` has started successfully */
+    bool lost_quorum;                /* the present outage began with the loss of the leader */
+    struct service_failed_start failed_starts[SERVICE_STANDBYS_MAX];
+};
+
+struct service_standby {
+    uint32_t member;
+    uint64_t instance; /* changes when the waiting instance is restarted; 0: not known */
+    bool is_repaired;  /* its member reports that an operator has restarted it */
+    bool has_failed;   /* its member reports a failure. The record adds a failed start */
+};
+
+struct service_record {
+    struct service_status status;
+    /* Each member takes the rest from its own last observation: */
+    uint64_t poll; /* the number of that poll */
+    uint32_t standbys_count;
+    struct service_standby standbys[SERVICE_STANDBYS_MAX];
+};
+
+/* ---- Input ---- */
+
+enum service_ending {
+    SERVICE_END_FAILED,
+    SERVICE_END_EXITED,   /* by itself, and without an error */
+    SERVICE_END_STOPPED,  /* by a signal, for example that of systemctl stop */
+    SERVICE_END_ORDERED,  /* for a move that an operator ordered */
+    SERVICE_END_OWN_MOVE, /* for a move that raftd made by itself */
+};
+
+struct service_end { /* of one run */
+    enum service_ending how;
+    uint32_t member; /* 0: not known, or its host has failed and not the service */
+    uint64_t serial; /* grows with each end; 0: ends are told apart by their times */
+    uint64_t age_ms;
+    uint64_t failing_ms; /* the service had not worked for this long before the end */
+};
+
+enum service_phase {
+    SERVICE_PHASE_UNKNOWN, /* no member knows the service */
+    SERVICE_PHASE_GONE,    /* no host has an instance, and none has to */
+    SERVICE_PHASE_MISSING, /* no instance is active, although one should be */
+    SERVICE_PHASE_STARTS,  /* the active instance has not passed its check yet */
+    SERVICE_PHASE_RUNS,
+    SERVICE_PHASE_STOPS, /* it is stopping, and has not failed */
+    SERVICE_PHASE_FAILS,
+    SERVICE_PHASE_PAUSED,
+};
+
+struct service_observation {
+    enum service_phase phase;
+    uint32_t member;     /* of the active instance */
+    uint64_t running_ms; /* the age of that instance */
+    uint64_t failing_ms; /* in SERVICE_PHASE_FAILS: it has not worked for this long */
+    uint64_t settle_ms;  /* it is up only when it has run for this long */
+    bool has_check;
+    bool is_silent;       /* its member does not answer */
+    bool is_unheard;      /* it has shown no sign of life under the present leader */
+    uint64_t survives_ms; /* it can run for this long without such a sign */
+    uint32_t standbys_count;
+    struct service_standby standbys[SERVICE_STANDBYS_MAX];
+};
+
+/* Adds a standby. If there are too many, one that has not failed takes the last place. */
+void service_add_standby(struct service_observation *o, struct service_standby standby);
+
+struct service_status service_new(uint64_t key, service_time now);
+
+/* Counts the end of a run. An adapter may report the same end in each poll. */
+void service_note_end(struct service_status *s, const struct service_end *end, service_time now);
+/* Notes a hand-over of the leadership that raftd made by itself. */
+void service_note_own_move(struct service_status *s, service_time now);
+/* Notes a change of the leader that has stopped the service. There was no leader for `unled_ms`. */
+void service_note_election(struct service_status *s, uint64_t unled_ms, service_time now);
+/* Notes a time without a leader, which the instance may have survived. */
+void service_note_doubt(struct service_status *s, uint64_t unled_ms, service_time now);
+/* Continues an outage that is known from elsewhere, such as the history of the previous process. */
+void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now);
+/* Advances the record by what is true now. Call it last in each poll. */
+void service_observe(struct service_record *r, const struct service_observation *o,
+                     service_time now);
+
+/* ---- Output ---- */
+
+const char *service_state_word(enum service_state state);
+/* Returns the time since that clock was set, or 0 if it is not set. */
+uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now);
+/* Returns true if the service is not up and has no excuse for that. */
+bool service_is_in_outage(const struct service_status *s);
+/* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. */
+uint64_t service_counted_ms(const struct service_status *s, service_time now);
+bool service_is_down(const struct service_status *s, service_time now); /* the outage is critical */
+
+#endif

@@ -1,0 +1,179 @@
+#include "core/health/services.h"
+
+#include "core/health/problem.h"
+
+enum {
+    INHERIT_MS = 3000,   /* each member has reported to a new leader within this time */
+    POLL_SLACK_MS = 600, /* tables whose polls are closer than this are equally recent */
+    RETIRED_MS = 24 * 3600 * 1000,
+    RETIRED_MAX = 256, /* above this many records, no retired one is kept */
+};
+
+void services_done(struct service_table *t)
+{
+    mem_free(t->records);
+}
+
+uint64_t services_key(enum service_kind kind, struct cursor name)
+{
+    return problem_key(kind == SERVICE_LOCK ? PROBLEM_LOCK_DOWN : PROBLEM_APPLICATION_DOWN, name,
+                       0);
+}
+
+static struct service_record *find(const struct service_table *t, uint64_t key)
+{
+    SERVICE_RECORD_EACH (r, t) {
+        if (r->status.key == key) {
+            return r;
+        }
+    }
+    return nullptr;
+}
+
+const struct service_record *services_find(const struct service_table *t, enum service_kind kind,
+                                           struct cursor name)
+{
+    const struct service_record *r = t->count ? find(t, services_key(kind, name)) : nullptr;
+
+    return r && r->status.state != SERVICE_RETIRED ? r : nullptr;
+}
+
+struct service_record *services_get(struct service_table *t, uint64_t key)
+{
+    return find(t, key);
+}
+
+struct service_record *services_add(struct service_table *t, uint64_t key, service_time now)
+{
+    t->records = mem_grow(t->records, t->count, &t->capacity, sizeof *t->records);
+    t->records[t->count] = (struct service_record){.status = service_new(key, now)};
+    return &t->records[t->count++];
+}
+
+/* Returns how recent a table is. That of a leader wins over a copy of the same age. */
+static service_time recency(service_time polled_at, bool is_of_leader)
+{
+    return polled_at + (is_of_leader ? 2 * POLL_SLACK_MS : 0);
+}
+
+/* A retired record is kept while it counts failures, because its unit may restart it much later. */
+static bool is_kept(const struct service_table *t, const struct service_record *r, service_time now)
+{
+    const struct service_status *s = &r->status;
+    const uint64_t keep_ms =
+        (s->failures || s->aborts) && t->count < RETIRED_MAX ? RETIRED_MS : 2 * SERVICE_RESTART_MS;
+
+    return r->poll == t->polls &&
+           (s->state != SERVICE_RETIRED || service_age_ms(s, SERVICE_LEFT, now) < keep_ms);
+}
+
+void services_end_poll(struct service_table *t, uint64_t term, bool leads, service_time now)
+{
+    uint32_t kept = 0;
+
+    SERVICE_RECORD_EACH (r, t) {
+        if (is_kept(t, r, now)) {
+            t->records[kept++] = *r;
+        }
+    }
+    if (t->term != term) {
+        t->inherited_at = t->term ? recency(t->polled_at, t->is_of_leader) : INT64_MIN / 2;
+        t->led_since = now;
+    }
+    t->count = kept;
+    t->term = term;
+    t->polled_at = now;
+    t->is_of_leader = leads;
+}
+
+static struct service_status shifted(struct service_status s, service_time by)
+{
+    for (enum service_clock clock = 0; clock < SERVICE_CLOCKS; clock++) {
+        s.at[clock] += s.at[clock] == SERVICE_NEVER ? 0 : by;
+    }
+    return s;
+}
+
+/* If not all records fit, those with the lowest rank are sent. */
+static unsigned rank_of(const struct service_status *s)
+{
+    return s->state == SERVICE_RETIRED ? 2 : s->state == SERVICE_UP;
+}
+
+struct blob *services_send(const struct service_table *t, service_time now)
+{
+    const uint32_t most = t->count < SERVICES_SENT_MAX ? t->count : SERVICES_SENT_MAX;
+
+    if (!t->term) {
+        return nullptr;
+    }
+    const size_t size = sizeof(struct sent_services) + most * sizeof(struct service_status);
+    struct sent_services *sent = mem_zalloc(size);
+    sent->term = t->term;
+    sent->polled_at = t->polled_at - now;
+    sent->is_of_leader = t->is_of_leader;
+    for (unsigned rank = 0; sent->count < most; rank++) {
+        SERVICE_RECORD_EACH (r, t) {
+            if (rank_of(&r->status) == rank && sent->count < most) {
+                sent->items[sent->count++] = shifted(r->status, -now);
+            }
+        }
+    }
+    struct blob *blob = blob_copy(sent, size);
+    mem_free(sent);
+    return blob;
+}
+
+static const struct sent_services *contents(const struct blob *sent)
+{
+    return (const struct sent_services *)(const void *)sent->data;
+}
+
+void services_adopt(struct service_table *t, const struct blob *sent, service_time now)
+{
+    enum { RECORDS_MAX = 4096 }; /* far above what a poll observes. It limits only the sender */
+
+    if (!sent) {
+        return;
+    }
+    const struct sent_services *from = contents(sent);
+    for (const struct service_status *s = from->items; s < from->items + from->count; s++) {
+        struct service_record *r = find(t, s->key);
+
+        r = r || t->count >= RECORDS_MAX ? r : services_add(t, s->key, now);
+        if (r) {
+            r->status = shifted(*s, now);
+        }
+    }
+    t->term = from->term;
+    t->polled_at = from->polled_at + now;
+    t->is_of_leader = from->is_of_leader;
+}
+
+/* The next poll repeats the change of the leader on the adopted table. */
+void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,
+                      service_time now)
+{
+    const struct sent_services *from = sent ? contents(sent) : nullptr;
+    const bool has_polled = t->term == term;
+
+    if (!from || from->term >= term || (has_polled && now > t->led_since + INHERIT_MS)) {
+        return;
+    }
+    const service_time own = has_polled ? t->inherited_at : recency(t->polled_at, t->is_of_leader);
+    if (!t->term || recency(from->polled_at + now, from->is_of_leader) > own + POLL_SLACK_MS) {
+        services_adopt(t, sent, now);
+    }
+}
+
+uint32_t services_refresh_ms(const struct service_table *t)
+{
+    enum { CHANGING_MS = 500, STEADY_MS = 2000 };
+
+    SERVICE_RECORD_EACH (r, t) {
+        if (r->status.at[SERVICE_WENT_DOWN] != SERVICE_NEVER) {
+            return CHANGING_MS;
+        }
+    }
+    return t->count ? STEADY_MS : UINT32_MAX;
+}

@@ -1,0 +1,66 @@
+/* services.h - the records (service.h) of all services that a member knows.
+ *
+ * Each member advances its own table. The leader sends its table with each report, and a follower
+ * adopts it, so that all members show the same and a new leader continues each outage.
+ *
+ * Pure. Threads: any. Ownership: all zeros is an empty table, and services_done() frees it. A
+ * record is borrowed until the next call that adds or removes one. */
+#ifndef RAFTD_CORE_HEALTH_SERVICES_H
+#define RAFTD_CORE_HEALTH_SERVICES_H
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "core/health/service.h"
+
+enum { SERVICES_SENT_MAX = 128 }; /* those that are not up come first */
+
+enum service_kind { SERVICE_APPLICATION, SERVICE_LOCK };
+
+struct service_table {
+    struct service_record *records;
+    uint32_t count, capacity;
+    uint64_t polls; /* counts the polls that have advanced it */
+    /* The last such poll, on this member or on the one from which the table was adopted: */
+    uint64_t term; /* 0: there was none */
+    service_time polled_at;
+    bool is_of_leader;
+    /* On a leader: the most recent poll of an earlier term that it has heard of. */
+    service_time inherited_at;
+    service_time led_since; /* its first poll in this term */
+};
+
+struct sent_services { /* the blob in a message. Its times count from the moment of sending */
+    uint64_t term;
+    service_time polled_at;
+    bool is_of_leader;
+    uint32_t count;
+    struct service_status items[];
+};
+
+#define SERVICE_RECORD_EACH(r, t)                                                                  \
+    for (typeof (&*(t)->records)(r) = (t)->records; (r) && (r) < (t)->records + (t)->count; (r)++)
+
+void services_done(struct service_table *t);
+
+uint64_t services_key(enum service_kind kind, struct cursor name);
+/* Returns the record that the views show for this service, or NULL if there is none. */
+const struct service_record *services_find(const struct service_table *t, enum service_kind kind,
+                                           struct cursor name);
+struct service_record *services_get(struct service_table *t, uint64_t key); /* NULL: none */
+struct service_record *services_add(struct service_table *t, uint64_t key, service_time now);
+
+/* Ends a poll under the leader of `term`. It removes the records that the poll has not observed. */
+void services_end_poll(struct service_table *t, uint64_t term, bool leads, service_time now);
+
+/* Returns one reference to the table as a struct sent_services, or NULL if it was never polled. */
+struct blob *services_send(const struct service_table *t, service_time now);
+/* Adopts the table of the leader. `sent` may be NULL. */
+void services_adopt(struct service_table *t, const struct blob *sent, service_time now);
+/* On the new leader of `term`: adopts a follower's table if that is the most recent one from the
+ * time before the election. `sent` may be NULL. */
+void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,
+                      service_time now);
+/* Returns how often a follower needs the leader's table, whatever the election timeout is. */
+uint32_t services_refresh_ms(const struct service_table *t);
+
+#endif

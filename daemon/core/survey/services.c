@@ -1,0 +1,199 @@
+/* Advances the records of the services in each poll, and makes the problems of both kinds from them.
+ * applications.c and locks.c are the adapters that feed the records. */
+#include <string.h>
+
+#include "base/minmax.h"
+#include "core/survey/look.h"
+
+enum { STANDBY_MEMORY_MS = 24 * 3600 * 1000 };
+
+/* ---- The leadership ---- */
+
+/* Returns the key of the start time of a leadership. The term 0 stands for the time without a
+ * leader, which core/health notes. */
+static uint64_t key_of_term(raft_term term)
+{
+    return problem_key(PROBLEM_NO_LEADER, problem_subject(nullptr), 0) + term;
+}
+
+uint64_t outage_unled_ms(const struct look *l)
+{
+    uint64_t age_ms;
+
+    (void)onsets_find(l->list->onsets, key_of_term(0), &age_ms);
+    return age_ms;
+}
+
+/* Finds what has happened to the leadership since the records were last advanced. A follower that
+ * was cut off has missed nothing under an established leader, because the cluster has worked. */
+static void find_change(struct look *l)
+{
+    const struct service_table *t = l->services;
+    const bool leads = l->members->by == l->self, is_new_term = t->term != l->public.term;
+    const uint64_t gap_ms =
+        t->term ? (uint64_t)((service_time)l->in->now - t->polled_at) : outage_unled_ms(l);
+
+    if (!leads && l->leader_ms >= OUTAGE_NEW_LEADER_MS) {
+        return;
+    }
+    l->is_first = !t->term;
+    l->unled_ms = is_new_term || (leads && l->survey->was_partial) ? gap_ms : 0;
+    l->follows_election = t->term && (l->unled_ms > SERVICE_SETTLE_MS + SURVEY_LOOK_MS ||
+                                      (is_new_term && !node_was_handed_over(l->node)));
+    l->follows_hand_over = t->term && is_new_term && !l->follows_election;
+}
+
+/* ---- Outages from before this process ---- */
+
+void survey_resume(struct survey *survey, const struct past_problems *past)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < past->count && count < PROBLEMS_MAX; i++) {
+        const struct past_problem *p = &past->items[i];
+
+        if (p->was_open && past_problem_rank(p) == PAST_CRITICAL) {
+            survey->resumed[count++] = (struct resumed_outage){
+                problem_key(p->code, problem_subject(p->subject), 0), p->since_ms};
+        }
+    }
+}
+
+/* Forgets these outages unless this node is the first leader that it knows, because the cluster may
+ * have worked without it. A service that stays away for long was stopped on purpose. */
+static void expire_resumed(const struct look *l)
+{
+    const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
+
+    if ((!l->survey->has_polled && !is_elected) || l->leader_ms > OUTAGE_START_MS) {
+        memset(l->survey->resumed, 0, sizeof l->survey->resumed);
+    }
+}
+
+/* Continues the outage of a new record, if the previous process or a leader of 0.9.0 knows one.
+ * That leader sends no records, but the start times of an outage under `key` and `~key`. */
+static void resume(const struct look *l, struct service_status *s)
+{
+    uint64_t age_ms;
+
+    if (onsets_find(l->list->onsets, ~s->key, &age_ms) && age_ms >= SERVICE_CRITICAL_MS &&
+        onsets_find(l->list->onsets, s->key, &age_ms)) {
+        service_note_outage(s, age_ms, look_time(l));
+    }
+    for (struct resumed_outage *o = l->survey->resumed; o < l->survey->resumed + PROBLEMS_MAX;
+         o++) {
+        if (o->key == s->key) {
+            age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->since_ms);
+            service_note_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), look_time(l));
+            o->key = 0;
+        }
+    }
+}
+
+/* ---- A poll ---- */
+
+void services_begin_look(struct look *l)
+{
+    struct onsets *onsets = l->list->onsets;
+
+    if (!l->list->is_partial) {
+        l->leader_ms = onsets_note(onsets, key_of_term(l->public.term), 0, false);
+        expire_resumed(l);
+        find_change(l);
+        l->services->polls++;
+    }
+    onsets->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
+}
+
+void services_end_look(const struct look *l)
+{
+    l->survey->was_partial = l->list->is_partial;
+    if (!l->list->is_partial) {
+        l->survey->has_polled = true;
+        services_end_poll(l->services, l->public.term, l->members->by == l->self, look_time(l));
+    }
+}
+
+struct service_record *services_open(const struct look *l, uint64_t key)
+{
+    struct service_record *r = services_get(l->services, key);
+
+    if (!r) {
+        r = services_add(l->services, key, look_time(l));
+        resume(l, &r->status);
+    }
+    r->poll = l->services->polls;
+    return r;
+}
+
+/* ---- The problems ---- */
+
+static const char *kind_of(const struct problem_draft *draft)
+{
+    return problem_kind_word(problem_table[draft->code].kind);
+}
+
+struct problem_draft services_draft(const struct look *l, const struct service_status *s,
+                                    struct problem_draft draft)
+{
+    const service_time now = look_time(l);
+
+    draft.has_own_times = true;
+    draft.follows_quorum_loss = s->lost_quorum;
+    draft.has_never_run = !s->has_run && s->state != SERVICE_DOWN && !s->failures;
+    draft.age_ms =
+        service_age_ms(s, s->state == SERVICE_STOPPED ? SERVICE_LEFT : SERVICE_WENT_DOWN, now);
+    draft.lasted_ms = s->state == SERVICE_STOPPED ? draft.age_ms : service_counted_ms(s, now);
+    draft.proving_ms = s->state == SERVICE_PROVING
+                           ? (uint32_t)min_u64(service_age_ms(s, SERVICE_RESUMED, now), UINT32_MAX)
+                           : 0;
+    return draft;
+}
+
+void services_recall(const struct look *l, uint64_t key, struct problem_draft draft)
+{
+    const struct service_record *r = services_get(l->services, key);
+
+    if (r && service_is_down(&r->status, look_time(l))) {
+        draft = services_draft(l, &r->status, draft);
+        problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
+                    kind_of(&draft), problem_name(draft.subject).text);
+    }
+}
+
+/* The memory of a lost standby ends after a day, because the operator may have meant it. */
+static void warn_of_no_standby(const struct look *l, const struct problem_draft *draft,
+                               bool needs_one)
+{
+    uint64_t age_ms;
+    const bool is_open =
+        onsets_find(l->list->onsets, problem_key(draft->code, draft->subject, 0), &age_ms);
+
+    if (!draft->is_minor && (needs_one || (is_open && age_ms < STANDBY_MEMORY_MS))) {
+        problem_add(l->list, draft, "the %s %s has no standby", kind_of(draft),
+                    problem_name(draft->subject).text);
+    }
+}
+
+void services_check_standbys(const struct look *l, const struct service_record *r,
+                             struct problem_draft draft, bool needs_one)
+{
+    struct buf failed = BUF_INIT;
+    uint32_t count = 0;
+
+    for (; count < r->standbys_count && r->standbys[count].has_failed; count++) {
+        buf_printf(&failed, "%s%s", count ? ", " : "",
+                   node_label(l->node, r->standbys[count].member).text);
+    }
+    if (l->members->count > 1 && !r->standbys_count) {
+        warn_of_no_standby(l, &draft, needs_one);
+    } else if (l->members->count > 1 && count == r->standbys_count) {
+        draft.has_own_times = true; /* no restart is under way, so the warning needs no delay */
+        draft.age_ms =
+            onsets_note(l->list->onsets, problem_key(draft.code, draft.subject, 0), 0, false);
+        draft.lasted_ms = UINT64_MAX;
+        problem_add(l->list, &draft, "the %s %s has failed on each standby: %s", kind_of(&draft),
+                    problem_name(draft.subject).text, buf_str(&failed));
+    }
+    buf_done(&failed);
+}

@@ -1,0 +1,43 @@
+#include "raftd/show/service_json.h"
+
+static void put_standbys(struct jw *j, const char *key, const struct service_record *r,
+                         bool have_failed)
+{
+    jw_array(j, key);
+    for (const struct service_standby *s = r->standbys; s < r->standbys + r->standbys_count; s++) {
+        if (s->member && s->has_failed == have_failed) {
+            jw_u64(j, nullptr, s->member);
+        }
+    }
+    jw_array_end(j);
+}
+
+/* A service that should run cannot be confirmed to do so without a leader. */
+static enum service_state state_of(const struct service_status *s, struct service_view v)
+{
+    const bool was_fine =
+        s->state == SERVICE_UP || s->state == SERVICE_STOPPING || s->state == SERVICE_STARTING;
+
+    return was_fine && !v.has_report ? SERVICE_UNCONFIRMED : s->state;
+}
+
+void service_json_put(struct jw *j, const struct service_record *r, struct service_view v)
+{
+    if (!r) {
+        return;
+    }
+    const struct service_status *s = &r->status;
+    const enum service_clock since = s->state == SERVICE_STOPPED ? SERVICE_LEFT : SERVICE_WENT_DOWN;
+
+    jw_object(j, "record");
+    jw_str(j, "state", service_state_word(state_of(s, v)));
+    jw_u64(j, "state_ms",
+           state_of(s, v) == s->state ? service_age_ms(s, SERVICE_ENTERED, v.now) : 0);
+    jw_u64_or_null(j, "down_ms", s->at[since] != SERVICE_NEVER, service_age_ms(s, since, v.now));
+    jw_bool(j, "critical", service_is_down(s, v.now));
+    jw_u64(j, "failures", s->failures);
+    jw_u64_or_null(j, "member", s->member != 0, s->member);
+    put_standbys(j, "standbys", r, false);
+    put_standbys(j, "failed_standbys", r, true);
+    jw_object_end(j);
+}
