@@ -50,6 +50,7 @@ void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms) { r->
 bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out) { out->contact = c->now; return true; }
 bool node_is_unwritable(const struct node *n, mono_ms now) { return false; }
 bool node_is_unsteady(const struct node *n, raft_id id) { return false; }
+void node_set_finding(struct node *n, enum problem_code code, const char *detail) {}
 bool node_has_finding(const struct node *n, raft_id member, enum problem_code code) { return false; }
 raft_id refusals_survivor(const struct node *n, mono_ms now) { return 0; }
 raft_id node_in_maintenance(const struct node *n, struct permit *out) { return 0; }
@@ -91,8 +92,10 @@ static void hand_over(struct node *n, raft_id to, enum handover_motive motive)
     elected_at = c->now + HAND_OVER_MS;
     APP_EACH (a) {
         struct copy *k = &copies[c->leader][a];
+        const bool is_intruder =
+            kind_borrows_name(c->w.kind[a]) && c->w.condition[0][c->leader] != '.';
 
-        stops |= k->works && strchr("+dw", k->condition) && k->ends_at == NEVER &&
+        stops |= k->works && !is_intruder && strchr("+dw", k->condition) && k->ends_at == NEVER &&
                  (!c->w.has_list || kind_has_name(c->w.kind[a]));
         k->ends_at = k->works && k->app.is_exec ? c->now + HAND_OVER_MS / 2 : k->ends_at;
     }
@@ -321,7 +324,9 @@ static struct application application_of(uint32_t a)
                                 .rank = kind == 't'                  ? APPLICATION_TIMED
                                         : kind == 'R' || kind == 'r' ? APPLICATION_TRUSTED
                                                                      : APPLICATION_OTHER,
-                                .name = kind_has_name(kind) ? names[a] : NULL,
+                                .name = kind_has_name(kind) ? names[kind_borrows_name(kind) ? 0 : a]
+                                                            : NULL,
+                                .user = a + 1,
                                 .command = kind_is_exec(kind) ? a + 1 : 0};
 }
 
@@ -359,7 +364,7 @@ static void boot(uint32_t h)
                                      NEVER,
                                      NEVER,
                                      false};
-        if (kind_has_name(c->w.kind[a])) {
+        if (kind_has_name(c->w.kind[a]) && !kind_borrows_name(c->w.kind[a])) {
             memcpy(list.names[list.count++], names[a], 2);
         }
     }

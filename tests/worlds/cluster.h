@@ -39,14 +39,20 @@ void cluster_step(mono_ms at_most_until); /* to the next event, or the leader's 
 bool cluster_is_down(void);               /* by the leader's verdict on the applications */
 bool cluster_plans_a_move(void);          /* the leader waits or pauses before one */
 
+/* Returns true if another user runs it under the name of the first application. */
+static inline bool kind_borrows_name(char kind)
+{
+    return kind == 'N' || kind == 'O';
+}
+
 static inline bool kind_has_name(char kind)
 {
-    return kind == 'R' || kind == 'U' || kind == 'S';
+    return kind == 'R' || kind == 'U' || kind == 'S' || kind_borrows_name(kind);
 }
 
 static inline bool kind_is_exec(char kind)
 {
-    return kind != 'S' && kind != 's';
+    return kind != 'S' && kind != 's' && kind != 'O';
 }
 
 #endif

@@ -2,5 +2,6 @@
 leadership = '../../daemon/core/node/leadership'
 executable('worlds', 'cluster.c', 'search.c', '../../daemon/core/node/cells.c', '../../daemon/core/raft/successor.c',
   leadership / 'applications.c', leadership / 'hosts.c', leadership / 'motives.c', leadership / 'placement.c',
-  leadership / 'table.c', include_directories: inc, dependencies: [base, libbsd_headers], c_args: warnings + lto,
+  leadership / 'name_users.c', leadership / 'table.c',
+  include_directories: inc, dependencies: [base, libbsd_headers], c_args: warnings + lto,
   link_args: lto, build_by_default: false)

@@ -47,6 +47,9 @@
       "An application runs, but no other voter has it, or it has lately failed on each of them.", \
       "Start NAME on another voter. If it has failed there and the cause is gone, restart it " \
       "there, or wait: a failure counts for 10 minutes, and longer if it repeats.") \
+    X(APPLICATION_NAME_SHARED, "application_name_shared", MEMBER, WARNING, 5, 0, \
+      "Two users run an application with the same name on one host, and only one of them counts.", \
+      "On NAME, stop the program that should not have that name, or give it another one. If the instance that does not count is the right one, restart it afterwards.") \
     X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
       "The service under a lock has no holder, or has not passed its check since a failure.", \
       PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget NAME.") \

@@ -53,7 +53,9 @@ struct application { /* a copy on this host */
     uint32_t grace_ms; /* of an exec: it stops within this time if it is asked; 0: it does not */
     const char *name;  /* NULL or empty: it has none. Only node_application_begin() reads it */
     uint32_t command;  /* of an exec: a hash of its words; 0: not told */
+    uint32_t user;     /* of an exec: its uid. All streams count as one further user */
     bool is_present;
+    bool is_ignored;  /* another user had its name when it connected */
     bool is_starting; /* node_application_set_starting() */
     bool has_failed_check;
     uint32_t record;

@@ -185,6 +185,7 @@ void members_find(const struct look *l)
         struct problem_draft draft = look_draft_on(l, f->code, f->member);
 
         draft.is_minor = f->code == PROBLEM_LIMIT_REACHED ||
+                         f->code == PROBLEM_APPLICATION_NAME_SHARED ||
                          f->code == PROBLEM_JOB_WAITS; /* any local user can connect */
         if (is_listed(l, f)) {
             problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);

@@ -10,7 +10,9 @@ import pytest
 from exec_jobs import Exec, announce, claims_expire, told_of
 from harness import CALM, as_nobody, wait_until
 from maintenance import Command
+from problems import await_end, await_problem, listed
 from restarted import BROKEN, SOUND, Unit
+from small_disk import put_data_on
 from views import leader_of
 
 
@@ -215,3 +217,58 @@ def test_starts_and_stops_on_two_hosts_do_not_keep_the_cluster_electing(trio, st
             return
         old = new
     pytest.fail("each stop has moved the leadership at once")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_name_of_an_unprivileged_user_on_one_voter_restarts_no_service(trio, unit, stack):
+    def uptime_ms():
+        return leader.status()["process"]["uptime_ms"]
+
+    leader, standby, _ = leader_first(trio)
+    billing = unit(leader, "billing").runs()
+    unit(standby, "billing")
+    stack.enter_context(Exec(standby, "sleep", "1d", options=["--name", "test"], prefix=as_nobody()))
+    wait_until(lambda: told_of(standby)["applications"] == 2, 30, "the leader knows of test")
+    began_ms = uptime_ms()
+    wait_until(lambda: len(billing.starts()) > 1 or uptime_ms() > began_ms + 15000, 60, "a move would be due", 0.5)
+    assert billing.starts() == [leader.id]
+    assert not listed(leader, severity="critical")
+
+
+@pytest.mark.problem("application_name_shared")
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_another_user_with_its_name_does_not_hide_the_end_of_a_service(trio, stack):
+    def start(node, uid):
+        words = ["setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
+        return stack.enter_context(Exec(node, "sleep", "1d", options=["--name", "billing"], prefix=words))
+
+    leader, standby, third = leader_first(trio)
+    service = start(leader, 65533)
+    program = service.running()[0]
+    successor = start(standby, 65533)
+    start(leader, 65534).running()
+    wait_until(lambda: told_of(standby)["applications"], 30, "the standby waits")
+    os.kill(program.pid, signal.SIGKILL)
+    successor.running(seconds=30)
+    intruder = start(standby, 65534)
+    warning = await_problem(third, "application_name_shared", f"n{standby.id}", "warning")
+    assert "billing belongs to uid 65533, so the instance of uid 65534 does not count" in warning["summary"]
+    intruder.signal(signal.SIGTERM)
+    await_end(third, "application_name_shared")
+
+
+@pytest.mark.parametrize("small_disks", ["tmpfs"], indirect=True)
+def test_status_and_the_leader_agree_that_a_low_disk_is_no_obstacle(small_disks, make_cluster, unit):
+    """raftd still has its reserve on that disk, so the member can lead."""
+    disk = small_disks(1)[0]
+    cluster = make_cluster(2, options=CALM)
+    leader, standby = cluster[1], put_data_on(cluster[2], disk)
+    cluster.formed()
+    leader.ok("transfer", leader.id)
+    old, new = unit(leader, "billing").runs(), unit(standby, "billing")
+    disk.fill()
+    await_problem(leader, "disk_low", f"n{standby.id}")
+    assert "disk" not in leader.status()["applications"][0]["summary"]
+    old.stop()
+    new.runs()

@@ -3,8 +3,9 @@ import contextlib
 
 import pytest
 from exec_jobs import told_of
-from harness import wait_until
+from harness import ELECTION_TIMEOUT_S, wait_until
 from load import Load
+from problems import await_problem
 from proxy import behind_proxies
 from restarted import Unit
 from views import leader_of
@@ -67,3 +68,23 @@ def test_the_main_site_dies_and_returns(make_cluster, third_wins):
     wait_until(lambda: any((change["leader"], change["motive"]) == (main.id, "priority")
                            for change in main.ok("history")["changes"]), 20, "the history has the reason")
     assert not third_wins or "a voter has a higher priority" in third.log_text()
+
+
+@pytest.mark.slow
+def test_a_preferred_voter_that_keeps_freezing_does_not_get_the_leadership(brisk):
+    def silent_ms():
+        return next(m["silent_ms"] for m in leader.status()["members"] if m["id"] == preferred.id)
+
+    leader = leader_of(brisk)
+    preferred = brisk.others(leader)[0]
+    for _ in range(3):
+        preferred.pause()
+        wait_until(lambda: silent_ms() > 5000 * ELECTION_TIMEOUT_S, 20, "the voter is missed")
+        preferred.resume()
+        wait_until(lambda: not silent_ms(), 20, "the voter is back")
+    await_problem(leader, "voter_unsteady", f"n{preferred.id}")
+    set_priority(preferred, 200)
+    wait_until(lambda: verdict_on(preferred, leader) == "unsteady" or leader_of(brisk) is preferred, 60,
+               "the leader has decided")
+    assert leader_of(brisk) is not preferred
+    assert "has dropped out three times" in " ".join(leader.run("status", text=True).stdout.split())

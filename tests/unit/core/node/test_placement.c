@@ -5,17 +5,21 @@
  *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
  *                                or with `exits` it ends with 0, and its unit restarts it after 1 s or
  *                                after restart=MS. check=MS: it passes its check after so much work
- *   stop, fail, finish NODES NAME [root]
+ *                                user=UID. command=HASH: its command line
+ *   stop, fail, finish NODES NAME [root] [user=UID]
  *   drain, undrain, kill, restart, freeze, thaw NODES
  *   expect NODES [NAME,...]      [cluster] applications
  *   step-down NODE, transfer NODE
  *   priority NODES NUMBER
  *   verdicts                     those of the leader, as a follower has them
+ *   obstacles NAME               why each member could not take over, as a follower sees it
+ *   low, full NODES              the disk has only the reserve left, or cannot refill that either
  *   claims                       the nodes that have had a claim, since the last such line
  *   wait SECONDS
  *
  * The right side has each new leader, with its motive, and then the table of the last one if that has
- * changed. `!` marks an application that makes the cluster degraded, and `?` a copy that is proving. */
+ * changed. `!` marks an application that makes the cluster degraded, and `?` a copy that is proving.
+ * `shared on` is the problem application_name_shared. */
 #include <stdio.h>
 
 #include "asking.h"
@@ -134,6 +138,11 @@ static void say_table(void)
                        a->proving_ms ? "?" : "");
         }
     }
+    for (raft_id id = 1; id <= g.count; id++) {
+        if (node_has_finding(g.nodes[s.leader], id, PROBLEM_APPLICATION_NAME_SHARED)) {
+            buf_printf(&text, "; shared on %u", id);
+        }
+    }
     buf_put_u8(&text, ']');
     if (strcmp(buf_str(&text), s.table) != 0) {
         (void)snprintf(s.table, sizeof s.table, "%s", buf_str(&text));
@@ -142,25 +151,47 @@ static void say_table(void)
     buf_done(&text);
 }
 
-static void say_verdicts(void)
+static const char *const verdict_names[VOTER_VERDICTS] = {
+    "-",         "lacks",        "suspect",    "no-rights",    "learner",
+    "silent",    "unable",       "drained",    "transfer",     "removal",
+    "low-space", "stepped-down", "unheard",    "maintained",   "maintenance",
+    "unsteady",  "fewer-links",  "has-failed", "failed-again", "repeats-job",
+    "unknown",   "no-better",    "paced",      "pauses",       "waits",
+    "preferred", "try",          "better"};
+
+/* Returns a follower that has just received the leader's report. */
+static raft_id informed_follower(void)
 {
-    static const char *const names[VOTER_VERDICTS] = {
-        "-",         "lacks",        "suspect",    "no-rights",    "learner",
-        "silent",    "unable",       "drained",    "transfer",     "removal",
-        "low-space", "stepped-down", "unheard",    "maintained",   "maintenance",
-        "unsteady",  "fewer-links",  "has-failed", "failed-again", "repeats-job",
-        "unknown",   "no-better",    "paced",      "pauses",       "waits",
-        "preferred", "try",          "better"};
     raft_id via = 1;
 
-    run(600); /* for the next report */
+    run(600);
     while (via == s.leader || g.dead[via]) {
         via++;
     }
+    return via;
+}
+
+static void say_obstacles(const char *name)
+{
+    const struct node *n = g.nodes[informed_follower()];
+    struct node_health health;
+
+    node_health_get(n, g.now, &health);
+    TABLE_EACH (a, node_applications(n)) {
+        for (raft_id id = 1; id <= g.count && strcmp(a->key.name, name) == 0; id++) {
+            say(verdict_names[node_takeover_obstacle(n, &health, a, id)]);
+        }
+    }
+}
+
+static void say_verdicts(void)
+{
+    const raft_id via = informed_follower();
+
     for (raft_id id = 1; id <= g.count; id++) {
         const struct peer_verdict v = node_member_verdict(g.nodes[via], id);
 
-        say(names[v.verdict]);
+        say(verdict_names[v.verdict]);
         TABLE_EACH (a, node_applications(g.nodes[via])) {
             if (application_key_hash(&a->key) == v.subject) {
                 buf_printf(s.out, ":%s", a->key.name[0] ? a->key.name : ".");
@@ -186,29 +217,31 @@ static void start(raft_id id, const char *name, const char *line)
     assert_true(s.count < COPIES_MAX);
     struct copy *c = &s.copies[s.count++];
 
-    *c = (struct copy){.id = id,
-                       .lasts_ms = number(line, "lasts=", 0),
-                       .check_ms = number(line, "check=", 0),
-                       .restart_ms = number(line, "restart=", RESTART_MS),
-                       .end = has(line, "stream")  ? APPLICATION_STOPPED
-                              : has(line, "exits") ? APPLICATION_FINISHED
-                                                   : APPLICATION_FAILED,
-                       .app = {.is_exec = !has(line, "stream"),
-                               .rank = has(line, "timed")  ? APPLICATION_TIMED
-                                       : has(line, "root") ? APPLICATION_TRUSTED
-                                                           : APPLICATION_OTHER,
-                               .name = name[0] == '.' ? NULL : c->name,
-                               .command = 2U * (uint8_t)name[1]}};
+    *c = (struct copy){
+        .id = id,
+        .lasts_ms = number(line, "lasts=", 0),
+        .check_ms = number(line, "check=", 0),
+        .restart_ms = number(line, "restart=", RESTART_MS),
+        .end = has(line, "stream")  ? APPLICATION_STOPPED
+               : has(line, "exits") ? APPLICATION_FINISHED
+                                    : APPLICATION_FAILED,
+        .app = {.is_exec = !has(line, "stream"),
+                .rank = has(line, "timed")  ? APPLICATION_TIMED
+                        : has(line, "root") ? APPLICATION_TRUSTED
+                                            : APPLICATION_OTHER,
+                .name = name[0] == '.' ? NULL : c->name,
+                .user = (uint32_t)number(line, "user=", 0),
+                .command = (uint32_t)number(line, "command=", 2U * (uint8_t)name[1])}};
     (void)snprintf(c->name, sizeof c->name, "%s", name);
 }
 
-/* Ends the first copy of that name, or with `is_root` the first one with rights. */
-static void end(raft_id id, const char *name, bool is_root, enum application_end how)
+/* Ends the first copy of that name, of the user that the line gives. */
+static void end(raft_id id, const char *name, const char *line, enum application_end how)
 {
     struct copy *c = s.copies;
 
-    while (c->id != id || strcmp(c->name, name) != 0 ||
-           (is_root && c->app.rank != APPLICATION_TRUSTED)) {
+    while (c->id != id || strcmp(c->name, name) != 0 || c->app.user != number(line, "user=", 0) ||
+           (has(line, "root") && c->app.rank != APPLICATION_TRUSTED)) {
         assert_true(++c < s.copies + s.count);
     }
     node_application_end(g.nodes[id], &c->app, how);
@@ -220,7 +253,7 @@ static void run_on(raft_id id, const char *name, const char *line)
     if (has(line, "start")) {
         start(id, name, line);
     } else if (has(line, "stop") || has(line, "fail") || has(line, "finish")) {
-        end(id, name, has(line, "root"),
+        end(id, name, line,
             has(line, "stop")   ? APPLICATION_STOPPED
             : has(line, "fail") ? APPLICATION_FAILED
                                 : APPLICATION_FINISHED);
@@ -232,6 +265,9 @@ static void run_on(raft_id id, const char *name, const char *line)
         rig_restart(&g, id);
     } else if (has(line, "freeze") || has(line, "thaw")) {
         g.stopped[id] = has(line, "freeze");
+    } else if (has(line, "low") || has(line, "full")) {
+        node_set_disk(g.nodes[id], PEER_DISK_LOW);
+        node_set_space(g.nodes[id], &(struct node_space){.low = has(line, "full"), .path = "/"});
     } else if (has(line, "priority")) {
         node_set_priority(g.nodes[id], (uint32_t)strtoul(name, NULL, 10));
     } else if (has(line, "expect")) {
@@ -278,6 +314,8 @@ static void run_line(const char *line, const char *text, struct buf *right)
         begin((uint32_t)(nodes[0] - '0'));
     } else if (has(line, "verdicts")) {
         say_verdicts();
+    } else if (has(line, "obstacles")) {
+        say_obstacles(nodes);
     } else if (has(line, "claims")) {
         say_claims();
     } else if (has(line, "wait")) {

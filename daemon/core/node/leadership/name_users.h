@@ -1,0 +1,45 @@
+/* name_users.h - which user an application's name belongs to on this host.
+ *
+ * Any local user can give any name. If the instances of two users counted together, one of them
+ * could hide the end of the other. So a name belongs to a privileged user, or else to the user who had
+ * it first. Nobody is kept from running: this only decides what the placement sees.
+ *
+ * Pure. Threads: any. Ownership: plain data; all zeros is a name that nobody has used. */
+#ifndef RAFTD_CORE_NODE_LEADERSHIP_NAME_USERS_H
+#define RAFTD_CORE_NODE_LEADERSHIP_NAME_USERS_H
+
+#include "base/buf.h"
+#include "core/node/types.h"
+
+struct name_user {
+    bool is_stream; /* HTTP does not reveal the user, so all streams count as one user */
+    bool is_privileged;
+    uint32_t uid;
+};
+
+struct name_users {
+    struct name_user counted; /* its instances count, or were the last ones that did */
+    struct name_user owner;   /* it gets the name back if it returns before `owned_until` */
+    mono_ms owned_until;
+    struct name_user other; /* the last user whose instance was ignored */
+    uint32_t ignored;       /* the number of connected instances that do not count */
+};
+
+enum name_admission {
+    NAME_JOINED,     /* the instance counts, together with those that have counted so far */
+    NAME_TAKEN_OVER, /* it counts, and those no longer do */
+    NAME_REFUSED,    /* it does not count for as long as it stays connected */
+};
+
+/* Decides on a new instance. `instances` is the number of those that count now. The caller decrements
+ * `ignored` when an instance that does not count ends. */
+enum name_admission name_users_admit(struct name_users *u, const struct application *app,
+                                     uint32_t instances, mono_ms now);
+/* Returns true if the instances that count are not those of the owner, which is away. */
+bool name_users_is_borrowed(const struct name_users *u, mono_ms now);
+/* Records that the last instance that counted has ended. */
+void name_users_release(struct name_users *u, mono_ms now);
+/* Appends the detail of the problem application_name_shared, which names both users. */
+void name_users_describe(const struct name_users *u, const char *name, struct buf *out);
+
+#endif
