@@ -13,13 +13,17 @@ static bool leadership_moves(const struct look *l)
            (p->state == NODE_LEADER && p->leader == l->self && !p->is_leader);
 }
 
-/* It is no fault that a learner catches up. */
-static const char *lag_text(const struct node_member_health *m)
+/* It is no fault that a learner catches up. A report that is older than the membership may be about
+ * a voter that was still a learner. */
+static const char *lag_text(const struct look *l, const struct node_member_health *m)
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
         [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
+    const bool is_outdated =
+        l->members->by != l->self &&
+        l->members->age_ms >= l->in->now - l->survey->planned.membership_seen_at;
 
-    return m->role == RAFT_VOTER ? texts[m->ability] : NULL;
+    return m->role == RAFT_VOTER && !is_outdated ? texts[m->ability] : NULL;
 }
 
 /* NULL: there is none. */
@@ -80,7 +84,7 @@ static struct health_member member_facts(const struct look *l, const struct node
                                   .is_maintained = m->id == l->list->context.maintained,
                                   .disk = peer_disk_text(m->disk),
                                   .has_bad_files = has_bad_files(l->node, m->id, m->disk),
-                                  .lag = lag_text(m),
+                                  .lag = lag_text(l, m),
                                   .no_return = tls_fault_text(l->node, m),
                                   .lacks = lacks_of(l->members, mesh, m->id)};
 }

@@ -26,10 +26,11 @@ struct drain_row { /* a lock in which the member has taken part */
     json_t *fences; /* only for the answer: the first one of each member on which it is starting */
     struct departure departure;
     enum departure_state state;
-    uint64_t recalled; /* the fence of the last holder that was asked to give the lock back */
-    bool is_shown;     /* before the member is drained, only the locks that cannot move are */
-    bool has_left;     /* the member has released it, and a SIGKILL was reported */
-    bool is_told;      /* the caller sets it, and a new message clears it */
+    enum obstacle obstacle; /* of that state */
+    uint64_t recalled;      /* the fence of the last holder that was asked to give the lock back */
+    bool is_shown;          /* before the member is drained, only the locks that cannot move are */
+    bool has_left;          /* the member has released it, and a SIGKILL was reported */
+    bool is_told;           /* the caller sets it, and a new message clears it */
 };
 
 struct drain { /* set the first three, and zero the others */
@@ -67,6 +68,9 @@ struct drain { /* set the first three, and zero the others */
  * variable. 0: its value is bad. */
 uint64_t drain_proof_ms(void);
 void drain_put_proof(struct buf *out, const char *after); /* "5s", and then `after` */
+
+/* Returns true if this is a maintenance that may stop a service that has no standby. */
+bool drain_stops_services(const struct drain *d);
 
 void drain_forget(struct drain *d); /* all rows */
 void drain_done(struct drain *d);

@@ -1,4 +1,5 @@
 """raftctl maintain. tests/unit/raftctl/maintain/rules has the decisions, and tests/systemd real reboots."""
+import contextlib
 import json
 import os
 import signal
@@ -8,10 +9,12 @@ import pytest
 from exec_jobs import Scanner
 from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import until_file
-from maintenance import KEY, USUAL_PROOF, Command, boot, holder, is_drained, is_untouched, line, maintain, record
+from maintenance import (KEY, USUAL_PROOF, Command, add_check, boot, holder, is_drained, is_untouched, line, maintain,
+                         record)
 from offline import recover, restored
 from proxy import behind_proxies
 from releases import change_to, use_build
+from restarted import Unit
 from views import leader_of, metrics
 
 RESTARTS = ("sh", "-c", 'while "$@"; [ $? = 75 ]; do :; done', "sh")  # after a move, as under systemd
@@ -259,6 +262,30 @@ def test_two_servers_and_a_voter_without_a_lock(trio, serve, tmp_path):
     for command in [maintain(node, "--", "true") for node in trio]:
         command.ends()
     assert sorted(line(one)) == [1, 2]
+
+
+def test_stop_services_goes_without_a_standby_but_keeps_the_standing_checks(trio, serve):
+    node = leader_of(trio)
+    serve(node)
+    with contextlib.closing(Unit(node, "billing")) as billing:
+        billing.runs()
+        check = add_check(node, "echo not in sync; exit 1")
+        maintain(node, "--stop-services", "--wait-timeout", "1s", "--", "true").ends(124, "not in sync")
+        check.unlink()
+        node.ok("pause", "db")
+        maintain(node, "--stop-services", "--wait-timeout", "1s", "--", "true").ends(124, "paused")
+        node.ok("resume", "db")
+        maintain(node, "--stop-services", "--dry-run").ends(0, "would warn: db: ")
+        command = maintain(node, "--stop-services", "--", "true").ends(0, "this member is back")
+        assert "so the service stops" in command.text and "billing would run nowhere" in command.text
+        assert line(node) == [node.id] and is_untouched(node)
+
+
+def test_a_single_voter_needs_no_force(node, serve):
+    serve(node)
+    with contextlib.closing(Unit(node, "billing")) as billing:
+        billing.runs()
+        maintain(node, "--few-voters", "--stop-services", "--", "true").ends(0, "this member is back")
 
 
 def test_force_goes_without_a_standby(node, serve):

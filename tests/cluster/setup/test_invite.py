@@ -10,6 +10,7 @@ from admin_socket import AdminSocket
 from harness import RAFTCTL, SLOWDOWN, wait_until
 from maintenance import Command, maintain
 from new_hosts import found
+from problems import past, watched
 from timers import faked
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
@@ -86,6 +87,15 @@ def _first(make_cluster):
     works(node, "init", "--name", "prod", "--advertise", node.address)
     node.start().ok("wait", "--for", "leader")
     return node
+
+
+def test_a_join_raises_no_problem(first):
+    with watched([first], poll_s=0) as seen:
+        second = grow(first)
+        with watched([second], poll_s=0) as seen_by_follower:
+            third = grow(first)
+    assert not seen and not seen_by_follower
+    assert not past(first) and not past(second) and not past(third)
 
 
 def test_the_certificate_suits_strict_clients(first):

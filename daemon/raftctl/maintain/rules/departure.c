@@ -31,7 +31,8 @@ static enum departure_state move(struct departure *d, const struct departure_fac
     d->had_standby |= f->reply == DEPARTURE_AGREED;
     d->lacks_standby = f->reply == DEPARTURE_NO_STANDBY;
     const bool may_stop =
-        !f->keeps_services && obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN;
+        f->stops_services || (!f->keeps_services &&
+                              obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN);
     if (f->reply == DEPARTURE_NO_STANDBY && f->is_drained && may_stop) {
         return f->reply_to_force ? by_reply(f, f->reply_to_force) : DEPARTURE_INSIST;
     }
@@ -158,6 +159,13 @@ enum departure_state departure_next(struct departure *d, const struct departure_
     }
     const enum departure_state there = of_moved(d, f);
     return here == DEPARTURE_STAYS && there == DEPARTURE_MOVED ? here : there;
+}
+
+bool departure_accepts_stop(const struct departure *d, enum departure_state state,
+                            const struct departure_facts *f)
+{
+    return f->stops_services && !f->is_paused &&
+           (state == DEPARTURE_ALONE || (state == DEPARTURE_HELD && d->lacks_standby));
 }
 
 /* A service that has moved is stranded, too, if no standby could keep it running. */

@@ -52,6 +52,7 @@ struct departure_facts {
     enum planned_step step;
     bool force;
     bool keeps_services; /* a holder without a standby is not stopped, even with `force` */
+    bool stops_services; /* a maintenance stops such a holder, even without `force` */
     uint64_t now;        /* ms, never 0 */
     uint64_t proof_ms;   /* for so long, the next copy has to run before a maintenance */
     bool is_drained;     /* the member */
@@ -81,6 +82,9 @@ struct departure { /* all zeros at first */
 };
 
 enum departure_state departure_next(struct departure *d, const struct departure_facts *f);
+/* Returns true if the lock cannot move only for lack of a standby, and the operator accepts that. */
+bool departure_accepts_stop(const struct departure *d, enum departure_state state,
+                            const struct departure_facts *f);
 /* Returns true if the work under the lock would have nowhere to run without the member. `state` is
  * the last one that departure_next() has returned, or DEPARTURE_LEFT if it has not been called. */
 bool departure_strands(const struct departure *d, enum departure_state state,

@@ -25,6 +25,7 @@ static const struct {
     [OBSTACLE_STUCK]        = {"stuck",        {WAIT,    REFUSE, REFUSE, NONE},   NONE},
     [OBSTACLE_OUTAGE]       = {"outage",       {NONE,    NONE,   REFUSE, REFUSE}, REFUSE},
     [OBSTACLE_LOCK]         = {"lock",         {WAIT,    REFUSE, WARN,   NONE},   NONE},
+    [OBSTACLE_LOCK_STOPS]   = {"lock",         {WARN,    NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_BROKEN]       = {"broken",       {REFUSE,  NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_FAILED]       = {"failed_copy",  {WAIT,    WARN,   WARN,   WARN},   NONE},
     [OBSTACLE_APPLICATION]  = {"application",  {WAIT,    WARN,   WARN,   WARN},   NONE},

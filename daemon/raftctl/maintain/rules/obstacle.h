@@ -29,6 +29,7 @@ enum obstacle { /* of several, the first one is reported */
                 OBSTACLE_STUCK, /* a holder has not stopped, and the end of its lease would not stop it */
                 OBSTACLE_OUTAGE,      /* a running service would have nowhere to run */
                 OBSTACLE_LOCK,        /* it cannot move */
+                OBSTACLE_LOCK_STOPS,  /* it has no standby, and --stop-services accepts that */
                 OBSTACLE_BROKEN,      /* like the next one, but since this command began */
                 OBSTACLE_FAILED,      /* an application of this leader has failed on each standby */
                 OBSTACLE_APPLICATION, /* one has no standby */

@@ -67,6 +67,21 @@ static void a_removal_keeps_a_service_that_cannot_move(void **state)
     assert_true(departure_strands(&lost.d, DEPARTURE_LOST, &lost.f));
 }
 
+static void stop_services_accepts_only_a_missing_standby(void **state)
+{
+    struct world alone = asked(PLANNED_MAINTAIN, DEPARTURE_NO_STANDBY),
+                 refused = asked(PLANNED_MAINTAIN, DEPARTURE_REFUSED);
+
+    (void)state;
+    NEXT(&alone, HELD);
+    assert_false(departure_accepts_stop(&alone.d, DEPARTURE_HELD, &alone.f));
+    alone.f.stops_services = refused.f.stops_services = true;
+    assert_true(departure_accepts_stop(&alone.d, DEPARTURE_HELD, &alone.f));
+    NEXT(&alone, INSIST);
+    NEXT(&refused, HELD);
+    assert_false(departure_accepts_stop(&refused.d, DEPARTURE_HELD, &refused.f));
+}
+
 static void the_next_copy_has_to_last_before_a_maintenance(void **state)
 {
     struct world w = moved(PLANNED_MAINTAIN), drain = moved(PLANNED_DRAIN);
@@ -229,6 +244,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_removal_keeps_a_service_that_cannot_move),
+        cmocka_unit_test(stop_services_accepts_only_a_missing_standby),
         cmocka_unit_test(the_next_copy_has_to_last_before_a_maintenance),
         cmocka_unit_test(no_step_waits_for_a_last_resort),
         cmocka_unit_test(standbys_that_die_in_turns_have_failed),

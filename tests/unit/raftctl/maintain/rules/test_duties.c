@@ -89,6 +89,21 @@ static enum obstacle obstacle_with_verdicts(void)
     return duties_outlook(&facts).obstacle;
 }
 
+static void stop_services_accepts_a_missing_standby_but_not_a_failed_one(void **state)
+{
+    (void)state;
+    begin(1, "c--", "ccc");
+    facts.stops_services = true;
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_LAST_COPY);
+    JUDGED(1, PROVING);
+    lead(2);
+    JUDGED(30, LASTS);
+
+    begin(1, "cf-", "ccc");
+    facts.stops_services = true;
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_FAILED);
+}
+
 static void r11_a_service_needs_an_instance_on_the_next_leader(void **state)
 {
     static const struct {
@@ -302,6 +317,7 @@ static void m14_a_copy_that_is_starting_after_a_failure_has_not_lasted(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(stop_services_accepts_a_missing_standby_but_not_a_failed_one),
         cmocka_unit_test(r11_a_service_needs_an_instance_on_the_next_leader),
         cmocka_unit_test(m14_a_leader_needs_one_voter_with_all_that_works),
         cmocka_unit_test(m14_reads_the_verdicts_of_the_leader),
