@@ -113,7 +113,7 @@ static int set_member(const char *value, struct config *c, struct buf *why)
     if (at && (size_t)(at - value) < sizeof number) {
         memcpy(number, value, (size_t)(at - value));
     }
-    if (units_parse_number(number, 1, UINT32_MAX, &id)) {
+    if (!at || units_parse_number(number, 1, UINT32_MAX, &id)) {
         return buf_fail(
             why, -RD_EINVALID,
             "\"%.300s\" is not a member; write ID@HOST:PORT with an id of 1..4294967295, such "

@@ -317,7 +317,7 @@ int listener_new(struct event_base *base, const struct host_port *address, uint3
                  listener_cb *cb, void *arg, struct listener **out)
 {
     static struct listener_kind kind = {.room = "net", .backlog = LISTENER_BACKLOG};
-    int fds[LISTENER_SOCKETS_MAX];
+    int fds[LISTENER_SOCKETS_MAX] = {};
     int count = listener_bind(address, "[node] listen", user_timeout_ms, fds);
 
     if (count < 0) {
