@@ -72,7 +72,7 @@ const struct schema node_schemas[] = {
         FIELD("priority", INTEGER_OR_NULL, "Its `priority` from raftd.conf. Null if the member has not reported it.")
         FIELD("site", STRING_OR_NULL, "Its `site` from raftd.conf, also while it is down. Null if it has none.")
         FIELD("verdict", F_OBJECT | F_NULL, "Why the leadership goes to it, or does not. Null for the leader, and until the leader has reported.")
-        FIELD("verdict.name", F_STRING, "A stable word, such as `lacks` or `no_better`. raftctl(1) lists them, under HANDING OVER.")
+        FIELD("verdict.name", F_STRING, "A stable word, such as `lacks` or `no_better`. raftctl(1) lists them, under Verdicts.")
         FIELD("verdict.application", STRING_OR_NULL, "The label of the application that it is about.")
         FIELD("verdict.wait_ms", INTEGER_OR_NULL, "The time until it ends by itself, if that is known.")
         FIELD("verdict.reason", STRING_OR_NULL, "Why the leadership does not go there now, and what ends that, for people.")
