@@ -73,7 +73,13 @@ struct human_label human_node_text(uint64_t id, const char *name)
     return out;
 }
 
-void human_node(struct buf *out, uint64_t id, const char *name)
+struct human_label human_member(uint64_t id, const char *name, bool has_namesake)
 {
-    buf_put_str(out, human_node_text(id, name).text);
+    struct human_label out;
+
+    if (has_namesake || !name || !name[0]) {
+        return human_node_text(id, name);
+    }
+    (void)snprintf(out.text, sizeof out.text, "%.64s", name);
+    return out;
 }

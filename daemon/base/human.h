@@ -15,11 +15,13 @@ struct human_text human_duration_text(uint64_t ms);
 struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms);
 /* "512 B", "1.5 MiB" */
 void human_size(struct buf *out, uint64_t bytes);
-/* "web3 (node 3)", or "node 3" if the name is NULL or empty. */
 struct human_label {
     char text[96];
 };
+/* Names a member in a sentence: "web3". The id is shown only where the name is not enough:
+ * "web3 (node 3)" if another member has the same name, and "node 3" if `name` is NULL or empty. */
+struct human_label human_member(uint64_t id, const char *name, bool has_namesake);
+/* "web3 (node 3)", for a message about a member's identity, such as its addition or removal. */
 struct human_label human_node_text(uint64_t id, const char *name);
-void human_node(struct buf *out, uint64_t id, const char *name);
 
 #endif

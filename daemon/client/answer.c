@@ -90,20 +90,33 @@ void answer_duration_cell(struct table *t, const json_t *object, const char *key
     table_cell(t, "%s", ms == UINT64_MAX ? "-" : duration.text);
 }
 
-struct human_label answer_node(const json_t *member)
+struct human_label answer_label(const json_t *members, uint64_t id, const char *name)
 {
-    return human_node_text(answer_number(member, "id", 0), answer_text(member, "name"));
+    bool has_namesake = false;
+
+    ANSWER_FOREACH (other, members) {
+        has_namesake |=
+            name && answer_number(other, "id", 0) != id && answer_is(other, "name", name);
+    }
+    return human_member(id, name, has_namesake);
+}
+
+struct human_label answer_node(const json_t *members, const json_t *member)
+{
+    return answer_label(members, answer_number(member, "id", 0), answer_text(member, "name"));
 }
 
 struct human_label answer_member(const json_t *status, uint64_t id)
 {
     const json_t *leader = json_object_get(status, "leader");
+    const json_t *members = json_object_get(status, "members");
 
-    ANSWER_FOREACH (member, json_object_get(status, "members")) {
+    ANSWER_FOREACH (member, members) {
         if (answer_number(member, "id", 0) == id) {
-            return answer_node(member);
+            return answer_node(members, member);
         }
     }
     /* a node that joins knows its leader before the members */
-    return answer_number(leader, "id", 0) == id ? answer_node(leader) : human_node_text(id, NULL);
+    return answer_number(leader, "id", 0) == id ? answer_node(members, leader)
+                                                : human_node_text(id, NULL);
 }

@@ -39,8 +39,11 @@ struct human_text answer_digits(const json_t *object, const char *key);
 void answer_number_cell(struct table *t, const json_t *object, const char *key);
 void answer_duration_cell(struct table *t, const json_t *object, const char *key);
 
-/* "web3 (node 3)" for an object with `id` and `name`. It is not yet safe for a terminal. */
-struct human_label answer_node(const json_t *member);
+/* Names a member as human_member() does. `members` is an array of objects with `id` and `name`, in
+ * which it looks for a namesake. The result is not yet safe for a terminal. */
+struct human_label answer_label(const json_t *members, uint64_t id, const char *name);
+/* The same for an object with `id` and `name`. */
+struct human_label answer_node(const json_t *members, const json_t *member);
 /* The same for the member with this id, in an answer to `status`. */
 struct human_label answer_member(const json_t *status, uint64_t id);
 

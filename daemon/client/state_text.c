@@ -38,7 +38,7 @@ void render_where(const json_t *answer, struct buf *out)
     state_put_words(out, answer_or_dash(answer, "state"));
     buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
     if (json_is_object(leader)) {
-        terminal_printf(out, "%s leads", answer_node(leader).text);
+        terminal_printf(out, "%s leads", answer_node(NULL, leader).text);
     } else {
         const char *reason = answer_text(answer, "reason");
 

@@ -131,6 +131,6 @@ def test_icinga_names_a_dead_host_and_an_application(webs, tmp_path):
                  env={**os.environ, "RAFTCTL_SOCKET": str(one.sock)}):
         shows(r"^OK\ttolerates=1 voters=3 reachable=3 critical=0 warnings=0\tRAFTD OK - healthy")
         three.kill()
-        shows(r"^WARNING\t.*reachable=2 critical=0 warnings=1\tRAFTD WARNING - web3 \(node 3\)")
+        shows(r"^WARNING\t.*reachable=2 critical=0 warnings=1\tRAFTD WARNING - web3")
         with billing_fails([one, two]):
             shows(r"^CRITICAL\t.*critical=1 .*\tRAFTD CRITICAL - .*billing")

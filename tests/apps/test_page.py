@@ -39,12 +39,12 @@ def test_it_follows_the_cluster(browser, brisk):
         browser.shows("#verdict", "Healthy")
         contend(own, "mail", "host-a")
         wait_until(lambda: own.ctl("step-down").code == 0, 30, "a hand-over")
-        browser.shows("#changes", r"n\d \(node \d\) handed over")
+        browser.shows("#changes", r"n\d handed over")
         wait_until(lambda: f"n{brisk.leader().id}" in browser.text("#leader"), 30, "it names the leader")
         brisk[2].kill()
         browser.shows("#members tr:nth-child(2)", "silent for")
         browser.shows("#quorum", "2 of 3")
-        browser.shows("#problems .warn", r"Warning\s+n2 \(node 2\) has not answered[\s\S]*Start raftd on n2")
+        browser.shows("#problems .warn", r"Warning\s+n2 has not answered[\s\S]*Start raftd on n2")
         assert browser.text("#health").count("has not answered") == 1
         brisk[3].kill()
         browser.shows("#verdict", "No quorum")
@@ -76,8 +76,8 @@ def test_members_are_sorted_by_name_and_a_removed_one_keeps_its_name(browser, ma
         assert browser.run(rows) == ["db", "web2", "web10"]
         own.ok("remove-server", "db", timeout="30s")
         wait_until(lambda: browser.run(rows) == ["web2", "web10"], 30, "db is gone")
-        browser.shows("#lanes", r"(?s)db \(node 3\).*web2 \(node 2\).*web10 \(node 1\)")
-        browser.shows("#changes", r"db \(node 3\) handed over")
+        browser.shows("#lanes", r"(?s)db.*web2.*web10")
+        browser.shows("#changes", r"db handed over")
 
 
 @pytest.mark.parametrize("watchers, link", [(1024, "live"), (0, "polling")])
@@ -89,7 +89,7 @@ def test_it_loses_and_finds_its_node(browser, make_cluster, watchers, link):
         browser.shows("#leader", "n1")
         for lose, find in ((node.pause, node.resume), (node.kill, node.start)):
             lose()
-            browser.shows("#lost", r"n1 \(node 1\) (does not answer|cannot be reached)")
+            browser.shows("#lost", r"n1 (does not answer|cannot be reached)")
             browser.shows(".stale #leader", "n1")
             find()
             browser.shows("body:has(#lost[hidden]):not(:has(.stale)) #link", link)
@@ -161,7 +161,7 @@ def test_the_hosts_of_a_service(browser, trio):
     with browser.visit(f"http://{trio[1].http}/"):
         browser.shows("#verdict", "Healthy")
         trio[1].ok("drain")
-        browser.shows("#problems .warn", r"n1 \(node 1\) is drained")
+        browser.shows("#problems .warn", r"n1 is drained")
         trio[1].ok("undrain")
         maintain(trio[2]).ends()
         browser.shows("#permit", r"^n2 is in maintenance, for \d.*s\.$")

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/application_name.h"
+#include "base/human.h"
 #include "base/units.h"
 
 enum { NAMED_MAX = 3 }; /* members for each value; the others are counted */
@@ -47,11 +48,7 @@ static uint32_t count_with(const struct health_settings *members, uint32_t count
 
 static void put_member(const struct health_settings *m, struct buf *out)
 {
-    if (m->name && m->name[0]) {
-        buf_put_str(out, m->name);
-    } else {
-        buf_printf(out, "node %" PRIu64, m->id);
-    }
+    buf_put_str(out, human_member(m->id, m->name, m->has_namesake).text);
 }
 
 /* Appends "1G on web1, web2 and web3", for the value of the first member. */

@@ -22,6 +22,7 @@ struct health_settings { /* of one member */
     uint64_t id;
     const char *name;                 /* "" or NULL: none */
     uint64_t values[HEALTH_SETTINGS]; /* 0: not told, which is no difference */
+    bool has_namesake;                /* another member has its name */
 };
 
 /* Appends a sentence with each value and its members, or nothing if all members agree. */

@@ -21,6 +21,16 @@ static const char *text_of(const char *text)
     return text ? text : "";
 }
 
+static struct health_member self_of(const struct health_facts *f)
+{
+    return (struct health_member){.id = f->self, .name = f->name, .has_namesake = f->has_namesake};
+}
+
+static struct human_label label_of(const struct health_member *m)
+{
+    return human_member(m->id, m->name, m->has_namesake);
+}
+
 /* ---- Outside of a cluster ---- */
 
 static const struct {
@@ -179,7 +189,8 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
     if (problem_table[code].kind == SUBJECT_MEMBER) {
         draft.subject = problem_subject(f->name);
         draft.member = (uint32_t)f->self;
-        human_node(&text, f->self, f->name);
+        draft.has_namesake = f->has_namesake;
+        buf_put_str(&text, human_member(f->self, f->name, f->has_namesake).text);
     }
     buf_put_str(&text,
                 is_electing ? "the quorum is back, but there is no leader yet" : texts[code]);
@@ -204,26 +215,28 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
     for (const struct health_member *(m) = (f)->members;                                           \
          (m) && (m) < (f)->members + (f)->members_count; (m)++)
 
-static struct problem_draft draft_on(enum problem_code code, uint64_t id, const char *name)
+static struct problem_draft draft_on(enum problem_code code, const struct health_member *m)
 {
-    return (struct problem_draft){
-        .code = code, .subject = problem_subject(name), .member = (uint32_t)id};
+    return (struct problem_draft){.code = code,
+                                  .subject = problem_subject(m->name),
+                                  .member = (uint32_t)m->id,
+                                  .has_namesake = m->has_namesake};
 }
 
 /* Adds a problem whose text is the member's name and these two parts. */
 static void add_on(struct problem_list *list, enum problem_code code, const struct health_member *m,
                    const char *first, const char *second)
 {
-    const struct problem_draft draft = draft_on(code, m->id, m->name);
+    const struct problem_draft draft = draft_on(code, m);
 
-    problem_add(list, &draft, "%s%s%s", human_node_text(m->id, m->name).text, first, second);
+    problem_add(list, &draft, "%s%s%s", label_of(m).text, first, second);
 }
 
 static void find_silent(const struct health_member *m, struct problem_list *list)
 {
     const bool is_timed = m->silent_ms != HEALTH_UNKNOWN;
     const bool was_stalled = strcmp(text_of(m->disk), "stalled") == 0; /* it cannot store a term */
-    struct problem_draft draft = draft_on(PROBLEM_MEMBER_SILENT, m->id, m->name);
+    struct problem_draft draft = draft_on(PROBLEM_MEMBER_SILENT, m);
 
     if (m->has_bad_files) { /* that is the cause, and a start would not help */
         return;
@@ -231,11 +244,10 @@ static void find_silent(const struct health_member *m, struct problem_list *list
     draft.age_ms = is_timed ? m->silent_ms : 0;
     if (m->refusal) {
         draft.advice = REFUSAL_ADVICE;
-        problem_add(list, &draft, "%s cannot take part: %s", human_node_text(m->id, m->name).text,
-                    m->refusal);
+        problem_add(list, &draft, "%s cannot take part: %s", label_of(m).text, m->refusal);
         return;
     }
-    problem_add(list, &draft, "%s %s%s%s", human_node_text(m->id, m->name).text,
+    problem_add(list, &draft, "%s %s%s%s", label_of(m).text,
                 is_timed ? "has not answered for " : "does not answer",
                 is_timed ? human_duration_text(m->silent_ms).text : "",
                 was_stalled ? ", and last reported a stalled disk" : "");
@@ -261,9 +273,10 @@ static const char *reason_of_disk(const struct health_facts *f)
                : NULL;
 }
 
-/* Adds "web1 (node 1): disk low (1.5 MiB free, 900.0 KiB in reserve)". */
+/* Adds "web1: disk low (1.5 MiB free, 900.0 KiB in reserve)". */
 static void find_own_disk(const struct health_facts *f, struct problem_list *list)
 {
+    const struct health_member self = self_of(f);
     struct buf text = BUF_INIT;
 
     buf_put_str(&text, f->disk);
@@ -278,8 +291,7 @@ static void find_own_disk(const struct health_facts *f, struct problem_list *lis
     if (reason_of_disk(f)) {
         buf_printf(&text, ": %s", reason_of_disk(f));
     }
-    add_on(list, disk_code(f->disk), &(struct health_member){.id = f->self, .name = f->name},
-           ": disk ", buf_str(&text));
+    add_on(list, disk_code(f->disk), &self, ": disk ", buf_str(&text));
     buf_done(&text);
 }
 
@@ -288,16 +300,15 @@ static void find_own_disk(const struct health_facts *f, struct problem_list *lis
 static void find_links(const struct health_facts *f, uint32_t from, struct problem_list *list)
 {
     const struct health_member *m = &f->members[from];
-    const struct problem_draft draft = draft_on(PROBLEM_LINK_MISSING, m->id, m->name);
+    const struct problem_draft draft = draft_on(PROBLEM_LINK_MISSING, m);
     struct buf text = BUF_INIT;
 
     for (uint32_t to = 0; to < f->members_count; to++) {
         const bool is_mutual = f->members[to].lacks >> from & 1;
 
         if (m->lacks >> to & 1 && !(is_mutual && to < from)) {
-            buf_printf(&text, "%s%s %s %s%s", text.size ? "; " : "",
-                       human_node_text(m->id, m->name).text, is_mutual ? "and" : "cannot reach",
-                       human_node_text(f->members[to].id, f->members[to].name).text,
+            buf_printf(&text, "%s%s %s %s%s", text.size ? "; " : "", label_of(m).text,
+                       is_mutual ? "and" : "cannot reach", label_of(&f->members[to]).text,
                        is_mutual ? " cannot reach each other" : "");
         }
     }
@@ -370,7 +381,8 @@ static void add_if_told(struct problem_list *list, enum problem_code code, const
 void health_find(const struct health_facts *f, struct problem_list *list)
 {
     const enum problem_code headline = headline_of(f);
-    const struct problem_draft no_claim = draft_on(PROBLEM_NO_CLAIM, f->self, f->name);
+    const struct health_member self = self_of(f);
+    const struct problem_draft no_claim = draft_on(PROBLEM_NO_CLAIM, &self);
 
     if (headline != PROBLEM_CODE_COUNT) {
         find_headline(f, headline, list);
@@ -379,8 +391,7 @@ void health_find(const struct health_facts *f, struct problem_list *list)
         return;
     }
     if (headline == PROBLEM_CODE_COUNT && !is_counted(f)) {
-        add_on(list, PROBLEM_NO_REPORT, &(struct health_member){.id = f->self, .name = f->name},
-               " has no report from the leader", "");
+        add_on(list, PROBLEM_NO_REPORT, &self, " has no report from the leader", "");
     }
     find_of_members(f, list);
     if (headline == PROBLEM_CODE_COUNT && !f->moves && text_of(f->reason)[0] &&

@@ -28,8 +28,9 @@ const char *health_status_name(enum health_status status); /* "healthy", "no_quo
 
 struct health_member {
     uint64_t id;
-    const char *name; /* "" or NULL: none */
-    bool answers;     /* answers the leader, or this node if there is no leader */
+    const char *name;  /* "" or NULL: none */
+    bool has_namesake; /* another member has that name */
+    bool answers;      /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
     const char *refusal;   /* why the last connection to it was refused; NULL: it was not */
     bool is_maintained;    /* it is in maintenance */
@@ -43,6 +44,7 @@ struct health_member {
 struct health_facts { /* text may be NULL or "" */
     uint64_t self;    /* id of this node */
     const char *name;
+    bool has_namesake;                /* as in struct health_member */
     const char *state, *reason;       /* as in `status` */
     const char *two_clusters, *quota; /* sentences on these problems, which `reason` then lacks */
     bool leader_known;

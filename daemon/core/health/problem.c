@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/human.h"
 #include "base/minmax.h"
 #include "base/shell.h"
 #include "base/utf8.h"
@@ -108,7 +109,8 @@ static bool follows_command(const char *text, const char *at)
 
 /* Copies the pattern with the subject, quoted for a shell, in place of each NAME. If the subject is
  * empty or too long, NAME stays, because a name that is cut could mean something else. */
-static void set_advice(struct problem *p, const char *pattern, struct cursor subject)
+static void set_advice(struct problem *p, const char *pattern, struct cursor subject,
+                       bool has_namesake)
 {
     static const char mark[] = "NAME";
     struct buf text = BUF_INIT;
@@ -116,7 +118,14 @@ static void set_advice(struct problem *p, const char *pattern, struct cursor sub
 
     for (const char *at; subject.left && (at = strstr(rest, mark)); rest = at + strlen(mark)) {
         buf_put(&text, rest, (size_t)(at - rest));
-        buf_put_str(&text, shell_quote(subject, follows_command(pattern, at) ? "-- " : "").text);
+        if (!has_namesake) {
+            buf_put_str(&text,
+                        shell_quote(subject, follows_command(pattern, at) ? "-- " : "").text);
+        } else if (follows_command(pattern, at)) {
+            buf_printf(&text, "%" PRIu32, p->member);
+        } else {
+            buf_put_str(&text, human_node_text(p->member, p->subject).text);
+        }
     }
     buf_put_str(&text, rest);
     if (text.size >= sizeof p->advice) {
@@ -144,7 +153,8 @@ static void set_words(struct problem *p, const struct problem_draft *draft, bool
     }
     copy_text(p->text, sizeof p->text, text);
     set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice,
-               draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject));
+               draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject),
+               draft->has_namesake);
 }
 
 /* ---- The list ---- */

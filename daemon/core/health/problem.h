@@ -113,6 +113,7 @@ struct problem_draft {
     enum problem_code code;
     struct cursor subject; /* a name. A member without one is shown by its id */
     uint32_t member;
+    bool has_namesake;  /* another member has that name, so the advice gives the id */
     uint64_t age_ms;    /* if it is known to be older than this look */
     bool has_own_times; /* `age_ms` is final, and `lasted_ms` is held against the delay */
     uint64_t lasted_ms;

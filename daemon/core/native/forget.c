@@ -17,13 +17,10 @@ static bool take_member(void *member, const struct note *n)
 
 static void refuse(struct call *call, const char *what, uint32_t member)
 {
-    const char *name = member ? node_member_name(call->calls->config.node, member) : "";
     struct buf place = BUF_INIT;
 
-    if (name[0]) {
-        buf_printf(&place, " on %s", name);
-    } else if (member) {
-        buf_printf(&place, " on node %" PRIu32, member);
+    if (member) {
+        buf_printf(&place, " on %s", node_label(call->calls->config.node, member).text);
     }
     (void)snprintf(call->why, sizeof call->why,
                    "the lock still has %s%s. First stop its contestants on all hosts, as by "

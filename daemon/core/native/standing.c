@@ -289,13 +289,7 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
 
 void native_put_member(struct buf *out, const struct call *call, raft_id id)
 {
-    const char *name = node_member_name(call->calls->config.node, id);
-
-    if (name[0]) {
-        buf_put_str(out, name);
-    } else {
-        buf_printf(out, "node %" PRIu32, id);
-    }
+    buf_put_str(out, node_label(call->calls->config.node, id).text);
 }
 
 void native_refuse_for(struct call *call, int code, const char *subject, uint64_t lease,

@@ -270,7 +270,7 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
     if (k->end && !k->silent_ms && !s->lost_quorum) {
         buf_printf(out, ". The last change was %s ago: ",
                    human_duration_text(lock_change_age_ms(k->end, l->in->wall_ms)).text);
-        lock_verdict_put_reason(k->end, node_member_name(l->node, k->end->previous), out);
+        lock_verdict_put_reason(k->end, node_label(l->node, k->end->previous).text, out);
     }
 }
 

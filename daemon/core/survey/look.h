@@ -40,7 +40,8 @@ static inline struct problem_draft look_draft_on(const struct look *l, enum prob
 {
     return (struct problem_draft){.code = code,
                                   .subject = problem_subject(node_member_name(l->node, member)),
-                                  .member = member};
+                                  .member = member,
+                                  .has_namesake = node_has_namesake(l->node, member)};
 }
 
 static inline service_time look_time(const struct look *l)

@@ -78,6 +78,7 @@ static struct health_member member_facts(const struct look *l, const struct node
 {
     return (struct health_member){.id = m->id,
                                   .name = node_member_name(l->node, m->id),
+                                  .has_namesake = node_has_namesake(l->node, m->id),
                                   .answers = m->answers || is_expected(l, m),
                                   .silent_ms = m->silent_ms,
                                   .refusal = node_member_refusal(l->node, m->id),
@@ -106,6 +107,7 @@ void members_facts(const struct look *l, struct health_member *members, struct h
     l->out->is_unsettled = links.is_unsettled;
     *out = (struct health_facts){.self = l->self,
                                  .name = node_member_name(l->node, l->self),
+                                 .has_namesake = node_has_namesake(l->node, l->self),
                                  .state = node_state_text(p->state),
                                  .leader_known = p->leader && !is_unled,
                                  .is_behind = p->is_behind,
@@ -155,7 +157,8 @@ static void find_differences(const struct look *l)
                                                [HEALTH_STATE_MAX] = told.state_max_bytes,
                                                [HEALTH_USERS] = told.users,
                                                [HEALTH_APPLICATIONS] = told.applications,
-                                               [HEALTH_LOCKS] = told.locks}};
+                                               [HEALTH_LOCKS] = told.locks},
+                                              node_has_namesake(l->node, id)};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
         text.size = 0;

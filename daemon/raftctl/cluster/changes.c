@@ -266,21 +266,24 @@ void render_hand_over(const struct result *r, struct buf *out)
     uint64_t to = answer_number(r->answer, "to", NONE);
     uint64_t term = answer_number(r->answer, "term", NONE);
     uint64_t gap_ms = answer_number(r->answer, "gap_ms", NONE);
+    const uint64_t from = answer_number(r->answer, "from", NONE);
+    const char *from_name = answer_text(r->answer, "from_name");
+    const bool are_namesakes = from_name && answer_is(r->answer, "to_name", from_name);
     bool begun = term == NONE; /* the answer came before the hand-over was done */
 
     if (answer_text(r->answer, "reason")) {
         terminal_printf(out, "nothing has moved: %s\n", answer_text(r->answer, "reason"));
         return;
     }
-    put_node(r->answer, "from", "from_name", out);
-    if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
+    terminal_safe(out, from == NONE ? "node -" : human_member(from, from_name, are_namesakes).text);
+    if (to != NONE && to == from) {
         buf_put_str(out, " leads already\n");
         return;
     }
     buf_put_str(out, begun ? " is handing over" : " handed over");
     if (to != NONE) {
         buf_put_str(out, " to ");
-        put_node(r->answer, "to", "to_name", out);
+        terminal_safe(out, human_member(to, answer_text(r->answer, "to_name"), are_namesakes).text);
     }
     if (!begun) {
         buf_printf(out, ", term %" PRIu64, term);
@@ -335,6 +338,7 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
         ctl_note(ctl,
                  "%s does not answer at %s: start raftd there, or correct the "
                  "address with raftctl set-address; raftctl status shows the cause",
-                 answer_node(answer).text, inv->args[inv->args_count - 1]);
+                 human_node_text(id, answer_text(answer, "name")).text,
+                 inv->args[inv->args_count - 1]);
     }
 }

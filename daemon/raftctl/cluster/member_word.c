@@ -180,9 +180,9 @@ static int refuse(const struct search *s, struct ctl_error *e)
     for (const struct member_view *m = s->view.members;
          !s->view.is_removed && m < s->view.members + s->view.count; m++) {
         if (resembles(word, m)) {
-            return ctl_fail(
-                e, -RD_EINVALID, "no member is written '%s'. If you mean %s at %s, give its id",
-                word, cluster_view_label(&s->view, m->id).text, m->address ? m->address : "-");
+            return ctl_fail(e, -RD_EINVALID,
+                            "no member is written '%s'. If you mean %s at %s, give its id", word,
+                            human_node_text(m->id, m->name).text, m->address ? m->address : "-");
         }
     }
     return ctl_fail(e, -RD_ENOT_FOUND,

@@ -73,7 +73,9 @@ static void put_order(const json_t *order, struct buf *out)
         buf_printf(out, " by uid %s", answer_digits(order, "uid").text);
     }
     buf_put_str(out, " on ");
-    human_node(out, answer_number(order, "member", 0), answer_text(order, "member_name"));
+    buf_put_str(out, human_member(answer_number(order, "member", 0),
+                                  answer_text(order, "member_name"), false)
+                         .text);
     buf_put_str(out, ": ");
     put_result(order, out);
 }
@@ -83,7 +85,7 @@ static void put_change(const json_t *change, struct buf *out)
     const uint64_t leader = answer_number(change, "leader", 0);
 
     if (leader) {
-        human_node(out, leader, answer_text(change, "leader_name"));
+        buf_put_str(out, human_member(leader, answer_text(change, "leader_name"), false).text);
         buf_printf(out, " leads in term %s", answer_digits(change, "term").text);
     } else {
         buf_put_str(out, "no leader is known");

@@ -30,7 +30,7 @@ static void leader_cell(struct table *t, const json_t *change, bool for_scripts)
     } else if (for_scripts) {
         table_cell(t, "%" PRIu64, id);
     } else {
-        table_cell(t, "%s", human_node_text(id, name).text);
+        table_cell(t, "%s", human_member(id, name, false).text);
     }
 }
 

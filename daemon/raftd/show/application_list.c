@@ -95,7 +95,7 @@ static void put_state(const struct report_status *s, const struct application_ro
     } else {
         buf_put_str(out, ": it is missing on the leader, ");
     }
-    human_node(out, s->public.leader, s->leader.name);
+    buf_put_str(out, s->leader.label.text);
     if (r->state != APPLICATION_NOWHERE && own.loss == LOSS_FAILED) {
         put_loss(", where it", own, out);
     }
@@ -113,7 +113,7 @@ static bool put_standbys(const struct report_status *s, const struct application
 
         if (copy.waits) {
             buf_put_str(out, out->size > begin ? ", and on " : ". It waits on ");
-            human_node(out, m->id, m->name);
+            buf_put_str(out, m->label.text);
             if (obstacle_of(s, m)) {
                 buf_printf(out, ", which %s", obstacle_of(s, m));
             } else if (copy.loss == LOSS_FAILED) {
@@ -134,12 +134,12 @@ static void put_other_losses(const struct report_status *s, const struct applica
 
         if (copy.loss == LOSS_MAJORITY) {
             buf_put_str(out, ". ");
-            human_node(out, m->id, m->name);
+            buf_put_str(out, m->label.text);
             buf_printf(out, " lost the majority %s ago", human_duration_text(copy.loss_ms).text);
         } else if (copy.loss == LOSS_FAILED && !is_said) {
             put_loss(". It", copy, out);
             buf_put_str(out, " on ");
-            human_node(out, m->id, m->name);
+            buf_put_str(out, m->label.text);
         }
     }
 }

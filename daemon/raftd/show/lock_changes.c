@@ -125,7 +125,7 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     jw_u64_or_null(j, "fence", c->fence != 0, c->fence);
     lock_changes_put_member(j, "previous", c->previous);
     jw_flag(j, "killed", c->was_killed);
-    lock_verdict_put_reason(c, node_member_name(node, c->previous), &reason);
+    lock_verdict_put_reason(c, node_label(node, c->previous).text, &reason);
     jw_str(j, "reason", buf_str(&reason));
     jw_u64_or_null(j, "gap_ms", has_gap, c->gap_ms);
     if (has_gap && gap_max_ms > c->gap_ms) {

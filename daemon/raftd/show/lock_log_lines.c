@@ -45,7 +45,7 @@ static void log_change(void *server, const struct lock_record *r, const struct l
     if (now_ms > c->at_ms + LATE_MS) {
         units_duration_text((now_ms - c->at_ms) / 1000 * 1000, ago, sizeof ago);
     }
-    lock_verdict_put_reason(c, node_member_name(s->node, c->previous), &why);
+    lock_verdict_put_reason(c, node_label(s->node, c->previous).text, &why);
     log_write(is_bad ? LOG_WARNING : LOG_NOTICE, "raftd",
               c->fence ? "a lock has a new holder" : "a lock has no holder",
               LOG_STR("lock", text_of(r->name, r->name_size, &name)),

@@ -187,8 +187,10 @@ static void log_membership(struct server *s)
                        ? "invited"
                        : report_role_text(m->members[i].role));
         if (node_member_name(s->node, m->members[i].id)[0]) {
-            buf_printf(&names, "%s%s", names.size ? ", " : "",
-                       node_label(s->node, m->members[i].id).text);
+            buf_printf(
+                &names, "%s%s", names.size ? ", " : "",
+                human_node_text(m->members[i].id, node_member_name(s->node, m->members[i].id))
+                    .text);
         }
     }
     log_notice("raft", "membership committed", LOG_U64("index", m->index),

@@ -32,6 +32,7 @@ struct report_member {
     bool auto_promote; /* a learner that becomes a voter when it has caught up */
     bool invited;      /* it has not joined, and has no store */
     const char *name, *address, *uri, *version; /* "": unknown or none */
+    struct human_label label;                   /* its name in a sentence */
     const char *site;                           /* the same; may be NULL */
     uint16_t protocol;                          /* spoken with this member; 0: not known */
     struct uuid store;
@@ -60,6 +61,7 @@ struct report_members {
 
 struct report_leader {
     const char *address, *uri, *name; /* of public.leader; "": not known or none */
+    struct human_label label;
 };
 
 struct report_date {

@@ -58,7 +58,7 @@ static void put_leader(const struct report_members *all, struct buf *out)
 
     for (const struct report_member *m = all->rows; m < all->rows + all->count; m++) {
         if (table_place_of(t, m->id) == t->leader) {
-            human_node(out, m->id, m->name);
+            buf_put_str(out, m->label.text);
         }
     }
 }
@@ -70,7 +70,7 @@ bool verdict_put_reason(const struct report_members *all, const struct report_me
 
     for (const char *c = reason; c && *c; c++) {
         if (*c == '@') {
-            human_node(out, m->id, m->name);
+            buf_put_str(out, m->label.text);
         } else if (*c == '$') {
             put_leader(all, out);
         } else if (*c == '#') {

@@ -36,7 +36,8 @@ struct report_leader show_leader(const struct server *s, const struct node_publi
 
     return (struct report_leader){.address = member ? member->address : "",
                                   .uri = p->leader ? words_of(s, p->leader).uri : "",
-                                  .name = node_member_name(s->node, p->leader)};
+                                  .name = node_member_name(s->node, p->leader),
+                                  .label = node_label(s->node, p->leader)};
 }
 
 /* ---- Members ---- */
@@ -98,6 +99,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .auto_promote = member->auto_promote,
                                   .added_index = member->session,
                                   .name = node_member_name(s->node, member->id),
+                                  .label = node_label(s->node, member->id),
                                   .site = node_member_site(s->node, member->id),
                                   .address = member->address,
                                   .uri = words.uri,

@@ -147,7 +147,7 @@ def test_waits_until_the_timeout(trio):
     began = time.monotonic()
     status, out, err = give_up(follower, 300)
     assert status == WAITED and not out and time.monotonic() - began >= 0.3
-    assert re.search(r"does not lead after \S+: this node is follower in term \d+, n\d \(node \d\) leads", err)
+    assert re.search(r"does not lead after \S+: this node is follower in term \d+, n\d leads", err)
     status, out, err = give_up(follower, 100, "--json", "-q")
     assert status == WAITED and '"code":"timeout"' in out and not err
 

@@ -90,7 +90,7 @@ def test_a_holder_restarts_its_unit_and_then_stops_by_itself(make_cluster):
     holds(STARTS, "b has ended")
     shows(two, "starting", "m: n1 is starting: b has ended")
     assert health(one) == f"200 held through this node, but the holder is starting, fence {fence}"
-    assert health(two) == "503 held through n1 (node 1), and the holder is starting"
+    assert health(two) == "503 held through n1, and the holder is starting"
     assert one.run("is-leader", "--lock", "m", text=True).stdout == f"yes, but the holder is starting, fence {fence}\n"
 
     holds(STARTS | STOPPING, "b has failed")

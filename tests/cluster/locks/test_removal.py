@@ -161,7 +161,7 @@ def test_a_replacement_is_repeated_when_the_new_member_has_the_service(three, st
         old.running(seconds=30)
         words = ("replace-server", a.id, new.address)
         Command(b, *words, "--dry-run").ends(0, "unless the new node has a standby")
-        Command(b, *words, "--timeout", "5s").ends(6, f"n{new.id} (node {new.id}) has been added")
+        Command(b, *words, "--timeout", "5s").ends(6, f"n{new.id} has been added")
         assert len(a.status()["members"]) == 4 and old.commands()
         successor = begin(new)
         b.ok(*words, timeout="30s")
@@ -212,7 +212,7 @@ def test_the_member_is_drained_for_as_long_as_the_command_runs(three, start, tmp
             wait_until(lambda: age_ms(a, mark) > 1000, 30, "the lease of the mark gets older")
             wait_until(lambda: age_ms(a, mark) < 1000, 30, "it is renewed")
             command.terminate()
-            assert f"n{c.id} (node {c.id}) stays a member" in command.stderr.read()
+            assert f"n{c.id} stays a member" in command.stderr.read()
             assert command.wait() == -signal.SIGTERM
             assert mark not in leases(a)
         finally:

@@ -34,7 +34,7 @@ def test_a_voter_whose_disk_hangs(make_cluster):
         assert other.ctl("health", "--tolerates", 1).code == 1
         for words in (("remove-server", other.id), ("demote", other.id), ("remove-server", leader.id)):
             answer = other.run(*words, "--json", text=True)
-            assert "would_lose_quorum" in answer.stdout and f"n{sick.id} (node {sick.id}) is stalled" in answer.stdout
+            assert "would_lose_quorum" in answer.stdout and f"n{sick.id} is stalled" in answer.stdout
         assert "its disk is stalled" in other.ctl("transfer", sick.id).message
         assert leader.ok("step-down")["to"] == other.id
         leader.ok("remove-server", sick.id)

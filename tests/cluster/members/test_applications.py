@@ -61,7 +61,7 @@ def test_a_program_that_ends_runs_on_another_host(trio, run_exec, how):
     new.running(seconds=20)
     assert not old.commands()
     for node in trio:
-        wait_until(lambda: reason(node) == f"n{leader.id} (node {leader.id}) handed over; its application {word}",
+        wait_until(lambda: reason(node) == f"n{leader.id} handed over; its application {word}",
                    10, "the reason")
     healthy(trio)
 
@@ -74,8 +74,8 @@ def test_a_standby_that_has_failed_is_named(trio, run_exec):
     old.signal(signal.SIGKILL)
     new.running(seconds=20)
     run_exec(broken)
-    assert f"It waits on n{broken.id} (node {broken.id}), where it failed " in sound.status()["application"]["summary"]
-    assert f" ago on n{broken.id} (node {broken.id}). If it fails" in sound.ok("transfer", broken.id)["warnings"][0]
+    assert f"It waits on n{broken.id}, where it failed " in sound.status()["application"]["summary"]
+    assert f" ago on n{broken.id}. If it fails" in sound.ok("transfer", broken.id)["warnings"][0]
 
 
 def test_a_failing_check_moves_it(trio, run_exec, tmp_path):
@@ -100,7 +100,7 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     assert missing.wait() == 127
     all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application runs nowhere: it failed")
     said = leader.run("health", text=True).stdout
-    assert f"It waits on n{sound.id} (node {sound.id}), which is drained" in said
+    assert f"It waits on n{sound.id}, which is drained" in said
     assert f"raftctl undrain on n{sound.id} " in said
     sound.ok("undrain")
     new.running()
@@ -160,7 +160,7 @@ def test_a_step_down_avoids_a_new_voter_without_the_sidecar(trio, stack):
     for _ in range(7):
         done = leader_of(trio).ok("step-down")
         assert done["to"] != new.id and "warnings" not in done
-    assert "no sidecar waits on n4 (node 4)" in new.ok("transfer", new.id, "--stop-services")["warnings"][0]
+    assert "no sidecar waits on n4" in new.ok("transfer", new.id, "--stop-services")["warnings"][0]
 
 
 @pytest.mark.slow
@@ -195,8 +195,8 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     assert waiting.status()["application"] == {"state": "none", "summary": None}
     waiting.ok("transfer", named.id)
     job = run_exec(waiting)
-    words = (f"runs nowhere: it is missing on the leader, n{named.id} (node {named.id}). "
-             f"It waits on n{waiting.id} (node {waiting.id})")
+    words = (f"runs nowhere: it is missing on the leader, n{named.id}. "
+             f"It waits on n{waiting.id}")
     all_say(trio, 1, f"degraded: 3 voters, tolerates 1 failure; the application {words}")
     for node in trio:
         assert node.run("status", text=True).stdout.count(words) == 1
@@ -206,7 +206,7 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     named.ok("step-down")
     job.running(seconds=30)
     healthy(trio)
-    assert f"app       runs on n{waiting.id} (node {waiting.id})\n" in named.run("status", text=True).stdout
+    assert f"app       runs on n{waiting.id}\n" in named.run("status", text=True).stdout
     assert metrics(named)["raftd_application_down"] == 0
 
 
@@ -214,7 +214,7 @@ def test_the_views_show_a_program_that_keeps_failing(node, run_exec):
     for _ in range(2):
         assert run_exec(node, "false").wait() == 1
     run_exec(node).running()
-    assert "the application keeps failing on n1 (node 1)" in node.run("health", text=True).stdout
+    assert "the application keeps failing on n1" in node.run("health", text=True).stdout
 
 
 # ---- The program finishes ----

@@ -42,7 +42,7 @@ def test_add_server_names_an_advertised_address_at_which_nothing_listens(make_cl
     new = cluster.add_node()
     answer = first.ctl("add-server", new.id, new.address, timeout=AFTER_WRITES)
     assert answer.error == "timeout"
-    assert "cannot connect back to n1 (node 1) at [::1]:7400: check listen" in answer.message
+    assert "cannot connect back to n1 at [::1]:7400: check listen" in answer.message
     assert "[::1]:7400: check listen" in new.status()["reason"]
 
 

@@ -31,7 +31,7 @@ def test_every_node_reports_a_frozen_member(brisk, role):
     frozen.pause()
     others = brisk.others(frozen)
     lines = all_say(others, 1, "degraded: 2 of 3 voters reachable, tolerates no failure; ")
-    assert all(f"n{frozen.id} (node {frozen.id}) has not answered for " in line for line in lines), lines
+    assert all(f"n{frozen.id} has not answered for " in line for line in lines), lines
     now = brisk.leader(among=others)
     for node in others:
         # If the leader's report is late, `status` comes without it.
@@ -60,7 +60,7 @@ def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
     for node in missing:
         node.pause()
     line = all_say([leader], 1, "NO QUORUM: 1 of 3 voters reachable, 2 needed; ", 15)[0]
-    assert all(f"n{n.id} (node {n.id}) has not answered for " in line for n in missing), line
+    assert all(f"n{n.id} has not answered for " in line for n in missing), line
     wait_until(lambda: "man raftd-recovery" in verdict(leader)[1], 5, "the verdict names the manual")
     assert leader.status()["health"]["status"] == "no_quorum"
     refused = leader.ctl("put", "k", "v", timeout="300ms")

@@ -42,7 +42,7 @@ def test_each_view_names_the_pair(walled):
         refusal = first.run("remove-server", leader.id, "--stop-services", timeout="60s")
         assert leader.ok("holder", "m")["fence"] == fence
     assert refusal.returncode
-    assert f"n{first.id} (node {first.id}) cannot reach n{second.id} (node {second.id})" in str(refusal)
+    assert f"n{first.id} cannot reach n{second.id}" in str(refusal)
     proxy.cut_from = None
     await_end(second, "link_missing")
     wait_until(lambda: second.run("health").returncode == 0, 30, "the cluster is healthy again")
@@ -74,7 +74,7 @@ def test_health_waits_for_a_link_that_has_just_gone_down(walled):
 def test_a_follower_that_cannot_reach_its_leader_is_not_ready(walled):
     leader, first, _, proxies = walled
     proxies[leader.id].cut(first.id)
-    words = f"n{first.id} (node {first.id}) cannot reach n{leader.id} (node {leader.id})"
+    words = f"n{first.id} cannot reach n{leader.id}"
     wait_until(lambda: words in first.run("health", text=True).stdout, 30, "the link is missed")
     assert first.run("health", "--tolerates", "0").returncode == 1
     assert first.get("/readyz").status == 503

@@ -44,7 +44,7 @@ def test_members_are_sorted_by_name(hosts, command):
     text = said(hosts[1], command)
     assert rows(text) == [("NAME", "ID", "ROLE"), ("db", "3", "leader"),
                           ("web2", "2", "voter"), ("web10", "1", "voter")]
-    assert re.search(r"^node +web10 \(node 1\) ", text, re.M) and re.search(r"^leader +db \(node 3\) ", text, re.M)
+    assert re.search(r"^node +web10 \(node 1\) ", text, re.M) and re.search(r"^leader +db ", text, re.M)
 
 
 def test_scripts_keep_their_columns_and_their_order(hosts):
@@ -59,20 +59,20 @@ def test_scripts_keep_their_columns_and_their_order(hosts):
 def test_messages_and_the_log_have_names(hosts):
     node = hosts[1]
     node.ok("demote", "web2", timeout="30s")
-    assert "web2 (node 2) is a learner: only voters can lead" in node.ctl("transfer", "web2").message
+    assert "web2 is a learner: only voters can lead" in node.ctl("transfer", "web2").message
     assert said(node, "promote", "web2").startswith("web2 (node 2) is a voter")
-    assert "db (node 3) leads" in node.get("/leader").text
+    assert "db leads" in node.get("/leader").text
     assert "leader=3 leader_name=db " in node.log_text()
     assert 'names="web10 (node 1), web2 (node 2), db (node 3)"' in node.log_text()
 
 
 def test_systemd_gets_the_name_first(hosts, manager):
-    manager.wait(lambda line: re.fullmatch(r"STATUS=db \(node 3\): leader, term \d+", line), "it leads")
+    manager.wait(lambda line: re.fullmatch(r"STATUS=db: leader, term \d+", line), "it leads")
     hosts[1].ok("transfer", "web2", timeout="30s")
-    manager.wait(lambda line: re.fullmatch(r"STATUS=db \(node 3\): follower, term \d+, web2 \(node 2\) leads", line),
+    manager.wait(lambda line: re.fullmatch(r"STATUS=db: follower, term \d+, web2 leads", line),
                  "it follows")
     hosts[1].ok("remove-server", "db", timeout="30s")
-    manager.wait(lambda line: line.startswith("STATUS=db (node 3): removed, "), "it is removed")
+    manager.wait(lambda line: line.startswith("STATUS=db: removed, "), "it is removed")
     assert re.search(r"^node +db \(node 3\) .* removed", said(hosts[3], "status"), re.M)
 
 
@@ -86,8 +86,8 @@ def test_a_removed_member_keeps_its_name_over_a_restart(hosts):
     node.restart()
     hosts.settled(among=hosts.others(gone))
     with Terminal(*node.command("history", as_json=False)) as terminal:
-        terminal.shows(r"(?s)\d +db \(node 3\) .* db \(node 3\) handed over")
-    assert re.search(r"\d +db \(node 3\) ", said(node, "top"))
+        terminal.shows(r"(?s)\d +db .* db handed over")
+    assert re.search(r"\d +db ", said(node, "top"))
     assert re.search(r":\d\d +db .*\n.* on db\n", said(node, "history", "--lock", "mail"))
     history = node.ok("history", "--lock", "mail")
     assert history["former_names"] == {"3": "db"} and "3" not in history["member_names"]

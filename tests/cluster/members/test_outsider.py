@@ -97,7 +97,7 @@ def test_a_voter_that_missed_that_an_id_was_added_again_elects_it(tmp_path, tls)
         stays.kill()
         away.start()
         if tls:
-            advice = f"n{back.id} (node {back.id}) was removed and is ignored"
+            advice = f"n{back.id} was removed and is ignored"
             wait_until(lambda: advice in away.run("health", text=True).stdout, 30, "health asks for add-server")
             away.ctl("add-server", back.id, back.address, timeout="30s")
         assert cluster.leader(seconds=30) is back

@@ -29,7 +29,7 @@ def test_one_dead_voter_warns_and_no_quorum_is_critical(brisk):
     assert comes(one, 0, "") == ("RAFTD OK - healthy: 3 voters, tolerates 1 failure"
                                  " | tolerates=1 voters=3 reachable=3 critical=0 warnings=0\n")
     three.kill()
-    comes(one, 1, r"^[^\n]*n3 \(node 3\).* reachable=2 critical=0 warnings=1\nwarning +n3 ")
+    comes(one, 1, r"^[^\n]*n3.* reachable=2 critical=0 warnings=1\nwarning +n3 ")
     assert [problem["subject"] for problem in one.ctl("health").obj["problems"]] == ["n3"]
     assert check(three)[0] == 2 and "no raftd at" in check(three)[1]
     two.kill()

@@ -49,8 +49,8 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
 
     for offset, words in (("-2d", "its certificate is not valid yet"), ("+100d", "its clock refuses the certificate")):
         set_clock(three, offset)
-        assert health_says(one, f"n3 (node 3) cannot make a new connection: {words}") == 1
-    stays(one, "cannot connect again to n3 (node 3)")
+        assert health_says(one, f"n3 cannot make a new connection: {words}") == 1
+    stays(one, "cannot connect again to n3")
     assert "Correct the clock of n3" in await_problem(one, "tls_refused", "n3")["advice"]
     set_clock(three, "+0")
     await_end(one, "tls_refused")
@@ -67,8 +67,8 @@ def test_certificates_that_a_clock_refuses(make_cluster, tmp_path):
     for node in cluster:
         node.write_conf()
     one.ok("reload")
-    assert health_says(one, "; n2 (node 2) cannot make a new connection") == 1
-    assert "n1 (node 1)" not in one.run("health", text=True).stdout
+    assert health_says(one, "; n2 cannot make a new connection") == 1
+    assert "n1" not in one.run("health", text=True).stdout
     three.ok("put", "k", "v")
     assert "dialled again" not in one.log_text(), "the links that are left must stay"
     for node in cluster:
@@ -109,7 +109,7 @@ def test_a_firewall_that_keeps_only_the_old_connections(make_cluster, own_networ
     subprocess.run(["nft", "table ip wall { chain input { type filter hook input priority 0; "
                     f"tcp dport {cluster[1].address.split(':')[1]} tcp flags == syn reject with tcp reset; }}; }}"],
                    check=True)
-    stays(cluster[2], "cannot connect again to n1 (node 1): connection refused")
+    stays(cluster[2], "cannot connect again to n1: connection refused")
     stays(cluster[1], "cannot connect again to this node")
     assert "a link works, but could not be made again" in cluster[3].log_text()
 

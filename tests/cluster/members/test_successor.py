@@ -81,13 +81,13 @@ def test_the_leadership_avoids_a_drained_member(trio):
     drained.ok("drain")
     until_known(drained, "drained", True)
     done = leader.run("step-down", text=True)
-    assert done.stdout.startswith(f"n{leader.id} (node {leader.id}) handed over to n{other.id} (node {other.id}), ")
+    assert done.stdout.startswith(f"n{leader.id} handed over to n{other.id}, ")
     assert "drained" not in done.stderr
     assert leader_of(trio) is other and leader.get("/v1/leader").obj["leader"]["name"] == f"n{other.id}"
     assert leader.run("leader", text=True).stdout.split()[::5] == ["leader", f"n{other.id}"]
     assert f"; n{other.id} leads\n" in leader.run("history", text=True).stdout
     done = leader.run("transfer", drained.id, text=True)
-    assert done.returncode == 0 and f"n{drained.id} (node {drained.id}) is drained" in done.stderr
+    assert done.returncode == 0 and f"n{drained.id} is drained" in done.stderr
 
 
 @pytest.mark.parametrize("how", HAND_OVERS)

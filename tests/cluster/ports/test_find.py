@@ -41,12 +41,12 @@ def test_all_members_name_the_holder_until_they_are_out_of_touch(make_cluster, s
     first = holding(start(one, *LONG, "--value", "10.0.0.1:8025"))
     second = waiting(start(other))
     assert health(one) == f"200 held through this node, fence {first.fence}"
-    assert health(other) == health(leader) == f"503 held through n{one.id} (node {one.id})"
+    assert health(other) == health(leader) == f"503 held through n{one.id}"
     for node in cluster:
         assert dig(node, "M.Lock.raftd") == "NOERROR 10.0.0.1"
         assert dig(node, "leader.raftd", "SRV") == f"NOERROR 0 1 {leader.address.split(':')[1]} leader.raftd."
     finish(first)
-    assert health(one) == f"503 held through n{other.id} (node {other.id})"
+    assert health(one) == f"503 held through n{other.id}"
     assert dig(one, "m.lock.raftd") == f"NOERROR {cluster.address}"
     assert holding(second) and health(other).startswith("200")
     leader.pause()
@@ -82,7 +82,7 @@ def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
         second = waiting(start(other, *LONG, "--value", "b"))
         hook_gets(f"held 1 a {first.fence} 1 n1")
         assert said(one, "is-leader") == (0, f"yes, fence {first.fence}\n")
-        assert said(other, "is-leader") == (1, "no, held through n1 (node 1)\n")
+        assert said(other, "is-leader") == (1, "no, held through n1\n")
         assert said(other, "leader") == (0, f"a\tfence {first.fence}, through node 1 (n1)\n")
         assert said(other, "wait", "--for", "has-leader")[0] == 0 and wait.process.poll() is None
         finish(first)

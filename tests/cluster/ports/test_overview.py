@@ -69,7 +69,7 @@ def test_hand_overs_with_100_pages(make_cluster):
     records(second, cause="same_leader", gap_ms=None)
     assert changes(second)[:3] == before
     assert [c["reason"] for c in changes(second)[3:6]] == [
-        f"n{second.id} (node {second.id}) handed over before it stopped", "this node stopped", "this node started"]
+        f"n{second.id} handed over before it stopped", "this node stopped", "this node started"]
 
 
 @needs_strace
@@ -115,7 +115,7 @@ def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
     assert others[1].ok("get", "k")["value"] == "v"
     leader = cluster[others[0].status()["leader"]["id"]]
     assert "the previous leader's claim expires" in leader.get("/v1/leader").obj["message"]
-    reason = f"n{first.id} (node {first.id}) disconnected, and could not be dialled"
+    reason = f"n{first.id} disconnected, and could not be dialled"
     assert reason in leader.log_text()
     for node in others:
         records(node, cause="leader_lost", reason=reason)

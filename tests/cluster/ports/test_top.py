@@ -64,7 +64,7 @@ def test_a_hand_over_and_a_loss_of_quorum(brisk, terminal, size):
         target = brisk.others(brisk.leader())[0]
         return node.ctl("transfer", target.id).code == 0 and target
     new = wait_until(handed_over, 60, "a hand-over").id
-    terminal.shows(rf"\d\d:\d\d:\d\d +\d+ +n{new} \(node {new}\) .*hand")
+    terminal.shows(rf"\d\d:\d\d:\d\d +\d+ +n{new} .*hand")
     assert re.search(rf"\d\d:\d\d:\d\d +\d+ +{new} .*hand", node.run("history", text=True).stdout)
     wait_until(lambda: re.search(r"leader +n{0} .* n{0} +{0} +leader ".format(brisk.leader().id), terminal.text(),
                                  re.S), 30, "the screen names the leader")
@@ -89,7 +89,7 @@ def test_raftd_is_absent_unconfigured_restarts_and_hangs(make_cluster, terminal)
     node.start()
     terminal.shows("^health +unconfigured", "Members: 0")
     node.ok("bootstrap")
-    terminal.shows(r"^leader +n1 \(node 1\) .* lease \d")
+    terminal.shows(r"^leader +n1 .* lease \d")
     node.kill()
     terminal.shows("^OLD DATA", " n1 +1 +leader", without="health ")
     node.start()

@@ -134,7 +134,7 @@ def test_only_a_voter_with_an_old_log_reaches_a_majority(make_cluster):
     leader.kill()
     problem = await_problem(old.start(), "no_leader", severity="critical")
     assert "raftctl status on each voter" in problem["advice"]
-    assert f"n{second.id} (node {second.id})" in first.run("status", text=True).stdout
+    assert f"n{second.id}" in first.run("status", text=True).stdout
     proxies[first.id].cut_from = proxies[second.id].cut_from = None
     await_end(old, "no_leader")
 

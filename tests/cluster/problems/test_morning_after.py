@@ -86,7 +86,7 @@ def test_a_problem_whose_end_a_member_has_missed(brisk):
     absent.start()
     seen = await_past(witness, "member_silent", has_ended=True)
     leader.kill()
-    await_saved(witness, f"n{leader.id} (node {leader.id}) ")
+    await_saved(witness, f"n{leader.id} ")
     witness.kill()
     brisk.leader(among=[leader.start(), absent])
     first, second = past(witness.start(), "member_silent")[:2]

@@ -40,8 +40,8 @@ def test_each_member_knows_who_ordered_a_step_down(trio):
         assert (order["member"], order["member_name"], order["status"]) == (giver.id, f"n{giver.id}", 0)
         assert re.search(rf"order has succeeded command=step-down user=.*{USER}.* name=n{giver.id} ", node.log_text())
     lines = giver.run("history", "--all", text=True).stdout.splitlines()
-    assert re.search(rf" order +step-down, by .*{USER} on n{giver.id} \(node {giver.id}\): succeeded in \d", lines[-2])
-    assert re.search(r" leader +n\d \(node \d\) leads in term \d+, after a gap of .* handed over", lines[-1])
+    assert re.search(rf" order +step-down, by .*{USER} on n{giver.id}: succeeded in \d", lines[-2])
+    assert re.search(r" leader +n\d leads in term \d+, after a gap of .* handed over", lines[-1])
     assert "step-down" not in giver.run("history", text=True).stdout
 
 
@@ -102,7 +102,7 @@ def test_a_move_by_a_client_of_etcd_is_an_order(api_trio):
     Client(other.api).ok("maintenance/transfer-leadership", {"targetID": target.id})
     order, = await_orders(target, ("move-leader", "succeeded"))
     assert (order["user"], order["uid"], order["member"]) == ("a client at [api]", None, other.id)
-    assert order["arguments"] == f"n{target.id} (node {target.id})"
+    assert order["arguments"] == f"n{target.id}"
 
 
 def test_a_new_member_knows_who_invited_it(make_cluster):

@@ -77,8 +77,8 @@ def test_both_sides_of_a_recovery_say_two_clusters(make_cluster, tmp_path, has_t
     cluster, lost, left = five(make_cluster, tmp_path, has_tls)
     split(cluster, lost, left)
     await_two_clusters(cluster)
-    wait_until(lambda: "n4 (node 4) is in another cluster" in health(lost[0]), 10, "the old side names the other")
-    wait_until(lambda: "n1 (node 1) was removed" in health(left[1]), 10, "the recovered side names the other")
+    wait_until(lambda: "n4 is in another cluster" in health(lost[0]), 10, "the old side names the other")
+    wait_until(lambda: "n1 was removed" in health(left[1]), 10, "the recovered side names the other")
     for node in cluster:  # neither side stops
         node.ok("put", "k", node.id)
     rebuild(lost, left[0])
@@ -131,7 +131,7 @@ def return_without_leader(cluster, lost, left):
         node.start()
     for node in left:
         wait_until(lambda: [p for p in listed(node, "lost_members_run", severity="warning")
-                            if p["summary"].endswith("n1 (node 1), n2 (node 2), n3 (node 3)")], 40, "all are named")
+                            if p["summary"].endswith("n1, n2, n3")], 40, "all are named")
         assert "raftctl reset --force" in listed(node, "lost_members_run")[0]["advice"]
         assert node.status()["health"]["status"] == "fragile"
     assert {node.status()["state"] for node in lost} == {"removed"}

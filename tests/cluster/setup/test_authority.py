@@ -155,7 +155,7 @@ def test_a_step_that_is_too_early_is_refused(make_cluster):
     assert "web3 (node 3) does not answer" in step(cluster, "--trust-only", 1, expect=1)
     step(cluster, "--trust-only", 1, more="--force")
     assert "is not finished" in sh(cluster, "raftctl new-authority")
-    assert "several authorities are trusted by web2 (node 2)" in cluster[1].run("status", text=True).stdout
+    assert "several authorities are trusted by web2" in cluster[1].run("status", text=True).stdout
     step(cluster, "--trust-only", 2, more="--force")
     wait_until(lambda: len(cluster[1].status()["members"][1]["trusts"]) == 1, 30, "web2 has reported its last step")
     assert "is not finished" in sh(cluster, "raftctl new-authority"), "web3 is silent, and still behind"

@@ -33,7 +33,7 @@ def test_life_of_a_service(make_cluster, manager):
     manager.wait(lambda x: x == "READY=1", "READY")
     assert node.ctl("leader").code in (0, 4), "raftd answers after READY"
     cluster.settled()
-    manager.wait(lambda x: x.startswith("STATUS=n1 (node 1): leader, term"), "STATUS shows the leader")
+    manager.wait(lambda x: x.startswith("STATUS=n1: leader, term"), "STATUS shows the leader")
     node.stop()
     lines = manager.lines()
     assert lines.count("READY=1") == 1 and lines.count("STOPPING=1") == 1
@@ -47,7 +47,7 @@ def test_ready_without_quorum(make_cluster, manager):
     node.env = {"NOTIFY_SOCKET": manager.name}
     node.start()
     manager.wait(lambda x: x == "READY=1", "READY")
-    manager.wait(lambda x: x.startswith("STATUS=n1 (node 1): forming") and "node 2" in x, "STATUS says what is missing")
+    manager.wait(lambda x: x.startswith("STATUS=n1: forming") and "node 2" in x, "STATUS says what is missing")
 
 
 def test_no_ready_when_it_cannot_start(make_cluster, manager):

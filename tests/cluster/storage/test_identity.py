@@ -164,7 +164,7 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(brisk):
     wait_until(lambda: advice(victim) in (victim.status()["reason"] or ""), 10,
                "status of the node itself says what to do")
     reason = victim.status()["reason"]
-    assert re.match(rf"(forming|joining): (n\d \(node \d\)|node \d) at {re.escape(brisk.address)}:\d+ "
+    assert re.match(rf"(forming|joining): (n\d|node \d) at {re.escape(brisk.address)}:\d+ "
                     "refused this node: ", reason), reason
     assert old in reason and new in reason and f"node {victim.id}" in reason, reason
     shown = victim.run("status").stdout.decode()

@@ -206,7 +206,7 @@ static void an_unsupported_release_is_refused(void **state)
     expect("version", 0, "raftctl " RAFTD_VERSION "\nraftd 0.8.0\n", NULL);
     expect("put k v", 0, NULL, NULL);
     fake_start("old-member");
-    expect("status", 1, "", "n3 (node 3)" TOO_OLD);
+    expect("status", 1, "", "n3" TOO_OLD);
     fake_start("degraded"); /* the old member is down, so it can still be removed */
     expect("status", 0, NULL, NULL);
 }

@@ -80,7 +80,7 @@ static const char status_json[] =
     "\"state_bytes\":3221225472,\"log_commit_p50_us\":380,\"free_bytes\":5368709120,"
     "\"reserve_bytes\":1572864,\"state_used_bytes\":3072,\"state_max_bytes\":2097152},"
     "\"health\":{\"status\":\"degraded\",\"summary\":\"degraded: 2 voters, tolerates no failure; "
-    "evil\\u001b[2J (node 11) has not answered for 9.0s; gr\\u00fcn (node 10): disk stalled\"},"
+    "evil\\u001b[2J has not answered for 9.0s; gr\\u00fcn: disk stalled\"},"
     "\"process\":{\"uptime_ms\":90061000}}";
 
 static void status_is_one_screen(void **state)
@@ -89,10 +89,10 @@ static void status_is_one_screen(void **state)
     expect(
         render_status, status_json,
         "cluster   prod  00112233445566778899aabbccddeeff\n"
-        "health    degraded: 2 voters, tolerates no failure; evil?[2J (node 11) has not answered "
-        "for 9.0s; gr\xc3\xbcn (node 10): disk stalled\n"
+        "health    degraded: 2 voters, tolerates no failure; evil?[2J has not answered "
+        "for 9.0s; gr\xc3\xbcn: disk stalled\n"
         "node      n2 (node 2)  10.0.0.2:7400  follower, voter, up 1d01h\n"
-        "leader    gr\xc3\xbcn (node 10)  10.0.0.10:7400  term 7, heard 41ms ago\n"
+        "leader    gr\xc3\xbcn  10.0.0.10:7400  term 7, heard 41ms ago\n"
         "log       committed 18231, applied 18230, holds 8231..18232, revision 9120\n"
         "disk      ok, commit p50 0.4ms, p99 1.4ms, free 5.0 GiB, reserved 1.5 MiB\n"
         "data      3.0 KiB of 2.0 MiB, log 512 B, state 3.0 GiB\n"
@@ -107,7 +107,7 @@ static void status_is_one_screen(void **state)
         "   gr\xc3\xbcn      10  leader   10.0.0.10:7400    0     41ms  yes           stalled  "
         "0.9.0\n"
         "*  n2         2  voter    10.0.0.2:7400     -        -  yes           ok       0.9.0\n"
-        "evil?[2J (node 11): refused: it ?[2J has another store, 4 tries\n");
+        "evil?[2J: refused: it ?[2J has another store, 4 tries\n");
 }
 
 static void lines_fit_a_terminal(void **state)

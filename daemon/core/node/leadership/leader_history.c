@@ -67,12 +67,12 @@ const char *leader_history_motive(const struct leader_history_change *change)
     return motive_texts[change->motive].word;
 }
 
-void leader_history_put_reason(const struct leader_history_change *change, const char *name,
+void leader_history_put_reason(const struct leader_history_change *change, const char *previous,
                                struct buf *out)
 {
     for (const char *c = causes[change->cause].reason; *c; c++) {
         if (*c == '#') {
-            human_node(out, change->previous, name);
+            buf_put_str(out, human_member(change->previous, previous, false).text);
         } else {
             buf_put_u8(out, (uint8_t)*c);
         }

@@ -116,7 +116,7 @@ const struct leader_history_change *leader_history_get(const struct leader_histo
 const char *leader_history_word(const struct leader_history_change *change);   /* for programs */
 const char *leader_history_motive(const struct leader_history_change *change); /* NULL: none */
 /* `name` is that of the previous leader; "": not known. */
-void leader_history_put_reason(const struct leader_history_change *change, const char *name,
+void leader_history_put_reason(const struct leader_history_change *change, const char *previous,
                                struct buf *out);
 
 /* Appends the history as the bytes of its memo. */

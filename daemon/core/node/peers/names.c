@@ -256,9 +256,22 @@ const char *node_member_name(const struct node *n, raft_id id)
     return peer ? peer->hello.name : former_name(n, id);
 }
 
+bool node_has_namesake(const struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    const char *name = node_member_name(n, id);
+
+    for (uint32_t i = 0; name[0] && i < m->members_count; i++) {
+        if (m->members[i].id != id && strcmp(node_member_name(n, m->members[i].id), name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct human_label node_label(const struct node *n, raft_id id)
 {
-    return human_node_text(id, node_member_name(n, id));
+    return human_member(id, node_member_name(n, id), node_has_namesake(n, id));
 }
 
 void node_former_members(const struct node *n, struct node_formers *out)
@@ -366,7 +379,7 @@ void node_add_names(const struct node *n, char *text, size_t size)
         size_t used = 0;
         const raft_id id = id_at(text, at, &used);
 
-        if (id && !strstr(buf_str(&named), node_label(n, id).text)) {
+        if (id) {
             buf_put_str(&named, node_label(n, id).text);
             at += used;
         } else {

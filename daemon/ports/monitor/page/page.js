@@ -58,8 +58,8 @@ let changes = [];
 
 const number = n => n?.toLocaleString("en") ?? "";
 const plural = (n, word) => `${number(n)} ${word}${n === 1 ? "" : "s"}`;
-// The name of a member keeps its case.
-const capital = text => /^\S+ \(node \d/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+// Only for the page's own words. A sentence from raftd may begin with a name, which keeps its case.
+const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
 const printable = text => text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "\ufffd");
 const short = text => text.replace(/^(.{60}).+/u, "$1…");
 
@@ -82,7 +82,9 @@ function clock(ms, withSeconds = true) {
 }
 
 const nameOf = id => overview.status.members.find(member => member.id === id)?.name ?? overview.former_names?.[id];
-const label = (id, name = nameOf(id)) => name ? `${name} (node ${id})` : `node ${id}`;
+const hasNamesake = (id, name) => overview.status.members.some(member => member.id !== id && member.name === name);
+// The id is shown only where the name is not enough, as in raftd's own sentences.
+const label = (id, name = nameOf(id)) => !name ? `node ${id}` : hasNamesake(id, name) ? `${name} (node ${id})` : name;
 const byName = new Intl.Collator("en", {numeric: true}).compare;
 // Compares two ids: web2 comes before web10, and members without a name come last.
 const byMember = (a, b) => !nameOf(a) - !nameOf(b) || byName(nameOf(a) ?? "", nameOf(b) ?? "") || a - b;
@@ -151,7 +153,7 @@ function drawTab(text, tone) {
 
 const isCritical = problem => problem.severity === "critical";
 const toneOf = problem => isCritical(problem) ? "bad" : "warn";
-const sentence = text => capital(printable(text));
+const sentence = printable;
 const firstAndRest = text => sentence(text).match(/^(.*?)(?:\. (.*))?$/s).slice(1);
 
 // A service can be down while the word of the cluster is "healthy". So a critical problem replaces each good word.
@@ -276,7 +278,7 @@ function drawApplications({status: {applications = [], members}}) {
   $("application-list").hidden = !applications.length;
   table("applications", applications, app => app.label, app => [
     [app.label, app.name ? "strong" : "muted"],
-    [...applicationState(app), capital(app.summary)],
+    [...applicationState(app), app.summary],
     [app.runs_on && memberName(app.runs_on)],
     [duration(app.age_ms)],
     [app.waits_on.sort(byMember).map(standby).join(", ")],
@@ -413,7 +415,7 @@ function drawLeadership() {
   changesTable("changes", "more", changes, changeKey, change => {
     const [, text, tone] = laneOf(change);
     return [[clock(change.at_ms), "muted"], [text, `long ${change.leader ? "strong" : tone}`],
-            [capital(change.reason), "long"], [String(change.term)], [duration(change.gap_ms)]];
+            [printable(change.reason), "long"], [String(change.term)], [duration(change.gap_ms)]];
   });
 }
 
@@ -427,7 +429,7 @@ const bytesOf = base64 => Uint8Array.from(atob(base64), byte => byte.charCodeAt(
 const lockName = lock => printable(lock.name_base64 ? new TextDecoder().decode(bytesOf(lock.name_base64)) : lock.name);
 const nameBytes = lock => lock.name_base64 ? bytesOf(lock.name_base64) : new TextEncoder().encode(lock.name);
 const lockRank = lock => LOCK_STATES.findIndex(([flag]) => lock[flag]);
-const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
+const memberName = id => id ? label(id) : "unknown";
 const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
 
 // A lock may never have had a holder.
@@ -589,7 +591,7 @@ function drawDetails(row, lock) {
   changesTable("lock-changes", "lock-more", known, change => [change.at_ms, change.fence].join(), change => [
     [clock(change.at_ms), "muted"],
     change.held ? [change.text, "long strong"] : [change.text, change.tone === "bad" ? "bad" : "muted"],
-    [capital(change.reason), "long"], [valueText(change), "long"], [String(change.fence ?? "")],
+    [printable(change.reason), "long"], [valueText(change), "long"], [String(change.fence ?? "")],
     [change.gap_max_ms ? `≤ ${duration(change.gap_max_ms)}` : duration(change.gap_ms ?? null)],
   ]);
   takeLockHistory(lock);

@@ -96,7 +96,7 @@ static void a_silent_member_is_named_with_its_time(void **state)
     silence(&s, 3, 125000);
     s.members[2].name = "c";
     expect(&s, HEALTH_DEGRADED, 0,
-           "degraded: 2 of 3 voters reachable, tolerates no failure; c (node 3) has not answered "
+           "degraded: 2 of 3 voters reachable, tolerates no failure; c has not answered "
            "for 2m05s");
     silence(&five, 2, HEALTH_UNKNOWN);
     expect(&five, HEALTH_DEGRADED, 1,
@@ -157,7 +157,7 @@ static void a_missing_link_is_named(void **state)
     s.members[1].lacks = 4;
     s.facts.unlinked = 1;
     expect(&s, HEALTH_DEGRADED, 0,
-           "degraded: 3 voters, tolerates no failure; node 2 cannot reach web3 (node 3)");
+           "degraded: 3 voters, tolerates no failure; node 2 cannot reach web3");
     s = well(5);
     s.members[1].lacks = 4 | 8 | 16;
     s.members[2].lacks = 2 | 8 | 16;
@@ -250,8 +250,9 @@ static void a_member_that_could_not_return_is_named(void **state)
 
 static void a_setting_differs_only_between_members_that_tell_it(void **state)
 {
-    struct health_settings members[] = {{1, "a", {0}},   {2, "b", {500}}, {3, "c", {500}},
-                                        {4, "d", {500}}, {5, "e", {500}}, {6, NULL, {500}}};
+    struct health_settings members[] = {{1, "a", {0}, false},   {2, "b", {500}, false},
+                                        {3, "c", {500}, false}, {4, "d", {500}, false},
+                                        {5, "e", {500}, false}, {6, NULL, {500}, false}};
     struct buf text = BUF_INIT;
 
     (void)state;

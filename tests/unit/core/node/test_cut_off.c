@@ -55,7 +55,7 @@ static void a_follower_says_that_it_cannot_reach_its_leader(void **state)
         rig_run(g, LASTING_MS - 100);
         assert_string_equal(rig_public(g, 2).reason, "");
         rig_run(g, SLACK_MS);
-        assert_non_null(strstr(rig_public(g, 2).reason, "n2 (node 2) cannot reach n1 (node 1)"));
+        assert_non_null(strstr(rig_public(g, 2).reason, "n2 cannot reach n1"));
         assert_true(names_pair(g, 2, 2, 1));
         rig_write(g, 2, 900 + round, "k", "v", 100);
         assert_says(rig_wait(g, 900 + round), "cannot connect");

@@ -61,7 +61,7 @@ static void lists_must_be_the_same(void **state)
     rig_run(&g, 3000);
     node_public_get(g.nodes[1], g.now, &p);
     assert_int_equal(p.state, NODE_FORMING);
-    assert_string_equal(p.reason, "forming: n3 (node 3) at h3:7400 has another member list");
+    assert_string_equal(p.reason, "forming: n3 at h3:7400 has another member list");
     rig_done(&g);
 }
 
@@ -94,9 +94,9 @@ static void a_founder_with_an_empty_disk_forms_no_second_cluster(void **state)
     assert_code(rig_do(&g, 2, &remove), 0);
     rig_run(&g, 3000);
     node_public_get(g.nodes[1], g.now, &p);
-    assert_string_equal(
-        p.reason, "forming: n2 (node 2) at h2:7400 has data already and does not know this node: "
-                  "to be in its cluster, add this node there: raftctl add-server 1 h1:7400");
+    assert_string_equal(p.reason,
+                        "forming: n2 at h2:7400 has data already and does not know this node: "
+                        "to be in its cluster, add this node there: raftctl add-server 1 h1:7400");
     struct peer_change add = rig_add(1);
     assert_code(rig_do(&g, 2, &add), 0);
     assert_int_equal(rig_public(&g, 1).role, RAFT_VOTER);
@@ -191,9 +191,8 @@ static void a_node_in_a_cluster_founds_no_other(void **state)
     rig_run(&g, 3000);
     node_public_get(g.nodes[1], g.now, &p);
     assert_int_equal(p.state, NODE_FORMING);
-    assert_string_equal(p.reason,
-                        "forming: n2 (node 2) at h2:7400 has no member list, or is in a cluster "
-                        "already that does not know this node");
+    assert_string_equal(p.reason, "forming: n2 at h2:7400 has no member list, or is in a cluster "
+                                  "already that does not know this node");
     rig_done(&g);
 }
 

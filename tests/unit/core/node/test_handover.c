@@ -187,7 +187,7 @@ static void a_leader_that_hands_over_says_so(void **state)
     struct node_public p = rig_public(&g, 1);
     assert_int_equal(p.state, NODE_HANDING_OVER);
     assert_string_equal(node_state_text(p.state), "handing_over");
-    assert_string_equal(p.reason, "hands over to n2 (node 2)");
+    assert_string_equal(p.reason, "hands over to n2");
     assert_false(p.is_leader); /* the successor may be elected at any moment */
     assert_int_equal(rig_told(&g, 1, PEER_CHANGE_HANDING_OVER), 1);
     g.disk_held[2] = false;

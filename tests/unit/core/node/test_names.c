@@ -282,13 +282,11 @@ static void sentences_get_the_names_of_their_members(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"node 2 cannot reach node 3; node 2 leads",
-         "n2 (node 2) cannot reach n3 (node 3); node 2 leads"},
-        {"ask node 1", "ask n1 (node 1)"},
+        {"node 2 cannot reach node 3; node 2 leads", "n2 cannot reach n3; n2 leads"},
+        {"ask node 1", "ask n1"},
         {"n2 (node 2) leads", NULL},
         {"node 9, node 23 and node 4294967298", NULL},
         {"node 2's data, inode 2, this node has 2, node ", NULL},
-        {"node 1, node 2 and node 3 make this sentence too long", NULL},
     };
     struct rig g;
 

@@ -29,12 +29,11 @@ static void a_forming_node_shows_refusals(void **state)
     rig_init(&g, 3, 3);
     assert_string_equal(reason(&g, 3), "forming: node 1 at h1:7400 does not answer yet");
     refuse(&g, 3, 1, -RD_EINVALID, "node 3 is bound to store x: remove it");
-    assert_string_equal(reason(&g, 3),
-                        "forming: node 1 at h1:7400 refused this node: n3 (node 3) is "
-                        "bound to store x: remove it");
+    assert_string_equal(reason(&g, 3), "forming: node 1 at h1:7400 refused this node: n3 is "
+                                       "bound to store x: remove it");
     refuse(&g, 3, 2, -RD_EREMOVED, "");
     refuse(&g, 3, 1, -RD_EINVALID, "the same in other words"); /* one of the two texts stays */
-    assert_non_null(strstr(reason(&g, 3), "n3 (node 3) is bound to store x: remove it"));
+    assert_non_null(strstr(reason(&g, 3), "n3 is bound to store x: remove it"));
     refuse(&g, 3, 1, -RD_EWRONG_CLUSTER, "another reason");
     assert_string_equal(reason(&g, 3),
                         "forming: node 1 at h1:7400 refused this node: another reason");
@@ -73,7 +72,7 @@ static void other_nodes_without_a_cluster_show_refusals_too(void **state)
     node_out_clear(g.nodes[3]);
     assert_string_equal(reason(&g, 3), "joining: waiting for the leader's log");
     refuse(&g, 3, 2, -RD_EINVALID, "no");
-    assert_string_equal(reason(&g, 3), "joining: n2 (node 2) at h2:7400 refused this node: no");
+    assert_string_equal(reason(&g, 3), "joining: n2 at h2:7400 refused this node: no");
     rig_done(&g);
 }
 
@@ -192,7 +191,7 @@ static void a_member_in_another_cluster_is_reported_while_it_answers(void **stat
     node_unreachable(g.nodes[1], 4, -RD_EWRONG_CLUSTER, "no member", (struct peer_signs){0});
     assert_string_equal(reason(&g, 1), "");
     node_unreachable(g.nodes[1], 2, -RD_EWRONG_CLUSTER, "another cluster", (struct peer_signs){0});
-    assert_non_null(strstr(reason(&g, 1), "two clusters: n2 (node 2) answers for another cluster"));
+    assert_non_null(strstr(reason(&g, 1), "two clusters: n2 answers for another cluster"));
     rig_run(&g, 6000);
     assert_string_equal(reason(&g, 1), "");
     rig_done(&g);
@@ -207,7 +206,7 @@ static void an_unknown_authority_shows_another_cluster_only_with_another_id(void
     node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "", (struct peer_signs){.foreign = 2});
     assert_string_equal(reason(&g, 1), "");
     node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "", (struct peer_signs){.foreign = 22});
-    assert_non_null(strstr(reason(&g, 1), "two clusters: n2 (node 2) answers for another cluster"));
+    assert_non_null(strstr(reason(&g, 1), "two clusters: n2 answers for another cluster"));
     rig_done(&g);
 }
 

@@ -138,7 +138,7 @@ static void the_operator_vouches_for_an_id_that_was_added_again(void **state)
     rig_run(&g, LONG_MS);
     greet(&g, 2, &hello);
     node_link_up(g.nodes[2], REMOVED, hello.address);
-    assert_non_null(strstr(rig_public(&g, 2).reason, "(node 4) was removed and is ignored"));
+    assert_non_null(strstr(rig_public(&g, 2).reason, " was removed and is ignored"));
     rig_change(&g, 2, 1, &add, LONG_MS);
     assert_true(changes_term(&g, 2, REMOVED, RAFT_MSG_APPEND));
     rig_done(&g);

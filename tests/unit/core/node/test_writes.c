@@ -425,8 +425,7 @@ static void a_leader_with_a_hanging_disk_hands_over(void **state)
     struct node_public p = rig_public(&g, leader);
     assert_int_equal(p.state, NODE_HANDING_OVER);
     assert_false(p.is_leader);
-    assert_non_null(strstr(p.reason, "disk: a log commit is overdue, hands over to "));
-    assert_non_null(strstr(p.reason, " (node "));
+    assert_non_null(strstr(p.reason, "disk: a log commit is overdue, hands over to n"));
     rig_write(&g, leader, 2, "k", "w", 20000);
     rig_run(&g, 100);
     assert_int_not_equal(rig_leader(&g), leader);

@@ -127,7 +127,7 @@ static void the_usual_window(void **state)
         after(""),
         "cluster   prod                                                          02:00:00\n"
         "health    healthy: all is well\n"
-        "leader    db1 (node 1)  10.0.0.1:7400  term 7, lease 380ms\n"
+        "leader    db1  10.0.0.1:7400  term 7, lease 380ms\n"
         "node      db1 (node 1)  10.0.0.1:7400  leader\n"
         "load      - writes/s, - reads/s on this node; keys 9, leases 1\n"
         "-- Members: 3, by name ---------------------------------------------------------\n"
@@ -143,9 +143,9 @@ static void the_usual_window(void **state)
         "LEASE    TTL  KEYS  LOCK  HOLDER\n"
         "a1     10.0s     1  job1  db\n"
         "-- History: 2, by time ---------------------------------------------------------\n"
-        "TIME                 TERM  LEADER          GAP  REASON\n"
-        "01:59:59                7  db1 (node 1)  600ms  elected\n"
-        "1970-01-02 01:00:00     6  none              -  no quorum\n"
+        "TIME                 TERM  LEADER    GAP  REASON\n"
+        "01:59:59                7  db1     600ms  elected\n"
+        "1970-01-02 01:00:00     6  none        -  no quorum\n"
         "\n\n"
         "q quit  ? help  Enter details   [0 all] 1 members  2 locks  3 leases  4 history \n");
 }
