@@ -24,36 +24,36 @@ bool service_has_config(const char *path)
     return place_is_same(path, SERVICE_CONFIG) && access("/run/systemd/system", F_OK) == 0;
 }
 
-static enum service_state state_in(const char *shown)
+static enum raftd_unit_state state_in(const char *shown)
 {
     static const struct {
         const char *line;
-        enum service_state state;
-    } rows[] = {{"SubState=auto-restart", SERVICE_UP},
-                {"ActiveState=activating", SERVICE_CHANGING},
-                {"ActiveState=deactivating", SERVICE_CHANGING},
-                {"ActiveState=active", SERVICE_UP},
-                {"ActiveState=reloading", SERVICE_UP}};
+        enum raftd_unit_state state;
+    } rows[] = {{"SubState=auto-restart", RAFTD_UNIT_UP},
+                {"ActiveState=activating", RAFTD_UNIT_CHANGING},
+                {"ActiveState=deactivating", RAFTD_UNIT_CHANGING},
+                {"ActiveState=active", RAFTD_UNIT_UP},
+                {"ActiveState=reloading", RAFTD_UNIT_UP}};
     const char *control = strstr(shown, "ControlPID=");
     const pid_t pid = control ? (pid_t)strtol(strchr(control, '=') + 1, NULL, 10) : 0;
 
     if (pid && (pid == getpid() || family_has_ancestor(pid))) {
-        return SERVICE_WAITING;
+        return RAFTD_UNIT_WAITING;
     }
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (strstr(shown, rows[i].line)) {
             return rows[i].state;
         }
     }
-    return SERVICE_DOWN;
+    return RAFTD_UNIT_DOWN;
 }
 
-enum service_state service_state(void)
+enum raftd_unit_state service_state(void)
 {
     struct buf shown = BUF_INIT;
 
     (void)systemctl("show", "--property=ActiveState,SubState,ControlPID", "raftd.service", &shown);
-    const enum service_state state = state_in(buf_str(&shown));
+    const enum raftd_unit_state state = state_in(buf_str(&shown));
     buf_done(&shown);
     return state;
 }

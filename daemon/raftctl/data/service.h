@@ -8,16 +8,16 @@
 #define SERVICE_STOP "systemctl stop " SERVICE_SOCKET " raftd"
 #define SERVICE_START "systemctl enable --now raftd"
 
-enum service_state {
-    SERVICE_DOWN,
-    SERVICE_CHANGING, /* it starts or stops */
-    SERVICE_UP,       /* or it has failed, and systemd will start it again */
-    SERVICE_WAITING,  /* for this process, which is its ExecStartPre=, say */
+enum raftd_unit_state {
+    RAFTD_UNIT_DOWN,
+    RAFTD_UNIT_CHANGING, /* it starts or stops */
+    RAFTD_UNIT_UP,       /* or it has failed, and systemd will start it again */
+    RAFTD_UNIT_WAITING,  /* for this process, which is its ExecStartPre=, say */
 };
 
 /* Does systemd run raftd with this configuration? */
 bool service_has_config(const char *path);
-enum service_state service_state(void);
+enum raftd_unit_state service_state(void);
 
 /* While the socket is active, each client of the [api] port starts raftd. */
 bool service_has_socket(void);

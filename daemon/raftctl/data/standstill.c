@@ -83,15 +83,15 @@ static int refuse_running(const struct standstill *s, struct ctl_error *e)
 
 static int check_service(const struct standstill *s, struct ctl_error *e)
 {
-    const enum service_state state = service_state();
+    const enum raftd_unit_state state = service_state();
 
-    if (state == SERVICE_WAITING || (state == SERVICE_DOWN && !service_has_socket())) {
+    if (state == RAFTD_UNIT_WAITING || (state == RAFTD_UNIT_DOWN && !service_has_socket())) {
         return 0;
     }
     return ctl_fail(
         e, -RD_EINVALID,
         "%s, so raftd can start on %s at any moment. Run " SERVICE_STOP ", and repeat the command",
-        state == SERVICE_DOWN ? SERVICE_SOCKET " is active" : "raftd.service is not stopped",
+        state == RAFTD_UNIT_DOWN ? SERVICE_SOCKET " is active" : "raftd.service is not stopped",
         s->data_dir);
 }
 
@@ -115,7 +115,8 @@ static bool may_stop(const struct standstill *s, struct raftd_seen seen)
 /* Waits for the end of a start or a stop. */
 static void await_service(const struct standstill *s, mono_ms deadline)
 {
-    while (s->is_service && service_state() == SERVICE_CHANGING && wait_again(deadline, POLL_MS)) {
+    while (s->is_service && service_state() == RAFTD_UNIT_CHANGING &&
+           wait_again(deadline, POLL_MS)) {
     }
 }
 
@@ -125,7 +126,7 @@ static bool has_ended(const struct ctl *ctl, const struct standstill *s)
 
     (void)store_offline_peek(s->data_dir, &holds);
     return holds != STORE_HOLDS_USED_STORE && look_at_own(ctl, s).kind == RAFTD_NONE &&
-           (!s->is_service || service_state() == SERVICE_DOWN);
+           (!s->is_service || service_state() == RAFTD_UNIT_DOWN);
 }
 
 /* Not by systemctl: the signal goes to the very process that has said that it does no work. */
@@ -150,7 +151,7 @@ int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_err
     if (seen.kind != RAFTD_NONE && !may_stop(s, seen)) {
         return refuse_running(s, e);
     }
-    if (s->is_service && service_state() != SERVICE_WAITING) {
+    if (s->is_service && service_state() != RAFTD_UNIT_WAITING) {
         s->has_stopped_socket = service_has_socket() && service_set_socket(false);
         await_service(s, deadline);
         seen = look_at_own(ctl, s);
