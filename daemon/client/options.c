@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/instance.h"
 #include "base/password.h"
 #include "base/shell.h"
 #include "base/typed.h"
@@ -166,6 +167,9 @@ const struct option ctl_options[OPT_COUNT] = {
                             KEY_LIVE},
     [OPT_PREFER] = {"prefer", 0, OPTION_TEXT, "MEMBER", 0, 0, NULL,
                     "the lock moves to this member's host when that host is ready", KEY_LIVE},
+    [OPT_LABEL] = {"label", 0, OPTION_TEXT, "TEXT", 0, 0, NULL,
+                   "a short public text, such as a version, that is shown beside this instance",
+                   KEY_LIVE},
     [OPT_LOCK_FILE] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
                        "read options from this file, with lines such as: ttl = 10s"},
     [OPT_DRY_RUN] = {"dry-run", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -424,6 +428,13 @@ const char *options_text(const struct invocation *inv, enum option_id id, uint32
     return ctl_options[id].kind == OPTION_FLAG ? "yes" : inv->text[id];
 }
 
+const char *options_label(const struct invocation *inv)
+{
+    const char *text = getenv("RAFTCTL_LABEL"); /* NOLINT(concurrency-mt-unsafe) */
+
+    return inv->set[OPT_LABEL] ? inv->text[OPT_LABEL] : text;
+}
+
 bool options_allow_unsupervised(const struct invocation *inv)
 {
     const char *text = getenv("RAFTCTL_UNSUPERVISED"); /* NOLINT(concurrency-mt-unsafe) */
@@ -503,6 +514,9 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
             MISTAKE(p, "--%s: the value is empty", o->name);
         } else if (id == OPT_VALUE && password_is_in(text)) {
             MISTAKE(p, "--value " PASSWORD_REFUSAL);
+        } else if (id == OPT_LABEL && strlen(text) >= INSTANCE_LABEL_SIZE) {
+            MISTAKE(p, "--label has %zu bytes, and the limit is %d. Shorten it", strlen(text),
+                    INSTANCE_LABEL_SIZE - 1);
         }
         break;
     case OPTION_NUMBER:

@@ -67,6 +67,7 @@ enum option_id {
     OPT_NOTIFY,
     OPT_NOTIFY_TIMEOUT,
     OPT_PREFER,
+    OPT_LABEL,
     OPT_LOCK_FILE,
     OPT_DRY_RUN,
     OPT_CLEAN_UP,
@@ -189,6 +190,9 @@ bool options_differ(const struct invocation *a, const struct invocation *b, enum
 
 /* The help of an option, as this command means it. */
 const char *options_help(const struct command *command, enum option_id id);
+
+/* Returns --label, or else RAFTCTL_LABEL; NULL: neither is set. */
+const char *options_label(const struct invocation *inv);
 
 /* These two overrides can also be set by RAFTCTL_UNSUPERVISED=yes and RAFTCTL_BARRIER=none. */
 bool options_allow_unsupervised(const struct invocation *inv);

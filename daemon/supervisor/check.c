@@ -14,6 +14,7 @@ enum {
 };
 
 static const char has_died[] = "the process exec-check, which runs the check, has died";
+static const struct cause not_run = {.code = CAUSE_CHECK_NOT_RUN};
 
 /* The checker exists before the program, so the job does not count it as one of its processes. */
 static int start_checker(struct check *c, const struct resource_context *context)
@@ -90,6 +91,7 @@ static void begin_checks(struct check *c, const struct resource_context *context
         (void)resource_report(r, EVENT_UP);
     } else if (program_set_environment(context, &r->error) || start_checker(c, context)) {
         resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
+        resource_report_cause(r, &not_run);
     } else if (!context->supervisor->tenure.runs) {
         resource_report(r, EVENT_UP)->is_starting = !c->task.has_passed;
     }
@@ -162,6 +164,8 @@ static void take_report(struct check *c, const struct resource_context *context)
         struct trouble *trouble = resource_report_error(r, ails ? EVENT_AILS : EVENT_FAILED);
         trouble->is_routine = true;
         trouble->ending = ENDING_CHECK_FAILED;
+        trouble->failing_ms = code > 0 ? report.failing_ms : 0;
+        resource_report_cause(r, code > 0 ? &report.cause : &not_run);
         if (ails) {
             r->report.began = report.began;
             r->report.has_failed = report.news == CHECKER_FAILED;

@@ -204,6 +204,7 @@ static void apply_reload(struct loop *l)
 
     l->link.lock = next->contestant;
     l->link.told_preferred = false;
+    uplink_set_label(&l->link, options_label(l->plan.inv));
     l->plan.service->is_outdated = true;
     notifier_reload(&l->notifier);
     tell(l, &(struct supervisor_event){.type = EVENT_RELOAD, .reload = settings});
@@ -363,6 +364,7 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
     l->context =
         (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
     l->link = (struct uplink){.context = &l->context, .lock = plan->contestant, .exec = plan->exec};
+    uplink_set_label(&l->link, options_label(plan->inv));
     (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
     (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
     l->plan.settings.program = program ? l->program : NULL;

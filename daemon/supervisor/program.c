@@ -97,6 +97,7 @@ static void start(struct resource *r, struct resource_context *c)
 
     if (program_set_environment(c, &r->error) || launch(p, c, &r->error)) {
         resource_report_error(r, EVENT_DOWN)->status = SUPERVISOR_LOST;
+        resource_report_cause(r, &(struct cause){.code = CAUSE_OTHER});
     }
     p->started_at = mono_now_ms();
     (void)retry_later(&p->look, p->started_at, LOOK_MS_MIN, LOOK_MS_MAX);
@@ -168,13 +169,33 @@ static void report_leftovers(struct program *p, const struct resource_context *c
     r->error.status =
         mono_now_ms() < p->started_at + DAEMONIZE_MS ? SUPERVISOR_FAILED : SUPERVISOR_LOST;
     resource_report_error(r, EVENT_DOWN)->ending = ENDING_DIED;
+    resource_report_cause(r, &(struct cause){.code = CAUSE_DAEMONIZED});
+}
+
+static struct cause cause_of(const struct job *j, enum ending ending)
+{
+    if (ending == ENDING_STOPPED) {
+        return (struct cause){.code = CAUSE_STOPPED};
+    }
+    if (j->forsaken) {
+        return (struct cause){.code = CAUSE_RAFTCTL_DIED};
+    }
+    if (j->not_run || j->failure) {
+        return (struct cause){.code = CAUSE_NOT_STARTED,
+                              .value = (uint32_t)(j->not_run ? j->not_run : j->failure)};
+    }
+    return (struct cause){.code = j->signal ? CAUSE_SIGNAL : CAUSE_EXIT,
+                          .value = (uint32_t)(j->signal ? j->signal : j->status)};
 }
 
 static void report_end(struct resource *r, const struct resource_context *c)
 {
+    const struct cause cause = cause_of(&c->job, ending_of(c));
+
     r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
     r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
+    resource_report_cause(r, &cause);
     if (c->job.leftovers.text[0] && !r->error.code && !c->supervisor->tenure.stopped_at &&
         !relay_has_got(&c->relay, SIGTERM) && !relay_has_got(&c->relay, SIGINT)) {
         report_leftovers(r->self, c);

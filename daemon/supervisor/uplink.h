@@ -25,6 +25,7 @@ struct uplink { /* the caller sets the first three fields, and the rest to zeros
     bool is_new, is_broken;    /* this has not been reported yet */
     bool told_differs, told_preferred, told_ignored;
     mono_ms reported_wait_at;
+    char label[INSTANCE_LABEL_SIZE];
     struct ctl_error error; /* these five have the texts of the last event */
     char cluster_id[64], where[1024], pause[640], stop_limit[64];
 };
@@ -39,6 +40,7 @@ fill_fn uplink_fill_preferred; /* the member of --prefer, if that is given */
 void uplink_fill_setup(const struct contestant_facts *lock, struct admin_request *r);
 void uplink_put_difference(const json_t *answer, struct buf *out);
 
+void uplink_set_label(struct uplink *l, const char *label); /* NULL: none */
 void uplink_open(struct uplink *l);
 void uplink_close(struct uplink *l);
 void uplink_send(struct uplink *l, const struct query *query);

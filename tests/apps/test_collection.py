@@ -113,6 +113,16 @@ def test_the_items_of_a_list_reach_the_program_as_they_are(plan):
                                                    ["ReadWritePaths", "%S/x"]]
 
 
+def test_the_label_of_a_file_is_its_name_unless_one_is_given(plan, tmp_path):
+    for name in ("a-1.0", "b"):
+        (tmp_path / name).touch()
+    own = plan(applications={"a": str(tmp_path / "a-1.0"), "b": str(tmp_path / "b"), "c": {"command": "x"},
+                             "d": {"command": "x", "label": "5% off"}, "e": {"unit": "e", "label": "v2"}})
+    assert [each["label"] for each in own["applications"].values()] == [
+        "RAFTCTL_LABEL=a-1.0", "RAFTCTL_LABEL=da39a3ee", None, '"RAFTCTL_LABEL=5%% off"']
+    assert ["label", "v2"] in own["locks"]["e"]
+
+
 def test_overrides_are_variables_that_the_previous_release_ignores(plan):
     own = plan(applications={"a": {"command": "docker run a", "unsupervised": True},
                              "b": {"unit": "b", "unsupervised": False}}, locks={"c": {"barrier": "none", "ttl": "3s"}})

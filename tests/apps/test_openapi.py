@@ -2,6 +2,7 @@
 import contextlib
 import hashlib
 import pathlib
+import struct
 import subprocess
 
 import jsonschema
@@ -15,7 +16,7 @@ from maintenance import KEY
 from openapi import Mismatch, Port
 from proxy import behind_proxies
 from shaped import can_make_namespaces
-from viewing import DOUBTFUL, FAILING, PAUSABLE, PAUSED, PROVEN, SERVICE, STARTS, STUCK, TRIED, noted
+from viewing import DOUBTFUL, FAILING, PAUSABLE, PAUSED, PROVEN, SERVICE, STARTS, STUCK, TRIED, as_contestant, noted
 
 SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -197,6 +198,16 @@ def a_move(api, http, node, tmp_path):
                        30, "the history has the kill")
 
 
+def failed_holders(http, node):
+    """Each kind of value in a cause. The numbers are those of enum cause_code."""
+    for code, unit, result in [(4, b"", b""), (5, b"", b""), (9, b"", b""), (11, b"a.service", b"exit-code")]:
+        texts = b"".join(bytes([len(text)]) + text for text in (unit, result, b"", b""))
+        as_contestant(node, "remove-lease", "failed", noted(node, "failed", SERVICE), reason=1,
+                      facts=struct.pack("<BBIIBI", 5, 2, 0, 0, code, 2) + texts)
+    assert sum("failure" in change for change in http.ask("getHistory", lock="failed")["changes"]) == 4
+    assert node.run("forget", "failed").returncode == 0
+
+
 def a_service(api, http, node):
     noted(node, "service", SERVICE | STUCK, "it does not stop", units="a.service")
     noted(node, "service", SERVICE | DOUBTFUL | PROVEN, "its check fails")
@@ -354,6 +365,7 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     locks(api, http, node)
     node.run("once", "\udcff", "--every", "1h", "--value", "\udcff", "--", "false")
     node.run("once", "job", "--every", "1h", "--", "true")
+    failed_holders(http, node)
     a_service(api, http, node)
     a_paused_service_that_is_down(api, http, node)
     views(http)

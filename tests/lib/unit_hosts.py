@@ -34,6 +34,11 @@ for unit; do
         ;;
     start/*.mount) touch "$HOST/mounted" ;;
     start/*)
+        if [ -e "$HOST/broken" ]; then
+            cp "$HOST/broken" "$HOST/properties.$unit"
+            echo "Job for $unit failed." >&2
+            exit 1
+        fi
         [ -e "$(sed -n 's/^ConditionPathExists=//p' "$gate")" ] || exit 0
         cp /run/raftd-lock/m/held "$HOST/environment"
         sh -c 'echo 0 > "$GROUP/cgroup.procs"; flock -nE 9 "$HOST/../one" sleep 1d

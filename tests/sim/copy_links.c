@@ -102,9 +102,14 @@ static struct parcel *answer(struct copy *c, enum query_type to)
 
 /* ---- The leadership, as in raftd/commands/claims.c ---- */
 
+/* Returns what a checker measures if each check ends at once. */
 static uint32_t failing_ms(bool has_failed_check)
 {
-    return has_failed_check ? (uint32_t)check_rules_failing_ms(&check_rules_default) : 0;
+    const struct check_rules *rules = &check_rules_default;
+
+    return has_failed_check
+               ? (uint32_t)(rules->failures * rules->interval_ms - rules->interval_ms / 2)
+               : 0;
 }
 
 /* Takes what an exec with a name says about itself with each `hold`. */

@@ -83,8 +83,9 @@ static struct blob *release_txn(const struct call *call)
                                     .flags = STATE_IN_PARTS,
                                     .lease = call->lease,
                                     .granted_by = native_of(call)->told};
+    const struct instance_facts facts = admin_request_facts(native_request(call));
 
-    return lock_end_txn(&revoke, reason_of(call));
+    return lock_end_txn_with_facts(&revoke, reason_of(call), &facts);
 }
 
 static void repeat_release(struct call *call);

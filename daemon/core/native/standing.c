@@ -110,9 +110,11 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
         .name = native_lock_name(call),
         .why = kept_why(why),
         .units = kept_units(r->units),
-        .parts = parts_of(r)};
+        .parts = parts_of(r),
+        .facts = cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0)};
 
-    if (note.member && (note.setup || note.units.left || note.flags & ~(uint32_t)NOTE_ABILITIES ||
+    if (note.member && (admin_request_facts(r).label[0] || note.setup || note.units.left ||
+                        note.flags & ~(uint32_t)NOTE_ABILITIES ||
                         notes_find(call_state(call), note.name, note.lease).flags)) {
         notes_put(call_state(call), &note, memory, txn);
     }

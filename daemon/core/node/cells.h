@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/application_name.h"
+#include "base/instance.h"
 #include "base/minmax.h"
 #include "core/raft/types.h"
 
@@ -58,6 +59,7 @@ struct application { /* a copy on this host */
     bool is_ignored;  /* another user had its name when it connected */
     bool is_starting; /* node_application_set_starting() */
     bool has_failed_check;
+    bool has_end_cause; /* it is known why its run ends */
     uint32_t record;
     uint64_t serial; /* grows with each copy of this process */
     mono_ms since;
@@ -251,6 +253,8 @@ static inline bool cell_is_recent(const struct application_cell *c) /* it may be
 struct application_entry { /* a row is a blob of these */
     struct application_key key;
     struct application_cell cell;
+    /* Of its present instance. If that reports no cause, they have the cause of the last end. */
+    struct instance_facts facts;
 };
 
 static inline uint32_t application_row_count(const struct blob *row)

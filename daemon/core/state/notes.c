@@ -1,6 +1,6 @@
 /* The key has a hash of the name, and the lease. The value: u32 flags, u32 member, u64 setup, u16
- * size, the name, u8 size, the reason; u16 size, the units; u64 confirmed; u16 size, the parts.
- * Empty fields at the end are left out. Later versions may append fields. */
+ * size, the name, u8 size, the reason; u16 size, the units; u64 confirmed; u16 size, the parts;
+ * u16 size, the facts. Empty fields at the end may be missing. Later versions may append fields. */
 #include "core/state/notes.h"
 
 #include <inttypes.h>
@@ -45,6 +45,7 @@ static struct note decode(const struct kv_item *item)
     n.units = part_of(&at, cursor_u16(&at));
     n.confirmed = cursor_u64(&at);
     n.parts = part_of(&at, cursor_u16(&at));
+    n.facts = part_of(&at, cursor_u16(&at));
     return n;
 }
 
@@ -82,6 +83,12 @@ void notes_each(const struct state *s, struct cursor name,
     buf_done(&key);
 }
 
+static void put_part(struct cursor part, struct buf *out)
+{
+    buf_put_u16(out, (uint16_t)part.left);
+    buf_put(out, part.data, part.left);
+}
+
 void notes_put(const struct state *s, const struct note *n, struct buf *memory,
                struct state_txn *txn)
 {
@@ -90,21 +97,13 @@ void notes_put(const struct state *s, const struct note *n, struct buf *memory,
     buf_put_u32(memory, n->flags);
     buf_put_u32(memory, n->member);
     buf_put_u64(memory, n->setup);
-    buf_put_u16(memory, (uint16_t)n->name.left);
-    buf_put(memory, n->name.data, n->name.left);
+    put_part(n->name, memory);
     buf_put_u8(memory, (uint8_t)n->why.left);
     buf_put(memory, n->why.data, n->why.left);
-    if (n->units.left || n->confirmed || n->parts.left) {
-        buf_put_u16(memory, (uint16_t)n->units.left);
-        buf_put(memory, n->units.data, n->units.left);
-    }
-    if (n->confirmed || n->parts.left) {
-        buf_put_u64(memory, n->confirmed);
-    }
-    if (n->parts.left) {
-        buf_put_u16(memory, (uint16_t)n->parts.left);
-        buf_put(memory, n->parts.data, n->parts.left);
-    }
+    put_part(n->units, memory);
+    buf_put_u64(memory, n->confirmed);
+    put_part(n->parts, memory);
+    put_part(n->facts, memory);
 
     const struct state_op put = {.type = STATE_OP_PUT,
                                  .key = memory->data,

@@ -6,6 +6,7 @@
 #ifndef RAFTD_CORE_STATE_NOTES_H
 #define RAFTD_CORE_STATE_NOTES_H
 
+#include "base/instance.h"
 #include "core/state/state.h"
 
 enum note_flag {                    /* the numbers are stored, and in the admin protocol */
@@ -44,9 +45,15 @@ struct note {
     struct cursor why;   /* it does not work, or could not: printable UTF-8 */
     struct cursor units; /* their names, with blanks between: printable UTF-8 */
     struct cursor parts; /* what `setup` is a hash of, in the same form. It may be missing */
+    struct cursor facts; /* of its instance, encoded. They may be missing */
 };
 
 struct note notes_find(const struct state *s, struct cursor name, uint64_t lease);
+
+static inline struct instance_facts notes_facts(const struct note *n)
+{
+    return instance_decode(n->facts);
+}
 
 /* Do they have the same addresses and units, and the units in the same order? */
 bool notes_are_alike(const struct note *a, const struct note *b);

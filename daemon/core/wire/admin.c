@@ -17,7 +17,7 @@ struct admin_request admin_request_take(struct admin_request *r)
 {
     const struct admin_request taken = *r;
 
-    r->key = r->value = r->from = r->lock = r->cgroup = r->units = r->parts = NULL;
+    r->key = r->value = r->from = r->lock = r->cgroup = r->units = r->parts = r->facts = NULL;
     r->conditions = NULL;
     return taken;
 }
@@ -33,7 +33,14 @@ void admin_request_done(struct admin_request *r)
     blob_unref(taken.cgroup);
     blob_unref(taken.units);
     blob_unref(taken.parts);
+    blob_unref(taken.facts);
     mem_free(taken.conditions);
+}
+
+struct instance_facts admin_request_facts(const struct admin_request *r)
+{
+    return instance_decode(
+        cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0));
 }
 
 void admin_reply_done(struct admin_reply *r)
@@ -64,6 +71,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                   {"lingering_cgroup", m->lingering_cgroup.len, ADMIN_CGROUP_MAX},
                   {"units", m->units.len, ADMIN_UNITS_MAX},
                   {"parts", m->parts.len, ADMIN_PARTS_MAX},
+                  {"facts", m->facts.len, ADMIN_FACTS_MAX},
                   {"the value", value_size, STATE_VALUE_MAX}};
 
     if (!field_is_text(&m->command) || !field_is_text(&m->address) || !field_is_text(&m->text) ||
@@ -163,6 +171,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.confirms = r->confirms;
     m.units = blob_view(r->units);
     m.parts = blob_view(r->parts);
+    m.facts = blob_view(r->facts);
     m.reason = r->reason;
     m.grace_ms = r->grace_ms;
     m.timed = r->timed;
@@ -228,6 +237,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .confirms = m->confirms,
         .units = field_copy_blob(m->units.data, m->units.len),
         .parts = field_copy_blob(m->parts.data, m->parts.len),
+        .facts = field_copy_blob(m->facts.data, m->facts.len),
         .reason = m->reason,
         .grace_ms = m->grace_ms,
         .timed = m->timed != 0,

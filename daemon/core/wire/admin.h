@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/instance.h"
 #include "base/mem.h"
 #include "core/wire/frame.h"
 
@@ -20,6 +21,7 @@ enum {
     ADMIN_CGROUP_MAX = 4095,        /* bytes of a control group's path */
     ADMIN_UNITS_MAX = 32768,        /* bytes of the names of a lock's units; a note keeps fewer */
     ADMIN_PARTS_MAX = 1000,         /* bytes of the words for its addresses and units */
+    ADMIN_FACTS_MAX = 1000,         /* bytes of the facts of an instance, also of a later release */
     ADMIN_GRACE_DEFAULT_MS = 90000, /* as systemd gives a unit to stop */
     ADMIN_NOTE_WAIT_MS = 1000,      /* between two `note-wait` requests of one client */
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
@@ -82,6 +84,7 @@ struct admin_request {
     uint64_t setup, confirms;
     struct blob *units;  /* names with blanks between; NULL: none */
     struct blob *parts;  /* of `setup`, in the same form */
+    struct blob *facts;  /* of its instance, encoded; NULL: none */
     uint32_t reason;     /* remove-lease, release: enum lock_end */
     uint32_t grace_ms;   /* hold: it stops within this time. A change: it allows for such a stop */
     bool timed;          /* hold: its wait has a limit */
@@ -94,6 +97,8 @@ struct admin_request {
 void admin_request_done(struct admin_request *r);
 /* The result owns the memory of `r`, which keeps only its plain fields. */
 struct admin_request admin_request_take(struct admin_request *r);
+/* Returns the facts of the request. They are empty if it has none. */
+struct instance_facts admin_request_facts(const struct admin_request *r);
 
 struct admin_reply {
     uint64_t id;

@@ -59,6 +59,9 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
 /* peer_row.c. The message borrows the names; mem_free() frees it. NULL: there is no row, or it needs
  * more than the bytes in `room`, which it uses up. */
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room);
+/* Adds the facts for which there is room to that message, which may be NULL. Call it after all rows
+ * are encoded, because the placement needs the rows, and only the views need the facts. */
+void peer_row_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room);
 struct blob *peer_row_decode(const Raftd__Peer__Row *m); /* one reference; NULL for NULL */
 
 /* peer_problems.c, in the same way. They always fit. NULL: there is nothing to tell. */

@@ -5,6 +5,7 @@
 struct row_memory {
     Raftd__Peer__Row row;
     Raftd__Peer__Cell cells[APPLICATION_ROW_MAX], *pointers[APPLICATION_ROW_MAX];
+    uint8_t facts[APPLICATION_ROW_MAX][INSTANCE_ENCODED_MAX];
 };
 
 /* APPLICATION_NEVER becomes 0. */
@@ -57,6 +58,28 @@ Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
     return &m->row;
 }
 
+void peer_row_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room)
+{
+    enum {
+        FIELD_BYTES = 6
+    }; /* for the tag, the size, and the longer sizes of the cell and the row */
+    struct row_memory *m = (void *)message;
+    struct buf bytes = BUF_INIT;
+
+    for (uint32_t i = 0; m && i < m->row.n_cells; i++) {
+        const struct instance_facts *facts = &application_row_entry(row, i)->facts;
+
+        bytes.size = 0;
+        instance_encode(facts, &bytes);
+        if ((facts->state || facts->cause.code) && bytes.size + FIELD_BYTES <= *room) {
+            memcpy(m->facts[i], bytes.data, bytes.size);
+            m->cells[i].facts = field_view(m->facts[i], bytes.size);
+            *room -= bytes.size + FIELD_BYTES;
+        }
+    }
+    buf_done(&bytes);
+}
+
 /* A later release may have further kinds, or more of them. */
 static bool is_known(const Raftd__Peer__Cell *m)
 {
@@ -87,6 +110,7 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .has_run = m->has_run,
                                             .start_ms = m->start_ms}};
     field_copy_text(&m->name, e->key.name);
+    e->facts = instance_decode(cursor_over(m->facts.data, m->facts.len));
 }
 
 struct blob *peer_row_decode(const Raftd__Peer__Row *m)

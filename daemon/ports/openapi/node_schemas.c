@@ -392,6 +392,17 @@ const struct schema node_schemas[] = {
         FIELD("cause", F_STRING, "Why the previous holder left: a stable word, such as `expired`. raftd-http(7) lists them, under CAUSES.")
         FIELD("lost_ms", INTEGER_OR_NULL | F_ABSENT, "Only if the previous holder may have been gone before at_ms, for example because its host "
               "was off: for how long at most, or null if that is unknown."))},
+    {"Cause", "Why an instance of a service has failed. On the admin socket, privileged users also get `output`, the last line of a script.", FIELDS(
+        FIELD("code", F_STRING, "A stable word: `exit`, `signal`, `not_started`, `daemonized`, `check_exit`, `check_signal`, `check_timeout`, `check_not_run`, "
+              "`unit_failed`, `unit_timeout`, `unit_stopped`, `address_taken`, `attach_timeout`, `claim_lost`, `raftctl_died`, `raftctl_hangs`, "
+              "`sidecar_closed`, `stopped` or `other`.")
+        FIELD("text", F_STRING, "The cause as a clause for people.")
+        FIELD("status", F_INTEGER | F_ABSENT, "The exit status of the program, the check or the unit.")
+        FIELD("signal", F_INTEGER | F_ABSENT, "The signal that has killed it.")
+        FIELD("errno", F_INTEGER | F_ABSENT, "Why the program could not be started.")
+        FIELD("timeout_ms", F_INTEGER | F_ABSENT, "The time limit that the check or the unit has exceeded.")
+        FIELD("unit", F_STRING | F_ABSENT, "The name of the systemd unit.")
+        FIELD("result", F_STRING | F_ABSENT, "The result of that unit, such as `exit-code`."))},
     {"LockChange", "A change of a lock's holder.", FIELDS(
         ALL_OF("BriefLockChange", 0)
         REASON
@@ -400,6 +411,7 @@ const struct schema node_schemas[] = {
         FIELD("fence", INTEGER_OR_NULL, "The fence of that holder.")
         FIELD("previous", INTEGER_OR_NULL, "The member of the previous holder.")
         FIELD("killed", F_BOOLEAN | F_ABSENT, "Only if the program of the previous holder needed SIGKILL in a planned move.")
+        FIELD_OF("failure", F_OBJECT | F_ABSENT, "Cause", "Only if the previous holder has reported why it failed.")
         FIELD("gap_ms", INTEGER_OR_NULL, "How long the lock had no holder before this one, or null if that is unknown.")
         FIELD("gap_max_ms", F_INTEGER | F_ABSENT, "Only if the previous program may have ended earlier: gap_ms together with the TTL of an "
               "expired lease, with a time without a leader just before, and with holders that may not have run."))},

@@ -197,6 +197,7 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
     if (app->is_present) {
         node_application_set_starting(s->node, app, r->starting || app->has_failed_check);
         node_application_fail_check(s->node, app, r->failing_ms);
+        node_application_report(s->node, app, admin_request_facts(r));
     }
     commands_query(server, call, r);
 }
@@ -222,6 +223,7 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
                    LOG_STR("do", "raise --grace of its raftctl exec"));
     }
     node_application_fail_check(s->node, admin_call_application(call), r->failing_ms);
+    node_application_report(s->node, admin_call_application(call), admin_request_facts(r));
     node_application_end(s->node, admin_call_application(call), end_of(r->reason));
     if (holders_release(&s->holders, admin_call_client(call), s->now)) {
         node_claims_released(s->node);
@@ -234,9 +236,12 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
 void commands_client_gone(void *server, uint64_t client, struct application *app)
 {
     struct server *s = server;
+    const bool was_killed = commands_holds(s, client);
 
-    node_application_end(s->node, app,
-                         commands_holds(s, client) ? APPLICATION_FAILED : APPLICATION_STOPPED);
+    if (was_killed) {
+        node_application_explain_end(s->node, app, CAUSE_RAFTCTL_DIED);
+    }
+    node_application_end(s->node, app, was_killed ? APPLICATION_FAILED : APPLICATION_STOPPED);
     holders_end_exec(&s->holders, client, s->now);
 }
 

@@ -107,7 +107,8 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
 }
 
 static void put_change(struct jw *j, const struct node *node, const struct lock_log *log,
-                       const struct lock_change *c, const struct leader_history *leaders)
+                       const struct lock_change *c, const struct leader_history *leaders,
+                       bool is_privileged)
 {
     const uint64_t gap_max_ms = lock_verdict_gap_max(log, c, leaders);
     bool has_gap = gap_max_ms != LOCK_HISTORY_NO_GAP;
@@ -127,6 +128,10 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     jw_flag(j, "killed", c->was_killed);
     lock_verdict_put_reason(c, node_label(node, c->previous).text, &reason);
     jw_str(j, "reason", buf_str(&reason));
+    if (c->failure) {
+        cause_put_json(j, "failure", &c->failure->cause, node_label(node, c->previous).text,
+                       is_privileged);
+    }
     jw_u64_or_null(j, "gap_ms", has_gap, c->gap_ms);
     if (has_gap && gap_max_ms > c->gap_ms) {
         jw_u64(j, "gap_max_ms", gap_max_ms);
@@ -136,7 +141,8 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
 }
 
 void lock_changes_report(struct buf *out, const struct node *node,
-                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms)
+                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms,
+                         bool is_privileged)
 {
     const struct lock_history *h = node_lock_history(node);
     const struct lock_record *r = lock_history_find(h, name.data, name.left);
@@ -159,7 +165,7 @@ void lock_changes_report(struct buf *out, const struct node *node,
     lock_changes_put_names(&j, node);
     jw_array(&j, "changes");
     for (uint32_t i = 0; i < log.count; i++) {
-        put_change(&j, node, &log, &log.changes[i], leaders);
+        put_change(&j, node, &log, &log.changes[i], leaders, is_privileged);
     }
     jw_array_end(&j);
     jw_flag(&j, "changes_cut", log.is_cut);

@@ -16,7 +16,9 @@ void lock_changes_put_former_names(struct jw *j, const struct node_formers *form
  * be NULL. */
 void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,
                              const struct leader_history *leaders, uint64_t now_ms);
+/* Only a privileged user gets the output of a script. */
 void lock_changes_report(struct buf *out, const struct node *node,
-                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms);
+                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms,
+                         bool is_privileged);
 
 #endif

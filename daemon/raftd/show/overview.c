@@ -108,7 +108,7 @@ bool show_lock_history(const struct server *s, bool has_rights, struct cursor na
     if (!has_rights && public_access(s) == LOCK_LIST_NOTHING) {
         return false;
     }
-    lock_changes_report(out, s->node, &s->leaders, name, mono_wall_ms());
+    lock_changes_report(out, s->node, &s->leaders, name, mono_wall_ms(), has_rights);
     return true;
 }
 

@@ -167,9 +167,9 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
     struct reading *r = arg;
     const enum option_id id = r->ids[key];
     struct invocation *inv = r->inv->text[id] && !r->inv->line[id] ? &r->overridden : r->inv;
-    const unsigned how = id == OPT_VALUE    ? TYPED_TEXT | TYPED_SECRET
-                         : id == OPT_SOCKET ? TYPED_TEXT
-                                            : TYPED_WORD;
+    const unsigned how = id == OPT_VALUE                       ? TYPED_TEXT | TYPED_SECRET
+                         : id == OPT_SOCKET || id == OPT_LABEL ? TYPED_TEXT
+                                                               : TYPED_WORD;
     struct buf warning = BUF_INIT;
     char *text =
         ctl_options[id].script ? read_script(typed) : typed_read(keep(typed), how, &warning);

@@ -30,6 +30,7 @@ enum {
 struct outcome {
     int status; /* as a shell gives it; -1: it did not end by itself */
     char why[LINE_SIZE + 128];
+    struct cause cause;
 };
 
 struct checker {
@@ -115,6 +116,23 @@ static bool doze(struct checker *c, mono_ms until)
     return !p[0].revents || (recv(SUBPROCESS_SOCKET, &program, sizeof program, 0) > 0 && program);
 }
 
+static struct cause cause_of(const struct runner *shell)
+{
+    const struct runner_end *end = &shell->end;
+    struct cause cause = {.code = CAUSE_CHECK_EXIT, .value = (uint32_t)end->status};
+
+    if (end->is_late) {
+        cause =
+            (struct cause){.code = CAUSE_CHECK_TIMEOUT, .value = (uint32_t)shell->task.limit_ms};
+    } else if (end->error) {
+        cause = (struct cause){.code = CAUSE_CHECK_NOT_RUN};
+    } else if (end->signal) {
+        cause = (struct cause){.code = CAUSE_CHECK_SIGNAL, .value = (uint32_t)end->signal};
+    }
+    cause_copy_text(cause.output, sizeof cause.output, last_line_text(runner_last_line(shell)));
+    return cause;
+}
+
 /* Returns as doze(). */
 static bool run_check(struct checker *c, struct outcome *out)
 {
@@ -133,6 +151,7 @@ static bool run_check(struct checker *c, struct outcome *out)
     finish_check(c);
     runner_describe(&c->shell, &why);
     out->status = c->shell.end.status;
+    out->cause = cause_of(&c->shell);
     (void)snprintf(out->why, sizeof out->why, "%s", buf_str(&why));
     buf_done(&why);
     return goes_on;
@@ -152,7 +171,10 @@ static bool cannot_run(const struct outcome *o)
 
 static void fail(const struct checker *c, const struct outcome *o)
 {
-    struct checker_report r = {.news = CHECKER_FAILED, .began = c->plan.last_at};
+    struct checker_report r = {.news = CHECKER_FAILED,
+                               .began = c->plan.last_at,
+                               .cause = o->cause,
+                               .failing_ms = check_plan_failing_ms(&c->plan, mono_now_ms())};
     char count[48] = "", start[80] = "";
 
     if (c->plan.failures > 1) {
@@ -213,6 +235,7 @@ static void report_result(const struct checker *c, const struct outcome *o, bool
     struct checker_report r = {.news = o->status ? CHECKER_AILS : CHECKER_PASSED,
                                .began = c->plan.last_at,
                                .is_first = is_first,
+                               .cause = o->cause,
                                .move_began = c->move_began};
 
     (void)snprintf(r.why, sizeof r.why, "%s fails: %s",

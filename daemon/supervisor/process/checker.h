@@ -8,6 +8,7 @@
 #ifndef RAFTD_SUPERVISOR_PROCESS_CHECKER_H
 #define RAFTD_SUPERVISOR_PROCESS_CHECKER_H
 
+#include "base/cause.h"
 #include "client/ctl.h"
 #include "supervisor/process/spawn.h"
 #include "supervisor/rules/check_plan.h"
@@ -43,6 +44,8 @@ struct checker_report {
     uint64_t move_began; /* the last check for a planned move; 0: there was none */
     bool is_first;       /* result of a standby's checker */
     char why[512];       /* it has not passed, as part of a sentence */
+    struct cause cause;  /* the same, for raftd */
+    uint32_t failing_ms; /* only with CHECKER_FAILED */
 };
 
 void checker_run(void *task); /* for subprocess_start() */

@@ -19,15 +19,23 @@ void last_line_take(struct last_line *line, const char *text, size_t size)
     }
 }
 
+struct cursor last_line_text(const struct last_line *line)
+{
+    size_t size = line->size;
+
+    while (size > LINE_SIZE - 4 && !utf8_is_valid(line->text, size)) {
+        size--;
+    }
+    return cursor_over(line->text, size);
+}
+
 void last_line_quote(const struct last_line *line, struct buf *out)
 {
     struct last_line shown = *line;
 
-    while (shown.size > LINE_SIZE - 4 && !utf8_is_valid(shown.text, shown.size)) {
-        shown.text[--shown.size] = 0; /* a character was cut */
-    }
+    shown.size = last_line_text(line).left;
     if (shown.size) {
         utf8_make_printable(shown.text, shown.size);
-        buf_printf(out, ", \"%s\"", shown.text);
+        buf_printf(out, ", \"%.*s\"", (int)shown.size, shown.text);
     }
 }

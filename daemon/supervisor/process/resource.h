@@ -61,6 +61,7 @@ struct resource {
     bool has_report;
     struct supervisor_event report;
     struct ctl_error error; /* of the report */
+    struct cause cause;     /* the same */
 };
 
 /* From the last report of a subprocess. A report has no reason until the subprocess has its first
@@ -97,6 +98,13 @@ static inline struct trouble *resource_report_error(struct resource *r, enum eve
     *trouble = (struct trouble){
         .code = r->error.code, .status = r->error.status, .text = r->error.message};
     return trouble;
+}
+
+/* Adds a cause to the report that was just made. A cause without a code adds nothing. */
+static inline void resource_report_cause(struct resource *r, const struct cause *cause)
+{
+    r->cause = *cause;
+    r->report.trouble.cause = cause->code ? &r->cause : NULL;
 }
 
 #endif

@@ -347,6 +347,11 @@ void runner_put_end(const struct runner_end *end, struct buf *out)
     }
 }
 
+const struct last_line *runner_last_line(const struct runner *r)
+{
+    return &r->lines[r->lines[RUNNER_ERR].size ? RUNNER_ERR : RUNNER_OUT];
+}
+
 void runner_describe(const struct runner *r, struct buf *out)
 {
     if (r->end.is_late) {
@@ -354,5 +359,5 @@ void runner_describe(const struct runner *r, struct buf *out)
     } else {
         runner_put_end(&r->end, out);
     }
-    last_line_quote(&r->lines[r->lines[RUNNER_ERR].size ? RUNNER_ERR : RUNNER_OUT], out);
+    last_line_quote(runner_last_line(r), out);
 }

@@ -89,6 +89,9 @@ void runner_fds(const struct runner *r, struct pollfd fds[RUNNER_FDS]);
 /* Waits for that, or for an event of up to RUNNER_OTHER_FDS others, or until `until`. */
 void runner_wait(const struct runner *r, struct pollfd *others, size_t count, mono_ms until);
 
+/* Returns the last line of its standard error, or else of its standard output. */
+const struct last_line *runner_last_line(const struct runner *r);
+
 /* These append a part of a sentence. The first says how the process has ended: "exit status 3". The
  * second names the limit if it was reached, and quotes the last line of the output. */
 void runner_put_end(const struct runner_end *end, struct buf *out);

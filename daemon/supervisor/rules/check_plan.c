@@ -8,12 +8,6 @@ enum { PAUSE_MS_MIN = 10 };
 const struct check_rules check_rules_default = {
     .interval_ms = 2000, .timeout_ms = 2000, .start_ms = 60000, .failures = 3};
 
-/* It may have broken at any time between the last success and the first failure. */
-uint64_t check_rules_failing_ms(const struct check_rules *rules)
-{
-    return rules->failures * rules->interval_ms - rules->interval_ms / 2;
-}
-
 void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now)
 {
     *p = (struct check_plan){.rules = *rules, .began = now, .last_at = now};
@@ -36,6 +30,7 @@ uint64_t check_plan_next_at(const struct check_plan *p)
 
 uint64_t check_plan_run(struct check_plan *p, uint64_t now)
 {
+    p->before_at = p->last_at;
     p->last_at = now;
     return now + p->rules.timeout_ms;
 }
@@ -50,5 +45,13 @@ enum check_verdict check_plan_judge(struct check_plan *p, bool has_passed)
     if (is_starting(p)) {
         return CHECK_EXCUSED;
     }
+    if (!p->failures) { /* the program may have broken at any time between the two checks */
+        p->broke_at = p->before_at + (p->last_at - p->before_at) / 2;
+    }
     return ++p->failures < p->rules.failures ? CHECK_SUSPECT : CHECK_FAILED;
+}
+
+uint32_t check_plan_failing_ms(const struct check_plan *p, uint64_t now)
+{
+    return p->failures ? (uint32_t)min_u64(max_u64(now - p->broke_at, 1), UINT32_MAX) : 0;
 }

@@ -18,9 +18,11 @@ extern const struct check_rules check_rules_default;
 
 struct check_plan {
     struct check_rules rules;
-    uint64_t began;    /* the program */
-    uint64_t last_at;  /* the start of the last check, or of the program */
-    uint64_t failures; /* in a row that count */
+    uint64_t began;     /* the program */
+    uint64_t last_at;   /* the start of the last check, or of the program */
+    uint64_t before_at; /* the same for the check before it */
+    uint64_t failures;  /* in a row that count */
+    uint64_t broke_at;  /* when the program began to fail those checks */
     bool has_passed;
 };
 
@@ -31,13 +33,12 @@ enum check_verdict {
     CHECK_FAILED,
 };
 
-/* Returns for about how long a program has not worked when its check has failed often enough. */
-uint64_t check_rules_failing_ms(const struct check_rules *rules);
-
 void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now);
 uint64_t check_plan_next_at(const struct check_plan *p);
 /* A check starts. Returns when it has to be killed. */
 uint64_t check_plan_run(struct check_plan *p, uint64_t now);
 enum check_verdict check_plan_judge(struct check_plan *p, bool has_passed);
+/* Returns for how long the check has been failing, and at least 1; 0: no failure counts. */
+uint32_t check_plan_failing_ms(const struct check_plan *p, uint64_t now);
 
 #endif

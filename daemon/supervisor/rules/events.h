@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include "base/cause.h"
+
 enum {
     SUPERVISOR_TEXT_SIZE = 4200, /* holds the longest message of raftd */
     SUPERVISOR_EFFECTS_MAX = 12,
@@ -85,6 +87,8 @@ struct trouble {
     bool is_routine;  /* nothing was lost, so people are not shown the code */
     const char *text; /* NULL: none */
     enum ending ending;
+    const struct cause *cause; /* for raftd; NULL: the resource names none */
+    uint32_t failing_ms;       /* as in struct instance_facts */
 };
 
 /* Could this host hold the resources? Of several verdicts, the one that is later here counts. */

@@ -5,7 +5,7 @@ rules_sources = files(
   # The calls of a provider
   'attach.c',
   # The machine
-  'step.c', 'words.c', 'standing.c', 'lock.c', 'leadership.c', 'supervisor.c',
+  'step.c', 'facts.c', 'words.c', 'standing.c', 'lock.c', 'leadership.c', 'supervisor.c',
   # The units of a lock
   'units/unit.c', 'units/life.c', 'units/installation.c', 'units/healing.c',
   'units/team.c', 'units/needs.c', 'units/order.c', 'units/turn.c', 'units/survey.c', 'units/stop.c',

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/minmax.h"
 #include "base/ttl.h"
+#include "supervisor/rules/facts.h"
 #include "supervisor/rules/standing.h"
 #include "supervisor/rules/words.h"
 
@@ -588,6 +589,7 @@ static void notice_readiness(const struct step *x)
         x->t->runs = true;
         x->t->ran_at = x->now;
         standing_open_trial(x);
+        facts_follow(x);
         deadline_ask_by(&x->t->deadline, x->t->is_awaited ? 0 : UINT64_MAX);
     }
 }
@@ -654,6 +656,7 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
     out->count = 0;
     s->tenure.deadline.stalled_ms[0] += in->stalled_ms;
     takers[in->type](&x);
+    facts_follow(&x);
     for (enum phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
         if (s->phase == phase) { /* it may lead into a later one */
             duties[phase](&x);

@@ -11,6 +11,7 @@
 
 #include <stddef.h>
 
+#include "base/instance.h"
 #include "base/minmax.h"
 #include "supervisor/rules/deadline.h"
 #include "supervisor/rules/events.h"
@@ -114,6 +115,8 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool is_moving;        /* a planned move is the reason for the stop */
     bool was_killed;       /* that stop needed SIGKILL */
     enum ending ending;
+    mono_ms cause_at;   /* when the cause of a present trouble was last replaced */
+    bool has_end_cause; /* the facts say why this run ends */
     mono_ms release_by;
     bool has_sent_release; /* on this link */
 };
@@ -138,6 +141,7 @@ struct supervisor { /* read only, outside this directory */
     enum phase phase;
     struct tenure tenure;
     struct outcome outcome;
+    struct instance_facts facts; /* only the cause and what belongs to it: see facts.h */
     mono_ms began;
     bool is_short;    /* the claim has the timing of a short TTL */
     uint64_t guarded; /* the entry that the last EFFECT_GUARD was for */
@@ -192,6 +196,9 @@ static inline uint64_t supervisor_planned_grace_ms(const struct supervisor *s)
 {
     return max_u64(s->settings.planned_grace_ms, s->settings.grace_ms);
 }
+
+/* Returns what raftd is told about this instance. The caller adds the facts from the options. */
+struct instance_facts supervisor_facts(const struct supervisor *s);
 
 /* As keepalived calls it: MASTER, BACKUP or FAULT. NULL: it is changing. */
 const char *supervisor_role(const struct supervisor *s);

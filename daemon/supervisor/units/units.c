@@ -133,12 +133,16 @@ static int start_guardian(struct units *u, const struct resource_context *c)
 
 /* ---- The resource ---- */
 
+/* The message becomes the output of the cause, because it may quote systemctl. */
 static void fail(struct resource *r, const char *what, const char *why)
 {
     (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s%s", what, why);
     struct trouble *trouble = resource_report_error(r, EVENT_FAILED);
     trouble->status = SUPERVISOR_LOST;
     trouble->ending = ENDING_DIED;
+    resource_report_cause(r, &(struct cause){.code = CAUSE_UNIT_FAILED});
+    cause_copy_text(r->cause.output, sizeof r->cause.output,
+                    cursor_over(r->error.message, strlen(r->error.message)));
 }
 
 static void start(struct resource *r, struct resource_context *c)
@@ -182,9 +186,15 @@ static void take_news(struct units *u, struct resource_context *c,
         c->restarts += report->restarts;
         resource_report(r, EVENT_UP)->is_starting = report->why[0] != 0;
         r->report.trouble.text = u->last.why;
+        resource_report_cause(r, &report->cause);
     } else if (report->news == AGENDA_FAILED) {
         fail(r, "", report->why);
         r->report.trouble.ending = report->was_stopped ? ENDING_STOPPED : ENDING_DIED;
+        if (report->cause.code) {
+            memcpy(&r->cause, &report->cause, offsetof(struct cause, output));
+        } else if (report->was_stopped) {
+            r->cause.code = CAUSE_UNIT_STOPPED;
+        }
     }
 }
 

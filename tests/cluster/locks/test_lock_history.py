@@ -44,7 +44,7 @@ def test_all_members_agree_on_a_service_that_loses_its_holders(make_cluster, sta
         assert shown(node, 4) == [(1, "acquired"), (2, "died"), (3, "moved"), (None, "released")]
         assert history(node)["changes"] == history(cluster[1])["changes"]
         assert [sample(node, m) for m in ("held", "abandoned", "changes_total", "failures_total")] == [0, 1, 3, 1]
-        assert len(lines(node)) == 4 and 'why="the holder died on n1"' in lines(node)[1]
+        assert len(lines(node)) == 4 and 'why="its raftctl was killed on n1"' in lines(node)[1]
     node = cluster[1]
     assert node.get("/v1/overview").obj["free_locks"][0]["abandoned"] and node.ok("locks")["locks"] == []
     wait_until(lambda: "the lock m was stopped on all hosts" in node.run("status", text=True).stdout, 40,

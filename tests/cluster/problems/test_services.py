@@ -152,7 +152,7 @@ def test_a_lock_whose_database_is_down(make_cluster, start, tmp_path):
     waiting(start(nodes[1], *checks(database)))
     database.unlink()
     found = await_problem(nodes[2], "lock_down", "m", "critical")
-    assert "its holder on n" in found["summary"] and "the check failed" in found["summary"]
+    assert "its holder on n" in found["summary"] and "its check fails on n" in found["summary"]
     code, line = verdict(nodes[2])
     assert code == 0 and line.startswith("healthy: 3 voters, tolerates 1 failure; the service of the lock m is down")
 

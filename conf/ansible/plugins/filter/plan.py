@@ -13,9 +13,10 @@ Json = dict[str, Any]
 Lines = list[list[str]]  # keys and values
 
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
+LABEL_MAX = 63  # bytes
 SOURCES = ("file", "command", "unit")
-PROGRAM_KEYS = ("args", "check", "grace", "service", "unsupervised")
-KEYS = {"file": PROGRAM_KEYS, "command": PROGRAM_KEYS, "unit": ("check", "grace", "unsupervised")}
+PROGRAM_KEYS = ("args", "check", "grace", "label", "service", "unsupervised")
+KEYS = {"file": PROGRAM_KEYS, "command": PROGRAM_KEYS, "unit": ("check", "grace", "label", "unsupervised")}
 # For each key that overrides a refusal: its variable, the value that turns it on, and the values that leave it off.
 OVERRIDES = {"barrier": ("RAFTCTL_BARRIER", "none", ()), "unsupervised": ("RAFTCTL_UNSUPERVISED", "yes", ("no",))}
 PACKAGES = {"deb": r"raftd(?!-dbgsym).*\.deb|(?!raftd).*\.deb", "rpm": r".*\.rpm",
@@ -162,21 +163,32 @@ def take_overrides(settings: Json, where: str) -> dict[str, str]:
     return variables
 
 
+def label_of(given: Any, where: str, default: str) -> str:
+    label = text(given, where)
+    if len(label.encode()) > LABEL_MAX:
+        raise Mistake(f"{where} has {len(label.encode())} bytes, and the limit is {LABEL_MAX}")
+    return label or default
+
+
 def application(name: str, where: str, settings: Json, directories: list[str]) -> Json:
     """Each version of a file has its own path on the hosts. So copying it changes nothing that runs."""
-    file, command = None, words(settings.get("command"), f"{where}.command")
+    file, version, command = None, "", words(settings.get("command"), f"{where}.command")
     if not command:
         file = next(iter(find(glob.escape(text(settings["file"], f"{where}.file")), directories)), None)
         if not file:
             raise Mistake(f"{where}: the controller has no file {settings['file']} in {' or '.join(directories)}. "
                           "For a program that the hosts have, use the key command")
         with open(file, "rb") as content:
-            command = [f"/opt/{name}/{hashlib.sha1(content.read(), usedforsecurity=False).hexdigest()}/{name}"]
+            digest = hashlib.sha1(content.read(), usedforsecurity=False).hexdigest()
+        command = [f"/opt/{name}/{digest}/{name}"]
+        version = digest[:8] if os.path.basename(file) == name else os.path.basename(file)
+    label = label_of(settings.get("label"), f"{where}.label", version)
     options = {f"--{key}": text(settings.get(key), f"{where}.{key}") for key in ("grace", "check")}
     arguments = [*(each for pair in options.items() if pair[1] for each in pair), "--", *command,
                  *words(settings.get("args"), f"{where}.args")]
     return {"file": file, "program": command[0], "words": arguments, "has_grace": bool(options["--grace"]),
             "arguments": " ".join(map(for_systemd, arguments)).replace("$", "$$"),
+            "label": for_systemd(f"RAFTCTL_LABEL={label}") if label else None,
             "service": service_lines(settings.get("service"), f"{where}.service")}
 
 

@@ -1,8 +1,14 @@
 #include "core/node/locks/lock_end.h"
 
+#include <string.h>
+
 #include "core/state/own.h"
 
 static const char absent_key[] = OWN_PREFIX "end";
+enum { ABSENT_KEY_SIZE = sizeof absent_key - 1 };
+
+static_assert(ABSENT_KEY_SIZE + INSTANCE_ENCODED_MAX <= STATE_SHORT_KEY_MAX,
+              "a long key would raise the level of the cluster");
 
 enum lock_end lock_end_given(uint64_t number)
 {
@@ -12,28 +18,62 @@ enum lock_end lock_end_given(uint64_t number)
     return is_known ? (enum lock_end)number : LOCK_END_RELEASED;
 }
 
-struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason)
+struct blob *lock_end_txn_with_facts(const struct state_op *revoke, enum lock_end reason,
+                                     const struct instance_facts *facts)
 {
+    struct buf key = BUF_INIT;
+
+    buf_put(&key, absent_key, ABSENT_KEY_SIZE);
+    if (facts->has_ended && cause_is_failure(&facts->cause)) {
+        instance_encode(facts, &key);
+    }
     const struct state_compare says = {.type = STATE_COMPARE_VERSION,
-                                       .key = (const uint8_t *)absent_key,
-                                       .key_size = sizeof absent_key - 1,
+                                       .key = key.data,
+                                       .key_size = (uint16_t)key.size,
                                        .relation = STATE_NOT_EQUAL,
                                        .number = reason};
+    struct blob *txn = state_txn_of(reason == LOCK_END_RELEASED ? NULL : &says, revoke);
 
-    return state_txn_of(reason == LOCK_END_RELEASED ? NULL : &says, revoke);
+    buf_done(&key);
+    return txn;
+}
+
+struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason)
+{
+    return lock_end_txn_with_facts(revoke, reason, &(struct instance_facts){0});
+}
+
+/* Finds the compare that carries the reason. It borrows from the command. False: there is none. */
+static bool find_compare(const struct state_command *command, struct state_compare *out)
+{
+    struct state_txn txn;
+
+    if (state_txn_decode(command->txn, command->txn_size, &txn) != 0 || txn.compares_count != 1) {
+        return false;
+    }
+    *out = txn.compares[0];
+    return own_is_key(out->key, out->key_size) && out->relation == STATE_NOT_EQUAL;
 }
 
 /* Only the leader writes an entry without a request id. */
 enum lock_end lock_end_of(const struct state_command *command)
 {
-    struct state_txn txn;
-    const struct state_compare *c = txn.compares;
+    struct state_compare says;
 
     if (command->request.node == 0) {
         return LOCK_END_EXPIRED;
     }
-    bool says = state_txn_decode(command->txn, command->txn_size, &txn) == 0 &&
-                txn.compares_count == 1 && own_is_key(c->key, c->key_size) &&
-                c->relation == STATE_NOT_EQUAL;
-    return says ? lock_end_given(c->number) : LOCK_END_RELEASED;
+    return find_compare(command, &says) ? lock_end_given(says.number) : LOCK_END_RELEASED;
+}
+
+struct instance_facts lock_end_facts(const struct state_command *command)
+{
+    struct state_compare says;
+
+    if (!find_compare(command, &says) || says.key_size <= ABSENT_KEY_SIZE ||
+        memcmp(says.key, absent_key, ABSENT_KEY_SIZE) != 0) {
+        return (struct instance_facts){0};
+    }
+    return instance_decode(
+        cursor_over(says.key + ABSENT_KEY_SIZE, says.key_size - (size_t)ABSENT_KEY_SIZE));
 }

@@ -1,10 +1,12 @@
 /* lock_end.h - why a holder has left. Only waiting times depend on it.
  *
  * A revocation carries the reason as a compare that always holds. So each node learns it from the
- * entry, and nothing is stored. Threads: any. */
+ * entry, and nothing is stored. The key of that compare does not exist, and its end carries the facts
+ * of a holder that has failed. Threads: any. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_END_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_END_H
 
+#include "base/instance.h"
 #include "core/state/command.h"
 
 /* The numbers are in the log and in the admin protocol, so a new reason goes to the end. */
@@ -26,6 +28,11 @@ enum lock_end lock_end_given(uint64_t number);
 
 /* The transaction of a revocation. The caller gets one reference. */
 struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason);
+/* The same for a holder that has reported these facts. They are kept if they explain a failure. */
+struct blob *lock_end_txn_with_facts(const struct state_op *revoke, enum lock_end reason,
+                                     const struct instance_facts *facts);
+/* Returns the facts that an entry carries. They are empty if it has none. */
+struct instance_facts lock_end_facts(const struct state_command *command);
 /* What an entry says. MOVED and EVICTED are known from the marks of the lease
  * (core/state/own.h). */
 enum lock_end lock_end_of(const struct state_command *command);

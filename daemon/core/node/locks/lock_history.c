@@ -24,6 +24,9 @@ static int by_name(const struct lock_record *a, const struct lock_record *b)
 static void log_free(struct lock_log *log)
 {
     if (log) {
+        for (uint32_t i = 0; i < log->count; i++) {
+            mem_free(log->changes[i].failure);
+        }
         mem_free(log->changes);
         mem_free(log);
     }
@@ -227,7 +230,9 @@ static bool was_marked(const struct state *state, enum own_mark mark, uint64_t l
 static void explain_end(const struct lock_record *r, const struct event *e, struct lock_change *out)
 {
     enum lock_end end = lock_end_of(e->command);
+    const struct instance_facts facts = lock_end_facts(e->command);
 
+    out->failure = facts.cause.code ? mem_dup(&facts, sizeof facts) : NULL;
     out->ttl_ms = end == LOCK_END_EXPIRED ? r->ttl_ms : 0;
     out->gap_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
     out->was_killed = end == LOCK_END_KILLED;
@@ -255,6 +260,7 @@ static void append(struct lock_log *log, const struct lock_change *change)
         last->at_ms = change->at_ms; /* a better bound */
     }
     if (last && log->count == LOCK_HISTORY_CHANGES) {
+        mem_free(log->changes[0].failure);
         memmove(log->changes, log->changes + 1, --log->count * sizeof *change);
         log->is_cut = true;
     }
@@ -342,6 +348,7 @@ static void retract_holder(struct lock_change *begin, struct lock_change *end)
                                   .local_ms = begin->local_ms,
                                   .revision = begin->revision,
                                   .previous = begin->previous,
+                                  .failure = begin->failure,
                                   .cause = begin->cause};
 }
 

@@ -42,6 +42,8 @@ struct lock_change {
     uint64_t gap_ms; /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
     uint64_t ttl_ms; /* of the previous holder if its lease expired and it may have run, else 0 */
     raft_term term;  /* of the entry */
+    /* What the previous holder has reported about its failure; NULL: nothing. The log owns it. */
+    struct instance_facts *failure;
     /* These four are not stored: */
     uint64_t local_ms; /* its time by this node's present clock; 0: not known yet */
     uint64_t revision; /* of the entry, so it is the same on all members; 0: not known */

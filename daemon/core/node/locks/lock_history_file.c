@@ -1,5 +1,9 @@
 /* The size of the body, the body, and a sum that includes format and cluster. The body has the
- * revision, and then each record with its changes. */
+ * revision, and then each record with its changes.
+ *
+ * A second frame of the same form follows if holders have reported failures. 0.9.0 ignores it. For
+ * each failure it has: u16 the number of the record, u8 the number of later changes, u16 size, the
+ * facts. */
 #include "core/node/locks/lock_history_file.h"
 
 #include <string.h>
@@ -12,6 +16,7 @@ enum {
     FRAME_BYTES = 4 + 8 + 4,
     RECORD_BYTES = 2 + 4 * 8 + 2,
     CHANGE_BYTES = 5 * 8 + 2 * 4 + 4,
+    FAILURE_BYTES = 2 + 1 + 2,
 };
 enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
 enum { IS_VALUE_CUT = 1, WAS_KILLED = 2 }; /* the flags of a change */
@@ -85,10 +90,37 @@ static void put_record(const struct lock_record *r, uint32_t most, struct buf *o
     }
 }
 
+/* Appends the failures of a history of which `most` changes of each lock were written. If they need
+ * more than `room` bytes, the oldest ones are left out. */
+static void put_failures(const struct lock_history *h, uint32_t most, size_t room, struct buf *out)
+{
+    struct buf facts = BUF_INIT;
+
+    for (uint32_t later = 0; later < most; later++) {
+        for (uint32_t i = 0; i < h->count; i++) {
+            const struct lock_log *log = h->logged[i]->log;
+
+            if (later >= log->count || !log->changes[log->count - 1 - later].failure) {
+                continue;
+            }
+            facts.size = 0;
+            instance_encode(log->changes[log->count - 1 - later].failure, &facts);
+            if (out->size + FAILURE_BYTES + facts.size <= room) {
+                buf_put_u16(out, (uint16_t)i);
+                buf_put_u8(out, (uint8_t)later);
+                buf_put_u16(out, (uint16_t)facts.size);
+                buf_put(out, facts.data, facts.size);
+            }
+        }
+    }
+    buf_done(&facts);
+}
+
 void lock_history_encode(const struct lock_history *h, const struct uuid *cluster, struct buf *out)
 {
     uint32_t most = LOCK_HISTORY_CHANGES;
     size_t start = out->size;
+    struct buf failures = BUF_INIT;
 
     while (size_with(h, most) > LOCK_HISTORY_FILE_MAX) {
         most /= 2;
@@ -99,6 +131,15 @@ void lock_history_encode(const struct lock_history *h, const struct uuid *cluste
         put_record(h->logged[i], most, out);
     }
     buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
+
+    const size_t room = LOCK_HISTORY_FILE_MAX - (out->size - start);
+    put_failures(h, most, room > FRAME_BYTES ? room - FRAME_BYTES : 0, &failures);
+    if (failures.size) {
+        buf_put_u32(out, (uint32_t)failures.size);
+        buf_put(out, failures.data, failures.size);
+        buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
+    }
+    buf_done(&failures);
 }
 
 /* ---- Reading ---- */
@@ -161,15 +202,49 @@ static bool take_record(struct lock_history *h, struct cursor *in)
     return lock_history_restore(h, &r, name) && !in->bad;
 }
 
+static void take_failures(struct lock_history *h, struct cursor in)
+{
+    while (in.left > 0) {
+        const uint32_t record = cursor_u16(&in);
+        const uint32_t later = cursor_u8(&in);
+        const size_t size = cursor_u16(&in);
+        const uint8_t *bytes = cursor_bytes(&in, size);
+
+        if (in.bad || record >= h->count || later >= h->logged[record]->log->count) {
+            return;
+        }
+        const struct lock_log *log = h->logged[record]->log;
+        const struct instance_facts facts = instance_decode(cursor_over(bytes, size));
+        struct lock_change *change = &log->changes[log->count - 1 - later];
+
+        if (facts.cause.code && !change->failure) {
+            change->failure = mem_dup(&facts, sizeof facts);
+        }
+    }
+}
+
+/* Returns the body of the next frame of `file`, which is bad if the frame is damaged. The sum covers
+ * all bytes from `start` on, so the second frame cannot be a leftover of an older file. */
+static struct cursor take_frame(struct cursor *file, const struct uuid *cluster,
+                                const uint8_t *start)
+{
+    const size_t size = cursor_u32(file);
+    const uint8_t *body = cursor_bytes(file, size);
+    const uint32_t stored = cursor_u32(file);
+
+    if (file->bad || stored != sum(cluster, start, (size_t)(body - start) + size)) {
+        return (struct cursor){.bad = true};
+    }
+    return cursor_over(body, size);
+}
+
 bool lock_history_decode(struct lock_history *h, const struct uuid *cluster, const void *data,
                          size_t size)
 {
     struct cursor all = cursor_over(data, size);
-    size_t bytes = cursor_u32(&all);
-    struct cursor body = cursor_over(cursor_bytes(&all, bytes), bytes);
-    uint32_t stored = cursor_u32(&all);
+    struct cursor body = take_frame(&all, cluster, data);
 
-    if (all.bad || stored != sum(cluster, data, sizeof(uint32_t) + bytes)) {
+    if (body.bad) {
         return false;
     }
     h->revision = cursor_u64(&body);
@@ -178,6 +253,8 @@ bool lock_history_decode(struct lock_history *h, const struct uuid *cluster, con
     }
     if (body.bad) {
         lock_history_done(h);
+    } else {
+        take_failures(h, take_frame(&all, cluster, data));
     }
     return !body.bad;
 }

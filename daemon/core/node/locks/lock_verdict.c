@@ -1,6 +1,7 @@
 #include "core/node/locks/lock_verdict.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/minmax.h"
 #include "core/node/locks/lock_words.h"
@@ -37,12 +38,17 @@ const char *lock_verdict_word(const struct lock_change *change)
 void lock_verdict_put_reason(const struct lock_change *change, const char *name, struct buf *out)
 {
     const char *place = change->previous ? causes[change->cause].place : NULL;
+    char number[24];
 
-    buf_put_str(out, causes[change->cause].reason);
-    if (place && name[0]) {
-        buf_printf(out, " %s %s", place, name);
+    (void)snprintf(number, sizeof number, "node %" PRIu32, change->previous);
+    name = name[0] ? name : number;
+    if (change->failure &&
+        (change->cause == LOCK_END_DIED || change->cause == LOCK_END_CHECK_FAILED)) {
+        cause_put_text(&change->failure->cause, place ? name : NULL, out);
     } else if (place) {
-        buf_printf(out, " %s node %" PRIu32, place, change->previous);
+        buf_printf(out, "%s %s %s", causes[change->cause].reason, place, name);
+    } else {
+        buf_put_str(out, causes[change->cause].reason);
     }
     if (change->was_killed) {
         buf_put_str(out, "; its program did not stop in time, and was killed");

@@ -37,6 +37,7 @@ struct agenda_report {
     bool is_stuck;    /* AGENDA_UNFIT: a unit does not stop */
     bool was_stopped; /* AGENDA_FAILED: in good order, as by systemctl stop */
     char why[UNIT_WHY_SIZE];
+    struct cause cause; /* AGENDA_UP, AGENDA_FAILED: if a single unit is the reason */
 };
 
 enum chore_type {

@@ -126,7 +126,7 @@ static void judge_failed_start(const struct turn *x)
         if (s->is_picked && !may_still_start(h, &s->unit)) {
             end_start(x);
             if (team_is_named(x->t, s)) {
-                (void)FAIL(x, "%s", h->failure);
+                FAIL(x, "%s", h->failure)->cause = unit_cause(&s->unit, CAUSE_UNIT_FAILED);
             }
         }
     }
@@ -213,8 +213,9 @@ static void mind_start_time(const struct turn *x)
     if (!a->team.is_open && x->now >= a->began + turn_patience_ms(a)) {
         (void)FAIL(x, "%s", a->silence[0] ? a->silence : AGENDA_NO_ANSWER);
     } else if (!a->hold.is_up && !a->hold.is_paused && limit_ms && x->now >= a->began + limit_ms) {
-        (void)FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,
-                   human_duration_text(limit_ms).text);
+        FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,
+             human_duration_text(limit_ms).text)
+            ->cause = unit_timeout_cause(&late->unit, limit_ms);
     }
 }
 
@@ -314,9 +315,15 @@ static void report(const struct turn *x, const struct life_verdict *v, bool is_s
         installation_note_stop(&x->a->installation);
     }
     if (v->news > LIFE_AILS) {
-        FAIL(x, "%s", v->why)->was_stopped = v->news == LIFE_WAS_STOPPED;
+        struct agenda_report *failed = FAIL(x, "%s", v->why);
+
+        failed->was_stopped = v->news == LIFE_WAS_STOPPED;
+        failed->cause = v->cause;
     } else if (h->is_up || is_started) {
-        turn_report(x, AGENDA_UP, "%s", v->why)->restarts = v->restarts && h->is_up;
+        struct agenda_report *up = turn_report(x, AGENDA_UP, "%s", v->why);
+
+        up->restarts = v->restarts && h->is_up;
+        up->cause = v->cause;
         if (v->restarts && h->is_up && x->a->has_news && !turn_has(x, CHORE_REPORT)) {
             turn_do(x, CHORE_REPORT);
         }

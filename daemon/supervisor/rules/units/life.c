@@ -39,6 +39,7 @@ static void count_end(struct life *l, const struct unit *u, mono_ms now)
     l->has_lasted = false;
     l->crashed_at = l->crashes ? l->crashed_at : now;
     l->crashes += is_crash;
+    l->end = unit_cause(u, CAUSE_UNIT_FAILED);
     STEP_PRINT(l->result, "%s%s%s", is_crash ? " (" : "", is_crash ? u->result : "",
                is_crash ? ")" : "");
 }
@@ -120,6 +121,7 @@ static void judge_time(const struct life *l, const struct unit *u, const struct 
     if (l->state == LIFE_STARTS && rules->start_ms && age_ms >= rules->start_ms) {
         SAY(out, LIFE_HAS_FAILED, "%s has not started within %s (see --check-start)", u->id,
             human_duration_text(rules->start_ms).text);
+        out->cause = unit_timeout_cause(u, rules->start_ms);
     } else if (l->state == LIFE_STOPS && age_ms >= max_u64(rules->stop_ms, PATIENCE_MS)) {
         SAY(out, LIFE_HAS_FAILED, "%s has been stopping for %s (see --grace)", u->id,
             human_duration_text(age_ms).text);
@@ -157,6 +159,7 @@ void life_judge(struct life *l, const struct unit *u, const struct life_rules *r
         judge_down(l, u, rules, out);
     } else if (l->ended_at) {
         SAY(out, LIFE_AILS, "%s has ended%s, and systemd restarts it", u->id, l->result);
+        out->cause = l->end;
     } else if (troubles[l->state] && !is_excused(l, rules, now)) {
         SAY(out, LIFE_AILS, "%s %s", u->id, troubles[l->state]);
     }
@@ -164,4 +167,8 @@ void life_judge(struct life *l, const struct unit *u, const struct life_rules *r
         judge_restarts(l, u, rules, now, out);
     }
     judge_time(l, u, rules, now, out);
+    if (out->news > LIFE_AILS && !out->cause.code) {
+        out->cause =
+            unit_cause(u, out->news == LIFE_WAS_STOPPED ? CAUSE_UNIT_STOPPED : CAUSE_UNIT_FAILED);
+    }
 }

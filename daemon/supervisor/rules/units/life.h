@@ -25,7 +25,8 @@ struct life {
     mono_ms since; /* in this state, and with this invocation */
     char invocation[sizeof((struct unit *)NULL)->invocation];
     char restarts[sizeof((struct unit *)NULL)->restarts];
-    char result[40]; /* of its last end, such as " (exit-code)"; "": it is not known to be bad */
+    char result[40];  /* of its last end, such as " (exit-code)"; "": it is not known to be bad */
+    struct cause end; /* that end, for raftd */
     bool has_worked, has_lasted; /* in this claim; in its last run */
     bool is_suspect;             /* its next run has to last */
     mono_ms ended_at;            /* its first end since it has worked; 0: there was none */
@@ -47,6 +48,7 @@ struct life_verdict {
     enum life_news news;
     bool restarts; /* so its check needs a new start period */
     char why[UNIT_WHY_SIZE];
+    struct cause cause; /* it has no code while the unit only starts or stops */
 };
 
 /* For a unit that may run already. Its earlier restarts do not count. */

@@ -45,6 +45,7 @@ argument_specs:
             Without them, the program can write only to /var/lib/NAME.
           - C(unit) is a unit that a package has installed. It runs under a lock with the application's name, and may have a C(check).
           - C(grace) is the time that the program has to stop in a planned move. The default is 90s.
+          - C(label) is a short public text, such as a version, that the views show beside each instance. The default is the name of C(file).
           - "C(unsupervised: true) accepts a command whose work raftctl could not stop, such as C(docker run). Two hosts may then run it at once."
           - "C(state: absent) stops the application, and removes its unit and its copied files. A name that you only delete keeps running."
       raftd_services:
