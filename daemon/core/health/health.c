@@ -300,13 +300,14 @@ static void find_own_disk(const struct health_facts *f, struct problem_list *lis
 static void find_links(const struct health_facts *f, uint32_t from, struct problem_list *list)
 {
     const struct health_member *m = &f->members[from];
-    const struct problem_draft draft = draft_on(PROBLEM_LINK_MISSING, m);
+    struct problem_draft draft = draft_on(PROBLEM_LINK_MISSING, m);
     struct buf text = BUF_INIT;
 
     for (uint32_t to = 0; to < f->members_count; to++) {
         const bool is_mutual = f->members[to].lacks >> from & 1;
 
         if (m->lacks >> to & 1 && !(is_mutual && to < from)) {
+            draft.other_member = text.size ? 0 : (uint32_t)f->members[to].id;
             buf_printf(&text, "%s%s %s %s%s", text.size ? "; " : "", label_of(m).text,
                        is_mutual ? "and" : "cannot reach", label_of(&f->members[to]).text,
                        is_mutual ? " cannot reach each other" : "");

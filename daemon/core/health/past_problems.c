@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/minmax.h"
+#include "base/utf8.h"
 #include "core/health/records.h"
 
 enum {
@@ -55,6 +56,7 @@ static void drop(struct past_problems *h, struct past_problem *p)
 {
     mem_free(p->subject);
     mem_free(p->text);
+    mem_free(p->cause);
     memmove(p, p + 1, (size_t)(h->items + --h->count - p) * sizeof *p);
 }
 
@@ -109,7 +111,20 @@ static bool make_room(struct past_problems *h, enum past_rank rank)
     return dispensable != NULL;
 }
 
-/* Appends a copy of `item` with these texts. NULL: there is no place for it. */
+/* Copies the text and the cause of a problem. Both together take the room of one text in the file. */
+static void take_words(struct past_problem *p, const struct problem *words)
+{
+    mem_free(p->text);
+    p->text = mem_strdup(words->text);
+    if (words->cause.code) {
+        p->text[utf8_cut(p->text, PROBLEM_TEXT_SIZE - CAUSE_ENCODED_MAX)] = 0;
+        p->cause = mem_zalloc(sizeof *p->cause);
+        *p->cause = words->cause;
+        p->cause_member = words->cause_member;
+    }
+}
+
+/* Appends a copy of `item` with these texts and this cause. NULL: there is no place for it. */
 static struct past_problem *append(struct past_problems *h, struct past_problem item,
                                    const struct problem *words)
 {
@@ -117,7 +132,7 @@ static struct past_problem *append(struct past_problems *h, struct past_problem 
         return NULL;
     }
     item.subject = mem_strdup(words->subject);
-    item.text = mem_strdup(words->text);
+    take_words(&item, words);
     h->items = mem_grow(h->items, h->count, &h->capacity, sizeof *h->items);
     h->items[h->count] = item;
     return &h->items[h->count++];
@@ -152,7 +167,10 @@ static void extend(struct past_problems *h, struct past_problem *p, const struct
     p->length_ms += look->now - p->seen_at;
     p->seen_at = look->now;
     p->proving_ms = present->proving_ms;
-
+    if (!p->cause && present->cause.code) { /* an instance may report it only when it has ended */
+        take_words(p, present);
+        edit(h, p);
+    }
     const uint64_t since_ms = before(look->wall_ms, p->length_ms);
     const bool was_set = since_ms > p->since_ms + SLACK_MS || p->since_ms > since_ms + SLACK_MS;
     const uint64_t growth_ms = max_u64(p->edited_ms / GROWTH_PART, GROWTH_MIN_MS);
@@ -238,6 +256,7 @@ static void begin(struct past_problems *h, const struct problem *present,
                                 .length_ms = present->age_ms,
                                 .seen_at = look->now,
                                 .proving_ms = present->proving_ms};
+    struct problem words = *present;
     const uint64_t until_ms = old ? old->since_ms + old->length_ms : 0;
 
     if (old && !old->has_ended && past_problem_rank(old) >= past_problem_rank(&item)) {
@@ -249,9 +268,13 @@ static void begin(struct past_problems *h, const struct problem *present,
         item.length_ms = max_u64(item.length_ms, look->wall_ms - item.since_ms);
         item.severity = old->severity == SEVERITY_CRITICAL ? old->severity : item.severity;
         item.is_consequence &= item.severity != SEVERITY_CRITICAL;
+        if (old->cause && !words.cause.code) {
+            words.cause = *old->cause;
+            words.cause_member = old->cause_member;
+        }
         drop(h, old);
     }
-    struct past_problem *p = append(h, item, present);
+    struct past_problem *p = append(h, item, &words);
     if (p) {
         edit(h, p);
         look->tell(look->arg, p, present);
@@ -319,6 +342,10 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
         records_put_text(out, p->subject);
         records_put_text(out, p->text);
         buf_put_u8(out, p->is_consequence);
+        if (p->cause) {
+            buf_put_u32(out, p->cause_member);
+            cause_encode(p->cause, out);
+        }
         records_end(out, at);
     }
     records_close(out);
@@ -328,7 +355,7 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
 static void decode(struct past_problems *h, struct cursor *in)
 {
     struct past_problem item = {.has_ended = true};
-    struct problem words;
+    struct problem words = {};
     char code[64];
 
     item.since_ms = cursor_u64(in);
@@ -343,6 +370,10 @@ static void decode(struct past_problems *h, struct cursor *in)
     records_take_text(in, words.text, sizeof words.text);
     if (in->left) { /* a record of 0.9.0 ends here */
         item.is_consequence = cursor_u8(in);
+    }
+    if (in->left) {
+        words.cause_member = cursor_u32(in);
+        words.cause = cause_decode(in);
     }
     item.code = problem_code_of(code, strlen(code));
     if (!in->bad && item.code < PROBLEM_CODE_COUNT) {

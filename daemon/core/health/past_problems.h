@@ -18,7 +18,7 @@ enum past_rank { PAST_MINOR, PAST_WARNING, PAST_CRITICAL, PAST_RANKS };
 enum {
     PAST_PROBLEMS_MAX = 64, /* of the warnings, and of the critical problems */
     PAST_MINOR_MAX = 8,
-    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* of their encoding */
+    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* of their encoding. 0.9.0 reads no larger file */
 };
 
 struct past_problem {
@@ -28,7 +28,9 @@ struct past_problem {
     bool is_consequence; /* of a lost quorum */
     uint32_t member;
     char *subject, *text; /* the sentence is from the time when it got that severity */
-    uint64_t since_ms;    /* wall clock */
+    struct cause *cause;  /* the first one that was reported; NULL: none was */
+    uint32_t cause_member;
+    uint64_t since_ms; /* wall clock */
     uint64_t length_ms;
     bool has_ended;
     bool is_end_unseen; /* this node was stopped or cut off, so it may have lasted longer */

@@ -151,6 +151,10 @@ static void set_words(struct problem *p, const struct problem_draft *draft, bool
     } else {
         (void)snprintf(p->subject, sizeof p->subject, "%" PRIu32, draft->member);
     }
+    if (draft->cause && !is_hidden) {
+        p->cause = *draft->cause;
+        p->cause_member = draft->cause_member;
+    }
     copy_text(p->text, sizeof p->text, text);
     set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice,
                draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject),
@@ -259,7 +263,8 @@ static bool is_planned(const struct problem_list *list, const struct problem_dra
     uint64_t known_ms = 0;
 
     if (!context->maintained || !(row->flags & PROBLEM_PLANNED) || draft->has_own_times ||
-        (row->kind == SUBJECT_MEMBER && draft->member != context->maintained)) {
+        (row->kind == SUBJECT_MEMBER && draft->member != context->maintained &&
+         draft->other_member != context->maintained)) {
         return false;
     }
     if (list->onsets) {

@@ -6,6 +6,7 @@
 #define RAFTD_CORE_HEALTH_PROBLEM_H
 
 #include "base/buf.h"
+#include "base/cause.h"
 #include "core/health/onsets.h"
 #include "core/health/problem_codes.h"
 
@@ -75,6 +76,8 @@ struct problem {
     char subject[PROBLEM_SUBJECT_SIZE];
     char text[PROBLEM_TEXT_SIZE];     /* it names the subject, and has no full stop at its end */
     char advice[PROBLEM_ADVICE_SIZE]; /* whole sentences */
+    struct cause cause;               /* of a service's last failure */
+    uint32_t cause_member;            /* on which it has failed; 0: not known */
 };
 
 /* The problems that a full list leaves out. Only the history reads them. */
@@ -124,7 +127,10 @@ struct problem_draft {
         follows_quorum_loss; /* the service has stopped for lack of a leader, and not failed since */
     bool has_never_run;      /* the service is listed, but no instance of it has been seen yet */
     bool is_only_warning;    /* it never becomes critical, and does not degrade the cluster */
-    const char *advice;      /* NULL: that of the table */
+    const struct cause *cause; /* NULL: none is known. The text must not contain its output */
+    uint32_t cause_member;
+    uint32_t other_member; /* the far end, if the problem is about one link; else 0 */
+    const char *advice;    /* NULL: that of the table */
 };
 
 struct cursor problem_subject(const char *name); /* `name` may be NULL */

@@ -108,7 +108,7 @@
     X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
       "In the last minute, a member has refused clients because of a limit.", \
       "Run raftctl status on NAME, which says how to raise that limit, or stop some clients.") \
-    X(LINK_MISSING, "link_missing", MEMBER, WARNING, 1, PROBLEM_DEGRADES, \
+    X(LINK_MISSING, "link_missing", MEMBER, WARNING, 1, PROBLEM_DEGRADES | PROBLEM_PLANNED, \
       "A member cannot reach another one, although both run.", \
       "Run raftctl status on NAME, which says why. Let the firewall pass the members' port in both directions.") \
     X(ADDRESS_MISSING, "address_missing", MEMBER, CRITICAL, 5, PROBLEM_IN_LINE, \

@@ -154,7 +154,10 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
 {
     const struct service_record *r = services_get(l->services, key);
 
-    if (r && service_is_down(&r->status, look_time(l))) {
+    /* An instance gives up its claim just before its member notices that the leader is gone. Such an
+     * outage is a consequence of that loss, and the problem of the leadership stands for it. */
+    if (r && service_is_down(&r->status, look_time(l)) &&
+        service_age_ms(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) > SERVICE_SETTLE_MS) {
         draft = services_draft(l, &r->status, draft);
         problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
                     kind_of(&draft), problem_name(draft.subject).text);

@@ -125,6 +125,7 @@ const struct schema node_schemas[] = {
         FIELD("since_ms", F_INTEGER, "When the problem began, in milliseconds since 1970.")
         FIELD("age_ms", F_INTEGER, "The time since then.")
         FIELD("consequence_of", STRING_OR_NULL, "`no_quorum` for a service that a lost quorum has stopped. That problem is then the critical one.")
+        FIELD_OF("cause", F_OBJECT | F_ABSENT, "Cause", "Of the last failure of a service, if an instance has reported one.")
         FIELD("summary", F_STRING, "What is wrong, for people.")
         FIELD("advice", F_STRING, "What to do, for people."))},
 
@@ -349,6 +350,7 @@ const struct schema node_schemas[] = {
         FIELD("length_ms", F_INTEGER, "How long it has lasted.")
         FIELD("end_unseen", F_BOOLEAN, "True if the node was stopped or cut off, so the problem may have lasted longer.")
         FIELD("consequence_of", STRING_OR_NULL, "As in the problems of the status.")
+        FIELD_OF("cause", F_OBJECT | F_ABSENT, "Cause", "The first one that an instance reported during the problem.")
         FIELD("summary", F_STRING, "The sentence from its beginning."))},
     {"Order", "A command of an operator, on any member.", FIELDS(
         FIELD("at_ms", F_INTEGER, "Its beginning on the node's wall clock.")

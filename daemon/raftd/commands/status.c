@@ -10,13 +10,13 @@ enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */
 static void answer_status(struct server *s, struct slot *slot)
 {
     struct server_shown *shown = &s->shown;
-    const bool shows_locks =
-        s->config->http_show_locks || (slot->call && admin_call_may(slot->call, ADMIN_CHANGE));
-    struct buf *json = &shown->status[shows_locks];
+    const bool is_privileged = slot->call && admin_call_may(slot->call, ADMIN_CHANGE);
+    struct buf *json = &shown->status[is_privileged];
 
     if (json->size == 0) {
         struct report_status status;
-        show_status(s, shows_locks, &status);
+        show_status(s, is_privileged || s->config->http_show_locks, &status);
+        status.is_privileged = is_privileged;
         report_status(json, &status);
         shown->public = status.public;
     }

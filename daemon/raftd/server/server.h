@@ -49,7 +49,7 @@ struct server_tokens { /* of slots, in the order of their requests */
 
 /* Rendered once for all clients that are answered at the same time. Empty in between. */
 struct server_shown {
-    struct buf status[2]; /* without the names of locks, and with them */
+    struct buf status[2]; /* for unprivileged clients, and for privileged ones */
     struct buf members;
     struct buf overview, history; /* the overview of clients without rights */
     struct node_public public;    /* as `status` has it */

@@ -101,6 +101,29 @@ static void put_state(const struct report_status *s, const struct application_ro
     }
 }
 
+/* All applications move together. So one that has ended on the leader stays down until the others
+ * have stopped there, which may take their whole grace time. */
+static void put_awaited_stops(const struct report_status *s, const struct application_row *r,
+                              struct buf *out)
+{
+    uint32_t count = 0;
+
+    if (r->state != APPLICATION_MOVING || application_copy(s, r, s->public.leader).runs) {
+        return;
+    }
+    APPLICATION_ROW_EACH (other, s) {
+        if (other->state == APPLICATION_MOVING &&
+            application_copy(s, other, s->public.leader).runs) {
+            buf_printf(out, "%s%s", count++ ? " and " : ". It cannot start again until ",
+                       application_label(&other->column->key).text);
+        }
+    }
+    if (count) {
+        buf_printf(out, " %s stopped on %s, because they move together",
+                   count == 1 ? "has" : "have", s->leader.label.text);
+    }
+}
+
 /* True: one of them could lead. */
 static bool put_standbys(const struct report_status *s, const struct application_row *r,
                          struct buf *out)
@@ -236,6 +259,7 @@ static void put_summary(const struct report_status *s, const struct application_
                         struct buf *out)
 {
     put_state(s, r, out);
+    put_awaited_stops(s, r, out);
     const bool could_move = put_standbys(s, r, out);
     put_other_losses(s, r, out);
     if (r->state == APPLICATION_NOWHERE && r->is_down) {

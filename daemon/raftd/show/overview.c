@@ -38,6 +38,7 @@ static void put_overview(struct server *s, enum lock_list_access access, struct 
     struct report_status status;
 
     show_status(s, access != LOCK_LIST_NOTHING, &status);
+    status.is_privileged = access == LOCK_LIST_ALL;
     status.public.is_leader = false;
     status.public.lease_remaining_ms = 0;
     uint32_t lease_ms = raft_lease_remaining(node_raft(s->node), s->now);

@@ -41,8 +41,10 @@ void show_past_turn(struct server *s)
 
 /* ---- JSON ---- */
 
-static void put_problem(struct jw *j, const struct past_problem *p, bool shows_locks)
+static void put_problem(struct jw *j, const struct server *s, const struct past_problem *p,
+                        bool is_privileged)
 {
+    const bool shows_locks = is_privileged || s->config->http_show_locks;
     const struct problem_row *row = &problem_table[p->code];
     const bool is_hidden = !shows_locks && (row->kind == SUBJECT_LOCK || row->kind == SUBJECT_JOB);
 
@@ -57,6 +59,11 @@ static void put_problem(struct jw *j, const struct past_problem *p, bool shows_l
     jw_bool(j, "end_unseen", p->is_end_unseen);
     jw_str_or_null(j, "consequence_of",
                    p->is_consequence ? problem_table[PROBLEM_NO_QUORUM].word : NULL);
+    if (p->cause && !is_hidden) {
+        cause_put_json(j, "cause", p->cause,
+                       p->cause_member ? node_label(s->node, p->cause_member).text : NULL,
+                       is_privileged);
+    }
     jw_str(j, "summary", is_hidden ? row->meaning : p->text);
     jw_object_end(j);
 }
@@ -86,7 +93,7 @@ void show_past_problems(const struct server *s, bool has_rights, uint32_t most, 
     qsort((void *)shown, count, sizeof(const struct past_problem *), by_beginning);
     jw_array(&j, "past_problems");
     for (uint32_t i = 0; i < count; i++) {
-        put_problem(&j, shown[i], has_rights || s->config->http_show_locks);
+        put_problem(&j, s, shown[i], has_rights);
     }
     jw_array_end(&j);
     jw_object_end(&j);

@@ -169,7 +169,8 @@ struct report_status {
     struct raft_tally tally;
     struct report_health health;
     struct problem_list problems;
-    uint64_t now_ms; /* the wall clock at their ages */
+    bool is_privileged; /* the client, so it may see the output of scripts */
+    uint64_t now_ms;    /* the wall clock at their ages */
     struct report_application application;
     /* as committed; the numbers above are of the membership in force */
     struct report_members members;

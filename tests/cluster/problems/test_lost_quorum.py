@@ -1,24 +1,27 @@
 """A lost quorum is one critical problem, and the services that it has stopped are its consequences."""
+import contextlib
+
 import pytest
 from harness import wait_until
-from problems import await_problem, past
+from problems import await_end, await_problem, codes, listed, past, watched
+from restarted import Unit
 
 SLOW = {"raft.election_timeout": "2s", "raft.heartbeat_interval": "400ms", "raft.shutdown_transfer_timeout": "500ms"}
 
 
-def lose_quorum(cluster, survivor, age_ms):
-    """Kills the other members until the problem has that age. Returns them."""
+@contextlib.contextmanager
+def lost_quorum(cluster, survivor, age_ms):
+    """Kills the other members, and yields them when the problem has that age. Then it starts them again."""
     killed = cluster.others(survivor)
-    for node in cluster.running():
-        if node in killed:
-            node.kill()
+    for node in killed:
+        node.kill()
     wait_until(lambda: await_problem(survivor, "no_quorum", severity="critical")["age_ms"] >= age_ms, 60,
                "the quorum has been lost for long", poll_s=0.5)
+    yield killed
     for node in killed:
         node.start(wait=False)
     for node in killed:
         node.wait_ready()
-    return killed
 
 
 @pytest.mark.smoke
@@ -27,9 +30,41 @@ def lose_quorum(cluster, survivor, age_ms):
 def test_the_history_has_one_problem_and_does_not_blame_the_survivor(make_cluster, options):
     cluster = make_cluster(3, options=options).formed()
     survivor = cluster.leader()
-    killed = lose_quorum(cluster, survivor, 5000)
+    with lost_quorum(cluster, survivor, 5000) as killed:
+        assert len(listed(survivor, severity="critical")) == 1
     for node in cluster:
         wait_until(lambda: node.status()["health"]["status"] == "healthy", 40, f"n{node.id} is healthy")
     wait_until(lambda: all(each["until_ms"] for each in past(survivor)), 10, "all problems have ended")
     assert [each["code"] for each in past(survivor, severity="critical")] == ["no_quorum"]
     assert not [each for node in killed for each in past(node, subject=f"n{survivor.id}")]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind, code", [("exec", "application_down"), ("lock", "lock_down")])
+def test_a_service_that_the_loss_has_stopped_is_its_consequence(make_cluster, tmp_path, kind, code):
+    cluster, ready = make_cluster(3).formed(), tmp_path / "ready"
+    survivor = cluster.leader()
+    ready.touch()
+    with contextlib.ExitStack() as stack:
+        for node in (survivor, *cluster.others(survivor)):
+            unit = stack.enter_context(contextlib.closing(Unit(
+                node, "billing", kind=kind,
+                options=("--check", f"test -e {ready} && touch {ready}.passed", "--check-interval", "100ms"))))
+            wait_until((tmp_path / "ready.passed").exists, 30, "the check has passed")
+        wait_until(lambda: unit.job and survivor.status()["process"]["uptime_ms"] > 4000, 30, "it is up")
+        with watched([survivor]) as seen:
+            with lost_quorum(cluster, survivor, 15000):
+                ready.unlink()  # so that the next start is slow enough to be seen
+            consequence = await_problem(survivor, code, "billing")
+            assert (consequence["severity"], consequence.get("consequence_of")) == ("warning", "no_quorum")
+            assert "billing" in listed(survivor, "no_quorum", severity="critical")[0]["summary"]
+            wait_until(lambda: past(survivor, code), 10, "the history has the outage")
+            ready.touch()
+            await_end(survivor, code)
+            wait_until(lambda: not codes(survivor) and all(each["until_ms"] for each in past(survivor)), 40,
+                       "all problems have ended")
+    assert not [each["summary"] for each in seen if each["severity"] == "critical" and each["code"] != "no_quorum"]
+    assert [each["code"] for each in past(survivor, severity="critical")] == ["no_quorum"]
+    outage, = past(survivor, code)
+    assert outage["consequence_of"] == "no_quorum" and outage["length_ms"] >= 14000
+    assert "stopped when the cluster had no leader" in outage["summary"]

@@ -2,10 +2,11 @@
 import contextlib
 
 import pytest
+from exec_jobs import Exec
 from harness import wait_until
-from lock_jobs import holding, waiting
+from lock_jobs import holding, until_file, waiting
 from maintenance import USUAL_PROOF, maintain
-from problems import await_problem, listed, past, watched
+from problems import await_problem, codes, listed, past, watched
 from restarted import Unit
 from sites import stays_true
 from views import all_agree, healthy, verdict
@@ -39,6 +40,17 @@ def test_a_member_that_joins_degrades_nothing(make_cluster):
         all_agree(cluster, 0, "healthy: 5 voters, tolerates 2 failures")
     assert not seen and not [each for each in seen_there if each["code"] == "member_silent"]
     assert not [each for node in cluster for each in past(node) if each["code"] != "not_member"]
+
+
+@pytest.mark.slow
+def test_listed_services_that_a_new_cluster_still_lacks_are_not_critical(make_cluster):
+    """The last member has joined, so only the leader can tell it that the cluster is new."""
+    cluster = make_cluster(2, options={"cluster.applications": "billing", "cluster.locks": "db"}).formed().grown(3)
+    with watched(cluster) as seen:
+        wait_until(lambda: uptime_ms(cluster[3]) > 14000, 30, "the delay of an outage is over", poll_s=0.5)
+    assert not [each for each in seen if each["severity"] == "critical"]
+    for node in cluster:
+        assert sorted(codes(node)) == ["application_down", "lock_down"] and not past(node)
 
 
 @pytest.mark.slow
@@ -80,3 +92,20 @@ def test_a_maintenance_hides_no_older_warning_and_no_other_member(make_cluster):
     dead.kill()
     await_problem(leader, "member_silent", f"n{dead.id}")
     assert listed(leader, "member_drained", f"n{host.id}")
+
+
+@pytest.mark.slow
+def test_an_application_says_that_it_waits_for_the_stop_of_another_one(make_cluster, tmp_path):
+    cluster, crash = make_cluster(3).formed(), tmp_path / "crash"
+    leader = cluster.leader()
+    standby = cluster.others(leader)[0]
+    with contextlib.ExitStack() as stack:
+        for node in leader, standby:
+            mail = stack.enter_context(Exec(node, "sh", "-c", "trap '' TERM; sleep 1d", options=["--name", "mail"]))
+            stack.enter_context(Exec(node, "sh", "-c", f"{until_file(crash)}; exit 3", options=["--name", "billing"]))
+            wait_until(lambda: [each["runs_on"] for each in leader.status()["applications"]] == [leader.id] * 2, 30,
+                       "both run")
+        wait_until(lambda: all(each["waits_on"] for each in leader.status()["applications"]), 30, "both wait")
+        crash.touch()
+        problem = await_problem(standby, "application_down", "billing", "critical")
+        assert f"until mail has stopped on n{leader.id}" in problem["summary"] and not mail.commands()

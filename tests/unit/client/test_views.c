@@ -61,12 +61,30 @@ static void the_age_of_a_holder_counts_on_one_clock(void **state)
     locks_view_take(&v, NULL);
 }
 
+static void a_failed_standby_of_the_record_counts_without_a_loss(void **state)
+{
+    struct cluster_view v = {0};
+    json_t *status = answer_of("status");
+
+    (void)state;
+    json_object_set_new(status, "applications",
+                        json_pack("[{s:s,s:s,s:{s:[i]}}]", "name", "billing", "label", "billing",
+                                  "record", "failed_standbys", 2));
+    cluster_view_take(&v, status);
+    const struct applications_view view = applications_view_of(&v);
+
+    assert_int_equal(view.all[0].failed, cluster_view_bit(&v, 2));
+    assert_int_equal(view.all[0].failed_ms[1], UINT64_MAX);
+    cluster_view_take(&v, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_status_has_the_voters_and_the_dead_one),
         cmocka_unit_test(the_locks_have_a_holder_and_its_standby),
         cmocka_unit_test(the_age_of_a_holder_counts_on_one_clock),
+        cmocka_unit_test(a_failed_standby_of_the_record_counts_without_a_loss),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -199,6 +199,54 @@ static void a_flood_ends_nothing_that_may_last_and_blocks_no_place(void **state)
     assert_int_equal(w.ended, PAST_PROBLEMS_MAX);
 }
 
+static void the_first_cause_is_kept_and_stored(void **state)
+{
+    const struct cause refused = {.code = CAUSE_CHECK_EXIT, .value = 7, .output = "refused"};
+    struct problem *p = list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
+    struct buf saved = BUF_INIT;
+
+    (void)state;
+    look();
+    assert_null(w.h.items[0].cause);
+    p->cause = refused;
+    p->cause_member = 2;
+    pass(1000);
+    p->cause = (struct cause){.code = CAUSE_SIGNAL, .value = 9};
+    pass(1000);
+    past_problems_encode(&w.h, &saved);
+    restart(&saved, saved.size);
+    list(PROBLEM_APPLICATION_DOWN, "billing", 72000);
+    look();
+    assert_true(w.h.count == 1 && w.h.items[0].cause_member == 2);
+    assert_memory_equal(w.h.items[0].cause, &refused, sizeof refused);
+    buf_done(&saved);
+}
+
+static void the_largest_history_fits_its_file(void **state)
+{
+    struct buf saved = BUF_INIT;
+
+    (void)state;
+    for (uint32_t i = 0; i < 3 * PAST_PROBLEMS_MAX; i++) {
+        struct problem *p = list(PROBLEM_APPLICATION_NO_STANDBY, "", 0);
+
+        p->severity = i % 3 == 1 ? SEVERITY_CRITICAL : SEVERITY_WARNING;
+        p->is_minor = i % 3 == 2;
+        (void)snprintf(p->subject, sizeof p->subject, "%0*u", PROBLEM_SUBJECT_SIZE - 1, i);
+        memset(p->text, 'a', sizeof p->text - 1);
+        p->cause.code = CAUSE_UNIT_FAILED;
+        memset(p->cause.unit, 'a', sizeof p->cause.unit - 1);
+        memset(p->cause.result, 'a', sizeof p->cause.result - 1);
+        memset(p->cause.output, 'a', sizeof p->cause.output - 1);
+        look();
+        clear();
+    }
+    past_problems_encode(&w.h, &saved);
+    assert_int_equal(w.h.count, 2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX);
+    assert_in_range(saved.size, 1, PAST_PROBLEMS_BYTES_MAX);
+    buf_done(&saved);
+}
+
 static void a_power_cut_keeps_most_of_the_length(void **state)
 {
     (void)state;
@@ -362,6 +410,8 @@ int main(void)
         TEST(a_partial_list_ends_only_what_this_node_knows),
         TEST(the_history_has_what_a_full_list_leaves_out),
         TEST(a_flood_ends_nothing_that_may_last_and_blocks_no_place),
+        TEST(the_first_cause_is_kept_and_stored),
+        TEST(the_largest_history_fits_its_file),
         TEST(a_power_cut_keeps_most_of_the_length),
         TEST(a_problem_that_outlasts_a_restart_is_one),
         TEST(a_clock_that_jumps_changes_no_length),

@@ -160,6 +160,8 @@ static void a_maintenance_hides_only_what_it_causes(void **state)
         {{.code = PROBLEM_MEMBER_DRAINED, .member = 2, .age_ms = 40000}, true},
         {{.code = PROBLEM_LOCK_NO_STANDBY, .age_ms = 40000}, true},
         {{.code = PROBLEM_MEMBER_SILENT, .member = 3, .age_ms = 20000}, true},
+        {{.code = PROBLEM_LINK_MISSING, .member = 3, .other_member = 2}, false},
+        {{.code = PROBLEM_LINK_MISSING, .member = 3, .other_member = 1}, true},
         {{.code = PROBLEM_DISK_LOW, .member = 2, .age_ms = 20000}, true},
         {{.code = PROBLEM_LOCK_DOWN, .age_ms = 20000}, true},
     };
