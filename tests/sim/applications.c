@@ -148,6 +148,9 @@ static void note_end(struct copy_of c, enum application_end how)
     struct sim_programs *p = &c.h->programs;
     const bool leads = c.h->view.state == RAFT_LEADER, is_stop = how == APPLICATION_STOPPED;
 
+    if (!c.a->app.is_exec && (c.a->condition == SIM_BROKEN || c.a->condition == SIM_FRAIL)) {
+        c.s->applications.crashed_at[c.group] = c.s->now; /* although raftd only sees a stop */
+    }
     if (how == APPLICATION_FINISHED && c.group < KIND_NAMED) {
         p->finished |= 1U << c.group;
     } else if (is_repair(c, how)) {
@@ -202,9 +205,11 @@ static sim_us waits(struct copy_of c)
         return end(c, APPLICATION_STOPPED);
     }
     if (leads && !c.a->app.is_exec) {
+        c.h->programs.has_run |= 1U << c.group;
         claims_ask(c.s, c.h);
     } else if (leads && !node_stop_of_holders(c.h->node).is_asked &&
                exec_hold(c.s, c.h, c.x, c.a->app.grace_ms) && c.x->until) {
+        c.h->programs.has_run |= 1U << c.group;
         c.x->phase = SIM_EXEC_RUNS;
         return within(c.s, 0.2);
     }
@@ -314,6 +319,7 @@ static void end_leadership(struct sim_programs *p)
 
 void applications_host_down(struct sim_host *h)
 {
+    h->programs.has_run = 0;
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
         h->programs.copies[i].app.is_present = h->programs.copies[i].app.is_starting = false;
     }

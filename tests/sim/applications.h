@@ -42,6 +42,7 @@ struct sim_application { /* a copy. An exec also uses the sim_exec with its numb
 struct sim_programs { /* of a host */
     struct sim_application copies[SIM_EXECS];
     uint32_t finished; /* a bit for each group with a job that has finished in this leadership */
+    uint32_t has_run;  /* a bit for each group that has worked here since raftd started */
     uint64_t doubted_until[SIM_GROUPS]; /* so long at most, the host may be suspect */
     mono_ms turn_at, led_at;
     uint32_t priority;

@@ -45,7 +45,7 @@ struct stock { /* of one host, as far as it counts there */
     /* Whole groups: */
     set jobs;    /* one finishes again and again, or has finished and no other command is missed */
     set blurred; /* several copies keep ending, so one may cover the gaps of another */
-    set frail, trusted;
+    set frail, trusted, has_run;
 };
 
 static struct stock stock_of(const struct sim *s, const struct sim_host *h)
@@ -69,6 +69,7 @@ static struct stock stock_of(const struct sim *s, const struct sim_host *h)
         add(&k.offered, group, a->condition == SIM_SOUND && s->now >= p->doubted_until[group]);
         k.jobs |= all * (a->condition == SIM_EXITS) & ~NAMES;
         k.trusted |= all * (a->app.rank == APPLICATION_TRUSTED);
+        k.has_run |= all * (p->has_run >> group & 1);
         k.frail |= all * (a->condition == SIM_FRAIL);
         k.blurred |= all * (a->condition > SIM_SOUND) & ending;
         ending |= all * (a->condition > SIM_SOUND);
@@ -99,12 +100,13 @@ struct scene {
     struct stock own, of[SIM_HOSTS_MAX];
     set services; /* surely no strays */
     set strays;   /* surely */
+    set lone; /* names that are not listed, and that at most one voter has for sure, unprivileged */
 };
 
 static struct scene scene_of(const struct sim *s, const struct sim_host *leader)
 {
     struct scene c = {.s = s, .leader = leader, .services = NAMES, .strays = ~NAMES};
-    set sound = 0, installed = 0;
+    set sound = 0, installed = 0, confirmed = expected_of(s);
 
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         c.of[i] = stock_of(s, &s->hosts[i]);
@@ -112,10 +114,12 @@ static struct scene scene_of(const struct sim *s, const struct sim_host *leader)
         installed |= c.of[i].installed;
         if (votes(s, &s->hosts[i]) && are_linked(s, leader, &s->hosts[i])) {
             c.services |= sound & c.of[i].sound;
+            confirmed |= c.of[i].sound & (sound | c.of[i].trusted);
             sound |= c.of[i].sound;
         }
     }
     c.own = c.of[leader->id - 1];
+    c.lone = NAMES & ~confirmed;
     c.services &= ~GROUP(KIND_TIMED);
     c.strays |= GROUP(KIND_TIMED);
     return c;
@@ -169,8 +173,9 @@ static bool offers_more(const struct scene *c, const struct sim_host *h)
     const set jobs =
         c->own.jobs |
         (c->own.started & c->own.jobs & GROUP(KIND_TRUSTED_EXEC) ? GROUP(KIND_EXEC) : 0);
+    const set wanted = c->services & ~(needed & ~c->strays ? c->lone : 0);
 
-    return (!(needed & ~c->strays & ~offered) && offered & c->services & ~needed & ~jobs) ||
+    return (!(needed & ~c->strays & ~offered) && offered & wanted & ~needed & ~jobs) ||
            (has_to_leave(c->leader) && !(c->own.started & (~offered | GROUP(KIND_TIMED))));
 }
 
@@ -211,7 +216,8 @@ static raft_id better_voter(const struct scene *c, bool counts_tries)
 
 /* ---- The verdict ---- */
 
-/* The applications that are expected or wait on a voter, and have no copy on the leader. */
+/* The applications that are expected or wait on a voter, and have no copy on the leader. A lone name
+ * is down only if it has run. */
 static set absent(const struct scene *c)
 {
     const bool is_idle = !c->own.started && !c->own.jobs && !c->s->applications.has_list;
@@ -219,7 +225,10 @@ static set absent(const struct scene *c)
 
     for (const struct sim_host *h = c->s->hosts; h < c->s->hosts + c->s->knobs.hosts; h++) {
         if (votes(c->s, h) && are_linked(c->s, c->leader, h)) {
-            wanted |= c->of[h->id - 1].sound & (is_idle ? ~GROUP(KIND_TIMED) : c->services);
+            const struct stock *k = &c->of[h->id - 1];
+
+            wanted |=
+                k->sound & (k->has_run | ~c->lone) & (is_idle ? ~GROUP(KIND_TIMED) : c->services);
         }
     }
     return wanted & ~c->own.started & ~c->own.jobs;
