@@ -164,6 +164,7 @@ static void take_report(struct check *c, const struct resource_context *context)
         struct trouble *trouble = resource_report_error(r, ails ? EVENT_AILS : EVENT_FAILED);
         trouble->is_routine = true;
         trouble->ending = ENDING_CHECK_FAILED;
+        trouble->public_why = PUBLIC_WHY_CHECK;
         trouble->failing_ms = code > 0 ? report.failing_ms : 0;
         resource_report_cause(r, code > 0 ? &report.cause : &not_run);
         if (ails) {
@@ -282,7 +283,8 @@ static struct fitness judge(struct resource *r, struct resource_context *context
     }
     const struct checker_report *counts = mono_now_ms() < c->refuses_until ? &c->refusal : &c->last;
     const struct fitness result =
-        resource_fitness(counts->began && counts->news == CHECKER_PASSED, counts->why);
+        resource_fitness(counts->began && counts->news == CHECKER_PASSED, counts->why,
+                         c->task.mode == CHECKER_OF_READINESS ? "--ready fails" : PUBLIC_WHY_CHECK);
     const bool is_unknown = result.verdict == FITNESS_UNKNOWN;
 
     if (c->task.mode == CHECKER_OF_READINESS) {

@@ -61,7 +61,7 @@ static struct fitness refuse(struct resource *resource, struct resource_context 
 
     (void)c;
     (void)gate_kill(r->service->dir);
-    return (struct fitness){FITNESS_UNFIT, r->mistake};
+    return (struct fitness){FITNESS_UNFIT, r->mistake, "the file of the lock has a mistake"};
 }
 
 void reload_open(struct reload *r, struct service *service, struct invocation *inv,

@@ -151,7 +151,7 @@ static struct fitness judge(struct resource *resource, struct resource_context *
     const enum attach_verdict verdict = advance(r, c);
 
     resource_limit_consulted(c, r->attach.consulted);
-    return resource_fitness(verdict == ATTACH_FIT, r->unheard);
+    return resource_fitness(verdict == ATTACH_FIT, r->unheard, "--attach gets no answer");
 }
 
 /* ---- Of a holder ---- */
@@ -203,6 +203,7 @@ static void follow(struct route *r, const struct resource_context *c, bool is_fi
         struct trouble *trouble = resource_report_error(&r->resource, EVENT_FAILED);
         trouble->is_routine = trouble->may_pass = true;
         trouble->ending = ENDING_ATTACH_TIMEOUT;
+        trouble->public_why = "the address did not arrive in time";
     } else if (is_first || strcmp(ailment, r->ailment) != 0 ||
                (is_away && !c->supervisor->tenure.ailment[0])) {
         struct supervisor_event *up = resource_report(&r->resource, EVENT_UP);
@@ -211,6 +212,7 @@ static void follow(struct route *r, const struct resource_context *c, bool is_fi
         up->is_starting = is_away;
         up->is_told = true;
         up->trouble.text = r->ailment;
+        up->trouble.public_why = r->unheard[0] || r->unmoved[0] ? "--attach fails" : NULL;
     }
 }
 

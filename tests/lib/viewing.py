@@ -39,6 +39,7 @@ def noted(node: Node, name: str, flags: int, why: str = "", outside: bool = Fals
     lease = node.ok("add-lease", "--ttl", "10m")["lease"]
     for command in ["note-lock"] if outside else ["enter-lock", "hold-lock"]:
         as_contestant(node, command, name, lease, note_flags=flags, units=units,
+                      public_why=why.partition(', "')[0],
                       value=f"10.0.0.{node.id}" if command == "enter-lock" else why)
     return lease
 

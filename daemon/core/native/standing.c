@@ -109,6 +109,7 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
         .confirmed = r->confirms,
         .name = native_lock_name(call),
         .why = kept_why(why),
+        .public_why = kept_why(r->public_why),
         .units = kept_units(r->units),
         .parts = parts_of(r),
         .facts = cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0)};

@@ -1,6 +1,6 @@
 /* The key has a hash of the name, and the lease. The value: u32 flags, u32 member, u64 setup, u16
  * size, the name, u8 size, the reason; u16 size, the units; u64 confirmed; u16 size, the parts;
- * u16 size, the facts. Empty fields at the end may be missing. Later versions may append fields. */
+ * u16 size, the facts; u16 size, the public reason. Empty fields at the end are left out. Later versions may append fields. */
 #include "core/state/notes.h"
 
 #include <inttypes.h>
@@ -46,6 +46,7 @@ static struct note decode(const struct kv_item *item)
     n.confirmed = cursor_u64(&at);
     n.parts = part_of(&at, cursor_u16(&at));
     n.facts = part_of(&at, cursor_u16(&at));
+    n.public_why = part_of(&at, cursor_u16(&at));
     return n;
 }
 
@@ -89,6 +90,25 @@ static void put_part(struct cursor part, struct buf *out)
     buf_put(out, part.data, part.left);
 }
 
+static void put_optional_fields(const struct note *n, struct buf *out)
+{
+    const struct cursor last[] = {n->parts, n->facts, n->public_why};
+    size_t count = sizeof last / sizeof *last;
+
+    while (count && !last[count - 1].left) {
+        count--;
+    }
+    if (count || n->confirmed || n->units.left) {
+        put_part(n->units, out);
+    }
+    if (count || n->confirmed) {
+        buf_put_u64(out, n->confirmed);
+    }
+    for (size_t i = 0; i < count; i++) {
+        put_part(last[i], out);
+    }
+}
+
 void notes_put(const struct state *s, const struct note *n, struct buf *memory,
                struct state_txn *txn)
 {
@@ -100,10 +120,7 @@ void notes_put(const struct state *s, const struct note *n, struct buf *memory,
     put_part(n->name, memory);
     buf_put_u8(memory, (uint8_t)n->why.left);
     buf_put(memory, n->why.data, n->why.left);
-    put_part(n->units, memory);
-    buf_put_u64(memory, n->confirmed);
-    put_part(n->parts, memory);
-    put_part(n->facts, memory);
+    put_optional_fields(n, memory);
 
     const struct state_op put = {.type = STATE_OP_PUT,
                                  .key = memory->data,

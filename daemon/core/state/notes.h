@@ -42,7 +42,9 @@ struct note {
     uint64_t setup;     /* a hash of its addresses and units; 0: it has none */
     uint64_t confirmed; /* with NOTE_CONSULTS, the last choice that it has confirmed; 0: none */
     struct cursor name;
-    struct cursor why;   /* it does not work, or could not: printable UTF-8 */
+    struct cursor why; /* it does not work, or could not: printable UTF-8 */
+    /* `why` may quote a script, so unprivileged users get this text instead. It may be missing. */
+    struct cursor public_why;
     struct cursor units; /* their names, with blanks between: printable UTF-8 */
     struct cursor parts; /* what `setup` is a hash of, in the same form. It may be missing */
     struct cursor facts; /* of its instance, encoded. They may be missing */

@@ -42,6 +42,7 @@ static void add_waiting(struct reading *r, const struct note *n, uint64_t lease,
 
     host.state = obstacles ? words.state : "doubtful";
     host.why = words.why ? cursor_over(words.why, strlen(words.why)) : n->why;
+    host.public_why = words.why ? host.why : n->public_why;
     if (!obstacles) {
         r->hosts->able[r->hosts->standbys++] = (struct lock_standby){lease, host.member};
     }
@@ -109,7 +110,7 @@ static void add_leftover(struct reading *r, const struct note *n)
             return;
         }
     }
-    add_unready(h, (struct lock_unready){stuck, n->member, 0, n->why});
+    add_unready(h, (struct lock_unready){stuck, n->member, 0, n->why, n->public_why});
 }
 
 /* A host that steps outside or returns has two leases for a moment, and each has a note. */
@@ -117,7 +118,7 @@ static bool read_note(void *reading, const struct note *n)
 {
     struct reading *r = reading;
     const struct lock_unready drained = {.state = "drained", .member = n->member};
-    const struct lock_unready out = {"out", n->member, 0, n->why};
+    const struct lock_unready out = {"out", n->member, 0, n->why, n->public_why};
     const bool is_only_paused = (n->flags & (NOTE_PAUSED | NOTE_DRAINED)) == NOTE_PAUSED;
 
     r->hosts->is_service |= (n->flags & NOTE_SERVICE) != 0;

@@ -19,8 +19,8 @@ enum {
 struct lock_unready {
     const char *state; /* a word for programs */
     uint32_t member;
-    uint32_t place; /* 1: it is next; 0: it is outside the line */
-    struct cursor why;
+    uint32_t place;                /* 1: it is next; 0: it is outside the line */
+    struct cursor why, public_why; /* as in struct note */
 };
 
 struct lock_differing { /* it has other addresses or units than the holder */

@@ -18,6 +18,7 @@ struct admin_request admin_request_take(struct admin_request *r)
     const struct admin_request taken = *r;
 
     r->key = r->value = r->from = r->lock = r->cgroup = r->units = r->parts = r->facts = NULL;
+    r->public_why = NULL;
     r->conditions = NULL;
     return taken;
 }
@@ -34,6 +35,7 @@ void admin_request_done(struct admin_request *r)
     blob_unref(taken.units);
     blob_unref(taken.parts);
     blob_unref(taken.facts);
+    blob_unref(taken.public_why);
     mem_free(taken.conditions);
 }
 
@@ -72,6 +74,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                   {"units", m->units.len, ADMIN_UNITS_MAX},
                   {"parts", m->parts.len, ADMIN_PARTS_MAX},
                   {"facts", m->facts.len, ADMIN_FACTS_MAX},
+                  {"public_why", m->public_why.len, ADMIN_MESSAGE_MAX},
                   {"the value", value_size, STATE_VALUE_MAX}};
 
     if (!field_is_text(&m->command) || !field_is_text(&m->address) || !field_is_text(&m->text) ||
@@ -172,6 +175,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.units = blob_view(r->units);
     m.parts = blob_view(r->parts);
     m.facts = blob_view(r->facts);
+    m.public_why = blob_view(r->public_why);
     m.reason = r->reason;
     m.grace_ms = r->grace_ms;
     m.timed = r->timed;
@@ -238,6 +242,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .units = field_copy_blob(m->units.data, m->units.len),
         .parts = field_copy_blob(m->parts.data, m->parts.len),
         .facts = field_copy_blob(m->facts.data, m->facts.len),
+        .public_why = field_copy_blob(m->public_why.data, m->public_why.len),
         .reason = m->reason,
         .grace_ms = m->grace_ms,
         .timed = m->timed != 0,

@@ -82,10 +82,11 @@ struct admin_request {
     bool yields, runs, unfit; /* of a contestant */
     uint32_t note_flags;      /* these four go into its note (core/state/notes.h) */
     uint64_t setup, confirms;
-    struct blob *units;  /* names with blanks between; NULL: none */
-    struct blob *parts;  /* of `setup`, in the same form */
-    struct blob *facts;  /* of its instance, encoded; NULL: none */
-    uint32_t reason;     /* remove-lease, release: enum lock_end */
+    struct blob *units;      /* names with blanks between; NULL: none */
+    struct blob *parts;      /* of `setup`, in the same form */
+    struct blob *facts;      /* of its instance, encoded; NULL: none */
+    struct blob *public_why; /* the reason of its note for unprivileged users; NULL: none */
+    uint32_t reason;         /* remove-lease, release: enum lock_end */
     uint32_t grace_ms;   /* hold: it stops within this time. A change: it allows for such a stop */
     bool timed;          /* hold: its wait has a limit */
     bool starting;       /* hold: its program has not passed its check yet */

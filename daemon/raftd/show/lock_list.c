@@ -51,18 +51,14 @@ static void put_waiting(struct jw *j, const struct state *state, const struct st
     jw_array_end(j);
 }
 
-/* A reason quotes what a script has printed, which may be a secret. */
-static void put_why(struct jw *j, const struct lock_view *v, struct cursor why)
+/* `why` may quote what a script has printed, which may be a secret. */
+static void put_why(struct jw *j, const struct lock_view *v, struct cursor why,
+                    struct cursor public_why)
 {
-    const uint8_t *quote =
-        why.left && v->access != LOCK_LIST_ALL ? memchr(why.data, '"', why.left) : NULL;
-    size_t size = quote ? (size_t)(quote - why.data) : why.left;
+    const struct cursor shown = v->access == LOCK_LIST_ALL ? why : public_why;
 
-    while (quote && size && strchr(" ,:", why.data[size - 1])) {
-        size--;
-    }
-    if (size) {
-        jw_strn(j, "why", why.data, size);
+    if (shown.left) {
+        jw_strn(j, "why", shown.data, shown.left);
     }
 }
 
@@ -129,7 +125,7 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
             lock_changes_put_member(j, "member", u->member);
             jw_str(j, "state", u->state);
             jw_u64_or_null(j, "place", u->place != 0, u->place);
-            put_why(j, v, u->why);
+            put_why(j, v, u->why, u->public_why);
             jw_object_end(j);
         }
         jw_array_end(j);
@@ -148,6 +144,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     const struct cursor name = cursor_over(holder->key, line->name_size);
     const struct lock_record *record = lock_history_of(node_lock_history(v->node), holder);
     const struct lock_marks marks = lock_marks_of(node_state(v->node), name, holder->lease);
+    const struct note note = notes_find(node_state(v->node), name, holder->lease);
 
     put_name(j, holder->key, line->name_size);
     jw_strn(j, "value", holder->value, lock_history_cut(holder));
@@ -156,7 +153,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     jw_u64(j, "waiting", line->length - 1);
     jw_flag(j, "value_cut", lock_history_cut(holder) < holder->value_size);
     lock_put_marks(j, v->node, &marks);
-    put_why(j, v, notes_find(node_state(v->node), name, holder->lease).why);
+    put_why(j, v, note.why, note.public_why);
     lock_put_since(j, node_lock_history(v->node), holder);
     if (!changes && record && record->seen_ms) { /* the overview is the same on all nodes */
         jw_u64(j, "seen_ms", record->seen_ms);

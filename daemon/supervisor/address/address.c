@@ -74,7 +74,7 @@ static struct fitness judge(struct resource *r, struct resource_context *c)
     const char *why = fails ? r->error.message : why_down(a);
 
     (void)c;
-    return (struct fitness){why ? FITNESS_UNFIT : FITNESS_FIT, why};
+    return (struct fitness){.verdict = why ? FITNESS_UNFIT : FITNESS_FIT, .why = why};
 }
 
 /* ---- Putting and removing ---- */

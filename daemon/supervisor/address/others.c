@@ -132,7 +132,7 @@ static struct fitness judge(struct resource *r, struct resource_context *c)
         begin_round(all);
         all->probe_at = ctl_deadline(ROUND_MS);
     }
-    return (struct fitness){FITNESS_UNFIT, r->error.message};
+    return (struct fitness){.verdict = FITNESS_UNFIT, .why = r->error.message};
 }
 
 static void start(struct resource *r, struct resource_context *c)

@@ -66,7 +66,7 @@ struct resource {
 
 /* From the last report of a subprocess. A report has no reason until the subprocess has its first
  * result. */
-static inline struct fitness resource_fitness(bool is_fit, const char *why)
+static inline struct fitness resource_fitness(bool is_fit, const char *why, const char *public_why)
 {
     if (is_fit) {
         return (struct fitness){.verdict = FITNESS_FIT};
@@ -74,7 +74,7 @@ static inline struct fitness resource_fitness(bool is_fit, const char *why)
     if (!why[0]) {
         return (struct fitness){.verdict = FITNESS_UNKNOWN};
     }
-    return (struct fitness){FITNESS_UNFIT, why};
+    return (struct fitness){FITNESS_UNFIT, why, public_why};
 }
 
 /* For `judge`: this resource has answered only the consultations up to that number (A10). */

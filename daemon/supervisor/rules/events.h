@@ -11,6 +11,9 @@ enum {
     SUPERVISOR_EFFECTS_MAX = 12,
 };
 
+#define PUBLIC_WHY_CHECK "the check does not pass"
+#define PUBLIC_WHY_STUCK "its work does not stop"
+
 enum ending {                  /* the reason for a release. No safety rests on it */
               ENDING_RELEASED, /* the work is done, so raftd misses no holder */
               ENDING_DIED,
@@ -52,7 +55,8 @@ struct query {
     uint64_t fence;                                  /* of the holder that is to be moved */
     bool is_doubtful, is_proven, is_tried, is_stuck; /* for raftd's note of the contestant */
     uint64_t confirms;                               /* this choice; 0: none */
-    const char *why; /* it is outside, stuck, doubtful or not ready; "": no reason */
+    const char *why;        /* it is outside, stuck, doubtful or not ready; "": no reason */
+    const char *public_why; /* as in struct trouble */
 };
 
 struct answer { /* also a message of a stream */
@@ -86,6 +90,9 @@ struct trouble {
     bool may_pass;    /* the next attempt may succeed */
     bool is_routine;  /* nothing was lost, so people are not shown the code */
     const char *text; /* NULL: none */
+    /* If the text may quote a script, a file or a process, this is a constant that raftd shows to
+     * unprivileged users instead. NULL: the text is public. */
+    const char *public_why;
     enum ending ending;
     const struct cause *cause; /* for raftd; NULL: the resource names none */
     uint32_t failing_ms;       /* as in struct instance_facts */
@@ -96,7 +103,8 @@ enum fitness_verdict { FITNESS_FIT, FITNESS_UNKNOWN, FITNESS_UNFIT };
 
 struct fitness {
     enum fitness_verdict verdict;
-    const char *why; /* NULL unless the verdict is FITNESS_UNFIT */
+    const char *why;        /* NULL unless the verdict is FITNESS_UNFIT */
+    const char *public_why; /* as in struct trouble */
 };
 
 struct new_settings {

@@ -42,10 +42,14 @@ static struct query next_question(const struct step *x)
     q.has_failed_check = q.stops && x->t->ending == ENDING_CHECK_FAILED;
     q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;
     q.why = q.is_stuck ? x->t->stuck : q.is_doubtful ? x->s->doubt : x->t->ailment;
+    q.public_why = q.is_stuck      ? PUBLIC_WHY_STUCK
+                   : q.is_doubtful ? PUBLIC_WHY_CHECK
+                                   : x->t->public_ailment;
     if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
         q.type = QUERY_NOTE_LOCK;
         q.is_stuck = x->s->leftover[0] != 0;
         q.why = q.is_stuck ? x->s->leftover : x->s->unfit;
+        q.public_why = q.is_stuck ? PUBLIC_WHY_STUCK : x->s->public_unfit;
     }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
         q.names_group = q.names_group && !settings->resources[i].outlasts_group;
@@ -63,7 +67,8 @@ static struct query alarm_question(const struct step *x)
                           .lease = lease,
                           .ttl_ms = lease ? 0 : x->s->settings.ttl_ms,
                           .is_stuck = lease != 0,
-                          .why = lease ? x->t->stuck : ""};
+                          .why = lease ? x->t->stuck : "",
+                          .public_why = PUBLIC_WHY_STUCK};
 }
 
 static void ask(const struct step *x)

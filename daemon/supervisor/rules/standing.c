@@ -123,10 +123,10 @@ struct fitness standing_take_fitness(const struct step *x)
     take_consultation(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
     if (s->is_drained) {
-        return (struct fitness){FITNESS_UNFIT, standing_why_drained(s)};
+        return (struct fitness){.verdict = FITNESS_UNFIT, .why = standing_why_drained(s)};
     }
     if (x->in->fitness.verdict != FITNESS_UNFIT && s->pause.at) {
-        return (struct fitness){FITNESS_UNFIT, s->unfit};
+        return (struct fitness){FITNESS_UNFIT, s->unfit, s->public_unfit};
     }
     return x->in->fitness;
 }
@@ -212,8 +212,9 @@ bool standing_is_outdone(const struct step *x, mono_ms began)
     return x->s->settings.doubt_ms && x->t->outdone_at && began >= x->t->outdone_at + trust_ms;
 }
 
-void standing_step_outside(const struct step *x, const char *why)
+void standing_step_outside(const struct step *x, const char *why, const char *public_why)
 {
+    x->s->public_unfit = public_why;
     STEP_PRINT(x->s->unfit, "%s", why);
     words_tell_unfit(x);
     deadline_wake(&x->t->deadline);
@@ -228,11 +229,11 @@ static void forgive_if_lasted(const struct step *x)
     }
 }
 
-void standing_fail(const struct step *x, const char *why)
+void standing_fail(const struct step *x, const char *why, const char *public_why)
 {
     forgive_if_lasted(x);
     x->t->has_failed = true;
-    standing_step_outside(x, why);
+    standing_step_outside(x, why, public_why);
 }
 
 void standing_return(const struct step *x)

@@ -23,9 +23,10 @@ void standing_end_trial(const struct step *x);
 /* Forgets that turn, because the check passes on a holder. */
 void standing_open_trial(const struct step *x);
 
-/* After the release, it is outside for this reason. */
-void standing_step_outside(const struct step *x, const char *why);
-void standing_fail(const struct step *x, const char *why); /* and it stays there for a pause */
+/* After the release, it is outside for this reason. See struct trouble for `public_why`. */
+void standing_step_outside(const struct step *x, const char *why, const char *public_why);
+/* The same, and it stays there for a pause. */
+void standing_fail(const struct step *x, const char *why, const char *public_why);
 /* The release is over, and raftctl goes on. */
 void standing_return(const struct step *x);
 

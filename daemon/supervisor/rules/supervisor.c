@@ -128,7 +128,7 @@ static void give_up_for_check(const struct step *x)
         return;
     }
     if (x->s->settings.stays || !x->t->ran_at) {
-        standing_fail(x, x->t->failure_why);
+        standing_fail(x, x->t->failure_why, PUBLIC_WHY_CHECK);
     } else {
         words_end_claim(x, FATE_GIVEN_UP, x->t->failure_why);
         x->s->outcome.code = -RD_ENOT_READY;
@@ -181,7 +181,7 @@ static void on_fitness(const struct step *x)
 
     if (fitness.verdict == FITNESS_UNFIT &&
         strncmp(fitness.why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
-        standing_step_outside(x, fitness.why);
+        standing_step_outside(x, fitness.why, fitness.public_why);
         if (x->s->phase == PHASE_WAITING) {
             (void)stop(x);
         }
@@ -291,7 +291,7 @@ static void mind_standing(const struct step *x)
 
     if (s->is_drained && s->phase != PHASE_OUTSIDE && stop(x)) {
         if (!supervisor_has_program(s)) {
-            standing_step_outside(x, standing_why_drained(s));
+            standing_step_outside(x, standing_why_drained(s), NULL);
         } else if (standing_is_paused_elsewhere(s)) {
             move(x, FATE_PAUSED, s->paused);
         } else {
@@ -382,6 +382,7 @@ static void take_ailment(const struct step *x, const char *why)
         return;
     }
     x->t->ailing = x->in->resource;
+    x->t->public_ailment = why[0] ? x->in->trouble.public_why : NULL;
     if (strncmp(why, x->t->ailment, sizeof x->t->ailment - 1) != 0) {
         STEP_PRINT(x->t->ailment, "%s", why);
         /* Without the program, this step has the note of the start. */
@@ -419,7 +420,7 @@ static void on_failed(const struct step *x)
         return;
     }
     if (x->s->settings.stays || (!supervisor_has_program(x->s) && trouble->may_pass)) {
-        standing_fail(x, trouble->text);
+        standing_fail(x, trouble->text, trouble->public_why);
     } else if (!supervisor_has_program(x->s)) {
         words_fail(x, trouble);
     } else {

@@ -101,6 +101,7 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     uint32_t started;                       /* the number of resources that were told to start */
     bool unready[SUPERVISOR_RESOURCES_MAX]; /* it is up, and starts or restarts */
     char ailment[256];                      /* why one of them does; "": no reason is known */
+    const char *public_ailment;             /* as `public_why` in struct trouble */
     uint32_t ailing;                        /* the number of that one */
     bool runs;                              /* all were ready, */
     mono_ms ran_at;                         /* at this time */
@@ -160,10 +161,11 @@ struct supervisor { /* read only, outside this directory */
     bool told_missing, told_waiting, told_doubt, told; /* by a note; the last: by any */
 
     /* Its standing (standing.h) */
-    char unfit[1024];   /* why this host stays outside; "": it does not */
-    char doubt[256];    /* as in the last EVENT_FITNESS; "": none */
-    char leftover[256]; /* the same */
-    bool is_proven;     /* its check has passed while it waited */
+    char unfit[1024];         /* why this host stays outside; "": it does not */
+    const char *public_unfit; /* as `public_why` in struct trouble */
+    char doubt[256];          /* as in the last EVENT_FITNESS; "": none */
+    char leftover[256];       /* the same */
+    bool is_proven;           /* its check has passed while it waited */
     enum trial trial;
     bool is_drained;
     char paused[640]; /* as `pause` of the last answer; "": none */

@@ -140,6 +140,7 @@ static void fail(struct resource *r, const char *what, const char *why)
     struct trouble *trouble = resource_report_error(r, EVENT_FAILED);
     trouble->status = SUPERVISOR_LOST;
     trouble->ending = ENDING_DIED;
+    trouble->public_why = "a unit has failed or was stopped";
     resource_report_cause(r, &(struct cause){.code = CAUSE_UNIT_FAILED});
     cause_copy_text(r->cause.output, sizeof r->cause.output,
                     cursor_over(r->error.message, strlen(r->error.message)));

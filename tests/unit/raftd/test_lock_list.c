@@ -95,6 +95,7 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
               &(struct note){.lease = lease,
                              .flags = flags,
                              .member = (uint32_t)lease,
+                             .public_why = cursor_over(why, strcspn(why, ",")),
                              .name = cursor_over(name, strlen(name)),
                              .why = cursor_over(why, strlen(why)),
                              .units = cursor_over(units, strlen(units))},
@@ -107,7 +108,7 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
 static const char *lock_list(enum lock_list_access access)
 {
     json.size = 0;
-    assert_true(lock_list_put(&json, &(struct lock_view){node, access, 5, 0, &no_leaders}) <=
+    assert_true(lock_list_put(&json, &(struct lock_view){node, access, 5, 0, &no_leaders, true}) <=
                 LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX +
                     LOCK_HISTORY_NAMES);
     for (size_t i = 0; i < json.size; i++) {
@@ -233,11 +234,11 @@ static void test_pages_continue_at_the_next_name(void **state)
     }
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "next"));
     struct jw j = jw_begin(&json);
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders},
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
                        cursor_over(NULL, 0));
     assert_non_null(strstr(buf_str(&json), "\"next\":\"100\""));
     json.size = 0;
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders},
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
                        cursor_over("100", 3));
     assert_non_null(strstr(buf_str(&json), "[{\"name\":\"100\""));
     assert_null(strstr(buf_str(&json), "next"));
@@ -249,7 +250,7 @@ static void test_a_page_also_has_the_time_by_this_node(void **state)
     put("m/", 1, "v");
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "seen_ms"));
     struct jw j = jw_begin(&json);
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders},
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
                        cursor_over(NULL, 0));
     assert_non_null(strstr(buf_str(&json), "\"since_ms\":5,\"seen_ms\":6"));
 }

@@ -204,10 +204,10 @@ mono_ms agenda_due(const struct agenda *a, mono_ms now)
 struct fitness agenda_fitness(const struct agenda_report *last, mono_ms now)
 {
     if (last->news == AGENDA_UNFIT && last->why[0]) {
-        return (struct fitness){FITNESS_UNFIT, last->why};
+        return (struct fitness){FITNESS_UNFIT, last->why, last->is_stuck ? PUBLIC_WHY_STUCK : NULL};
     }
     if (now >= last->until) {
-        return (struct fitness){FITNESS_UNFIT, AGENDA_NO_ANSWER};
+        return (struct fitness){.verdict = FITNESS_UNFIT, .why = AGENDA_NO_ANSWER};
     }
     return (struct fitness){.verdict = last->news == AGENDA_FIT ? FITNESS_FIT : FITNESS_UNKNOWN};
 }

@@ -131,6 +131,34 @@ static void test_rows_that_do_not_fit_leave_the_counts(void **arg)
     buf_done(&b);
 }
 
+static void test_facts_take_only_the_room_that_the_rows_leave(void **arg)
+{
+    struct blob *row = row_of(APPLICATION_NAMES_MAX, 8);
+    struct application_entry *entries = (void *)row->data;
+    struct peer_msg msg = report_with(row), out;
+    struct buf b = BUF_INIT;
+
+    (void)arg;
+    for (uint32_t i = 0; i < APPLICATION_NAMES_MAX; i++) {
+        entries[i].facts.cause.code = CAUSE_CHECK_EXIT;
+        memset(entries[i].facts.cause.output, 'x', CAUSE_OUTPUT_SIZE - 1);
+    }
+    for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        enlarge(msg.progress, i);
+    }
+    peer_encode(&msg, &b);
+    const struct frame f = sample_frame(&b, 0);
+    assert_int_equal(peer_decode(&f, &out), 0);
+    assert_row_equal(out.progress->members[0].row, row);
+    const struct blob *last = out.progress->members[RAFT_MEMBERS_MAX - 1].row;
+    assert_int_equal(application_row_count(last), APPLICATION_NAMES_MAX);
+    assert_int_equal(application_row_entry(last, 0)->facts.cause.code, CAUSE_NONE);
+    peer_msg_done(&out);
+    peer_msg_done(&msg);
+    blob_unref(row);
+    buf_done(&b);
+}
+
 static void test_the_longest_row_fits_a_question(void **arg)
 {
     struct blob *row = row_of(APPLICATION_ROW_MAX, APPLICATION_NAME_SIZE - 1);
@@ -169,6 +197,7 @@ int main(void)
         cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_cells_beyond_the_limits_are_left_out),
         cmocka_unit_test(test_rows_that_do_not_fit_leave_the_counts),
+        cmocka_unit_test(test_facts_take_only_the_room_that_the_rows_leave),
         cmocka_unit_test(test_the_longest_row_fits_a_question),
         cmocka_unit_test(test_many_short_cells_are_unpacked),
     };

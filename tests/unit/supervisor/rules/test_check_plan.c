@@ -100,6 +100,20 @@ static void the_first_success_is_noticed_early(void **state)
     }
 }
 
+static void the_time_of_failing_begins_between_the_last_success_and_the_first_failure(void **state)
+{
+    (void)state;
+    for (uint64_t interval_ms = 200; interval_ms <= 6000; interval_ms *= 30) {
+        begin(&(struct check_rules){.interval_ms = interval_ms, .timeout_ms = 100, .failures = 3});
+        assert_int_equal(check('n'), CHECK_SUSPECT);
+        assert_int_equal(check('y'), CHECK_GOOD);
+        assert_int_equal(check_plan_failing_ms(&plan, now), 0);
+        while (check('n') != CHECK_FAILED) {
+        }
+        assert_int_equal(check_plan_failing_ms(&plan, now), 5 * interval_ms / 2);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -108,6 +122,7 @@ int main(void)
         cmocka_unit_test(failures_count_after_the_start_period),
         cmocka_unit_test(a_check_that_began_in_the_start_period_does_not_count),
         cmocka_unit_test(without_a_start_period_the_first_check_waits_an_interval),
+        cmocka_unit_test(the_time_of_failing_begins_between_the_last_success_and_the_first_failure),
         cmocka_unit_test(the_first_success_is_noticed_early),
     };
 

@@ -86,7 +86,7 @@ static void begin(const char *line)
 static struct fitness fitness_of(const char *line, const char *text)
 {
     if (text) {
-        return (struct fitness){FITNESS_UNFIT, text};
+        return (struct fitness){.verdict = FITNESS_UNFIT, .why = text};
     }
     return (struct fitness){.verdict = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
 }

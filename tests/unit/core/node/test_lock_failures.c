@@ -1,0 +1,93 @@
+/* The facts of a failed holder, on their way from its release to the history of locks and its file. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_history_file.h"
+#include "core/node/locks/lock_verdict.h"
+
+enum { LOCKS = 16, ROUNDS = LOCK_HISTORY_CHANGES };
+
+static const struct uuid cluster = {{1}};
+static struct state *s;
+static struct lock_history h;
+
+static void apply(struct blob *txn)
+{
+    const uint64_t index = state_index(s) + 1;
+    const struct state_command command = {.request = {1, 1, index, index},
+                                          .time_ms = index,
+                                          .quota = 1 << 30,
+                                          .txn = txn->data,
+                                          .txn_size = txn->size};
+    struct buf entry = BUF_INIT;
+    struct state_result result;
+
+    state_command_encode(&command, &entry);
+    state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
+    assert_int_equal(result.code, 0);
+    lock_history_applied(&h, s, &command, index);
+    buf_done(&entry);
+    blob_unref(txn);
+}
+
+static void hold_and_fail(char name, uint32_t status)
+{
+    const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = 1};
+    struct instance_facts facts = {.has_ended = true,
+                                   .cause = {.code = CAUSE_EXIT, .value = status}};
+    struct contest c;
+
+    contest_init(&c, &name, 1, revoke.lease);
+    c.member = 1;
+    apply(contest_enter(&c, "v", 1, 10));
+    memset(facts.cause.output, 'x', sizeof facts.cause.output - 1);
+    apply(lock_end_txn_with_facts(&revoke, LOCK_END_DIED, &facts));
+}
+
+static const struct lock_log *restored_log(const struct buf *file, char name)
+{
+    lock_history_done(&h);
+    assert_true(lock_history_decode(&h, &cluster, file->data, file->size));
+    return lock_history_find(&h, &name, 1)->log;
+}
+
+static void test_the_file_keeps_the_newest_causes_of_each_lock(void **state)
+{
+    struct buf file = BUF_INIT, text = BUF_INIT;
+
+    (void)state;
+    s = state_new();
+    lock_history_catch_up(&h, s, 1);
+    for (uint32_t i = 0; i < LOCKS * ROUNDS; i++) {
+        hold_and_fail((char)('a' + i % LOCKS), i / LOCKS);
+    }
+    lock_history_encode(&h, &cluster, &file);
+    assert_true(file.size <= LOCK_HISTORY_FILE_MAX);
+    const struct lock_log *log = restored_log(&file, 'a' + LOCKS - 1);
+    lock_verdict_put_reason(&log->changes[log->count - 1], "web", &text);
+    assert_string_equal(buf_str(&text), "its program ended on web: exit 127");
+    assert_null(log->changes[1].failure);
+
+    file.data[file.size - 1] ^= 1; /* the changes survive damage to the causes */
+    log = restored_log(&file, 'a');
+    assert_null(log->changes[log->count - 1].failure);
+    lock_history_done(&h);
+    state_free(s);
+    buf_done(&file);
+    buf_done(&text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_file_keeps_the_newest_causes_of_each_lock),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
