@@ -63,7 +63,7 @@ groups:
           severity: warning
         annotations:
           summary: 'raftd works, but it has a problem{{ range $i, $p := query `topk(5, count by (subject) (raftd_problem{job="raftd",subject!="",code=~"no_claim|member_silent|member_lags|link_missing|disk_.*|files_lost|files_damaged|tls_refused|application_down|lock_down"} and on (instance) raftd_has_leader{job="raftd"} == 1))` | sortByLabel "subject" }}{{ if $i }},{{ else }} with{{ end }} {{ .Labels.subject }}{{ end }}'
-          description: "A member does not answer, a link is missing, a disk has a problem, or the quota is full. raftctl health on any node says which."
+          description: "A member does not answer, a link is missing, a disk has a problem, or another problem is critical. raftctl health on any node says which."
 
       - alert: RaftdLinkMissing
         expr: max by (id, to) (raftd_member_link_missing{job="raftd"}) == 1

@@ -90,15 +90,48 @@ void answer_duration_cell(struct table *t, const json_t *object, const char *key
     table_cell(t, "%s", ms == UINT64_MAX ? "-" : duration.text);
 }
 
+static bool has_namesake(const json_t *members, uint64_t id, const char *name)
+{
+    ANSWER_FOREACH (other, members) {
+        if (name && answer_number(other, "id", 0) != id && answer_is(other, "name", name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct human_label answer_label(const json_t *members, uint64_t id, const char *name)
 {
-    bool has_namesake = false;
+    return human_member(id, name, has_namesake(members, id, name));
+}
 
-    ANSWER_FOREACH (other, members) {
-        has_namesake |=
-            name && answer_number(other, "id", 0) != id && answer_is(other, "name", name);
+struct answer_name answer_name_in(const json_t *answer, uint64_t id, const char *name)
+{
+    const json_t *members = json_object_get(json_object_get(answer, "status"), "members");
+    json_t *names = json_object_get(answer, "member_names");
+    char key[24];
+
+    (void)snprintf(key, sizeof key, "%" PRIu64, id);
+    ANSWER_FOREACH (m, members) {
+        name = !name && answer_number(m, "id", 0) == id ? answer_text(m, "name") : name;
     }
-    return human_member(id, name, has_namesake);
+    name = name ? name : answer_text(names, key);
+    name = name ? name : answer_text(json_object_get(answer, "former_names"), key);
+
+    struct answer_name found = {name && name[0] ? name : NULL, has_namesake(members, id, name)};
+    for (void *at = json_object_iter(names); name && at; at = json_object_iter_next(names, at)) {
+        const char *other = json_object_iter_key(at);
+
+        found.has_namesake |= strcmp(other, key) != 0 && answer_is(names, other, name);
+    }
+    return found;
+}
+
+struct human_label answer_label_in(const json_t *answer, uint64_t id, const char *name)
+{
+    const struct answer_name found = answer_name_in(answer, id, name);
+
+    return human_member(id, found.text, found.has_namesake);
 }
 
 struct human_label answer_node(const json_t *members, const json_t *member)

@@ -39,9 +39,19 @@ struct human_text answer_digits(const json_t *object, const char *key);
 void answer_number_cell(struct table *t, const json_t *object, const char *key);
 void answer_duration_cell(struct table *t, const json_t *object, const char *key);
 
+struct answer_name {
+    const char *text; /* borrowed; NULL: not known */
+    bool has_namesake;
+};
+/* Looks a member up in an overview, or in an answer with `member_names`, also among the former
+ * members. `name` is NULL unless the caller knows it already. */
+struct answer_name answer_name_in(const json_t *answer, uint64_t id, const char *name);
+
 /* Names a member as human_member() does. `members` is an array of objects with `id` and `name`, in
  * which it looks for a namesake. The result is not yet safe for a terminal. */
 struct human_label answer_label(const json_t *members, uint64_t id, const char *name);
+/* The same for the name that answer_name_in() finds. */
+struct human_label answer_label_in(const json_t *answer, uint64_t id, const char *name);
 /* The same for an object with `id` and `name`. */
 struct human_label answer_node(const json_t *members, const json_t *member);
 /* The same for the member with this id, in an answer to `status`. */

@@ -215,6 +215,8 @@ const struct option ctl_options[OPT_COUNT] = {
                      "will not return soon"},
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
                        "exit 0 if the cluster works and tolerates N more failures"},
+    [OPT_SINCE] = {"since", 0, OPTION_DURATION, "DUR", 1, 3650ULL * DAY_MS, NULL,
+                   "show only this much of the past, as in 30m, 12h or 7d"},
     [OPT_PLUGIN] = {"plugin", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                     "act as a check of Nagios, Icinga or Checkmk: exit 0 to 3"},
     [OPT_EVERY] = {"every", 0, OPTION_DURATION, "D", ADMIN_EVERY_MS_MIN, ADMIN_EVERY_MS_MAX, NULL,
@@ -330,6 +332,7 @@ struct parser {
     bool unknown;   /* the command is; the words after it are ignored */
     struct invocation *inv;
     struct ctl_error *error; /* code 0: no mistake yet */
+    bool is_key;             /* the value comes from a lock's file */
 };
 
 static bool option_applies(const struct command *command, enum option_id id)
@@ -345,6 +348,12 @@ static bool option_applies(const struct command *command, enum option_id id)
         }                                                                                          \
     } while (0)
 
+/* Returns what precedes the name of an option in a message. In a lock's file it is a key. */
+static const char *dashes(const struct parser *p)
+{
+    return p->is_key ? "" : "--";
+}
+
 static void take_choice(struct parser *p, const struct option *o, const char *text,
                         uint64_t *number)
 {
@@ -358,7 +367,7 @@ static void take_choice(struct parser *p, const struct option *o, const char *te
         size_t used = strlen(list);
         (void)snprintf(list + used, sizeof list - used, "%s%s", i ? ", " : "", o->choices[i]);
     }
-    MISTAKE(p, "--%s: '%s' is not one of: %s", o->name, text, list);
+    MISTAKE(p, "%s%s: '%s' is not one of: %s", dashes(p), o->name, text, list);
 }
 
 static bool is_month(const char *text)
@@ -377,9 +386,9 @@ static void take_duration(struct parser *p, const struct option *o, const char *
 
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
         MISTAKE(p,
-                "--%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
+                "%s%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
                 "h with its unit, as in %s",
-                o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
+                dashes(p), o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
                 o->high / 3600000, is_long ? "15m, 24h, 7d or month" : "500ms or 2s");
         return;
     }
@@ -394,12 +403,12 @@ static void take_number(struct parser *p, const struct option *o, const char *te
                                       : units_parse_number(text, 0, UINT64_MAX, &v);
 
     if (code) {
-        MISTAKE(p, "--%s: '%s' is not a %s", o->name, text,
+        MISTAKE(p, "%s%s: '%s' is not a %s", dashes(p), o->name, text,
                 o->kind == OPTION_SIZE ? "size, as in 128 or 4K" : "number");
     } else if (v < o->low) {
-        MISTAKE(p, "--%s: '%s' is below the minimum, %" PRIu64, o->name, text, o->low);
+        MISTAKE(p, "%s%s: '%s' is below the minimum, %" PRIu64, dashes(p), o->name, text, o->low);
     } else if (v > o->high) {
-        MISTAKE(p, "--%s: '%s' is above the limit, %" PRIu64, o->name, text, o->high);
+        MISTAKE(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text, o->high);
     } else {
         *number = v;
     }
@@ -470,8 +479,8 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
     const int most = id == OPT_UNIT ? OPTION_UNITS_MAX : OPTION_VALUES_MAX;
 
     if ((int)values->count == most) {
-        MISTAKE(p, "--%s: '%s' is one too many; a lock can have at most %d", ctl_options[id].name,
-                p->inv->text[id], most);
+        MISTAKE(p, "%s%s: '%s' is one too many; a lock can have at most %d", dashes(p),
+                ctl_options[id].name, p->inv->text[id], most);
     } else {
         values->line[values->count] = p->line;
         values->text[values->count++] = p->inv->text[id];
@@ -506,12 +515,12 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
     switch (o->kind) {
     case OPTION_FLAG: /* --json=no has the same effect as no --json */
         if (given && units_parse_yes_no(given, &p->inv->set[id])) {
-            MISTAKE(p, "--%s: '%s' is neither yes nor no", o->name, given);
+            MISTAKE(p, "%s%s: '%s' is neither yes nor no", dashes(p), o->name, given);
         }
         break;
     case OPTION_TEXT:
         if (!text[0] && id != OPT_VALUE) {
-            MISTAKE(p, "--%s: the value is empty", o->name);
+            MISTAKE(p, "%s%s: the value is empty", dashes(p), o->name);
         } else if (id == OPT_VALUE && password_is_in(text)) {
             MISTAKE(p, "--value " PASSWORD_REFUSAL);
         } else if (id == OPT_LABEL && strlen(text) >= INSTANCE_LABEL_SIZE) {
@@ -540,7 +549,7 @@ int options_take(struct invocation *inv, enum option_id id, const char *text, ui
                  struct ctl_error *e)
 {
     e->code = 0;
-    take_value(&(struct parser){.inv = inv, .line = line, .error = e}, id, text);
+    take_value(&(struct parser){.inv = inv, .line = line, .error = e, .is_key = true}, id, text);
     return e->code;
 }
 

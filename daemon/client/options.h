@@ -102,6 +102,7 @@ enum option_id {
     OPT_TRUST_ONLY,
     OPT_HOST,
     OPT_ALL,
+    OPT_SINCE,
     OPT_COUNT,
     OPT_GLOBALS = OPT_VERSION + 1,
     OPT_END = 0, /* ends a command's list, which has no global option */

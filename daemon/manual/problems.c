@@ -15,14 +15,19 @@ static void put_severity(const struct problem_row *row, struct buf *out)
 
 int problems_put_roff(const char *word, struct buf *out)
 {
+    struct buf advice = BUF_INIT;
+
     buf_put_str(out, ".Bl -tag -width Ds\n");
     for (const struct problem_row *r = problem_table; r < problem_table + PROBLEM_CODE_COUNT; r++) {
         buf_printf(out, ".It Cm %s Pq ", r->word);
         put_severity(r, out);
         buf_put_u8(out, '\n');
         roff_put_text(out, r->meaning);
-        roff_put_text(out, r->advice);
+        advice.size = 0;
+        problem_put_advice(r->advice, NULL, &advice);
+        roff_put_text(out, buf_str(&advice));
     }
+    buf_done(&advice);
     buf_put_str(out, ".El\n");
     return *word ? -1 : 0;
 }
@@ -33,7 +38,9 @@ int problems_put_markdown(const char *word, struct buf *out)
     for (const struct problem_row *r = problem_table; r < problem_table + PROBLEM_CODE_COUNT; r++) {
         buf_printf(out, "| `%s` | ", r->word);
         put_severity(r, out);
-        buf_printf(out, " | %s | %s |\n", r->meaning, r->advice);
+        buf_printf(out, " | %s | ", r->meaning);
+        problem_put_advice(r->advice, NULL, out);
+        buf_put_str(out, " |\n");
     }
     return *word ? -1 : 0;
 }

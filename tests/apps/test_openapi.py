@@ -307,6 +307,8 @@ def a_link_that_has_just_gone_down(http, cluster):
 def an_application_that_has_failed(http, cluster):
     leader = cluster.formed().leader()
     http.address = leader.http
+    with Exec(leader, "sleep", "1d", options=["--check", "false", "--check-start", "1h", "--name", "mail"]):
+        wait_until(lambda: http.ask("getStatus")["health"].get("service_starting"), 30, "the service starts")
     leader.run("exec", "--name", "mail", "--", "false")
     http.ask("getStatus")
     with Exec(leader, "sleep", "1d", options=["--name", "mail"]) as job:

@@ -48,7 +48,7 @@ def test_it_follows_the_cluster(browser, brisk):
         assert browser.text("#health").count("has not answered") == 1
         brisk[3].kill()
         browser.shows("#verdict", "No quorum")
-        browser.shows("#problems", "The cluster has no quorum")
+        browser.shows("#problems", "the cluster has no quorum")
         assert browser.text("#health").count("voters reachable") == 1
         browser.shows("#changes", "reached no majority")
         browser.shows("#locks", r"held\?")
@@ -134,7 +134,7 @@ def test_locks_in_trouble_come_first(browser, single):
         browser.shows("#problems", "lock web")
         browser.shows("#locks tr", r"web\s+no holder[\s\S]*evicted")
         assert browser.run("return [document.activeElement.textContent, lock.checkVisibility()]") == ["job1", True]
-        assert "lock web" in browser.driver.title
+        assert browser.driver.title.startswith("web is down")
 
 
 def test_a_failed_job_is_named_with_its_host(browser, single):
@@ -145,7 +145,7 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
         assert browser.text("#job-list") == ""
         run("a" * 400, "\udcff<img src=x>", "true")
         run("report", "db2", "false")
-        browser.shows("#problems", "The job report has failed on db2")
+        browser.shows("#problems", "the job report has failed on db2")
         browser.shows("#jobs tr", r"report\s+failed: exit 1\s+db2[\s\S]*none known")
         browser.shows("#jobs tr:last-child", r"succeeded\s+\ufffd<img src=x>")
         assert "failed" in browser.driver.title
@@ -245,7 +245,7 @@ def test_the_morning_after(browser, single):
     node.restart()
     with browser.visit(f"http://{node.http}/"):
         browser.shows("#lately", r"^1 critical problem in the last 24 hours: db, for \d+s from")
-        browser.shows("#past", r"critical\s+The service of the lock db is down.*\s\d+s\s")
+        browser.shows("#past", r"critical\s+(the service of the lock db is|db was) down.*\s\d+s\s")
         assert browser.text("#problems") == ""
         assert browser.run("return locks.querySelectorAll('.track [data-text=down]').length") == 1
 
@@ -269,13 +269,45 @@ def test_keyboard_selection_and_a_long_history(browser, make_cluster):
         node.restart()
     with browser.visit(f"http://{node.http}/"):
         ActionChains(browser.driver).send_keys(Keys.TAB * 3, Keys.LEFT, Keys.TAB, Keys.ENTER).perform()
-        browser.shows("#changes", "The cluster was formed")
+        browser.shows("#changes", "the cluster was formed")
         browser.run("getSelection().selectAllChildren(locks.rows[0].cells[3])")
         contend(node, "a", "above")
         browser.shows("#locks", "above")
         assert browser.run("return [String(getSelection()), document.activeElement.id]") == ["selected", "more"]
         assert browser.text("#ranges label:has(:checked)") == "24h"
         assert browser.run("return changes.rows.length") == len(changes(node))
+
+
+def test_names_that_differ_at_their_ends_or_not_at_all(browser, make_cluster):
+    cluster = make_cluster(3)
+    for node, name in zip(cluster, ("production-billing-01", "production-billing-02", "production-billing-02")):
+        node.options["node.name"] = name
+    for node in cluster.formed():
+        noted(node, "mail", SERVICE)
+    cut = """return [...document.querySelectorAll('#locks > tr > td, .lanes span')]
+             .filter(e => e.textContent.includes('billing') && e.scrollWidth > e.clientWidth).length"""
+    with browser.visit(f"http://{cluster[1].http}/"):
+        browser.shows("#locks", r"billing-01\s.*billing-02 \(node 2\), .*billing-02 \(node 3\)")
+        for width in (900, 1200):
+            browser.emulate(width, 800)
+            assert browser.run(cut) == 0, width
+
+
+def test_it_names_the_zone_of_its_times(browser, single):
+    try:
+        browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Kolkata"})
+        with browser.visit(f"http://{single[1].http}/"):
+            browser.shows("header", r"times in UTC\+05:30")
+    finally:
+        browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": ""})
+
+
+def test_a_hidden_tab_has_the_outage_in_its_title(browser, single):
+    with browser.visit(f"http://{single[1].http}/"):
+        browser.run("Object.defineProperty(document, 'hidden', {value: true});"
+                    "document.dispatchEvent(new Event('visibilitychange'))")
+        noted(single[1], "db", SERVICE, outside=True)
+        wait_until(lambda: browser.driver.title.startswith("db is down"), 40, "the title names the outage")
 
 
 def test_more_tabs_than_connections(browser, single):

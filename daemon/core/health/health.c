@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/human.h"
 
 const char *health_status_name(enum health_status status)
@@ -33,35 +34,25 @@ static struct human_label label_of(const struct health_member *m)
 
 /* ---- Outside of a cluster ---- */
 
-static const struct {
+static const struct outside {
     const char *state, *why;
+    bool is_in_reason; /* the node's reason begins with the state, as in "forming: ..." */
 } outside[] = {
-    {"unconfigured", "this node is in no cluster yet"},
-    {"forming", "a new cluster waits for its members"},
-    {"joining", "this node waits for the membership"},
-    {"removed", "this node is no longer a member"},
+    {"unconfigured", "this node is in no cluster yet", false},
+    {"forming", "a new cluster waits for its members", true},
+    {"joining", "this node waits for the membership", true},
+    {"removed", "this node is no longer a member", true},
 };
 
-/* NULL: the node is a member. */
-static const char *outside_text(const char *state)
+/* Returns NULL if the node is a member. */
+static const struct outside *outside_of(const char *state)
 {
     for (size_t i = 0; i < sizeof outside / sizeof outside[0]; i++) {
         if (strcmp(state, outside[i].state) == 0) {
-            return outside[i].why;
+            return &outside[i];
         }
     }
     return NULL;
-}
-
-/* The reason may already begin with the state: "forming: ...", "removed from ...". */
-static void put_state(const char *state, const char *why, struct buf *out)
-{
-    size_t size = strlen(state);
-
-    if (strncmp(why, state, size) != 0 || (why[size] != ':' && why[size] != ' ')) {
-        buf_printf(out, "%s: ", state);
-    }
-    buf_put_str(out, why);
 }
 
 /* ---- The headline ---- */
@@ -106,7 +97,7 @@ static enum problem_code headline_of(const struct health_facts *f)
 {
     const bool is_learner = strcmp(text_of(f->state), "learner") == 0;
 
-    return outside_text(text_of(f->state))                   ? PROBLEM_NOT_MEMBER
+    return outside_of(text_of(f->state))                     ? PROBLEM_NOT_MEMBER
            : f->is_cut_off || (is_learner && !has_quorum(f)) ? PROBLEM_MEMBER_CUT_OFF
            : !has_quorum(f)                                  ? PROBLEM_NO_QUORUM
            : f->is_behind                                    ? PROBLEM_MEMBER_BEHIND
@@ -131,7 +122,14 @@ static void put_reachable(const struct health_facts *f, struct buf *out)
 
 static void put_outside(const struct health_facts *f, struct buf *out)
 {
-    put_state(f->state, text_of(f->reason)[0] ? f->reason : outside_text(f->state), out);
+    const struct outside *row = outside_of(text_of(f->state));
+    const bool has_reason = text_of(f->reason)[0];
+
+    rd_assert(row);
+    if (!has_reason || !row->is_in_reason) {
+        buf_printf(out, "%s: ", row->state);
+    }
+    buf_put_str(out, has_reason ? f->reason : row->why);
 }
 
 /* Returns the size of what it has appended. */
@@ -265,12 +263,7 @@ static enum problem_code disk_code(const char *disk)
 /* Returns what the reason says of this node's faulty disk; NULL: it is about something else. */
 static const char *reason_of_disk(const struct health_facts *f)
 {
-    static const char about_disk[] = "disk: ";
-
-    return disk_code(f->disk) != PROBLEM_CODE_COUNT &&
-                   strncmp(text_of(f->reason), about_disk, strlen(about_disk)) == 0
-               ? f->reason + strlen(about_disk)
-               : NULL;
+    return disk_code(f->disk) != PROBLEM_CODE_COUNT ? f->disk_reason : NULL;
 }
 
 /* Adds "web1: disk low (1.5 MiB free, 900.0 KiB in reserve)". */
@@ -405,24 +398,27 @@ void health_find(const struct health_facts *f, struct problem_list *list)
 
 /* ---- The verdict ---- */
 
-/* Returns how much of a problem's text the line has. Of the applications after the first it has only
- * the first clause, so that all names fit. */
-static int size_in_line(const struct problem *p, bool follows_application)
+static bool is_outage(const struct problem *p)
 {
-    const char *end = p->text;
+    return p->code == PROBLEM_APPLICATION_DOWN || p->code == PROBLEM_LOCK_DOWN;
+}
 
-    while (*end && !(follows_application && p->code == PROBLEM_APPLICATION_DOWN &&
-                     strchr(".:,", *end) && end[1] == ' ')) {
-        end++;
+/* Only the first outage gets its whole text, so that the names of all services fit into the line. */
+static void put_problem(const struct problem *p, bool follows_outage, struct buf *out)
+{
+    if (follows_outage && is_outage(p) && p->subject[0]) {
+        buf_printf(out, "; the %s %s is down", problem_kind_word(problem_table[p->code].kind),
+                   p->subject);
+    } else {
+        buf_printf(out, "; %s", p->text);
     }
-    return (int)(end - p->text);
 }
 
 /* Appends each problem that changes the verdict, and the worst of the others. It counts the rest. */
 static void put_problems(const struct problem_list *list, struct buf *out)
 {
     uint32_t more = list->left_out;
-    bool has_other = false, has_application = false;
+    bool has_other = false, has_outage = false;
 
     PROBLEM_EACH (p, list) {
         const unsigned flags = problem_table[p->code].flags;
@@ -431,10 +427,10 @@ static void put_problems(const struct problem_list *list, struct buf *out)
         if (is_other && has_other) {
             more++;
         } else if (!(flags & PROBLEM_IS_HEAD)) {
-            buf_printf(out, "; %.*s", size_in_line(p, has_application), p->text);
+            put_problem(p, has_outage, out);
         }
         has_other |= is_other;
-        has_application |= p->code == PROBLEM_APPLICATION_DOWN;
+        has_outage |= is_outage(p);
     }
     if (more) {
         buf_printf(out, "; %" PRIu32 " more problem%s", more, more == 1 ? "" : "s");

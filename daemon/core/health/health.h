@@ -44,8 +44,9 @@ struct health_member {
 struct health_facts { /* text may be NULL or "" */
     uint64_t self;    /* id of this node */
     const char *name;
-    bool has_namesake;                /* as in struct health_member */
-    const char *state, *reason;       /* as in `status` */
+    bool has_namesake;          /* as in struct health_member */
+    const char *state, *reason; /* as in `status` */
+    const char *disk_reason; /* the part of `reason` about the disk; NULL: it has another subject */
     const char *two_clusters, *quota; /* sentences on these problems, which `reason` then lacks */
     bool leader_known;
     bool is_behind;       /* this node cannot apply what its leader sends, and `reason` says so */
@@ -68,10 +69,11 @@ struct health_facts { /* text may be NULL or "" */
 
 struct health {
     enum health_status status;
-    uint64_t tolerates;   /* of voters */
-    size_t headline_size; /* of the line, up to the sentences of the problems */
-    size_t remark_size;   /* of its end, if that says why the leadership moves */
-    uint32_t proving_ms;  /* as in the facts, if only that copy decides whether it is healthy */
+    uint64_t tolerates;        /* of voters */
+    size_t headline_size;      /* of the line, up to the sentences of the problems */
+    size_t remark_size;        /* of its end, if that says why the leadership moves */
+    bool has_starting_service; /* it is within its allowance, and may yet fail */
+    uint32_t proving_ms; /* as in the facts, if only that copy decides whether it is healthy */
 };
 
 /* Adds the problems of the cluster and of its members. */

@@ -92,45 +92,45 @@ static void copy_text(char *to, size_t size, struct buf *from)
     to[used] = 0;
 }
 
-/* Returns true if the text before `at` ends with a command such as "raftctl resume ". */
-static bool follows_command(const char *text, const char *at)
+/* Appends the subject in place of a placeholder. A member with a namesake needs its id. */
+static void put_subject(const struct problem_draft *about, bool is_operand, struct buf *out)
 {
-    static const char program[] = "raftctl ";
-
-    for (; (text = strstr(text, program)) && text < at; text++) {
-        const char *command = text + strlen(program);
-
-        if (command + strcspn(command, " ") + 1 == at) {
-            return true;
-        }
+    if (!about || !about->subject.left) {
+        buf_put_str(out, "NAME");
+    } else if (!about->has_namesake) {
+        buf_put_str(out, shell_quote(about->subject, is_operand ? "-- " : "").text);
+    } else if (is_operand) {
+        buf_printf(out, "%" PRIu32, about->member);
+    } else {
+        buf_put_str(out, human_node_text(about->member, problem_name(about->subject).text).text);
     }
-    return false;
 }
 
-/* Copies the pattern with the subject, quoted for a shell, in place of each NAME. If the subject is
- * empty or too long, NAME stays, because a name that is cut could mean something else. */
-static void set_advice(struct problem *p, const char *pattern, struct cursor subject,
-                       bool has_namesake)
+void problem_put_advice(const char *pattern, const struct problem_draft *about, struct buf *out)
 {
-    static const char mark[] = "NAME";
-    struct buf text = BUF_INIT;
-    const char *rest = pattern;
+    static const char word[] = "NAME", operand[] = "{NAME}";
 
-    for (const char *at; subject.left && (at = strstr(rest, mark)); rest = at + strlen(mark)) {
-        buf_put(&text, rest, (size_t)(at - rest));
-        if (!has_namesake) {
-            buf_put_str(&text,
-                        shell_quote(subject, follows_command(pattern, at) ? "-- " : "").text);
-        } else if (follows_command(pattern, at)) {
-            buf_printf(&text, "%" PRIu32, p->member);
+    while (*pattern) {
+        const bool is_operand = strncmp(pattern, operand, strlen(operand)) == 0;
+
+        if (is_operand || strncmp(pattern, word, strlen(word)) == 0) {
+            put_subject(about, is_operand, out);
+            pattern += strlen(is_operand ? operand : word);
         } else {
-            buf_put_str(&text, human_node_text(p->member, p->subject).text);
+            buf_put_u8(out, (uint8_t)*pattern++);
         }
     }
-    buf_put_str(&text, rest);
+}
+
+/* If the subject is too long, NAME stays, because a name that is cut could mean something else. */
+static void set_advice(struct problem *p, const char *pattern, const struct problem_draft *about)
+{
+    struct buf text = BUF_INIT;
+
+    problem_put_advice(pattern, about, &text);
     if (text.size >= sizeof p->advice) {
         text.size = 0;
-        buf_put_str(&text, pattern);
+        problem_put_advice(pattern, NULL, &text);
     }
     copy_text(p->advice, sizeof p->advice, &text);
     buf_done(&text);
@@ -156,9 +156,10 @@ static void set_words(struct problem *p, const struct problem_draft *draft, bool
         p->cause_member = draft->cause_member;
     }
     copy_text(p->text, sizeof p->text, text);
-    set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice,
-               draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject),
-               draft->has_namesake);
+    struct problem_draft about = *draft;
+    about.subject =
+        draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject);
+    set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice, &about);
 }
 
 /* ---- The list ---- */
@@ -297,6 +298,7 @@ static bool evaluate(const struct problem_list *list, const struct problem_draft
         .degrades = draft->degrades || (row->flags & PROBLEM_DEGRADES && !draft->is_only_warning),
         .is_minor = draft->is_minor,
         .is_consequence = is_consequence};
+    out->degrades |= out->severity == SEVERITY_CRITICAL;
     return true;
 }
 

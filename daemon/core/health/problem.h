@@ -26,8 +26,8 @@ enum problem_kind { /* of its subject */
 };
 
 enum {
-    /* It makes the cluster degraded. So it is listed at once, as a warning until its delay is over.
-     * Other problems are listed only after their delay. */
+    /* It makes the cluster degraded, so it is listed at once, as a warning until its delay is over.
+     * Other problems are listed only after their delay, and degrade the cluster if they are critical. */
     PROBLEM_DEGRADES = 1,
     PROBLEM_LOCAL = 2,   /* each member finds it for itself, also without a leader */
     PROBLEM_IN_LINE = 4, /* the line of the verdict has it, also beside worse ones */
@@ -143,6 +143,9 @@ void problem_list_clear(struct problem_list *list);
  * least important problem. */
 void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));
+/* Appends an advice with the subject of `about` in place of each placeholder, quoted for a shell.
+ * If `about` is NULL or has no subject, each placeholder becomes NAME. */
+void problem_put_advice(const char *pattern, const struct problem_draft *about, struct buf *out);
 /* Returns the subject as problem_add() stores it, for the text of the problem. */
 struct problem_name {
     char text[PROBLEM_SUBJECT_SIZE];

@@ -3,7 +3,8 @@
  * The list of problems, the manual and the peer protocol read it. Scripts depend on each word.
  *
  * X(symbol, word, kind of subject, severity, delay in seconds, flags, meaning, advice)
- * NAME in an advice stands for the subject. problem.h explains the flags. */
+ * NAME in an advice stands for the subject, and {NAME} for the subject as the operand of a raftctl
+ * command. problem.h explains the flags. */
 #ifndef RAFTD_CORE_HEALTH_PROBLEM_CODES_H
 #define RAFTD_CORE_HEALTH_PROBLEM_CODES_H
 
@@ -52,7 +53,7 @@
       "On NAME, stop the program that should not have that name, or give it another one. If the instance that does not count is the right one, restart it afterwards.") \
     X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
       "The service under a lock has no holder, or has not passed its check since a failure.", \
-      PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget NAME.") \
+      PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget {NAME}.") \
     X(LOCK_STUCK, "lock_stuck", LOCK, CRITICAL, 0, 0, \
       "The holder of a lock cannot stop its work, so no other host starts.", \
       "End the process that raftctl locks names, or turn that host off.") \
@@ -61,10 +62,10 @@
       "Stop the unit that raftctl locks names on that host, or turn the host off.") \
     X(LOCK_STOPPED, "lock_stopped", LOCK, WARNING, 10, 0, \
       "The service under a lock was stopped or drained on all hosts.", \
-      "Start the service again, or undrain a host. If it was stopped for good, run raftctl forget NAME.") \
+      "Start the service again, or undrain a host. If it was stopped for good, run raftctl forget {NAME}.") \
     X(LOCK_PAUSED, "lock_paused", LOCK, WARNING, 0, 0, \
       "A lock is paused, so no other host takes over.", \
-      "When the work is done, run raftctl resume NAME.") \
+      "When the work is done, run raftctl resume {NAME}.") \
     X(LOCK_NO_STANDBY, "lock_no_standby", LOCK, WARNING, 5, PROBLEM_PLANNED, \
       "The service under a lock runs, but no other host could take it over.", \
       "Start the service on another host, or repair a host that raftctl locks shows as out or unfit.") \
@@ -73,7 +74,7 @@
       "Repair the cause that raftctl history --lock NAME shows. This warning ends within 10 minutes after that.") \
     X(JOB_FAILED, "job_failed", JOB, WARNING, 0, 0, \
       "The last run of a job of raftctl once has failed.", \
-      "Repair the job: its next success ends this warning. If the job was removed, run raftctl once NAME --forget.") \
+      "Repair the job: its next success ends this warning. If the job was removed, run raftctl once {NAME} --forget.") \
     X(JOB_WAITS, "job_waits", MEMBER, WARNING, 0, 0, \
       "A job exited over a minute ago, but its background processes still run, so it keeps its lock or claim.", \
       "On NAME, run pstree -ap with that pid to see the processes. End those that hang, and let the job end its helpers before it exits.") \
@@ -92,7 +93,7 @@
       "Ask the leader for the list. Repair the link between NAME and the leader if its round trip takes over half a second.") \
     X(MEMBER_SILENT, "member_silent", MEMBER, WARNING, 1, PROBLEM_DEGRADES | PROBLEM_PLANNED, \
       "A member does not answer.", \
-      "Start raftd on NAME, or repair the network. If that host is lost for good, run raftctl remove-server NAME.") \
+      "Start raftd on NAME, or repair the network. If that host is lost for good, run raftctl remove-server {NAME}.") \
     X(MEMBER_LAGS, "member_lags", MEMBER, WARNING, 5, PROBLEM_DEGRADES | PROBLEM_PLANNED, \
       "A voter is far behind the leader, or needs a snapshot.", \
       "Wait until NAME has caught up. If it does not, repair its disk or its link.") \
@@ -104,7 +105,7 @@
       "Repair the network or the host of NAME. This warning ends within 10 minutes after that. If no repair helps, replace that voter with raftctl replace-server.") \
     X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 0, 0, \
       "A voter is down, and a learner that has caught up could replace it.", \
-      "If NAME will not return soon, run raftctl remove-server NAME, and then raftctl promote with the name of the learner.") \
+      "If NAME will not return soon, run raftctl remove-server {NAME}, and then raftctl promote with the name of the learner.") \
     X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
       "In the last minute, a member has refused clients because of a limit.", \
       "Run raftctl status on NAME, which says how to raise that limit, or stop some clients.") \
@@ -145,10 +146,10 @@
       "Correct the clock of NAME, or renew the certificate or the authority that has expired.") \
     X(CERTIFICATE_LAST_DAY, "certificate_last_day", MEMBER, CRITICAL, 0, 0, \
       "The certificate of a member, or its authority, expires within a day or has expired.", \
-      "If NAME has a new certificate, run raftctl reload there. Otherwise run raftctl invite NAME --renew where the authority's key is, and give its output to raftctl join on NAME. If the authority expires, change that first.") \
+      "If NAME has a new certificate, run raftctl reload there. Otherwise run raftctl invite {NAME} --renew where the authority's key is, and give its output to raftctl join on NAME. If the authority expires, change that first.") \
     X(CERTIFICATE_EXPIRES, "certificate_expires", MEMBER, WARNING, 0, 0, \
       "The certificate of a member expires within 14 days.", \
-      "Run raftctl invite NAME --renew where the authority's key is, and give its output to raftctl join on NAME. If you make certificates yourself, replace the files, and run raftctl reload there.") \
+      "Run raftctl invite {NAME} --renew where the authority's key is, and give its output to raftctl join on NAME. If you make certificates yourself, replace the files, and run raftctl reload there.") \
     X(CERTIFICATE_NOT_LOADED, "certificate_not_loaded", MEMBER, WARNING, 10, 0, \
       "The files of [tls] on a member are not the ones that raftd has loaded.", \
       "Run raftctl reload on NAME. If it refuses the files, correct what it names before raftd restarts.") \

@@ -3,10 +3,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+static void put_node(const void *node, raft_id id, struct buf *out)
+{
+    buf_put_str(out, node_short_label(node, id).text);
+}
+
 void core_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size)
 {
     n->scratch.size = 0;
-    raft_reason_put(reason, &n->scratch);
+    raft_reason_put_named(reason, put_node, n, &n->scratch);
     (void)snprintf(text, size, "%s", buf_str(&n->scratch));
 }
 

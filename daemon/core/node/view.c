@@ -115,10 +115,12 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
     }
 }
 
+#define ABOUT_DISK "disk: "
+
 static const char *stall_text(const struct node *n)
 {
-    return n->disk.is_lost ? "disk: its files are lost or damaged"
-                           : "disk: a log commit is overdue";
+    return n->disk.is_lost ? ABOUT_DISK "its files are lost or damaged"
+                           : ABOUT_DISK "a log commit is overdue";
 }
 
 static void no_lease_reason(const struct node *n, const struct raft_view *view, mono_ms now,
@@ -151,11 +153,12 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
                           char *text, size_t size)
 {
     if (view->transfer) {
-        (void)snprintf(text, size, "%s%shands over to node %" PRIu32 "%s",
+        (void)snprintf(text, size, "%s%shands over to %s%s",
                        view->disk_stalled  ? stall_text(n)
-                       : n->disk.space.low ? "disk: low on space"
+                       : n->disk.space.low ? ABOUT_DISK "low on space"
                                            : "",
-                       view->disk_stalled || n->disk.space.low ? ", " : "", view->transfer,
+                       view->disk_stalled || n->disk.space.low ? ", " : "",
+                       node_short_label(n, view->transfer).text,
                        view->phase == TRANSFER_STOP ? " when its program has stopped" : "");
     } else if (!view->leader_committed) {
         (void)snprintf(text, size,
@@ -179,10 +182,10 @@ static void joining_reason(const struct node *n, const struct raft_view *view, c
     const struct node_peer *leader = known_find(n, view->leader);
 
     if (leader && !leader->up) {
-        (void)snprintf(text, size,
-                       "joining: this node hears node %" PRIu32
-                       ", but cannot connect to it at %.100s: " CONTACT_ADVICE,
-                       view->leader, leader->hello.address);
+        (void)snprintf(
+            text, size,
+            "joining: this node hears %s, but cannot connect to it at %.100s: " CONTACT_ADVICE,
+            node_short_label(n, view->leader).text, leader->hello.address);
     } else {
         (void)snprintf(text, size, "joining: waiting for the leader's log");
     }
@@ -212,8 +215,9 @@ static void reason_text(const struct node *n, const struct raft_view *view, stru
     case NODE_CANDIDATE:
     case NODE_LEARNER:
         if (p->is_cut_off) {
-            (void)snprintf(text, size, "node %" PRIu32 " cannot reach node %" PRIu32 "; %s",
-                           n->config.raft.id, p->leader, node_cut_off_text);
+            (void)snprintf(text, size, "%s cannot reach %s; %s",
+                           node_short_label(n, n->config.raft.id).text,
+                           node_short_label(n, p->leader).text, node_cut_off_text);
         } else if (p->is_behind) {
             (void)snprintf(text, size, "%s%s%s", view->disk_stalled ? stall_text(n) : "",
                            view->disk_stalled ? "; " : "", node_behind_text);
@@ -227,6 +231,18 @@ static void reason_text(const struct node *n, const struct raft_view *view, stru
         }
         break;
     }
+}
+
+/* Returns true in the cases in which reason_text() begins with the state of the disk. */
+static bool disk_is_reason(const struct node *n, const struct raft_view *view,
+                           const struct node_public *p)
+{
+    if (p->state == NODE_LEADER || p->state == NODE_HANDING_OVER) {
+        return view->transfer && (view->disk_stalled || n->disk.space.low);
+    }
+    const bool follows =
+        p->state == NODE_FOLLOWER || p->state == NODE_CANDIDATE || p->state == NODE_LEARNER;
+    return follows && view->disk_stalled && !p->is_cut_off;
 }
 
 void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
@@ -252,13 +268,11 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     out->is_leader = out->lease_remaining_ms > 0;
     out->fence = out->leader ? view.term : 0;
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
-    node_add_names(n, out->reason, sizeof out->reason);
+    out->disk_reason_at = disk_is_reason(n, &view, out) ? (uint32_t)strlen(ABOUT_DISK) : 0;
     out->two_clusters_at = (uint32_t)strlen(out->reason);
     if (out->role) {
         out->has_two_clusters = refusals_append_conflict(n, now, out->reason, sizeof out->reason);
     }
-    node_add_names(n, out->reason + out->two_clusters_at,
-                   sizeof out->reason - out->two_clusters_at);
 }
 
 void node_public_for_holder(const struct node *n, mono_ms now, struct node_public *out)

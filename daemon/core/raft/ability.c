@@ -89,13 +89,13 @@ static int refuse(const struct raft *r, const struct raft_membership *m, enum ra
                   uint32_t count, struct raft_reason *why)
 {
     static const char *const texts[RAFT_SILENT] = {
-        [RAFT_LOW] = "the disk of node # is low, so only # of the # voters that a write needs "
+        [RAFT_LOW] = "the disk of @ is low, so only # of the # voters that a write needs "
                      "would have space: free space there first",
-        [RAFT_BEHIND] = "node # is far behind, so only # of the # voters that a write needs could "
+        [RAFT_BEHIND] = "@ is far behind, so only # of the # voters that a write needs could "
                         "store it: wait until that node has caught up",
-        [RAFT_NEEDS_SNAPSHOT] = "node # needs a snapshot, so only # of the # voters that a write "
+        [RAFT_NEEDS_SNAPSHOT] = "@ needs a snapshot, so only # of the # voters that a write "
                                 "needs could store it: wait until that node has caught up",
-        [RAFT_STALLED] = "the disk of node # is stalled, so only # of the # voters that a write "
+        [RAFT_STALLED] = "the disk of @ is stalled, so only # of the # voters that a write "
                          "needs could store it: repair that disk first",
     };
     enum raft_ability named = RAFT_SOUND;

@@ -24,8 +24,7 @@ int change_gate(const struct raft *r, struct raft_reason *why)
             m->index, r->commit, 0);
     }
     if (r->transfer.phase) {
-        return raft_refuse(why, -RD_ETRANSFER,
-                           "leadership is being handed over to node #: try again",
+        return raft_refuse(why, -RD_ETRANSFER, "leadership is being handed over to @: try again",
                            r->transfer.target, 0, 0);
     }
     return 0;
@@ -58,17 +57,16 @@ static int check_caught_up(const struct raft *r, const struct raft_change *c,
     bool has_all = p && p->match == r->log.last;
     if (p && round_is_open(r, p)) {
         return raft_refuse(why, -RD_ENOT_READY,
-                           has_all
-                               ? "node # has all # entries, but its last answer was late: try "
-                                 "again"
-                               : "node # has # of # entries, and may catch up within this round",
+                           has_all ? "@ has all # entries, but its last answer was late: try "
+                                     "again"
+                                   : "@ has # of # entries, and may catch up within this round",
                            c->id, p->match, r->log.last);
     }
     if (has_all) { /* each answer would have begun a new round, so check_answers() refuses */
         return 0;
     }
     return raft_refuse(why, -RD_ENOT_CAUGHT_UP,
-                       "node # has # of # entries, and has not caught up in time", c->id,
+                       "@ has # of # entries, and has not caught up in time", c->id,
                        p ? p->match : 0, r->log.last);
 }
 
@@ -98,17 +96,17 @@ static int check_answers(const struct raft *r, const struct raft_change *c, stru
         return 0;
     }
     if (p->contact == 0 && round_is_open(r, p)) {
-        return raft_refuse(why, -RD_ENOT_READY, "node # has not been heard yet in term #", c->id,
+        return raft_refuse(why, -RD_ENOT_READY, "@ has not been heard yet in term #", c->id,
                            r->term, 0);
     }
     if (p->contact && !progress_answers(p)) {
         return raft_refuse(why, -RD_EUNREACHABLE,
-                           "the link to node # is down, it was last heard # ms ago", c->id,
+                           "the link to @ is down, it was last heard # ms ago", c->id,
                            r->now - p->contact, 0);
     }
-    return p->contact ? raft_refuse(why, -RD_EUNREACHABLE, "node # has not been heard for # ms",
-                                    c->id, r->now - p->contact, 0)
-                      : raft_refuse(why, -RD_EUNREACHABLE, "node # has not been heard in this term",
+    return p->contact ? raft_refuse(why, -RD_EUNREACHABLE, "@ has not been heard for # ms", c->id,
+                                    r->now - p->contact, 0)
+                      : raft_refuse(why, -RD_EUNREACHABLE, "@ has not been heard in this term",
                                     c->id, 0, 0);
 }
 
@@ -178,13 +176,13 @@ static int check_absent(const struct raft *r, const struct raft_change *c,
     const uint32_t others = ability_tally(r, next).able - raft_can_write(ability_of(r, absent));
     if (others < membership_quorum(next)) {
         return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM,
-                           "node # is in maintenance, so only # of the # voters that a write needs "
+                           "@ is in maintenance, so only # of the # voters that a write needs "
                            "would remain: wait for the end of that maintenance",
                            absent, others, membership_quorum(next));
     }
     const bool is_lasting = !reach_elects_without(r, MESH_LASTING, next, absent);
     return raft_refuse(why, is_lasting ? -RD_EWOULD_LOSE_QUORUM : -RD_ENOT_READY,
-                       "node # is in maintenance, and the other voters lack a link that they would "
+                       "@ is in maintenance, and the other voters lack a link that they would "
                        "need to elect a leader: wait for the end of that maintenance",
                        absent, 0, 0);
 }
@@ -239,7 +237,7 @@ static int check_self(const struct raft *r, const struct raft_change *c, struct 
     if (c->id != r->config.id || c->kind == RAFT_CHANGE_ADDRESS) {
         return 0;
     }
-    return raft_refuse(why, -RD_EHAND_OVER, "node # leads: it has to hand over first", c->id, 0, 0);
+    return raft_refuse(why, -RD_EHAND_OVER, "@ leads: it has to hand over first", c->id, 0, 0);
 }
 
 static void append_membership(struct raft *r, const struct raft_membership *next)

@@ -69,13 +69,27 @@ void effects_read(struct raft *r, uint64_t token, int code, raft_index index)
     fx->reads[fx->reads_count++] = (struct raft_read){.token = token, .code = code, .index = index};
 }
 
+static void put_id(const void *arg, raft_id id, struct buf *out)
+{
+    (void)arg;
+    buf_printf(out, "node %" PRIu32, id);
+}
+
 void raft_reason_put(const struct raft_reason *reason, struct buf *out)
+{
+    raft_reason_put_named(reason, put_id, NULL, out);
+}
+
+void raft_reason_put_named(const struct raft_reason *reason, raft_put_node_fn *put_node,
+                           const void *arg, struct buf *out)
 {
     uint32_t next = 0;
 
     for (const char *p = reason->text; p && *p; p++) {
         if (*p == '#' && next < RAFT_REASON_NUMBERS) {
             buf_printf(out, "%" PRIu64, reason->numbers[next++]);
+        } else if (*p == '@' && next < RAFT_REASON_NUMBERS) {
+            put_node(arg, (raft_id)reason->numbers[next++], out);
         } else {
             buf_put_u8(out, (uint8_t)*p);
         }

@@ -79,7 +79,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
         return false;
     }
     if (r->state != RAFT_FOLLOWER || r->leader != m->from) {
-        role_follow(r, r->term, m->from, "node # leads this term", m->from);
+        role_follow(r, r->term, m->from, "@ leads this term", m->from);
     }
     loyalty_heard(r, m);
     patience_leader_heard(r);

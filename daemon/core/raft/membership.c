@@ -81,7 +81,7 @@ static int refuses_add(const struct raft_membership *m, const struct raft_change
                        struct raft_reason *why)
 {
     if (membership_find(m, c->id)) {
-        return raft_refuse(why, -RD_EALREADY_MEMBER, "node # is a member already", c->id, 0, 0);
+        return raft_refuse(why, -RD_EALREADY_MEMBER, "@ is a member already", c->id, 0, 0);
     }
     if (m->members_count == RAFT_MEMBERS_MAX) {
         return raft_refuse(why, -RD_ETOO_LARGE,
@@ -102,11 +102,11 @@ static int refuses_promote(const struct raft_membership *m, const struct raft_ch
                            struct raft_reason *why)
 {
     if (membership_is_voter(m, c->id)) {
-        return raft_refuse(why, -RD_EALREADY_MEMBER, "node # is a voter already", c->id, 0, 0);
+        return raft_refuse(why, -RD_EALREADY_MEMBER, "@ is a voter already", c->id, 0, 0);
     }
     if (membership_is_invitation(&membership_find(m, c->id)->store)) {
         return raft_refuse(why, -RD_ENOT_CAUGHT_UP,
-                           "node # is invited, and has not joined: run raftctl join there, and "
+                           "@ is invited, and has not joined: run raftctl join there, and "
                            "start raftd",
                            c->id, 0, 0);
     }
@@ -122,11 +122,10 @@ static int refuses_leaving(const struct raft_membership *m, const struct raft_ch
                            struct raft_reason *why)
 {
     if (membership_is_voter(m, c->id) && membership_voters(m) == 1) {
-        return raft_refuse(
-            why, -RD_ELAST_VOTER,
-            "node # is the last voter: without it there is no cluster; add or promote "
-            "another one first",
-            c->id, 0, 0);
+        return raft_refuse(why, -RD_ELAST_VOTER,
+                           "@ is the last voter: without it there is no cluster; add or promote "
+                           "another one first",
+                           c->id, 0, 0);
     }
     return 0;
 }
@@ -135,7 +134,7 @@ static int refuses_address(const struct raft_membership *m, const struct raft_ch
                            struct raft_reason *why)
 {
     return strcmp(membership_find(m, c->id)->address, c->address) == 0
-               ? raft_refuse(why, -RD_EINVALID, "it is the address of node # already", c->id, 0, 0)
+               ? raft_refuse(why, -RD_EINVALID, "it is the address of @ already", c->id, 0, 0)
                : 0;
 }
 
@@ -144,7 +143,7 @@ static int refuses_take_up(const struct raft_membership *m, const struct raft_ch
 {
     return membership_is_invitation(&membership_find(m, c->id)->store)
                ? 0
-               : raft_refuse(why, -RD_EALREADY_MEMBER, "node # has joined already", c->id, 0, 0);
+               : raft_refuse(why, -RD_EALREADY_MEMBER, "@ has joined already", c->id, 0, 0);
 }
 
 static void apply_add(struct raft_membership *m, const struct raft_change *c, raft_index index)
@@ -235,7 +234,7 @@ int membership_refuses(const struct raft_membership *m, const struct raft_change
     const struct change_row *row = &change_table[c->kind];
 
     if (row->of_member && !membership_find(m, c->id)) {
-        return raft_refuse(why, -RD_ENOT_FOUND, "node # is no member", c->id, 0, 0);
+        return raft_refuse(why, -RD_ENOT_FOUND, "@ is no member", c->id, 0, 0);
     }
     return row->refuses(m, c, why);
 }

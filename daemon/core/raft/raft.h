@@ -204,6 +204,10 @@ struct raft_effects {
 
 /* Append the sentence, if there is one. */
 void raft_reason_put(const struct raft_reason *reason, struct buf *out);
+/* The same, but `put_node` appends each node, because the core knows no names. */
+typedef void raft_put_node_fn(const void *arg, raft_id id, struct buf *out);
+void raft_reason_put_named(const struct raft_reason *reason, raft_put_node_fn *put_node,
+                           const void *arg, struct buf *out);
 
 /* Forget the effects and free their messages. The arrays stay allocated. */
 void effects_clear(struct raft_effects *fx);

@@ -90,7 +90,7 @@ int reach_check_successor(const struct raft *r, raft_id id, struct raft_reason *
     return could_lead(r, MESH_NOW, &v, id)
                ? 0
                : refuse(r, &v, id, !could_lead(r, MESH_LASTING, &v, id),
-                        "node # cannot reach node #, so the new leader would have no majority: "
+                        "@ cannot reach @, so the new leader would have no majority: "
                         "repair that link first",
                         why);
 }
@@ -129,7 +129,7 @@ int raft_check_links_of_learner(const struct raft *r, raft_id id, struct raft_re
     v.need = (membership_voters(raft_in_force(r)) + 1) / 2 + 1;
     return weakens(r, MESH_NOW, &v)
                ? refuse(r, &v, id, weakens(r, MESH_LASTING, &v),
-                        "node # cannot reach node #, so the cluster would tolerate fewer failures "
+                        "@ cannot reach @, so the cluster would tolerate fewer failures "
                         "with "
                         "a new voter. Node # is a learner until that link is repaired",
                         why)
@@ -146,7 +146,7 @@ int reach_check_change(const struct raft *r, const struct raft_change *c,
     }
     if (!membership_is_voter(next, r->config.id) && v.count && !find_successor(r, MESH_NOW, &v)) {
         return refuse(r, &v, v.ids[0], !find_successor(r, MESH_LASTING, &v),
-                      "node # cannot reach node #, so no voter would have a majority without this "
+                      "@ cannot reach @, so no voter would have a majority without this "
                       "leader: repair that link first",
                       why);
     }

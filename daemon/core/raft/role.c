@@ -29,7 +29,7 @@ void role_timer_reset(struct raft *r)
 static void end_hand_over(struct raft *r)
 {
     static const struct raft_reason none;
-    struct raft_reason why = {.text = "leadership was lost before node # was told",
+    struct raft_reason why = {.text = "leadership was lost before @ was told",
                               .numbers = {r->transfer.target}};
 
     if (r->transfer.phase == TRANSFER_SENT) {

@@ -40,24 +40,24 @@ int target_check_silence(const struct raft *r, const struct progress *p, struct 
     }
     if (p->contact == 0) {
         return may_answer_yet(r, p)
-                   ? raft_refuse(why, -RD_ENOT_READY, "node # has not been heard yet in term #",
-                                 p->id, r->term, 0)
-                   : raft_refuse(why, -RD_EUNREACHABLE, "node # has not been heard in this term",
-                                 p->id, 0, 0);
+                   ? raft_refuse(why, -RD_ENOT_READY, "@ has not been heard yet in term #", p->id,
+                                 r->term, 0)
+                   : raft_refuse(why, -RD_EUNREACHABLE, "@ has not been heard in this term", p->id,
+                                 0, 0);
     }
     if (!progress_answers(p)) {
         return raft_refuse(why, -RD_EUNREACHABLE,
-                           "the link to node # is down, it was last heard # ms ago", p->id,
+                           "the link to @ is down, it was last heard # ms ago", p->id,
                            r->now - p->contact, 0);
     }
     if (may_answer_yet(r, p)) {
         return raft_refuse(why, -RD_ENOT_READY,
-                           "node # was last heard # ms ago, but only # heartbeats were sent since: "
+                           "@ was last heard # ms ago, but only # heartbeats were sent since: "
                            "try again",
                            p->id, r->now - p->contact, p->beats);
     }
     return raft_refuse(why, -RD_EUNREACHABLE,
-                       "node # was last heard # ms ago, more than the # ms that count as reachable",
+                       "@ was last heard # ms ago, more than the # ms that count as reachable",
                        p->id, r->now - p->contact, target_window(r));
 }
 
@@ -65,10 +65,10 @@ int target_check_silence(const struct raft *r, const struct progress *p, struct 
 static int check_ability(const struct raft *r, const struct progress *p, struct raft_reason *why)
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
-        [RAFT_BEHIND] = "node # has # of # entries, and is far behind: wait until it has caught up",
+        [RAFT_BEHIND] = "@ has # of # entries, and is far behind: wait until it has caught up",
         [RAFT_NEEDS_SNAPSHOT] =
-            "node # has # of # entries, and needs a snapshot: wait until it has caught up",
-        [RAFT_STALLED] = "node # has # of # entries, and its disk is stalled: repair it first",
+            "@ has # of # entries, and needs a snapshot: wait until it has caught up",
+        [RAFT_STALLED] = "@ has # of # entries, and its disk is stalled: repair it first",
     };
     enum raft_ability ability = ability_to_store(r, p, r->now);
 
@@ -82,14 +82,13 @@ int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
     const struct raft_member *member = membership_find(raft_in_force(r), id);
 
     if (!member) {
-        return raft_refuse(why, -RD_ENOT_FOUND, "node # is no member", id, 0, 0);
+        return raft_refuse(why, -RD_ENOT_FOUND, "@ is no member", id, 0, 0);
     }
     if (id == r->config.id) {
-        return raft_refuse(why, -RD_ENO_TARGET, "node # leads already", id, 0, 0);
+        return raft_refuse(why, -RD_ENO_TARGET, "@ leads already", id, 0, 0);
     }
     if (member->role != RAFT_VOTER) {
-        return raft_refuse(why, -RD_ENO_TARGET, "node # is a learner: only voters can lead", id, 0,
-                           0);
+        return raft_refuse(why, -RD_ENO_TARGET, "@ is a learner: only voters can lead", id, 0, 0);
     }
     int code = target_check_silence(r, peers_find(r, id), why);
     code = code ? code : check_ability(r, peers_find(r, id), why);

@@ -22,10 +22,10 @@ enum {
 };
 
 static const char *const decline_texts[RAFT_DECLINE_COUNT] = {
-    [RAFT_DECLINE_NO_VOTER] = "node # declined: it does not know itself as a voter",
-    [RAFT_DECLINE_SHORT_LOG] = "node # declined: its log is shorter",
-    [RAFT_DECLINE_DISK] = "node # declined: its log disk is stalled",
-    [RAFT_DECLINE_RETIRING] = "node # declined: it is about to stop",
+    [RAFT_DECLINE_NO_VOTER] = "@ declined: it does not know itself as a voter",
+    [RAFT_DECLINE_SHORT_LOG] = "@ declined: its log is shorter",
+    [RAFT_DECLINE_DISK] = "@ declined: its log disk is stalled",
+    [RAFT_DECLINE_RETIRING] = "@ declined: it is about to stop",
 };
 
 void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms)
@@ -399,13 +399,13 @@ void transfer_tick(struct raft *r)
     } else if (is_ready(r, p)) { /* its answer came in this turn */
         send_timeout_now(r);
     } else if (r->transfer.seq) {
-        why = (struct raft_reason){.text = "node # did not take over within # ms",
+        why = (struct raft_reason){.text = "@ did not take over within # ms",
                                    .numbers = {p->id, takeover_time(r, p)}};
         fail(r, -RD_ETRANSFER_FAILED, &why);
     } else {
         why = (struct raft_reason){
-            .text = r->disk_stalled ? "node # has # of # entries, and time was short"
-                                    : "node # has # of # entries, and did not catch up in time",
+            .text = r->disk_stalled ? "@ has # of # entries, and time was short"
+                                    : "@ has # of # entries, and did not catch up in time",
             .numbers = {p->id, p->match, r->log.last}};
         fail(r, -RD_ENOT_CAUGHT_UP, &why);
     }
@@ -413,7 +413,7 @@ void transfer_tick(struct raft *r)
 
 void transfer_on_reply(struct raft *r, const struct raft_msg *m)
 {
-    struct raft_reason why = {.text = "node # declined", .numbers = {m->from}};
+    struct raft_reason why = {.text = "@ declined", .numbers = {m->from}};
 
     if (r->state != RAFT_LEADER || !r->transfer.phase || !r->transfer.seq ||
         m->from != r->transfer.target || m->seq != r->transfer.seq || !m->reject) {
@@ -459,6 +459,6 @@ void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m)
     reply->hint = decline;
     effects_send(r, !save_hard_is_durable(r));
     if (decline == RAFT_DECLINE_NONE) {
-        role_stand(r, "node # hands over to this node", m->from);
+        role_stand(r, "@ hands over to this node", m->from);
     }
 }

@@ -145,7 +145,8 @@ struct raft_change {
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */
 };
 
-/* A sentence with numbers: each # in the text stands for the next number. */
+/* A sentence with numbers. Each # or @ in the text stands for the next number, which is the id of a
+ * node in the case of @. */
 enum { RAFT_REASON_NUMBERS = 3 };
 struct raft_reason {
     const char *text; /* NULL: none */

@@ -59,6 +59,8 @@ enum {
 /* These two enclose a poll. The first fills in what has happened to the leadership. */
 void services_begin_look(struct look *l);
 void services_end_look(const struct look *l);
+/* Returns true if a service that was seen in this poll is on its way up, and has not failed. */
+bool services_any_starts(const struct look *l);
 /* Returns for how long this member had lacked a usable leader, if it did so at the last poll. */
 uint64_t outage_unled_ms(const struct look *l);
 /* Finds or adds the record of a service that this poll observes. */

@@ -114,6 +114,19 @@ void services_end_look(const struct look *l)
     }
 }
 
+bool services_any_starts(const struct look *l)
+{
+    SERVICE_RECORD_EACH (r, l->services) {
+        const enum service_state state = r->status.state;
+
+        if (!l->list->is_partial && r->poll == l->services->polls &&
+            (state == SERVICE_STOPPING || state == SERVICE_STARTING || state == SERVICE_MOVING)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct service_record *services_open(const struct look *l, uint64_t key)
 {
     struct service_record *r = services_get(l->services, key);

@@ -28,6 +28,7 @@ static void add_sentences(const struct look *l, struct sentences *s, struct heal
         locks_put_names(l, &s->services);
     }
     facts->reason = buf_str(&s->reason);
+    facts->disk_reason = l->public.disk_reason_at ? facts->reason + l->public.disk_reason_at : NULL;
     facts->two_clusters = rest + strspn(rest, "; ");
     facts->quota = buf_str(&s->quota);
     facts->quorum_advice = advice ? buf_str(&s->advice) : NULL;
@@ -48,6 +49,7 @@ static void judge(const struct look *l, struct buf *line)
     }
     quorum_loss_find(l);
     l->out->verdict = health_judge(&facts, l->list, line);
+    l->out->verdict.has_starting_service = services_any_starts(l);
     buf_done(&sentences.reason);
     buf_done(&sentences.quota);
     buf_done(&sentences.advice);

@@ -166,6 +166,7 @@ const struct schema node_schemas[] = {
         FIELD("health.tolerates", F_INTEGER, "How many more voters may fail, whichever they are.")
         FLAG("health.unsettled", "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.")
         FLAG("health.starting", "if the verdict may be bad only because this node has just started or is joining. It then still waits for a dial, a leader, its first entries or a report.")
+        FLAG("health.service_starting", "if a service is being moved, or is starting within its allowance. `raftctl health` waits for that before it reports success.")
         FIELD("health.proving_ms", F_INTEGER | F_ABSENT, "The longest `proving_ms` of the applications, if only they decide whether the cluster is healthy.")
         FIELD("health.differences", F_STRING | F_LIST, "A sentence for each setting that has to be the same on all members, and is not.")
         FIELD("health.told_by", INTEGER_OR_NULL, "The id of the leader that has reported the facts, or null for this node's own view.")
@@ -338,6 +339,7 @@ const struct schema node_schemas[] = {
     {"LeaderHistory", "The changes of leadership that a node saw.", FIELDS(
         NOW OLDEST
         FIELD_OF("changes", F_OBJECT | F_LIST, "LeaderChange", "Up to 256 changes, the oldest first.")
+        FIELD("member_names", F_NAMES, "The names of the members, by id.")
         FIELD_OF("past_problems", F_OBJECT | F_LIST, "PastProblem", "Up to 136 problems, the oldest first.")
         FIELD_OF("orders", F_OBJECT | F_LIST, "Order", "Up to 64 orders, the oldest first."))},
     {"PastProblem", "A problem that a node has seen.", FIELDS(

@@ -14,7 +14,7 @@ struct health verdict_of(const json_t *status, struct buf *line);
 struct health verdict_headline(const json_t *status, struct buf *line);
 
 enum tone { TONE_GOOD, TONE_DOUBTFUL, TONE_BAD };
-/* A critical problem makes it bad, also if the word is "healthy". */
+/* A critical problem makes it bad, also if the word is only "degraded". */
 enum tone verdict_tone(const json_t *status, const struct health *h);
 /* Append a text, in the colour of its tone if the terminal has colours. */
 void verdict_put(enum tone tone, const char *text, struct buf *out);

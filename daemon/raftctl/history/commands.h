@@ -6,6 +6,7 @@
 #include "client/command.h"
 
 fill_fn timeline_fill; /* these two are for `history`, with and without --all */
+call_fn timeline_ask;
 render_fn timeline_render;
 run_fn report_run;
 extern const char history_details[], report_details[];

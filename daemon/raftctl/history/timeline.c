@@ -1,10 +1,12 @@
 /* `history --all`: the problems, the orders and the changes of the leader in one order of time. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "client/answer.h"
+#include "client/call.h"
 #include "client/output.h"
+#include "client/service_text.h"
+#include "core/health/problem.h"
 #include "raftctl/history/commands.h"
 #include "raftctl/top/lists.h"
 #include "raftctl/top/top.h"
@@ -28,21 +30,35 @@ static struct human_text length_of(const json_t *row, const char *key)
     return human_duration_text(answer_number(row, key, 0));
 }
 
-static void put_problem(const json_t *problem, struct buf *out)
+static bool is_outage(const json_t *problem)
+{
+    return answer_is(problem, "code", problem_table[PROBLEM_APPLICATION_DOWN].word) ||
+           answer_is(problem, "code", problem_table[PROBLEM_LOCK_DOWN].word);
+}
+
+/* The summary is the problem's text from when it began, so a reported cause says more. */
+static void put_problem(const json_t *answer, const json_t *problem, struct buf *out)
 {
     const bool has_ended = json_is_integer(json_object_get(problem, "until_ms"));
-    const char *code = answer_or_dash(problem, "code"), *suffix = strrchr(code, '_');
     const char *subject = answer_text(problem, "subject");
+    const json_t *cause = json_object_get(problem, "cause");
 
-    if (subject && suffix && strcmp(suffix, "_down") == 0) {
+    (void)answer;
+    if (subject && is_outage(problem)) {
         buf_printf(out, "%s %s down", subject, has_ended ? "was" : "has been");
     } else {
-        buf_printf(out, "%s%s%s %s", code, subject ? " of " : "", subject ? subject : "",
-                   has_ended ? "lasted" : "has lasted");
+        buf_printf(out, "%s%s%s %s", answer_or_dash(problem, "code"), subject ? " of " : "",
+                   subject ? subject : "", has_ended ? "lasted" : "has lasted");
     }
-    buf_printf(out, " for %s%s%s (%s)", answer_says(problem, "end_unseen") ? "at least " : "",
-               length_of(problem, "length_ms").text, has_ended ? "" : " so far",
-               answer_or_dash(problem, "summary"));
+    buf_printf(out, " for %s%s%s", answer_says(problem, "end_unseen") ? "at least " : "",
+               length_of(problem, "length_ms").text, has_ended ? "" : " so far");
+    if (answer_is(problem, "consequence_of", problem_table[PROBLEM_NO_QUORUM].word)) {
+        buf_put_str(out, ", because the cluster had no quorum");
+    } else if (json_is_object(cause)) {
+        service_put_cause(cause, ": ", out);
+    } else {
+        buf_printf(out, " (%s)", answer_or_dash(problem, "summary"));
+    }
 }
 
 static void put_result(const json_t *order, struct buf *out)
@@ -61,7 +77,7 @@ static void put_result(const json_t *order, struct buf *out)
     }
 }
 
-static void put_order(const json_t *order, struct buf *out)
+static void put_order(const json_t *answer, const json_t *order, struct buf *out)
 {
     const char *arguments = answer_text(order, "arguments"), *user = answer_text(order, "user");
 
@@ -73,19 +89,19 @@ static void put_order(const json_t *order, struct buf *out)
         buf_printf(out, " by uid %s", answer_digits(order, "uid").text);
     }
     buf_put_str(out, " on ");
-    buf_put_str(out, human_member(answer_number(order, "member", 0),
-                                  answer_text(order, "member_name"), false)
+    buf_put_str(out, answer_label_in(answer, answer_number(order, "member", 0),
+                                     answer_text(order, "member_name"))
                          .text);
     buf_put_str(out, ": ");
     put_result(order, out);
 }
 
-static void put_change(const json_t *change, struct buf *out)
+static void put_change(const json_t *answer, const json_t *change, struct buf *out)
 {
     const uint64_t leader = answer_number(change, "leader", 0);
 
     if (leader) {
-        buf_put_str(out, human_member(leader, answer_text(change, "leader_name"), false).text);
+        buf_put_str(out, answer_label_in(answer, leader, answer_text(change, "leader_name")).text);
         buf_printf(out, " leads in term %s", answer_digits(change, "term").text);
     } else {
         buf_put_str(out, "no leader is known");
@@ -101,7 +117,7 @@ static void put_change(const json_t *change, struct buf *out)
 static const struct {
     const char *field, *time;
     const char *kind; /* NULL: the severity of the row */
-    void (*put)(const json_t *row, struct buf *out);
+    void (*put)(const json_t *answer, const json_t *row, struct buf *out);
 } sources[] = {{"orders", "at_ms", "order", put_order},
                {"changes", "at_ms", "leader", put_change},
                {"past_problems", "since_ms", NULL, put_problem}};
@@ -115,7 +131,7 @@ static json_t *events_of(const json_t *answer)
     for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
         ANSWER_FOREACH (row, json_object_get(answer, sources[i].field)) {
             text.size = 0;
-            sources[i].put(row, &text);
+            sources[i].put(answer, row, &text);
             (void)json_array_append_new(
                 events,
                 json_pack("{s:o,s:s,s:s}", "at_ms",
@@ -128,6 +144,40 @@ static json_t *events_of(const json_t *answer)
     json_decref(events);
     buf_done(&text);
     return sorted;
+}
+
+/* Removes the rows that had ended before `begin_ms`. */
+static void drop_older(json_t *rows, const char *time, uint64_t begin_ms)
+{
+    for (size_t i = json_array_size(rows); i-- > 0;) {
+        const json_t *row = json_array_get(rows, i);
+        const bool lasts = json_is_null(json_object_get(row, "until_ms"));
+        const uint64_t length_ms =
+            answer_number(row, "length_ms", answer_number(row, "took_ms", 0));
+
+        if (!lasts && answer_number(row, time, 0) + length_ms < begin_ms) {
+            (void)json_array_remove(rows, i);
+        }
+    }
+}
+
+/* raftctl applies --since to the answer, so that the option also works with an older raftd. */
+int timeline_ask(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                 struct ctl_error *e)
+{
+    const int code = command_ask_plain(ctl, inv, answer, e);
+    json_t *json = !code && inv->set[OPT_SINCE] ? answer_parse(answer) : NULL;
+    const uint64_t now_ms = answer_number(json, "now_ms", 0), span_ms = inv->number[OPT_SINCE];
+
+    if (json) {
+        for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+            drop_older(json_object_get(json, sources[i].field), sources[i].time,
+                       now_ms > span_ms ? now_ms - span_ms : 0);
+        }
+        answer->size = 0;
+        ctl_put_new_json(json, answer);
+    }
+    return code;
 }
 
 static void put_timeline(const json_t *answer, struct buf *out)

@@ -20,7 +20,8 @@ static bool was_away(const json_t *change)
            answer_is(change, "cause", "paused") || answer_is(change, "cause", "removed");
 }
 
-static void leader_cell(struct table *t, const json_t *change, bool for_scripts)
+static void leader_cell(struct table *t, const json_t *answer, const json_t *change,
+                        bool for_scripts)
 {
     const char *name = answer_text(change, "leader_name");
     uint64_t id = answer_number(change, "leader", 0);
@@ -30,7 +31,7 @@ static void leader_cell(struct table *t, const json_t *change, bool for_scripts)
     } else if (for_scripts) {
         table_cell(t, "%" PRIu64, id);
     } else {
-        table_cell(t, "%s", human_member(id, name, false).text);
+        table_cell(t, "%s", answer_label_in(answer, id, name).text);
     }
 }
 
@@ -73,17 +74,18 @@ static void fill_leases(const json_t *overview, const json_t *rows, struct table
 
 enum { CHANGE_TIME, CHANGE_TERM, CHANGE_LEADER, CHANGE_GAP, CHANGE_REASON };
 
-static void fill_history(const json_t *overview, const json_t *rows, bool for_scripts,
+/* Only `top`, whose answer has a status, leaves out the date of today. */
+static void fill_history(const json_t *answer, const json_t *rows, bool for_scripts,
                          struct table *t)
 {
     static const char *const heads[] = {"TIME", "TERM", "LEADER", "GAP", "REASON", NULL};
-    uint64_t now_ms = answer_number(overview, "now_ms", 0);
+    uint64_t now_ms = json_object_get(answer, "status") ? answer_number(answer, "now_ms", 0) : 0;
 
     table_heads(t, heads);
     ANSWER_FOREACH (change, rows) {
         table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         answer_number_cell(t, change, "term");
-        leader_cell(t, change, for_scripts);
+        leader_cell(t, answer, change, for_scripts);
         answer_duration_cell(t, change, "gap_ms");
         reason_cell(t, change, for_scripts);
     }
@@ -195,11 +197,12 @@ void list_put(const struct list *l, const json_t *overview, const json_t *rows, 
     table_end(&t, out);
 }
 
-void list_put_history(const json_t *changes, bool for_scripts, struct buf *out)
+void list_put_history(const json_t *answer, const json_t *changes, bool for_scripts,
+                      struct buf *out)
 {
     struct table t = lists[LIST_HISTORY].table;
 
-    fill_history(NULL, changes, for_scripts, &t);
+    fill_history(answer, changes, for_scripts, &t);
     table_end(&t, out);
 }
 

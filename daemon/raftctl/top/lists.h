@@ -49,6 +49,7 @@ json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t orde
 void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,
               struct buf *out);
 /* The same for `raftctl history`. For scripts, the column of the leader has only its id. */
-void list_put_history(const json_t *changes, bool for_scripts, struct buf *out);
+void list_put_history(const json_t *answer, const json_t *changes, bool for_scripts,
+                      struct buf *out);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/human.h"
 #include "client/answer.h"
 #include "client/holder_text.h"
+#include "client/service_text.h"
 #include "raftctl/top/cells.h"
 
 static bool has(const json_t *row, const char *flag)
@@ -19,7 +20,7 @@ static bool has(const json_t *row, const char *flag)
 /* ---- States ---- */
 
 enum { ABANDONED, STUCK, LEFTOVER, FLAPPING, PAUSED, NO_STANDBY, ALL_OUT, TROUBLES };
-enum { EVICTED = TROUBLES, STOPPING, DOWN, STARTING, HELD, FREE, STATES };
+enum { EVICTED = TROUBLES, STOPPING, DOWN, STARTING, FAILED, UNCONFIRMED, HELD, FREE, STATES };
 enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further places in the order by state */
 
 /* Capitals stand out also without colours. */
@@ -40,6 +41,9 @@ static const struct {
     [DOWN] = {"down", "down", "the service does not run, and no host starts it during the pause"},
     [STARTING] = {"starting", "starting",
                   "the holder does not run or pass its check yet, or restarts"},
+    [FAILED] = {NULL, "down", "the service has failed, and has not been up since"},
+    [UNCONFIRMED] = {NULL, "unconfirmed",
+                     "the holder has not been heard from since a time without a leader"},
     [HELD] = {NULL, "held", NULL},
     [FREE] = {NULL, "free", NULL},
 };
@@ -49,10 +53,22 @@ static bool is_held(const json_t *row)
     return json_is_integer(json_object_get(row, "fence"));
 }
 
+/* The states without a flag come from the record of the lock's service. */
+static bool is_in(const json_t *row, int state)
+{
+    const json_t *record = json_object_get(row, "record");
+
+    if (states[state].flag) {
+        return has(row, states[state].flag);
+    }
+    return is_held(row) && (state == FAILED ? service_has_failed(record)
+                                            : answer_is(record, "state", "unconfirmed"));
+}
+
 static int state_from(const json_t *row, int first)
 {
     for (int state = first; state < HELD; state++) {
-        if (has(row, states[state].flag)) {
+        if (is_in(row, state)) {
             return state;
         }
     }
@@ -178,17 +194,16 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
 
 /* ---- Members ---- */
 
-/* Its name, or else its id. "?": raftd does not know through which member a client came. */
+/* Appends its name, or else its id. "?": raftd does not know through which member a client came. A
+ * namesake becomes "web#2", because scripts split a row at its blanks. */
 static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 {
-    const json_t *members = json_object_get(json_object_get(answer, "status"), "members");
-    const char *name = answer_text(cell_find_row(members, "id", id), "name");
-    char number[24];
+    const struct answer_name m = answer_name_in(answer, (uint64_t)json_integer_value(id), NULL);
 
-    (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(id));
-    name = name ? name : answer_text(json_object_get(answer, "member_names"), number);
-    name = name ? name : answer_text(json_object_get(answer, "former_names"), number);
-    terminal_safe(out, !json_is_integer(id) ? "?" : name && name[0] ? name : number);
+    terminal_safe(out, !json_is_integer(id) ? "?" : m.text ? m.text : "");
+    if (json_is_integer(id) && (!m.text || m.has_namesake)) {
+        buf_printf(out, "%s%lld", m.text ? "#" : "", (long long)json_integer_value(id));
+    }
 }
 
 /* `mark` follows a contestant that is not ready, or differs from the holder. */
@@ -241,13 +256,19 @@ void lock_put_pause_line(const json_t *answer, const json_t *row, const char *la
 static void put_hosts(const json_t *answer, const json_t *row, const char *label, struct buf *out)
 {
     const int state = has(row, "stuck") ? STUCK : state_from(row, STOPPING);
+    const json_t *record = json_object_get(row, "record");
 
+    if (service_has_failed(record) && json_is_object(json_object_get(record, "cause"))) {
+        buf_printf(out, "%sthe service ", label);
+        service_put_outage(record, out);
+        buf_put_u8(out, '\n');
+    }
     if (state == DOWN) {
         const char *why = is_held(row) ? answer_or_dash(row, "why") : "the lock has no holder";
 
         buf_put_str(out, label);
         terminal_printf(out, "the service is down: %s\n", why);
-    } else if (state == STUCK || (state < HELD && answer_text(row, "why"))) {
+    } else if (state == STUCK || (state <= STARTING && answer_text(row, "why"))) {
         put_host(answer, row, states[state].flag, label, out);
     }
     ANSWER_FOREACH (host, json_object_get(row, "unready")) {
@@ -448,7 +469,7 @@ static void put_states(const json_t *row, struct buf *out)
     const char *label = "state";
 
     for (int state = 0; state < HELD; state++) {
-        if (has(row, states[state].flag) && (state != STARTING || !has(row, "down"))) {
+        if (is_in(row, state) && (state != STARTING || !has(row, "down"))) {
             buf_printf(out, "%-10s%s: %s\n", label, states[state].word, states[state].meaning);
             label = "";
         }
@@ -551,6 +572,9 @@ void lock_fill_history(const json_t *answer, const json_t *changes, struct table
         cell_bytes(t, change, "value");
         answer_number_cell(t, change, "fence");
         gap_cell(t, change);
-        table_cell(t, "%s", answer_or_dash(change, "reason"));
+        struct buf reason = BUF_INIT;
+        terminal_safe(&reason, answer_or_dash(change, "reason"));
+        service_put_output(json_object_get(change, "failure"), ", ", &reason);
+        cell_take(t, &reason);
     }
 }

@@ -146,26 +146,16 @@ static void put_for_people(const struct result *r, size_t columns, struct buf *o
     json_decref(locks);
 }
 
-/* For a script each row is a holder, so a lock without one is only a note. So are the other
- * hosts. */
+/* A script gets one row for each lock, so the lines about the hosts are notes. */
 static void put_for_scripts(const struct result *r, struct buf *out)
 {
-    const struct list *l = &lists[LIST_LOCKS];
-    json_t *locks = list_sorted(list_rows(l, r->answer), list_order(l, LIST_LOCKS_BY_NAME), false);
-    json_t *all = locks_rows(r->answer);
+    json_t *all = list_ordered(&lists[LIST_LOCKS], r->answer, LIST_LOCKS_BY_NAME, false, false);
     struct buf notes = BUF_INIT;
     struct table t = {0};
 
-    if (json_array_size(locks)) {
-        locks_fill_for_scripts(r->answer, locks, &t);
+    if (json_array_size(all)) {
+        locks_fill_for_scripts(r->answer, all, &t);
         table_end(&t, out);
-    }
-    ANSWER_FOREACH (row, all) {
-        if (answer_says(row, "abandoned")) {
-            buf_put_str(&notes, "the lock '");
-            cell_put_bytes(row, "name", &notes);
-            buf_put_str(&notes, "' has no holder\n");
-        }
     }
     locks_put_hosts(r->answer, all, &notes);
     for (const char *line = buf_str(&notes), *end; (end = strchr(line, '\n')); line = end + 1) {
@@ -173,7 +163,6 @@ static void put_for_scripts(const struct result *r, struct buf *out)
     }
     buf_done(&notes);
     json_decref(all);
-    json_decref(locks);
 }
 
 void render_locks(const struct result *r, struct buf *out)
@@ -181,9 +170,7 @@ void render_locks(const struct result *r, struct buf *out)
     const struct list *l = &lists[LIST_LOCKS];
     size_t columns = terminal_columns();
     struct buf count = BUF_INIT;
-    /* A raftd that has free locks sends all held ones, and a script gets only those. */
-    bool is_cut = list_put_count(l, r->answer, &count) &&
-                  (columns || !json_object_get(r->answer, "free_locks"));
+    const bool is_cut = list_put_count(l, r->answer, &count);
 
     terminal_use_locale();
     if (columns) {
@@ -194,9 +181,7 @@ void render_locks(const struct result *r, struct buf *out)
     if (is_cut) { /* below the table, where it stays in view */
         buf_printf(out, "(%s locks; raftctl holder NAME shows any lock)\n", buf_str(&count));
     } else if (out->size == 0) {
-        ctl_note(r->ctl, json_array_size(json_object_get(r->answer, "free_locks"))
-                             ? "no lock has a holder"
-                             : "no locks");
+        ctl_note(r->ctl, "no locks");
     }
     if (json_is_false(json_object_get(r->answer, "leader_known"))) {
         ctl_note(r->ctl, "this node knows no leader, so the list may be out of date");
@@ -248,10 +233,12 @@ void render_history(const struct result *r, struct buf *out)
 {
     const json_t *changes = json_object_get(r->answer, "changes");
 
-    if (r->inv->set[OPT_LOCK]) {
+    if (r->inv->set[OPT_SINCE] && !json_array_size(changes)) {
+        ctl_note(r->ctl, "no change in the last %s", r->inv->text[OPT_SINCE]);
+    } else if (r->inv->set[OPT_LOCK]) {
         render_lock_history(r, changes, out);
     } else if (json_array_size(changes)) {
-        list_put_history(changes, terminal_columns() == 0, out);
+        list_put_history(r->answer, changes, terminal_columns() == 0, out);
     } else {
         ctl_note(r->ctl, "no change of leader since %s",
                  human_time_text(answer_number(r->answer, "since_ms", 0), 0).text);

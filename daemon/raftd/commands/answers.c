@@ -72,7 +72,6 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (a->code && !slot->is_view && !(slot->backup && is_rescue(s))) {
         char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
-        node_add_names(s->node, why, sizeof why);
         commands_refuse(s, slot, a->code, a->leader, why,
                         (struct peer_signs){.lacks_tls = a->lacks_tls});
         return;

@@ -1,7 +1,6 @@
 #include "raftd/server/shared_read.h"
 
-#include <stdio.h>
-#include <string.h>
+#include "base/err.h"
 
 struct shared_read_waiter {
     STAILQ_ENTRY(shared_read_waiter) link;
@@ -23,6 +22,17 @@ static void run(struct call *call)
     call_read(call, reply);
 }
 
+/* The message of the error is not used, because its advice is for the clients of keys. */
+static const char *failure_text(const struct calls *calls, int code)
+{
+    if (node_is_cut_off(calls->config.node, calls->now)) {
+        return "it hears the leader, but cannot connect to it";
+    }
+    return node_is_behind(calls->config.node, calls->now)
+               ? "it hears the leader, but cannot apply its changes in time"
+               : err_text(code);
+}
+
 static void end(void *shared_read, const void *answer, const struct call_error *error)
 {
     struct shared_read *c = shared_read;
@@ -30,9 +40,7 @@ static void end(void *shared_read, const void *answer, const struct call_error *
     (void)answer;
     c->ended = c->begun;
     if (error) {
-        /* The advice after the colon is for clients of keys. */
-        (void)snprintf(c->failure, sizeof c->failure, "%.*s", (int)strcspn(error->why, ":"),
-                       error->why);
+        c->failure = failure_text(c->entrance->calls, error->code);
     } else {
         c->succeeded = c->begun;
     }

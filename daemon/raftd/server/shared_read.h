@@ -25,7 +25,7 @@ struct shared_read { /* shared_read_init() */
     void *server;
     STAILQ_HEAD(, shared_read_waiter) waiters;
     uint64_t wanted, begun, ended, succeeded; /* numbers of reads */
-    char failure[NODE_MESSAGE_SIZE];          /* of the last read that has failed */
+    const char *failure;                      /* of the last read that has failed */
 };
 
 void shared_read_init(struct shared_read *c, struct entrance *entrance, void *server);

@@ -13,7 +13,7 @@ void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
     jw_u64_or_null(j, key, member != 0, member);
 }
 
-static void put_name(struct jw *j, raft_id id, const char *name)
+void lock_changes_put_name(struct jw *j, raft_id id, const char *name)
 {
     char key[16];
 
@@ -30,7 +30,7 @@ void lock_changes_put_former_names(struct jw *j, const struct node_formers *form
     }
     jw_object(j, "former_names");
     for (uint32_t i = 0; i < former->count; i++) {
-        put_name(j, former->rows[i].id, former->rows[i].name);
+        lock_changes_put_name(j, former->rows[i].id, former->rows[i].name);
     }
     jw_object_end(j);
 }
@@ -42,7 +42,7 @@ void lock_changes_put_names(struct jw *j, const struct node *node)
 
     jw_object(j, "member_names");
     for (uint32_t i = 0; i < m->members_count; i++) {
-        put_name(j, m->members[i].id, node_member_name(node, m->members[i].id));
+        lock_changes_put_name(j, m->members[i].id, node_member_name(node, m->members[i].id));
     }
     jw_object_end(j);
     node_former_members(node, &former);

@@ -9,6 +9,8 @@
 #include "core/node/node.h"
 
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member); /* 0: null */
+/* One entry of such an object of names, unless the name is empty. */
+void lock_changes_put_name(struct jw *j, raft_id id, const char *name);
 /* `member_names`, and `former_names` for the removed members. */
 void lock_changes_put_names(struct jw *j, const struct node *node);
 void lock_changes_put_former_names(struct jw *j, const struct node_formers *former);

@@ -47,7 +47,6 @@ void show_log_lines_begin(struct server *s)
 static void log_public(struct server *s, const struct node_out *out)
 {
     struct node_public p;
-    char why[NODE_REASON_SIZE];
 
     node_public_get(s->node, s->now, &p);
     if (p.state == s->seen.state && p.term == s->seen.term && p.leader == s->seen.leader &&
@@ -55,14 +54,12 @@ static void log_public(struct server *s, const struct node_out *out)
         return;
     }
     if (p.state != s->seen.state || p.leader != s->seen.leader) {
-        (void)snprintf(why, sizeof why, "%s", out->reason);
-        node_add_names(s->node, why, sizeof why);
         log_notice("raft", p.state != s->seen.state ? "role changed" : "leader changed",
                    LOG_STR("state", node_state_text(p.state)),
                    LOG_STR("was", node_state_text(s->seen.state)), LOG_U64("term", p.term),
                    LOG_U64("leader", p.leader), name_field(s, "leader_name", p.leader),
                    LOG_U64("last_index", s->seen_view.last),
-                   LOG_U64("commit_index", s->seen_view.commit), LOG_STR("why", why),
+                   LOG_U64("commit_index", s->seen_view.commit), LOG_STR("why", out->reason),
                    LOG_STR("now", p.reason));
     }
     s->counts.leaderships += p.state == NODE_LEADER && s->seen.state != NODE_LEADER &&
@@ -93,12 +90,8 @@ static void log_successor(const struct server *s, const struct node_out *out)
 static void log_handover(struct server *s, const struct node_out *out)
 {
     if (out->handover.code) {
-        char why[NODE_REASON_SIZE];
-
-        (void)snprintf(why, sizeof why, "%s", out->handover.why);
-        node_add_names(s->node, why, sizeof why);
         s->counts.handovers_failed++;
-        log_warning("raft", "the hand-over failed", LOG_STR("why", why),
+        log_warning("raft", "the hand-over failed", LOG_STR("why", out->handover.why),
                     LOG_ERR(out->handover.code));
     } else {
         s->counts.handovers++;

@@ -198,7 +198,7 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
     } else {
         code = options_take(inv, id, text, line, &r->error);
     }
-    return code ? r->error.message + strspn(r->error.message, "-") : NULL; /* a key has no -- */
+    return code ? r->error.message : NULL;
 }
 
 static int read_keys(const char *path, struct invocation *inv, struct ctl_error *e)

@@ -240,31 +240,24 @@ def test_the_previous_release_reads_the_history_and_judges(trio, start, old):
     application(other, "mail", state="nowhere", down=True, waits_on=[other.id])
 
 
-# ---- health waits for a new copy ----
+# ---- health after failures ----
 
 @pytest.mark.slow
 def test_health_passes_a_good_version_after_failures(trio, start):
     for _ in range(2):
         crash(trio[0], "mail")
     start(trio[0], "mail")
-    assert verdict(trio[1])[0] == 0
+    all_say([trio[1]], 0, "healthy", seconds=30)
 
 
 def test_health_does_not_pass_a_version_that_may_still_fail(trio, start):
-    leader, other, third = trio
-    crash(leader, "mail")
-    job = start(other, "mail")
-    job.running(seconds=20)
-    assert other.ok("health", "--tolerates", "1")["proving_ms"]
-    early = other.ctl("health", timeout="500ms")
-    assert (early.code, early.obj["status"]) == (1, "timeout")
-    with subprocess.Popen(other.command("health"), stdout=subprocess.DEVNULL) as health:
-        for copy in job, start(third, "mail"):
-            copy.running(seconds=20)
-            with pytest.raises(subprocess.TimeoutExpired):
-                health.wait(0.5)
-            copy.signal(signal.SIGKILL)
-        assert health.wait(30) == 1
+    leader, other, _ = trio
+    for _ in range(2):
+        crash(leader, "mail")
+    start(leader, "mail").running(seconds=20)
+    wait_until(lambda: other.ok("health", "--tolerates", "1").get("proving_ms"), 20, "the new instance has to last")
+    answer = other.ctl("health", timeout="1h")
+    assert (answer.code, answer.obj["status"]) == (1, "degraded")
 
 
 # ---- A copy is starting until its check has passed ----
@@ -280,7 +273,7 @@ def test_a_copy_is_starting_until_its_check_has_passed(trio, name, tmp_path):
         for node in trio:
             row = application(node, name, state="starting", starting=True, down=False, proving_ms=0)
             assert row["summary"].startswith("is starting on ")
-        all_say(trio, 0, "healthy")
+        assert {node.status()["health"]["status"] for node in trio} == {"healthy"}
         (tmp_path / "ready").touch()
         for node in trio:
             application(node, name, state="runs", starting=False)

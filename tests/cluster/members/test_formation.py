@@ -91,7 +91,7 @@ def test_forming_refuses_another_member_list(make_cluster):
     cluster.start()
     state = wait_until(lambda: (s := cluster[1].status())["reason"] and "another member list"
                        in s["reason"] and s, 10, "the other list is named")
-    assert state["state"] == "forming" and "node 2" in state["reason"]
+    assert state["state"] == "forming" and "n2 at" in state["reason"]
     cluster[2].stop()
     del cluster[2].options["cluster.member"]
     cluster[2].start()
@@ -109,7 +109,7 @@ def test_a_member_with_data_prevents_a_second_cluster(make_cluster):
     cluster[1].stop()
     cluster.member_list = old
     cluster.start()
-    reasons = [wait_until(lambda n=n: (s := n.status())["reason"] and "node 1" in s["reason"] and
+    reasons = [wait_until(lambda n=n: (s := n.status())["reason"] and "n1 at" in s["reason"] and
                           "has data already" in s["reason"] and s, 10, "n1's data is named")
                for n in (cluster[2], cluster[3])]
     assert {s["state"] for s in reasons} == {"forming"}

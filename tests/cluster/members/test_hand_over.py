@@ -227,7 +227,7 @@ def test_a_successor_that_strands_a_member_gives_way(make_cluster):
             term = hub.status()["term"]
             done = hub.run(*words)
             assert done.returncode == 0, done
-            chosen, stranded = (first, second) if f"to n{first.id} ".encode() in done.stdout else (second, first)
+            chosen, stranded = (first, second) if f"to n{first.id},".encode() in done.stdout else (second, first)
             warning = f"while n{chosen.id} leads, n{stranded.id} has no leader"
             assert warning.encode() in done.stderr
             assert done.stderr.count(b": while n") == 1

@@ -1,9 +1,13 @@
 """The names of members that are down."""
+import re
+
 import peer
 import pytest
 from admin_socket import AdminSocket
 from gateway import Client
 from harness import wait_until
+from problems import await_problem
+from viewing import SERVICE, noted
 
 FILE = "log/names"
 LONG = "2" + "x" * 63
@@ -60,3 +64,19 @@ def test_an_invitation_is_withdrawn_by_its_name(brisk):
         node.start()
     wait_until(lambda: all(names(node).get(9) == LONG for node in members), 15, "all members show it again")
     assert asked.ok("remove-server", LONG, timeout="30s")["id"] == 9
+
+
+def test_members_with_one_name_can_be_told_apart(make_cluster):
+    cluster = make_cluster(3)
+    for node, name in zip(cluster, ("db", "web", "web")):
+        node.options["node.name"] = name
+    own, twin, gone = cluster.formed()
+    wait_until(lambda: own.ctl("transfer", twin.id).code == 0, 30, "a namesake leads")
+    noted(twin, "mail", SERVICE)
+    gone.kill()
+    problem = await_problem(own, "member_silent")
+    assert problem["summary"].startswith("web (node 3) has not answered")
+    assert "Start raftd on web (node 3)," in problem["advice"] and "raftctl remove-server 3." in problem["advice"]
+    assert re.search(r"^leader +web \(node 2\) ", own.run("status", text=True).stdout, re.M)
+    assert "web (node 2) leads in term" in own.run("history", "--all", text=True).stdout
+    assert " web#2 " in own.run("locks", text=True).stdout

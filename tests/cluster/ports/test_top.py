@@ -222,12 +222,11 @@ def test_a_pipe_gets_one_picture_and_no_claim(node):
 def test_locks(node):
     assert node.run("locks", text=True).stderr == "no locks\n"
     node.ok("remove-lease", "--force", hold(node, {"over": "host-a"}))
-    assert node.run("locks", text=True).stderr == "no lock has a holder\n"
+    assert re.fullmatch(r"LOCK .*\nover +- .* free\n", node.run("locks", text=True).stdout)
     lease = hold(node, {"mailer": "host-a"})
-    assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease} +\S+ +\S+ +- +held\n",
+    assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease} +\S+ +\S+ +- +held\nover .* free\n",
                         node.run("locks", text=True).stdout)
     assert [lock["name"] for lock in node.ok("locks")["locks"]] == ["mailer"]
-    assert "over" not in node.run("locks", text=True).stdout  # for a script, each row is a holder
     assert re.fullmatch(r"TIME +MEMBER +HOLDER +FENCE +GAP +REASON\n.* host-a .* free\n",
                         node.run("history", "--lock", "mailer", text=True).stdout)
     assert "no holder of the lock 'mail'" in node.run("history", "--lock", "mail", text=True).stderr

@@ -76,7 +76,7 @@ def test_orders_outlast_their_member_and_reach_one_that_was_down(make_cluster):
         node.stop()
     text = absent.start().run("history", "--all", text=True).stdout
     for words in ("drain", "undrain", f"remove-server {giver.id} --force"):
-        assert re.search(rf" order +{words}, by .*{USER} on n{giver.id} ", text), text
+        assert re.search(rf" order +{words}, by .*{USER} on n{giver.id}: ", text), text
 
 
 def test_an_order_needs_no_quorum_to_be_recorded(trio):

@@ -1,4 +1,5 @@
 """Founders that lost their data form a new cluster, while a member of the earlier one is left."""
+import re
 import shutil
 
 import pytest
@@ -27,7 +28,7 @@ def test_both_clusters_report_the_conflict_until_it_ends(brisk):
     survivor.log_path.unlink()
     survivor.start()
     for node in (*founders, added):
-        wait_until(lambda: f"two clusters: node {survivor.id} is in an earlier" in health(node), 10,
+        wait_until(lambda: re.search(rf"two clusters: n(ode )?{survivor.id} is in an earlier", health(node)), 10,
                    f"node {node.id} reports the survivor")
         assert health(node).startswith("degraded") and "raftd-recovery" in health(node)
     wait_until(lambda: "two clusters" in health(survivor) and "raftd-recovery" in health(survivor), 10,

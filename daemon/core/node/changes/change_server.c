@@ -130,8 +130,8 @@ static bool hand_over_first(struct node *n, struct node_task *t)
         return true;
     }
     if (code) {
-        return task_refuse(n, t, code, "node %" PRIu32 " leads and cannot hand over: %s",
-                           t->change.id, why);
+        return task_refuse(n, t, code, "%s leads and cannot hand over: %s",
+                           node_short_label(n, t->change.id).text, why);
     }
     t->hands_over = true;
     return task_tell_handing_over(n, t);
@@ -337,7 +337,8 @@ static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
         return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
     if (lacks_link(n, id, text)) {
-        return task_refuse(n, t, -RD_ENOT_CAUGHT_UP, "node %" PRIu32 " was added; %s", id, text);
+        return task_refuse(n, t, -RD_ENOT_CAUGHT_UP, "%s was added; %s",
+                           node_short_label(n, id).text, text);
     }
     (void)raft_peer_view(n->raft, id, &peer);
     task_retry(t, n->now + TASK_PROGRESS_MS);
@@ -374,12 +375,13 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
                            member->id, member->address);
     }
     if (other) {
-        return task_refuse(n, t, -RD_EALREADY_MEMBER, "node %" PRIu32 " %s", member->id, other);
+        return task_refuse(n, t, -RD_EALREADY_MEMBER, "%s %s", node_short_label(n, member->id).text,
+                           other);
     }
     if (refusals_why(n, member->id)) { /* its data directory may have been emptied */
-        return task_refuse(n, t, -RD_EALREADY_MEMBER,
-                           "node %" PRIu32 " is a member already, but refused: %s%s", member->id,
-                           refusals_why(n, member->id), refusals_advice(n, member->id));
+        return task_refuse(n, t, -RD_EALREADY_MEMBER, "%s is a member already, but refused: %s%s",
+                           node_short_label(n, member->id).text, refusals_why(n, member->id),
+                           refusals_advice(n, member->id));
     }
     bool catches_up = member->role == RAFT_LEARNER && !t->change.learner && !t->change.no_wait;
     /* it is down, or about to refuse us */
@@ -492,9 +494,8 @@ static bool turn_address(struct node *n, struct node_task *t)
     const struct raft_member *other = address_owner(n, &t->change);
     /* if it does not work, the two exchange their addresses */
     if (other && address_works(n, other)) {
-        return may_be_undone(n) ||
-               task_refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s", other->id,
-                           other->address);
+        return may_be_undone(n) || task_refuse(n, t, -RD_EINVALID, "%s is reached at %s",
+                                               node_short_label(n, other->id).text, other->address);
     }
     memcpy(c.address, t->change.address, sizeof c.address);
     return propose(n, t, &c);
@@ -525,9 +526,8 @@ static bool turn_transfer(struct node *n, struct node_task *t)
         return task_finish(n, t, &reply);
     }
     if (t->change.term != view.term) { /* the question arrived late */
-        return task_refuse(n, t, -RD_ETRANSFER_FAILED,
-                           "node %" PRIu32 " leads again, in term %" PRIu64, n->config.raft.id,
-                           view.term);
+        return task_refuse(n, t, -RD_ETRANSFER_FAILED, "%s leads again, in term %" PRIu64,
+                           node_short_label(n, n->config.raft.id).text, view.term);
     }
     int code = begin_handover(n, t, t->change.id, why);
     if (may_be_early(n, t, code)) {
@@ -561,8 +561,8 @@ static bool transfer_is_over(struct node *n, struct node_task *t, const struct h
         return task_refuse(n, t, end->code, "%s", end->why);
     }
     if (t->change.id != 0 && t->change.id != end->to) {
-        return task_refuse(n, t, -RD_ETRANSFER_FAILED,
-                           "node %" PRIu32 " leads now, in term %" PRIu64, end->to, end->term);
+        return task_refuse(n, t, -RD_ETRANSFER_FAILED, "%s leads now, in term %" PRIu64,
+                           node_short_label(n, end->to).text, end->term);
     }
     reply.gap_ms = end->gap_ms;
     return task_finish(n, t, &reply);
@@ -575,11 +575,11 @@ void change_server_handed_over(struct node *n, const struct handover_end *end)
         if (t->change.kind == PEER_CHANGE_TRANSFER && t->state == NODE_TASK_BEGUN) {
             (void)transfer_is_over(n, t, end);
         } else if (t->hands_over && end->code && end->leads_still) {
-            (void)task_refuse(n, t, end->code, "node %" PRIu32 " leads and did not hand over: %s",
-                              t->change.id, end->why);
+            (void)task_refuse(n, t, end->code, "%s leads and did not hand over: %s",
+                              node_short_label(n, t->change.id).text, end->why);
         } else if (t->hands_over) { /* the new leader is asked for the change itself */
-            (void)task_refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead any more",
-                              n->config.raft.id);
+            (void)task_refuse(n, t, -RD_ENOT_LEADER, "%s does not lead any more",
+                              node_short_label(n, n->config.raft.id).text);
         }
     }
 }
@@ -664,8 +664,8 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     } else if (t->state == NODE_TASK_OVER) {
         return;
     } else if (view->state != RAFT_LEADER || view->term != t->leads_in) {
-        (void)task_refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead",
-                          n->config.raft.id);
+        (void)task_refuse(n, t, -RD_ENOT_LEADER, "%s does not lead",
+                          node_short_label(n, n->config.raft.id).text);
     } else if (view->leader_committed && leads_still(n, t, view)) {
         /* Until this leader has committed an entry, changes of earlier leaders may or may not be
          * committed, so no answer would be certain. */
@@ -702,8 +702,8 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
     bool elsewhere = change->kind != PEER_CHANGE_TRANSFER && change->term != view->term;
 
     if (!change_is_sound(change)) {
-        (void)snprintf(reply->why, sizeof reply->why, "node %" PRIu32 " does not know this change",
-                       n->config.raft.id);
+        (void)snprintf(reply->why, sizeof reply->why, "%s does not know this change",
+                       node_short_label(n, n->config.raft.id).text);
         return -RD_EINVALID;
     }
     if (view->state != RAFT_LEADER || elsewhere) {

@@ -199,9 +199,8 @@ static void turn_given(struct node *n)
     } else if (n->now >= n->handover.current.given_until) {
         (void)snprintf(
             why, sizeof why,
-            "node %" PRIu32
-            " was told to take over, but no leader has committed an entry within %" PRIu64 " ms",
-            n->handover.current.target, patience(n));
+            "%s was told to take over, but no leader has committed an entry within %" PRIu64 " ms",
+            node_short_label(n, n->handover.current.target).text, patience(n));
         over(n, -RD_ETRANSFER_FAILED, 0, 0, why);
     }
 }

@@ -274,6 +274,18 @@ struct human_label node_label(const struct node *n, raft_id id)
     return human_member(id, node_member_name(n, id), node_has_namesake(n, id));
 }
 
+struct node_short_label node_short_label(const struct node *n, raft_id id)
+{
+    struct human_label label = node_label(n, id);
+    struct node_short_label out;
+
+    if (strlen(label.text) >= sizeof out.text) {
+        label = human_node_text(id, NULL);
+    }
+    memcpy(out.text, label.text, strlen(label.text) + 1);
+    return out;
+}
+
 void node_former_members(const struct node *n, struct node_formers *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -345,51 +357,6 @@ int node_name_refusal(const struct node *n, const char *name, char why[NODE_MESS
         return -RD_ENOT_FOUND;
     }
     return -RD_EINVALID;
-}
-
-/* ---- Sentences ---- */
-
-static const char node_word[] = "node ";
-
-/* The id if "node 3" begins at `at` as words of their own, and then their `size`. 0: it does not. */
-static raft_id id_at(const char *text, const char *at, size_t *size)
-{
-    if ((at > text && at[-1] != ' ') || strncmp(at, node_word, strlen(node_word)) != 0) {
-        return 0;
-    }
-    const char *number = at + strlen(node_word);
-    const size_t digits = strspn(number, "0123456789");
-    uint64_t id = 0;
-
-    for (size_t i = 0; i < digits && id <= UINT32_MAX; i++) {
-        id = id * 10 + (uint64_t)(number[i] - '0');
-    }
-    *size = strlen(node_word) + digits;
-    return id <= UINT32_MAX && strchr(" ,:;.", number[digits]) ? (raft_id)id : 0;
-}
-
-void node_add_names(const struct node *n, char *text, size_t size)
-{
-    struct buf named = BUF_INIT;
-
-    if (!strstr(text, node_word)) {
-        return;
-    }
-    for (const char *at = text; *at;) {
-        size_t used = 0;
-        const raft_id id = id_at(text, at, &used);
-
-        if (id) {
-            buf_put_str(&named, node_label(n, id).text);
-            at += used;
-        } else {
-            buf_put_u8(&named, (uint8_t)*at++);
-        }
-    }
-    if (named.size < size) {
-        memcpy(text, buf_str(&named), named.size + 1);
-    }
-    buf_done(&named);
 }
 
 /* ---- The name of an invitation ---- */

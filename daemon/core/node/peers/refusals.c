@@ -217,8 +217,8 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
         return false;
     }
     const char *address = address_of(n, r->peer);
-    (void)snprintf(text, size, "%snode %" PRIu32 "%s%s refused this node: %s", before, r->peer,
-                   address[0] ? " at " : "", address, r->why);
+    (void)snprintf(text, size, "%s%s%s%s refused this node: %s", before,
+                   node_short_label(n, r->peer).text, address[0] ? " at " : "", address, r->why);
     return true;
 }
 
@@ -308,15 +308,15 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
 
     if (survivor) {
         (void)snprintf(text + used, size - used,
-                       "%stwo clusters: node %" PRIu32
-                       " %s. Stop the clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
-                       before, survivor, survivor_text(n, survivor));
+                       "%stwo clusters: %s %s. Stop the clients, and keep one of the two: "
+                       "see " NODE_RECOVERY_PAGE,
+                       before, node_short_label(n, survivor).text, survivor_text(n, survivor));
     } else if (now < estranged->until &&
                membership_find(raft_membership(n->raft), estranged->peer)) {
         (void)snprintf(text + used, size - used,
-                       "%stwo clusters: node %" PRIu32 " answers for another cluster. Stop the "
+                       "%stwo clusters: %s answers for another cluster. Stop the "
                        "clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
-                       before, estranged->peer);
+                       before, node_short_label(n, estranged->peer).text);
     } else if (has_displaced_member(n, now)) {
         (void)snprintf(text + used, size - used,
                        "%stwo clusters: "

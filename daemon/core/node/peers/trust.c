@@ -159,9 +159,9 @@ void trust_append_reason(const struct node *n, char *text, size_t size)
         raft_id id = n->known.items[i].hello.id;
         if (n->known.items[i].up && !trust_peer(n, id)) {
             (void)snprintf(text + used, size - used,
-                           "; node %" PRIu32 " was removed and is ignored: if you have added it "
+                           "; %s was removed and is ignored: if you have added it "
                            "again, repeat that raftctl add-server on this node",
-                           id);
+                           node_short_label(n, id).text);
             return;
         }
     }

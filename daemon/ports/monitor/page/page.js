@@ -6,6 +6,7 @@ const SILENT_MS = 900;        // then the node counts as lost
 const SILENT_POLL_MS = 2000;  // the same without a stream
 const GIVE_UP_MS = 5000;      // for one request, and for a silent stream
 const REFUSED_MS = 30000;     // until the next try, if a stream never worked
+const HIDDEN_POLL_MS = 5000;  // a hidden tab asks this often, to keep its title true
 const RATE_MS = 900;          // the shortest time over which a rate is computed
 const RATES_MAX = 61;
 const RECENT = 20;            // changes in an overview
@@ -81,6 +82,10 @@ function clock(ms, withSeconds = true) {
   return day === new Date().toDateString() ? time : day.slice(4, 11) + time;
 }
 
+// The browser's time zone, in which the page shows all times: "UTC+02:00".
+const zone = (ms = Date.now()) => new Date(ms).toTimeString().replace(/^\S+ GMT(...)(..).*/, "UTC$1:$2").replace("+00:00", "");
+const zonedClock = ms => `${clock(ms)} ${zone(ms)}`;
+
 const nameOf = id => overview.status.members.find(member => member.id === id)?.name ?? overview.former_names?.[id];
 const hasNamesake = (id, name) => overview.status.members.some(member => member.id !== id && member.name === name);
 // The id is shown only where the name is not enough, as in raftd's own sentences.
@@ -153,25 +158,36 @@ function drawTab(text, tone) {
 
 const isCritical = problem => problem.severity === "critical";
 const toneOf = problem => isCritical(problem) ? "bad" : "warn";
-const sentence = printable;
-const firstAndRest = text => sentence(text).match(/^(.*?)(?:\. (.*))?$/s).slice(1);
+const isOutage = ({code}) => code === "application_down" || code === "lock_down";
+// A few words for the title of the tab.
+const titleOf = problem => isOutage(problem) && problem.subject ? `${short(printable(problem.subject))} is down`
+                                                                : short(printable(problem.summary));
 
-// A service can be down while the word of the cluster is "healthy". So a critical problem replaces each good word.
+// Without a leader, the list of problems has the explanation.
+function clusterText({health, quorum: {voters, reachable}, reason}) {
+  if (health.status === "not_member") return printable(reason ?? "");
+  if (health.status === "no_leader" || health.status === "no_quorum") return "";
+  if (!health.told_by) return "The leader has not reported on the members yet";
+  return [reachable < voters ? `${reachable} of ${voters} voters reachable` : plural(voters, "voter"),
+          `tolerates ${health.tolerates ? plural(health.tolerates, "failure") : "no failure"}`].join(", ") +
+         (reason ? `; ${printable(reason)}` : "");
+}
+
+// The word "Degraded" would understate a critical problem.
 function drawHead({status}) {
   const {health, problems = [], maintenance: permit} = status;
   const [word, tone] = VERDICTS[health.status] ?? [health.status, "warn"];
-  const line = health.headline ?? health.summary;
   const critical = tone !== "bad" && problems.filter(isCritical).length;
   put($("cluster"), status.cluster.name ?? "");
   put($("self"), `as seen by ${label(status.node.id, status.node.name)}`);
+  put($("zone"), `· times in ${zone()}`);
   put($("verdict"), critical ? plural(critical, "critical problem") : word, critical ? "alarm bad" : `dot ${tone}`);
-  put($("summary"), critical && tone === "good" ? `The cluster itself is ${line}`
-                    : capital(critical ? line : line.replace(new RegExp(`^${word}(: |$)`, "i"), "")));
+  put($("summary"), clusterText(status));
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
   put($("permit"), permit ? `${memberName(permit.member)} is in maintenance, for ${duration(permit.age_ms)}.` : "");
   const worst = tone !== "bad" && problems[0];
-  drawTab(...worst ? [short(firstAndRest(worst.summary)[0]), toneOf(worst)] : [word, tone]);
+  drawTab(...worst ? [titleOf(worst), toneOf(worst)] : [word, tone]);
 }
 
 // Neighbours with the same advice share it. The ages are in no live region, because they change each second.
@@ -179,16 +195,20 @@ function drawProblems({status: {problems = [], problems_left_out: leftOut}} = ov
   const shown = problems.slice(0, isExpanded("problems-more") ? undefined : PROBLEMS_SHOWN);
   list($("problems"), "li", shown, (row, problem, i) => {
     const summary = problem.code === "not_member" ? "this node is in no cluster" : problem.summary;  // as in raftctl
-    const [first, rest] = firstAndRest(summary);
-    const parts = [[capital(problem.severity), "severity"], [first, "what"],
-                   [`for ${duration(problem.age_ms)}`, "age note"], [rest ? `${rest}.` : "", "detail"],
+    const parts = [[capital(problem.severity), "severity"], [printable(summary), "what"],
+                   [`for ${duration(problem.age_ms)}`, "age note"],
                    [shown[i + 1]?.advice === problem.advice ? "" : printable(problem.advice), "advice"]];
     list(row, "p", parts, (part, [text, classes]) => put(part, text, classes));
-    Object.assign(row, {className: toneOf(problem), title: `${problem.code}, since ${clock(problem.since_ms)}`});
+    Object.assign(row, {className: toneOf(problem), title: `${problem.code}, since ${zonedClock(problem.since_ms)}`});
   }, ({code, subject}) => `${code} ${subject}`);
   $("problems-more").hidden = problems.length <= PROBLEMS_SHOWN;
   put($("problems-more"), isExpanded("problems-more") ? "Show fewer" : `Show ${problems.length - shown.length} more`);
   put($("problems-rest"), leftOut ? `The list is full, and leaves out ${plural(leftOut, "more problem")}` : "");
+}
+
+function pastText(problem) {
+  const why = problem.consequence_of === "no_quorum" ? "the cluster had no quorum" : problem.cause?.text;
+  return printable(isOutage(problem) && problem.subject && why ? `${problem.subject} was down: ${why}` : problem.summary);
 }
 
 // Those that have ended. The short list prefers the critical ones, which are the outages.
@@ -201,7 +221,7 @@ function drawPast({past_problems: all = [], now_ms: now} = overview) {
   table("past", shown.reverse(), problem => [problem.since_ms, problem.code, problem.subject].join(), problem => [
     [clock(problem.since_ms), "muted"],
     [problem.severity, `${isCritical(problem) ? "alarm" : "dot"} ${toneOf(problem)}`],
-    [firstAndRest(problem.summary)[0], "long", sentence(problem.summary)], [lasted(problem), "strong"],
+    [pastText(problem), "long", printable(problem.summary)], [lasted(problem), "strong"],
     [problem.end_unseen ? "not seen here" : clock(problem.until_ms), "muted"],
   ]);
   $("past-more").hidden = !isExpanded("past-more") && shown.length === ended.length;
@@ -210,7 +230,7 @@ function drawPast({past_problems: all = [], now_ms: now} = overview) {
   const [longest] = recent.sort((a, b) => b.length_ms - a.length_ms);
   put($("lately"), longest ? `${plural(recent.length, "critical problem")} in the last 24 hours: ` +
     `${recent.length > 1 ? "the longest was " : ""}${short(printable(longest.subject ?? "the cluster"))}, ` +
-    `for ${lasted(longest)} from ${clock(longest.since_ms)}.` : "");
+    `for ${lasted(longest)} from ${zonedClock(longest.since_ms)}.` : "");
 }
 
 function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
@@ -261,12 +281,17 @@ function drawMembers({status: {members, leader, health, membership, problems = [
 
 const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "lost the majority"};
 
-function applicationState({state, down, finishes, proving_ms}) {
+// The cause has no output of a script here, because raftd does not serve that on this port.
+const hasFailed = record => record?.state === "down" || record?.critical;
+const outageText = ({down_ms, cause}) => `Down for ${duration(down_ms)}` + (cause ? `: ${printable(cause.text)}` : "");
+
+function applicationState({state, down, finishes, record}) {
   const text = {nowhere: "runs nowhere", failing: "keeps failing"}[state] ?? state;
-  if (down) return [text, "alarm strong bad"];
+  if (down) return [state === "runs" ? "restarted" : text, "alarm strong bad"];
   if (!state) return ["unknown", "dot muted"];
   if (state === "finished") return finishes > 1 ? [`finished ${number(finishes)} times`, "dot warn"] : [text, "dot muted"];
-  return state !== "runs" ? [text, "dot warn"] : proving_ms ? ["restarted", "dot warn"] : [text, "dot good"];
+  return state !== "runs" ? [text, "dot warn"] : !record || record.state === "up" ? [text, "dot good"]
+       : [record.state === "proving" ? "restarted" : record.state, "dot warn"];
 }
 
 function drawApplications({status: {applications = [], members}}) {
@@ -282,7 +307,7 @@ function drawApplications({status: {applications = [], members}}) {
     [app.runs_on && memberName(app.runs_on)],
     [duration(app.age_ms)],
     [app.waits_on.sort(byMember).map(standby).join(", ")],
-    [[...app.needs_lock ? ["No voter has all applications"] : [],
+    [[...hasFailed(app.record) ? [outageText(app.record)] : [], ...app.needs_lock ? ["No voter has all applications"] : [],
       ...app.losses.sort((a, b) => byMember(a.member, b.member)).map(loss)].join("\n"),
      app.down ? "bad" : app.losses.some(({cause}) => cause !== "stopped") ? "warn" : "muted"],
   ]);
@@ -342,7 +367,7 @@ function spansOf(steps, range) {
   return steps.flatMap(({at_ms, key, text, tone, reason, doubt}, i) => {
     const start = Math.max(at_ms, now - range);
     const end = Math.min(steps[i + 1]?.at_ms ?? now, now);
-    const title = at_ms ? `${text} from ${clock(at_ms)} ${doubt || `for ${duration(end - at_ms)}`}: ${reason}` : reason;
+    const title = at_ms ? `${text} from ${zonedClock(at_ms)} ${doubt || `for ${duration(end - at_ms)}`}: ${reason}` : reason;
     return end < start ? [] : {key, text, title, classes: tone + (doubt ? " unsure" : ""),
                                right: `${100 * (now - end) / range}%`, width: `${100 * (end - start) / range}%`};
   });
@@ -458,7 +483,8 @@ function pauseText(lock) {
 
 function pauseLines(lock) {
   const down = {text: `The service is down: ${printable(lock.why ?? "the lock has no holder")}`, state: "down"};
-  return [...lock.paused ? [{text: pauseText(lock)}] : [], ...lock.down ? [down] : []];
+  const outage = hasFailed(lock.record) && lock.record.cause ? [{text: outageText(lock.record), state: "down"}] : [];
+  return [...lock.paused ? [{text: pauseText(lock)}] : [], ...outage, ...lock.down ? [down] : []];
 }
 
 // Lines for a pause, and for each host that is stuck, out or not ready, or says why it stops or starts.
@@ -517,8 +543,8 @@ function lockSpans(lock, steps, range) {
     const lost = {...step, at_ms, tone: "lost", reason: "no sign of this holder, so the service may have been down"};
     return !ms ? [step] : at_ms > step.at_ms ? [step, lost] : [lost];
   });
-  const isOutage = ({code, subject}) => code === "lock_down" && subject === lock.name?.replaceAll("%", "%25");
-  const outages = overview.past_problems?.filter(isOutage) ?? [];
+  const isOwn = ({code, subject}) => code === "lock_down" && subject === lock.name?.replaceAll("%", "%25");
+  const outages = overview.past_problems?.filter(isOwn) ?? [];
   return [...spansOf(split, range), ...outages.flatMap(({since_ms, until_ms, summary}) => {
     const down = {at_ms: since_ms, key: "down", text: "down", tone: "bad", reason: summary};
     return spansOf([down, {at_ms: until_ms ?? overview.now_ms}], range).filter(span => span.key);
@@ -536,8 +562,10 @@ function lockCells(lock, range) {
   const phase = PHASES.find(each => lock[each]);
   const hasBoth = phase && phase !== flag && (flag !== "stuck" || phase === "evicted");
   const known = [hasBoth ? `${word}, ${phase}` : word, ...looks];
-  const doubt = overview.status.leader ? silenceMs(lock.member) && "Its member is silent" : "This node knows no leader";
-  const state = flag === "fence" && doubt ? ["held?", "dot muted", `${doubt}, so the holder may be gone.`] : known;
+  const doubt = !overview.status.leader ? "This node knows no leader" : silenceMs(lock.member) ? "Its member is silent"
+              : lock.record?.state === "unconfirmed" && "It has not been heard from since a time without a leader";
+  const state = flag !== "fence" ? known : doubt ? ["held?", "dot muted", `${doubt}, so the holder may be gone.`]
+              : hasFailed(lock.record) ? ["down", "dot bad", "The service has failed, and has not been up since."] : known;
   const fillName = cell => {
     const onclick = () => toggleLock(lockKey(lock));
     const button = cell.firstChild ?? cell.appendChild(make("button", {type: "button", onclick}));
@@ -697,7 +725,7 @@ function lose(trouble) {
   link.trouble = trouble;
   $("lost").hidden = false;
   put($("lost-what"), `${node ? label(node.id, node.name) : "The node"} ${trouble}.`);
-  put($("lost-since"), (node ? `The page shows its state at ${clock(link.shown)}. ` : "") +
+  put($("lost-since"), (node ? `The page shows its state at ${zonedClock(link.shown)}. ` : "") +
                        "Other members may still work. Trying again…");
   showStale("node lost", "bad");
 }
@@ -707,7 +735,7 @@ async function poll() {
   Object.assign(link, {isPolling: true, polled: performance.now()});
   const next = await get("v1/overview");
   link.isPolling = false;
-  if (overview !== before || document.hidden) return;  // the stream was faster, or the page is paused
+  if (overview !== before) return;  // the stream was faster
   if (next?.status) {
     show(next);
   } else {
@@ -750,12 +778,16 @@ function tick() {
   if (!link.stream && !link.trouble && now >= link.streamAfter) openStream();
 }
 
-// A browser has six connections to a server for all its tabs, so a hidden tab keeps none.
+// A browser has six connections to a server for all its tabs, so a hidden tab keeps no stream, and polls instead.
 function followVisibility() {
   clearInterval(link.timer);
   closeStream();
-  showStale(document.hidden ? "paused" : "connecting", "muted");
-  if (document.hidden) return;
+  if (document.hidden) {
+    link.timer = setInterval(() => link.isPolling || poll(), HIDDEN_POLL_MS);
+    if (!link.isPolling) poll();
+    return;
+  }
+  showStale("connecting", "muted");
   Object.assign(link, {heard: performance.now(), trouble: "", timer: setInterval(tick, TICK_MS)});
   openStream();
 }

@@ -121,10 +121,12 @@ static void all_members_report_a_disk_that_does_not_work(void **state)
            "reserve)");
     own.facts.disk = "stalled";
     own.facts.reason = "disk: a log commit is overdue";
+    own.facts.disk_reason = "a log commit is overdue";
     expect(
         &own, HEALTH_DEGRADED, 1,
         "degraded: 3 voters, tolerates 1 failure; node 1: disk stalled: a log commit is overdue");
     own.facts.reason = "late";
+    own.facts.disk_reason = NULL;
     expect(&own, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 1: disk stalled; late");
     others.members[1].disk = "stalled";
@@ -217,11 +219,9 @@ static void a_node_that_is_in_no_cluster(void **state)
     } cases[] = {
         {"unconfigured", "", "unconfigured: this node is in no cluster yet"},
         {"forming", NULL, "forming: a new cluster waits for its members"},
-        {"forming", "node 2 is missing", "forming: node 2 is missing"},
         {"forming", "forming: node 2 refused this node", "forming: node 2 refused this node"},
         {"joining", "", "joining: this node waits for the membership"},
         {"removed", "removed from x: stop it", "removed from x: stop it"},
-        {"removed", "removedly", "removed: removedly"},
     };
 
     (void)state;

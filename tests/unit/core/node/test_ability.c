@@ -32,7 +32,7 @@ static void a_disk_that_hangs_unseen_stops_the_change(void **state)
     g->disk_held[2] = true;
     const struct node_answer *a = ask(g, PEER_CHANGE_REMOVE, 3);
     assert_code(a, -RD_EWOULD_LOSE_QUORUM);
-    assert_says(a, "node 2 is far behind");
+    assert_says(a, "n2 is far behind");
     succeeds(g, submit(g, 1, put_of("k", 0)));
     assert_code(ask(g, PEER_CHANGE_REMOVE, 2), 0);
 }
@@ -54,7 +54,7 @@ static void a_stalled_disk_is_refused_without_an_entry(void **state)
 
     say_disk(g, 2, PEER_DISK_STALLED);
     raft_index last = rig_view(g, 1).last;
-    assert_says(ask(g, PEER_CHANGE_DEMOTE, 3), "the disk of node 2 is stalled");
+    assert_says(ask(g, PEER_CHANGE_DEMOTE, 3), "the disk of n2 is stalled");
     assert_code(ask(g, PEER_CHANGE_REMOVE, 1), -RD_EWOULD_LOSE_QUORUM);
     assert_code(ask(g, PEER_CHANGE_TRANSFER, 2), -RD_ENOT_CAUGHT_UP);
     assert_int_equal(rig_view(g, 1).last, last);

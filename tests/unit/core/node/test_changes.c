@@ -134,7 +134,7 @@ static void a_request_that_times_out_has_the_progress(void **state)
     rig_change(&g, 2, 1, &c, 1000);
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, -RD_ETIMEOUT);
-    assert_says(a, "node 3 is a learner and has 0 of ");
+    assert_says(a, "n3 is a learner and has 0 of ");
     g.drop = NULL;
     assert_code(rig_do(&g, 2, &c), 0); /* as the message says */
     rig_done(&g);
@@ -153,7 +153,7 @@ static bool four_misses_two(raft_id from, const char *address)
 static void the_address_that_a_new_node_cannot_reach_is_named(void **state)
 {
     (void)state;
-    static const char words[] = "node 4 is a learner, and cannot connect back to node 1 at h1:7400";
+    static const char words[] = "node 4 is a learner, and cannot connect back to n1 at h1:7400";
     const struct peer_change add = rig_add(4), promote = {.kind = PEER_CHANGE_PROMOTE, .id = 4};
     struct peer_change replace = add;
     struct rig g;
@@ -523,7 +523,7 @@ static void too_few_live_voters_need_force(void **state)
     assert_code(rig_wait(&g, 7), 0);
     a = remove_server(&g, 1, 1, true);
     assert_code(a, -RD_ELAST_VOTER);
-    assert_says(a, "node 1 is the last voter");
+    assert_says(a, "n1 is the last voter");
     assert_code(demote(&g, 1, 1), -RD_ELAST_VOTER);
     rig_done(&g);
 }

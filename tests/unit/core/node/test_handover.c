@@ -428,7 +428,7 @@ static void a_successor_has_to_be_a_voter_that_answers(void **state)
     assert_code(rig_do(&g, 1, &learner), 0);
     const struct node_answer *a = hand_over(&g, 2, 4);
     assert_code(a, -RD_ENO_TARGET);
-    assert_says(a, "node 4 is a learner: only voters can lead");
+    assert_says(a, "n4 is a learner: only voters can lead");
     a = hand_over(&g, 2, 9);
     assert_code(a, -RD_ENOT_FOUND);
     assert_says(a, "node 9 is no member");
@@ -436,7 +436,7 @@ static void a_successor_has_to_be_a_voter_that_answers(void **state)
     rig_run(&g, 400);
     a = hand_over(&g, 2, 3);
     assert_code(a, -RD_EUNREACHABLE);
-    assert_says(a, "the link to node 3 is down, it was last heard ");
+    assert_says(a, "the link to n3 is down, it was last heard ");
     g.stopped[2] = true;
     rig_run(&g, 310);
     a = hand_over(&g, 1, 0);
@@ -475,7 +475,7 @@ static void one_hand_over_at_a_time(void **state)
     rig_run(&g, 10);
     rig_change(&g, 3, 2, &other, 3000);
     assert_code(rig_wait(&g, 2), -RD_ETRANSFER);
-    assert_says(rig_answer(&g, 2), "leadership is being handed over to node 2: try again");
+    assert_says(rig_answer(&g, 2), "leadership is being handed over to n2: try again");
     rig_change(&g, 3, 3, &any, 3000);     /* joins the one under way */
     rig_change(&g, 3, 4, &demote, 10000); /* waits for the next leader */
     rig_run(&g, 50);
@@ -517,7 +517,7 @@ static void a_successor_that_never_stands_is_a_failure(void **state)
     mono_ms since = g.now;
     const struct node_answer *a = hand_over(&g, 3, 2);
     assert_code(a, -RD_ETRANSFER_FAILED);
-    assert_says(a, "node 2 did not take over within 500 ms");
+    assert_says(a, "n2 did not take over within 500 ms");
     assert_in_range(g.now, since + 500, since + 520);
     g.drop = NULL;
     raft_id leader = rig_leader(&g);
@@ -536,7 +536,7 @@ static void a_successor_that_is_stopping_refuses(void **state)
     mono_ms since = g.now;
     const struct node_answer *a = hand_over(&g, 1, 2);
     assert_code(a, -RD_ETRANSFER_FAILED);
-    assert_says(a, "node 2 declined: it is about to stop");
+    assert_says(a, "n2 declined: it is about to stop");
     assert_in_range(g.now, since, since + 50);
     assert_int_equal(rig_leader(&g), 1); /* in a new term */
     rig_done(&g);
@@ -634,7 +634,7 @@ static void the_same_leader_again_is_a_failure(void **state)
     assert_true(rig_view(&g, 1).term > term);
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, -RD_ETRANSFER_FAILED);
-    assert_says(a, "node 1 leads again, in term ");
+    assert_says(a, "n1 leads again, in term ");
     rig_done(&g);
 }
 

@@ -120,7 +120,7 @@ static void the_successor_has_the_most_links(void **state)
     const struct node_answer *a =
         rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER, .id = 2});
     assert_code(a, -RD_EWOULD_LOSE_QUORUM);
-    assert_says(a, "node 2 cannot reach node 3");
+    assert_says(a, "n2 cannot reach n3");
     assert_int_equal(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change->to,
                      5);
 }
@@ -159,7 +159,7 @@ static void a_leader_that_all_need_is_not_taken_out(void **state)
     block(g, 2, 3);
     rig_run(g, LASTING_MS + SLACK_MS);
     const raft_term term = rig_view(g, 1).term;
-    assert_says(remove_server(g, 1, 1, false), "node 2 cannot reach node 3");
+    assert_says(remove_server(g, 1, 1, false), "n2 cannot reach n3");
     assert_code(demote(g, 1, 1), -RD_EWOULD_LOSE_QUORUM);
     assert_int_equal(rig_view(g, 1).term, term);
     assert_code(remove_server(g, 1, 3, false), 0);
@@ -172,7 +172,7 @@ static void a_new_voter_must_not_weaken_the_cluster(void **state)
     is_blocked[2][4] = true;
     const struct node_answer *a = add(g, 1, 4);
     assert_code(a, -RD_ENOT_CAUGHT_UP);
-    assert_says(a, "node 4 was added; node 2 cannot reach node 4");
+    assert_says(a, "n4 was added; n2 cannot reach n4");
     assert_code(promote(g, 1, 4, false), -RD_EWOULD_LOSE_QUORUM);
     assert_int_equal(links_at(g, 1).tolerates, 1);
     is_blocked[2][4] = false;
@@ -189,7 +189,7 @@ static void the_voters_have_to_elect_a_leader_without_the_member_in_maintenance(
     give_permit(g, 4, 4);
     const struct node_answer *a = demote(g, 1, 5);
     assert_code(a, -RD_EWOULD_LOSE_QUORUM);
-    assert_says(a, "node 4 is in maintenance, and the other voters lack a link");
+    assert_says(a, "n4 is in maintenance, and the other voters lack a link");
     assert_code(demote(g, 1, 3), 0);
 }
 

@@ -278,26 +278,15 @@ static void a_removed_member_keeps_its_name_but_is_not_found_by_it(void **state)
     rig_done(&g);
 }
 
-static void sentences_get_the_names_of_their_members(void **state)
+static void a_label_has_the_id_only_where_the_name_is_not_enough(void **state)
 {
     (void)state;
-    static const char *const cases[][2] = {
-        {"node 2 cannot reach node 3; node 2 leads", "n2 cannot reach n3; n2 leads"},
-        {"ask node 1", "ask n1"},
-        {"n2 (node 2) leads", NULL},
-        {"node 9, node 23 and node 4294967298", NULL},
-        {"node 2's data, inode 2, this node has 2, node ", NULL},
-    };
     struct rig g;
 
     grow(&g, 3, 3);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char text[64];
-
-        (void)snprintf(text, sizeof text, "%s", cases[i][0]);
-        node_add_names(g.nodes[1], text, sizeof text);
-        assert_string_equal(text, cases[i][cases[i][1] != NULL]);
-    }
+    assert_string_equal(node_label(g.nodes[1], 2).text, "n2");
+    assert_string_equal(node_short_label(g.nodes[1], 2).text, "n2");
+    assert_string_equal(node_label(g.nodes[1], 9).text, "node 9");
     rig_done(&g);
 }
 
@@ -532,7 +521,7 @@ int main(void)
         cmocka_unit_test(what_others_tell_has_to_fit_and_the_member_wins),
         cmocka_unit_test(an_id_that_is_used_again_inherits_no_name),
         cmocka_unit_test(a_removed_member_keeps_its_name_but_is_not_found_by_it),
-        cmocka_unit_test(sentences_get_the_names_of_their_members),
+        cmocka_unit_test(a_label_has_the_id_only_where_the_name_is_not_enough),
         cmocka_unit_test(an_invitation_has_a_name_until_the_node_brings_its_own),
         cmocka_unit_test(the_answer_waits_until_the_asked_node_knows_the_change),
         cmocka_unit_test(of_two_invitations_with_one_name_one_is_refused),

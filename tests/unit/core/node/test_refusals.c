@@ -29,11 +29,11 @@ static void a_forming_node_shows_refusals(void **state)
     rig_init(&g, 3, 3);
     assert_string_equal(reason(&g, 3), "forming: node 1 at h1:7400 does not answer yet");
     refuse(&g, 3, 1, -RD_EINVALID, "node 3 is bound to store x: remove it");
-    assert_string_equal(reason(&g, 3), "forming: node 1 at h1:7400 refused this node: n3 is "
+    assert_string_equal(reason(&g, 3), "forming: node 1 at h1:7400 refused this node: node 3 is "
                                        "bound to store x: remove it");
     refuse(&g, 3, 2, -RD_EREMOVED, "");
     refuse(&g, 3, 1, -RD_EINVALID, "the same in other words"); /* one of the two texts stays */
-    assert_non_null(strstr(reason(&g, 3), "n3 is bound to store x: remove it"));
+    assert_non_null(strstr(reason(&g, 3), "node 3 is bound to store x: remove it"));
     refuse(&g, 3, 1, -RD_EWRONG_CLUSTER, "another reason");
     assert_string_equal(reason(&g, 3),
                         "forming: node 1 at h1:7400 refused this node: another reason");

@@ -212,7 +212,7 @@ static void a_leader_reports_that_its_hand_over_failed(void **state)
     g.drop = drop_timeout_now;
     const struct node_answer *a = remove_server(&g, 1, 1, false);
     assert_code(a, -RD_ETRANSFER_FAILED);
-    assert_says(a, "node 1 leads and did not hand over: ");
+    assert_says(a, "n1 leads and did not hand over: ");
     g.drop = NULL;
     rig_done(&g);
 }
@@ -395,7 +395,7 @@ static void a_leader_that_cannot_hand_over_stays(void **state)
     rig_change(&g, 1, 1, &c, 5000);
     rig_run(&g, 2);
     assert_code(rig_answer(&g, 1), -RD_ENO_TARGET);
-    assert_says(rig_answer(&g, 1), "node 1 leads and cannot hand over: 0 of 1 other voters");
+    assert_says(rig_answer(&g, 1), "n1 leads and cannot hand over: 0 of 1 other voters");
     g.stopped[2] = false;
     rig_run(&g, 300);
     assert_non_null(rig_member(&g, 1, 1));
@@ -487,7 +487,7 @@ static void a_failed_replacement_reports_what_was_done(void **state)
     g.drop = NULL;
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, -RD_EWOULD_LOSE_QUORUM);
-    assert_says(a, "node 3 was added; the removal of node 2: 1 of the 2 voters left "
+    assert_says(a, "n3 was added; the removal of n2: 1 of the 2 voters left "
                    "would answer");
     assert_non_null(rig_member(&g, 1, 2));
     rig_done(&g);
@@ -513,7 +513,7 @@ static void a_replacement_is_answered_at_a_deadline_between_its_halves(void **st
     const struct node_out *out = node_end(g.nodes[2]);
     assert_int_equal(out->answers_count, 1);
     assert_code(&out->answers[0], -RD_EUNKNOWN_OUTCOME);
-    assert_says(&out->answers[0], "node 4 was added; the removal of node 3: ");
+    assert_says(&out->answers[0], "n4 was added; the removal of n3: ");
     node_out_clear(g.nodes[2]);
     rig_done(&g);
 }

@@ -254,7 +254,7 @@ static void the_leader_knows_that_a_change_was_begun(void **state)
     assert_int_equal(rig_told(&g, 1, (enum peer_change_step)0), 0);
     assert_code(demote(&g, 1, 3), 0);
     assert_code(rig_wait(&g, 1), -RD_ECONFLICT);
-    assert_says(rig_answer(&g, 1), "it was begun, but undone or changed since: node 3 is a member "
+    assert_says(rig_answer(&g, 1), "it was begun, but undone or changed since: n3 is a member "
                                    "already, as a learner: promote it");
     rig_done(&g);
 }

@@ -79,7 +79,7 @@
       tags: [raftd_members]
 
     - name: Test the cluster
-      ansible.builtin.command: raftctl health {{ '--tolerates 0' if groups[raftd_group] | length < 3 else '' }}
+      ansible.builtin.command: raftctl health --tolerates {{ 0 if groups[raftd_group] | length < 3 else 1 }}
       when: raftd_is_member
       register: raftd_health
       until: raftd_health.rc == 0

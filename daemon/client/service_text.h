@@ -1,0 +1,24 @@
+/* service_text.h - the record of a service and the cause of a failure, as text for a terminal.
+ * These functions only print what raftd reports. Each object may be NULL. Threads: any. */
+#ifndef RAFTD_CLIENT_SERVICE_TEXT_H
+#define RAFTD_CLIENT_SERVICE_TEXT_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+
+/* Appends `before` and the last line that a failed script has printed, in quotes. Appends nothing
+ * if the cause has no output, which raftd shows only to privileged users. */
+void service_put_output(const json_t *cause, const char *before, struct buf *out);
+
+/* Appends `before` and the cause: `its check fails on web2: exit 7, "connection refused"`. Appends
+ * nothing without a cause. */
+void service_put_cause(const json_t *cause, const char *before, struct buf *out);
+
+/* Returns true if the record says that the service has failed, and has not been up since. */
+bool service_has_failed(const json_t *record);
+
+/* Appends "is down for 42s" and the cause. */
+void service_put_outage(const json_t *record, struct buf *out);
+
+#endif
