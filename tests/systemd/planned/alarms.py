@@ -20,6 +20,7 @@ class Problem(NamedTuple):
     member: int | None
     is_critical: bool
     summary: str
+    is_consequence: bool  # of a lost quorum
 
 
 class Look(NamedTuple):
@@ -29,6 +30,11 @@ class Look(NamedTuple):
     asked: float
     started: float  # its raftd
     problems: list[Problem]
+
+    @property
+    def consequences(self) -> set[str | None]:
+        """The services for which `no_quorum` is still listed after the quorum has returned."""
+        return {problem.subject for problem in self.problems if problem.is_consequence}
 
     @property
     def critical(self) -> list[Problem]:
@@ -41,8 +47,8 @@ def look_at(host: Host) -> Look:
         connection.request("GET", "/v1/status")
         status = json.load(connection.getresponse())
     return Look(host, status["node"]["id"], asked, asked - status["process"]["uptime_ms"] / 1000,
-                [Problem(x["code"], x["subject"], x["member"], x["severity"] == "critical", x["summary"])
-                 for x in status["problems"]])
+                [Problem(x["code"], x["subject"], x["member"], x["severity"] == "critical", x["summary"],
+                         bool(x.get("consequence_of"))) for x in status["problems"]])
 
 
 class Alarms:

@@ -68,7 +68,8 @@ class Judge:
         owed_s = look.asked - max(service.record.answered, cell.excused_until)
         if owed_s > (GAP_S if cell.has_trouble else MOVE_S):
             cell.unwell_at = look.asked
-        named = [x for x in look.problems if x.subject == service.name or is_about_leader(x, look)]
+        may_stand_in = not look.consequences or service.name in look.consequences
+        named = [x for x in look.problems if x.subject == service.name or (may_stand_in and is_about_leader(x, look))]
         codes = {x.code for x in named if x.is_critical or (cell.is_stopped and x.subject == service.name)}
         cell.codes |= codes
         wrong_s = min(silent_s if cell.is_stopped else owed_s, look.asked - look.started)
@@ -88,8 +89,9 @@ class Judge:
 
     def judge_alarm(self, problem: Problem, look: Look) -> None:
         cell = self.cells.get(problem.subject or "")
+        stopped = [each.unwell_at for name, each in self.cells.items() if name in look.consequences]
         cause = (max(cell.unwell_at, self.unled_at) if cell else
-                 self.unled_at if is_about_leader(problem, look) else self.faulty_at)
+                 max([self.unled_at, *stopped]) if is_about_leader(problem, look) else self.faulty_at)
         seen = self.first_seen.setdefault((look.host, problem.code, problem.subject), look.asked)
         if cell:
             cell.outlasted_s = max(cell.outlasted_s, look.asked - max(cause, seen))
