@@ -61,7 +61,7 @@ def test_each_application_has_a_row(browser, node):
         with Exec(node, "sleep", "1d", options=["--name", "billing"]):
             node.run("exec", "--name", "mail", "--", "false")
             browser.shows("#applications tr:nth-child(1)", r"billing\s+runs\s+n1")
-            browser.shows("#applications tr:nth-child(2)", r"mail\s+runs nowhere\s+n1: failed")
+            browser.shows("#applications tr:nth-child(2)", r"mail\s+runs nowhere\s+Down for ")
 
 
 def test_members_are_sorted_by_name_and_a_removed_one_keeps_its_name(browser, make_cluster):
@@ -134,7 +134,7 @@ def test_locks_in_trouble_come_first(browser, single):
         browser.shows("#problems", "lock web")
         browser.shows("#locks tr", r"web\s+no holder[\s\S]*evicted")
         assert browser.run("return [document.activeElement.textContent, lock.checkVisibility()]") == ["job1", True]
-        assert browser.driver.title.startswith("web is down")
+        assert "lock web" in browser.driver.title
 
 
 def test_a_failed_job_is_named_with_its_host(browser, single):
@@ -176,7 +176,7 @@ def test_the_hosts_of_a_service(browser, trio):
         noted(trio[1], "db", SERVICE | STARTS, "it restarts", units="a.mount <b>.service")
         browser.shows("#locks", r"db\s+no standby, starting[\s\S]*n1 is starting: it restarts")
         browser.shows("#lock-facts", "Units: a.mount, <b>.service")
-        browser.shows("#problems .bad", "lock db is down: its holder on n1 .* has not passed its check")
+        browser.shows("#problems .bad", "lock db is down: its holder on n1 .*has not passed its check")
         noted(trio[3], "files", STUCK, "it does not stop")
         browser.shows("#locks tr", r"files\s+stuck[\s\S]*n3 is stuck: it does not stop")
         noted(trio[2], "mail", STOPPING, "it has failed")

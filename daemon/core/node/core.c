@@ -3,18 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static void put_node(const void *node, raft_id id, struct buf *out)
-{
-    buf_put_str(out, node_short_label(node, id).text);
-}
-
-void core_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size)
-{
-    n->scratch.size = 0;
-    raft_reason_put_named(reason, put_node, n, &n->scratch);
-    (void)snprintf(text, size, "%s", buf_str(&n->scratch));
-}
-
 void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZE])
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -71,7 +59,7 @@ void core_step(struct node *n, const struct raft_event *event)
                     "see " NODE_RECOVERY_PAGE);
     }
     if (fx->reason.text) {
-        core_reason_text(n, &fx->reason, n->out.reason, sizeof n->out.reason);
+        n->role_reason = fx->reason;
     }
     fx->reason.text = NULL;
     fx->diverged = false;

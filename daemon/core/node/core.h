@@ -10,8 +10,6 @@
 struct node;
 
 void core_step(struct node *n, const struct raft_event *event);
-/* Writes the reason as a sentence. */
-void core_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size);
 /* Does this node lead, with no change of the membership or of the leader under way? */
 bool core_may_change(const struct node *n);
 /* How to make room for the node that is to replace `old`, after -RD_ETOO_LARGE. */

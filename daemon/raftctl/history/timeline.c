@@ -6,7 +6,6 @@
 #include "client/call.h"
 #include "client/output.h"
 #include "client/service_text.h"
-#include "core/health/problem.h"
 #include "raftctl/history/commands.h"
 #include "raftctl/top/lists.h"
 #include "raftctl/top/top.h"
@@ -32,8 +31,8 @@ static struct human_text length_of(const json_t *row, const char *key)
 
 static bool is_outage(const json_t *problem)
 {
-    return answer_is(problem, "code", problem_table[PROBLEM_APPLICATION_DOWN].word) ||
-           answer_is(problem, "code", problem_table[PROBLEM_LOCK_DOWN].word);
+    return answer_is(problem, "code", "application_down") ||
+           answer_is(problem, "code", "lock_down");
 }
 
 /* The summary is the problem's text from when it began, so a reported cause says more. */
@@ -52,7 +51,7 @@ static void put_problem(const json_t *answer, const json_t *problem, struct buf 
     }
     buf_printf(out, " for %s%s%s", answer_says(problem, "end_unseen") ? "at least " : "",
                length_of(problem, "length_ms").text, has_ended ? "" : " so far");
-    if (answer_is(problem, "consequence_of", problem_table[PROBLEM_NO_QUORUM].word)) {
+    if (answer_is(problem, "consequence_of", "no_quorum")) {
         buf_put_str(out, ", because the cluster had no quorum");
     } else if (json_is_object(cause)) {
         service_put_cause(cause, ": ", out);

@@ -73,7 +73,7 @@ static bool lacks_link(struct node *n, raft_id id, char why[PEER_WHY_SIZE])
     if (raft_check_links_of_learner(n->raft, id, &reason) != -RD_EWOULD_LOSE_QUORUM) {
         return false;
     }
-    core_reason_text(n, &reason, why, PEER_WHY_SIZE);
+    names_reason_text(n, &reason, why, PEER_WHY_SIZE);
     const size_t used = strlen(why);
     (void)snprintf(why + used, PEER_WHY_SIZE - used, ": check the connection to %s",
                    known_address(n, (raft_id)reason.numbers[1]));
@@ -101,7 +101,7 @@ static bool refused_by_core(struct node *n, struct node_task *t)
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
         core_no_place_text(n, t->change.replaces, why);
     } else if (t->change.kind != PEER_CHANGE_PROMOTE || !blames_link(n, t->change.id, code, why)) {
-        core_reason_text(n, &n->fx.refusal, why, sizeof why);
+        names_reason_text(n, &n->fx.refusal, why, sizeof why);
     }
     return task_refuse(n, t, code, "%s", why);
 }

@@ -51,7 +51,7 @@ int handover_begin(struct node *n, const struct raft_transfer *request, char why
     const int code = begin(n, request);
 
     if (code) {
-        core_reason_text(n, &n->fx.refusal, why, PEER_WHY_SIZE);
+        names_reason_text(n, &n->fx.refusal, why, PEER_WHY_SIZE);
     } else if (!joins && absent && (absent == n->config.raft.id || absent == request->target)) {
         n->handover.current.motive = MOTIVE_MAINTAIN;
     }
@@ -150,7 +150,7 @@ void handover_ended(struct node *n, int code, const struct raft_reason *why)
         n->handover.current.given_until = n->now + patience(n);
         return;
     }
-    core_reason_text(n, why, text, sizeof text);
+    names_reason_text(n, why, text, sizeof text);
     over(n, code, 0, 0, text);
 }
 

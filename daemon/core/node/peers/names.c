@@ -286,6 +286,18 @@ struct node_short_label node_short_label(const struct node *n, raft_id id)
     return out;
 }
 
+static void put_node(const void *node, raft_id id, struct buf *out)
+{
+    buf_put_str(out, node_short_label(node, id).text);
+}
+
+void names_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size)
+{
+    n->scratch.size = 0;
+    raft_reason_put_named(reason, put_node, n, &n->scratch);
+    (void)snprintf(text, size, "%s", buf_str(&n->scratch));
+}
+
 void node_former_members(const struct node *n, struct node_formers *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);

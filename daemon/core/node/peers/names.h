@@ -37,6 +37,8 @@ struct names {
 };
 
 void names_turn(struct node *n);
+/* Writes a reason of the consensus core as a sentence, with the names of the members. */
+void names_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size);
 /* Enters the name in a change if that is an invitation in force. A name that is known stays. */
 void names_note_change(struct node *n, const struct peer_change *change);
 /* On the leader: may an invitation have its name? 0, also for other changes; -RD_ENOT_READY: it is
