@@ -78,6 +78,14 @@ tests:
         values: '1x20'
       - series: 'raftd_lock_down{job="raftd",instance="a",lock="web"}'
         values: '1x6 0x13'
+      - series: 'raftd_lock_down{job="raftd",instance="a",lock="mail"}'
+        values: '1x20'
+      - series: 'raftd_lock_paused{job="raftd",instance="a",lock="db"}'
+        values: '1x20'
+      - series: 'raftd_lock_paused{job="raftd",instance="a",lock="web"}'
+        values: '1x20'
+      - series: 'raftd_lock_paused{job="raftd",instance="a",lock="mail"}'
+        values: '0x20'
     alert_rule_test:
       - eval_time: 55m
         alertname: RaftdLockDown

@@ -171,8 +171,9 @@ groups:
           description: "Its service may be down, and no other host takes over. raftctl locks shows where and since when. When the work is done, run raftctl resume NAME."
 
       # A service is often stopped on purpose in a pause, so this only warns, and late. It needs [http] show_locks.
+      # Any other outage of a lock fires RaftdCriticalProblem.
       - alert: RaftdLockDown
-        expr: avg by (lock) (raftd_lock_down{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5
+        expr: avg by (lock) (raftd_lock_down{job="raftd"} and raftd_lock_paused{job="raftd"} == 1 and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5
         for: 1h
         labels:
           severity: warning

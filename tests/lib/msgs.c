@@ -185,6 +185,7 @@ static void share_problems(const struct peer_problems *p)
 {
     (void)blob_ref(p->findings);
     (void)blob_ref(p->onsets);
+    (void)blob_ref(p->services);
 }
 
 void msgs_copy(const struct peer_msg *from, struct peer_msg *to)

@@ -329,7 +329,7 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         .yields = true,
         .runs = q->runs};
     if (c->program) {
-        program_fill(q, &r);
+        program_fill(c->program, q, &r);
     }
     host_begin(c->sim, h);
     calls_begin(h->calls, host_clock(c->sim, h));

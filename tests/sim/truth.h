@@ -62,6 +62,7 @@ struct service {
     sim_us answered_at; /* last */
     sim_us owed_since;  /* it has had no answer and no excuse since then */
     sim_us unwell_at;   /* the last moment that may be called critical */
+    bool was_moved;     /* by raftd itself, and it has not been up since */
     bool is_counted;    /* its present outage, in the statistics */
 };
 
@@ -82,6 +83,7 @@ struct truth {
     struct lock_survey locks;             /* only during a look */
     uint32_t faulty;                      /* a bit for each host that is dead or cut off */
     sim_us faulty_at;                     /* the last moment at which a host was faulty */
+    raft_term term;                       /* of the last leader */
     bool is_planned;                      /* nothing is critical during this work */
 };
 
@@ -118,7 +120,7 @@ sim_us program_time_to_stop(const struct program *p, const struct part *part);
 enum ending program_ending(const struct program *p);
 void program_note_step(struct program *p);          /* of its supervisor */
 uint32_t program_start_ms(const struct program *p); /* for `hold`; 0: it is not starting */
-void program_fill(const struct query *q, struct admin_request *r);
+void program_fill(const struct program *p, const struct query *q, struct admin_request *r);
 
 /* ---- truth_verdict.c: invariant 38 ---- */
 

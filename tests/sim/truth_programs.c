@@ -304,8 +304,30 @@ uint32_t program_start_ms(const struct program *p)
     return is_starting ? (uint32_t)check_rules_default.start_ms : 0;
 }
 
+/* Returns the facts that raftctl reports. The time of the failed checks is what a checker measures
+ * if each check ends at once. */
+static struct blob *facts_of(const struct program *p, const struct query *q)
+{
+    const struct check_rules *rules = &check_rules_default;
+    const bool has_check = p->service->way->has_check;
+    struct instance_facts facts = {.has_check = has_check,
+                                   .start_ms = has_check ? (uint32_t)rules->start_ms : 0};
+    struct buf bytes = BUF_INIT;
+
+    if (q->has_failed_check || q->is_failing || q->ending == ENDING_CHECK_FAILED) {
+        facts.has_ended = !q->is_failing;
+        facts.cause = (struct cause){.code = CAUSE_CHECK_EXIT, .value = 1};
+        facts.failing_ms =
+            (uint32_t)(rules->failures * rules->interval_ms - rules->interval_ms / 2);
+    }
+    instance_encode(&facts, &bytes);
+    struct blob *blob = blob_copy(bytes.data, bytes.size);
+    buf_done(&bytes);
+    return blob;
+}
+
 /* Adds what only the views need to a request about a lock, as supervisor/uplink.c does. */
-void program_fill(const struct query *q, struct admin_request *r)
+void program_fill(const struct program *p, const struct query *q, struct admin_request *r)
 {
     static const enum lock_end reasons[ENDING_ATTACH_TIMEOUT + 1] = {
         [ENDING_RELEASED] = LOCK_END_RELEASED,
@@ -313,6 +335,7 @@ void program_fill(const struct query *q, struct admin_request *r)
         [ENDING_CHECK_FAILED] = LOCK_END_CHECK_FAILED,
         [ENDING_STOPPED] = LOCK_END_STOPPED};
 
+    r->facts = facts_of(p, q);
     r->reason = q->type == QUERY_REMOVE_LEASE ? reasons[q->ending] : 0;
     r->note_flags |= (q->stops ? NOTE_STOPPING : 0U) | (q->is_tried ? NOTE_TRIED : 0U) |
                      (q->is_failing ? NOTE_FAILING : 0U) | (q->has_failed ? NOTE_FAILED : 0U) |

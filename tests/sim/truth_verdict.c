@@ -72,13 +72,14 @@ static void observe_service(struct truth *t, struct service *v)
         v->answered_at = v->owed_since = now;
         v->failed_at = any_program(v, program_is_starting) ? v->failed_at : 0; /* no proof yet */
         v->is_counted = false;
+        v->was_moved &= any_program(v, program_is_starting);
         return;
     }
     v->failed_at = t->is_planned ? 0 : v->failed_at;
     v->owed_since = has_excuse(t, v) ? now : v->owed_since;
     /* raftd cannot tell the stop of a sidecar from its crash. */
-    const bool is_excused =
-        has_excuse(t, v) && !v->failed_at && v->way->kind && !any_program(v, is_unkept);
+    const bool is_excused = has_excuse(t, v) && !v->failed_at && !v->was_moved && v->way->kind &&
+                            !any_program(v, is_unkept);
     if (now < t->faulty_at + TRUTH_LIMIT_US ||
         (!is_excused && (v->has_trouble || v->failed_at || now > v->owed_since + MOVE_US))) {
         v->unwell_at = now;
@@ -104,6 +105,22 @@ void verdict_note_fault(struct truth *t)
     }
 }
 
+/* After a hand-over that raftd has made by itself, an application does not get its --check-start. Its
+ * limit depends on its earlier starts, so a critical problem is allowed then, but not demanded. */
+static void observe_moves(struct truth *t)
+{
+    for (const struct sim_host *h = t->sim->hosts; h < t->sim->hosts + t->sim->knobs.hosts; h++) {
+        if (!host_is_up(h) || h->view.state != RAFT_LEADER || h->view.term <= t->term) {
+            continue;
+        }
+        t->term = h->view.term;
+        SERVICE_EACH (v, t) {
+            v->was_moved |= v->way->kind == &claim_of_leadership && !t->is_planned &&
+                            table_move_was_automatic(node_applications(h->node));
+        }
+    }
+}
+
 static void observe(struct truth *t)
 {
     const uint32_t hosts = t->sim->knobs.hosts;
@@ -118,6 +135,7 @@ static void observe(struct truth *t)
     SERVICE_EACH (v, t) {
         observe_service(t, v);
     }
+    observe_moves(t);
 }
 
 /* ---- What a member says ---- */
@@ -179,11 +197,24 @@ static bool is_about_leader(const struct problem *p, const struct sim_host *h)
            (!p->member || p->member == h->id);
 }
 
+/* Returns true if the quorum is back, so that this problem stands only for its consequences. */
+static bool is_aftermath(const struct witness *w, const struct problem *p)
+{
+    return p->code == PROBLEM_NO_QUORUM && w->seen.problems.context.has_regained_quorum;
+}
+
 static bool has_critical_for(const struct witness *w, const struct sim_host *h,
                              const struct service *v)
 {
+    bool is_consequence = false;
+
     PROBLEM_EACH (p, &w->seen.problems) {
-        if (p->severity == SEVERITY_CRITICAL && (names(p, v) || is_about_leader(p, h))) {
+        is_consequence |= p->is_consequence && names(p, v);
+    }
+    PROBLEM_EACH (p, &w->seen.problems) {
+        const bool stands_for_it = is_about_leader(p, h) && (is_consequence || !is_aftermath(w, p));
+
+        if (p->severity == SEVERITY_CRITICAL && (names(p, v) || stands_for_it)) {
             return true;
         }
     }
@@ -219,7 +250,15 @@ static sim_us cause_of(const struct truth *t, const struct sim_host *h, const st
             return mono_later(v->unwell_at, w->unled_at);
         }
     }
-    return is_about_leader(p, h) ? w->unled_at : t->faulty_at;
+    sim_us unled_at = w->unled_at;
+    PROBLEM_EACH (other, &w->seen.problems) {
+        for (const struct service *v = t->services; v < t->services + TRUTH_SERVICES; v++) {
+            if (is_aftermath(w, p) && other->is_consequence && names(other, v)) {
+                unled_at = mono_later(unled_at, v->unwell_at);
+            }
+        }
+    }
+    return is_about_leader(p, h) ? unled_at : t->faulty_at;
 }
 
 static void check_alarm(struct truth *t, const struct sim_host *h, const struct problem *p)

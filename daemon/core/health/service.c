@@ -1,12 +1,12 @@
 #include "core/health/service.h"
 
+#include <string.h>
+
 #include "base/minmax.h"
 
 enum {
     /* Ages travel in messages, so two reports of one end can differ by this much. */
     JITTER_MS = 100,
-    /* An operator may stop a starting service twice. A third time, something keeps restarting it. */
-    ABORTS_MAX = 3,
     /* A service in a restart loop is expected to come back for at least this long. */
     RETRY_MS_MIN = 600000,
 };
@@ -199,20 +199,25 @@ static bool is_counted(const struct service_status *s, const struct service_end 
     return s->at[SERVICE_ENDED] != SERVICE_NEVER && at <= s->at[SERVICE_ENDED] + JITTER_MS;
 }
 
-static void count_failure(struct service_status *s, service_time at, service_time now)
+/* A second failed start on one member shows that a unit keeps restarting the service. */
+static void count_failure(struct service_status *s, uint32_t member, bool was_up, service_time at)
 {
-    const uint64_t gap_ms = service_age_ms(s, SERVICE_FAILED, at);
+    const uint64_t gap_ms = min_u64(service_age_ms(s, SERVICE_FAILED, at), UINT32_MAX);
 
-    s->retry_ms = s->failures ? (uint32_t)min_u64(gap_ms, UINT32_MAX) : 0;
+    if (s->retry_ms || (s->failures && member && failed_start_of(s, member))) {
+        s->retry_ms = max_u32(s->retry_ms, (uint32_t)gap_ms);
+    }
     s->failures += s->failures < UINT32_MAX;
-    s->at[SERVICE_FAILED] = at < now ? at : now;
+    s->at[SERVICE_FAILED] = at;
+    set_failed_start(s, member, !was_up);
 }
 
-/* A run that was never up has failed if it ended by itself, or if that keeps happening. */
+/* A run that was never up has failed if it ended by itself. An operator may stop such a run once on
+ * each host, but further stops mean that something keeps restarting the service. */
 static bool is_failure(const struct service_status *s, const struct service_end *end, bool was_up)
 {
     return end->how == SERVICE_END_FAILED || (end->how == SERVICE_END_EXITED && !was_up) ||
-           (end->how == SERVICE_END_STOPPED && s->aborts >= ABORTS_MAX);
+           (end->how == SERVICE_END_STOPPED && s->aborts > max_u32(end->hosts, 2));
 }
 
 void service_note_end(struct service_status *s, const struct service_end *end, service_time now)
@@ -233,8 +238,7 @@ void service_note_end(struct service_status *s, const struct service_end *end, s
     s->has_started = false;
     s->aborts += end->how == SERVICE_END_STOPPED && !was_up;
     if (is_failure(s, end, was_up)) {
-        count_failure(s, at, now);
-        set_failed_start(s, end->member, !was_up);
+        count_failure(s, end->member, was_up, at);
         step(s, FAILED, ago(at, end->failing_ms), now);
         s->lost_quorum &= !end->member;
     } else if (s->state == UNC && s->lost_quorum) {
@@ -242,6 +246,16 @@ void service_note_end(struct service_status *s, const struct service_end *end, s
     } else {
         s->retry_ms = 0;
         step(s, events[end->how], at, now);
+    }
+}
+
+void service_note_cause(struct service_record *r, const struct cause *cause, uint32_t member,
+                        uint64_t age_ms, service_time now)
+{
+    const service_time at = ago(now, age_ms);
+
+    if (cause_is_failure(cause) && (!r->last_failure.cause.code || at >= r->last_failure.at)) {
+        r->last_failure = (struct service_failure){*cause, member, at};
     }
 }
 
@@ -399,6 +413,11 @@ void service_observe(struct service_record *r, const struct service_observation 
     if (is_overdue(s, o, now)) {
         step(s, OVERDUE, now, now);
     }
+    /* A check that fails within the allowance of a start is no failure, but does explain an outage. */
+    if (s->state == DWN && (o->phase == SERVICE_PHASE_FAILS || !o->facts.has_ended)) {
+        service_note_cause(r, &o->facts.cause, o->member, 0, now);
+    }
+    memcpy(r->label, o->facts.label, sizeof r->label);
     take_standbys(r, o);
 }
 
@@ -417,6 +436,13 @@ uint64_t service_age_ms(const struct service_status *s, enum service_clock clock
 bool service_is_in_outage(const struct service_status *s)
 {
     return states[s->state].is_outage;
+}
+
+const struct service_failure *service_present_failure(const struct service_record *r)
+{
+    const struct service_failure *f = &r->last_failure;
+
+    return f->cause.code && f->at + JITTER_MS >= r->status.at[SERVICE_WENT_DOWN] ? f : nullptr;
 }
 
 /* The time in which an instance proves itself is no part of the outage. After raftd's own move, a

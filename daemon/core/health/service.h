@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/application_name.h"
+#include "base/instance.h"
 
 enum {
     SERVICE_CRITICAL_MS = 10000, /* an outage without an excuse is critical after this time */
@@ -70,7 +71,7 @@ struct service_status {
     uint32_t failures;               /* consecutive ones */
     uint32_t aborts;                 /* consecutive runs that were stopped before they were up */
     uint32_t startup_ms;             /* of the last successful start */
-    uint32_t retry_ms;               /* between the last two consecutive failures */
+    uint32_t retry_ms;               /* the longest wait in its restart loop; 0: there is none */
     bool has_run;                    /* it has been up at some time */
     bool has_started;                /* the instance on `member` has started successfully */
     bool lost_quorum;                /* the present outage began with the loss of the leader */
@@ -84,10 +85,18 @@ struct service_standby {
     bool has_failed;   /* its member reports a failure. The record adds a failed start */
 };
 
+struct service_failure {
+    struct cause cause; /* without a code: no failure is known */
+    uint32_t member;    /* 0: not known */
+    service_time at;
+};
+
 struct service_record {
     struct service_status status;
     /* Each member takes the rest from its own last observation: */
     uint64_t poll; /* the number of that poll */
+    struct service_failure last_failure;
+    char label[INSTANCE_LABEL_SIZE]; /* of the active instance */
     uint32_t standbys_count;
     struct service_standby standbys[SERVICE_STANDBYS_MAX];
 };
@@ -105,6 +114,7 @@ enum service_ending {
 struct service_end { /* of one run */
     enum service_ending how;
     uint32_t member; /* 0: not known, or its host has failed and not the service */
+    uint32_t hosts;  /* on which the service can run */
     uint64_t serial; /* grows with each end; 0: ends are told apart by their times */
     uint64_t age_ms;
     uint64_t failing_ms; /* the service had not worked for this long before the end */
@@ -123,10 +133,11 @@ enum service_phase {
 
 struct service_observation {
     enum service_phase phase;
-    uint32_t member;     /* of the active instance */
-    uint64_t running_ms; /* the age of that instance */
-    uint64_t failing_ms; /* in SERVICE_PHASE_FAILS: it has not worked for this long */
-    uint64_t settle_ms;  /* it is up only when it has run for this long */
+    uint32_t member;             /* of the active instance */
+    uint64_t running_ms;         /* the age of that instance */
+    uint64_t failing_ms;         /* in SERVICE_PHASE_FAILS: it has not worked for this long */
+    uint64_t settle_ms;          /* it is up only when it has run for this long */
+    struct instance_facts facts; /* as that instance reports them */
     bool has_check;
     bool is_silent;       /* its member does not answer */
     bool is_unheard;      /* it has shown no sign of life under the present leader */
@@ -142,6 +153,9 @@ struct service_status service_new(uint64_t key, service_time now);
 
 /* Counts the end of a run. An adapter may report the same end in each poll. */
 void service_note_end(struct service_status *s, const struct service_end *end, service_time now);
+/* Keeps the cause of a failure, unless the record has that of a later one. */
+void service_note_cause(struct service_record *r, const struct cause *cause, uint32_t member,
+                        uint64_t age_ms, service_time now);
 /* Notes a hand-over of the leadership that raftd made by itself. */
 void service_note_own_move(struct service_status *s, service_time now);
 /* Notes a change of the leader that has stopped the service. There was no leader for `unled_ms`. */
@@ -161,6 +175,8 @@ const char *service_state_word(enum service_state state);
 uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now);
 /* Returns true if the service is not up and has no excuse for that. */
 bool service_is_in_outage(const struct service_status *s);
+/* Returns the last failure if it belongs to the present outage, and otherwise NULL. */
+const struct service_failure *service_present_failure(const struct service_record *r);
 /* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. */
 uint64_t service_counted_ms(const struct service_status *s, service_time now);
 bool service_is_down(const struct service_status *s, service_time now); /* the outage is critical */

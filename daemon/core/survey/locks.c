@@ -11,6 +11,7 @@ struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_facts *facts;
     struct lock_marks holder;
     const struct state_lease *lease; /* of the holder; NULL: the lock is free */
+    struct instance_facts reported;  /* by the holder */
     uint32_t flags;                  /* of the holder's note */
     bool is_listed;
     bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
@@ -53,6 +54,7 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
     struct lock k = {.facts = f,
                      .holder = lock_marks_of(state, f->name, lease),
                      .lease = state_lease(state, lease),
+                     .reported = notes_facts(&note),
                      .flags = note.flags,
                      .is_listed = is_listed(l, f->name),
                      .is_supervised = note.flags & (NOTE_SERVICE | NOTE_STARTS) || note.setup,
@@ -85,14 +87,34 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
 static void note_end(const struct look *l, const struct lock *k, const struct lock_change *c,
                      struct service_status *s)
 {
+    const bool has_lost_lock =
+        c->cause == LOCK_END_EXPIRED || (c->failure && c->failure->cause.code == CAUSE_CLAIM_LOST);
     const struct service_end end = {.how = ending_of(k, c),
-                                    .member = c->cause == LOCK_END_EXPIRED ? 0 : c->previous,
+                                    .member = has_lost_lock ? 0 : c->previous,
+                                    .hosts = l->members->count,
                                     .serial = c->revision,
                                     .age_ms = lock_change_age_ms(c, l->in->wall_ms),
-                                    .failing_ms =
-                                        c->cause == LOCK_END_CHECK_FAILED ? 5000 : c->ttl_ms};
+                                    .failing_ms = c->failure ? c->failure->failing_ms : c->ttl_ms};
 
     service_note_end(s, &end, look_time(l));
+}
+
+/* Reports the cause of the last holder that has failed. An etcd client gives none. */
+static void note_cause(const struct look *l, const struct lock *k, struct service_record *r)
+{
+    const struct lock_change *c = k->end;
+
+    while (c && !lock_verdict_is_failure(c) && ending_of(k, c) != SERVICE_END_EXITED) {
+        c = end_before(k->facts->record->log, c);
+    }
+    if (c) {
+        const struct cause implied = {.code = c->cause == LOCK_END_EXPIRED    ? CAUSE_CLAIM_LOST
+                                              : c->cause == LOCK_END_RELEASED ? CAUSE_EXIT
+                                                                              : CAUSE_OTHER};
+
+        service_note_cause(r, c->failure ? &c->failure->cause : &implied, c->previous,
+                           lock_change_age_ms(c, l->in->wall_ms), look_time(l));
+    }
 }
 
 /* Reports the ends that the record has not counted, the oldest first. A new record gets only the
@@ -144,9 +166,10 @@ static uint64_t overdue_ms(const struct look *l, const struct lock *k)
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
 {
     const struct lock_facts *f = k->facts;
+    const uint64_t start_ms = k->reported.start_ms ? k->reported.start_ms : OUTAGE_START_MS;
 
     if (failing_ms || k->holder.is_failing || k->flags & NOTE_FAILED || k->holder.is_down ||
-        f->is_stuck || (f->is_starting && f->record && k->held_ms > OUTAGE_START_MS)) {
+        f->is_stuck || (f->is_starting && f->record && k->held_ms > start_ms)) {
         return SERVICE_PHASE_FAILS;
     }
     if (k->holder.is_stopping || k->holder.is_evicted) {
@@ -172,9 +195,9 @@ static void observe_holder(const struct look *l, const struct lock *k,
     o->is_silent = o->failing_ms > 0;
     o->phase = phase_of_holder(k, o->failing_ms);
     if (k->holder.is_failing || k->flags & NOTE_CHECK_FAILED) {
-        o->failing_ms = max_u64(o->failing_ms, 5000);
+        o->failing_ms = max_u64(o->failing_ms, k->reported.failing_ms);
     }
-    o->member = k->holder.member;
+    o->facts = k->reported;
     o->running_ms = k->held_ms;
     o->has_check = k->flags & NOTE_STARTS;
     o->settle_ms = o->has_check ? 0 : SERVICE_SETTLE_MS + (was_silent ? ttl_ms : 0);
@@ -197,6 +220,21 @@ static enum service_phase phase_of_free(const struct lock *k, const struct lock_
     return is_wanted ? SERVICE_PHASE_MISSING : SERVICE_PHASE_GONE;
 }
 
+/* A raftctl that outlasts a failure reports it until it is restarted, and takes a new lease whenever
+ * it rejoins the queue. Any other raftctl keeps its lease for as long as it waits. */
+static struct service_standby standby_of(const struct look *l, const struct lock *k,
+                                         struct lock_standby standby)
+{
+    const struct note note = notes_find(node_state(l->node), k->facts->name, standby.lease);
+    const struct instance_facts facts = notes_facts(&note);
+    const bool reports_failure = facts.has_ended && cause_is_failure(&facts.cause);
+
+    return (struct service_standby){.member = standby.member,
+                                    .instance = reports_failure ? UINT64_MAX : standby.lease,
+                                    .is_repaired =
+                                        note.units.left && facts.state && !reports_failure};
+}
+
 /* A pause excuses a service, unless it is listed and known not to run. */
 static struct service_observation observe(const struct look *l, const struct lock *k)
 {
@@ -212,8 +250,7 @@ static struct service_observation observe(const struct look *l, const struct loc
         o.phase = phase_of_free(k, &hosts);
     }
     for (uint32_t i = 0; i < min_u32(hosts.standbys, LOCK_HOSTS_MAX); i++) {
-        service_add_standby(&o, (struct service_standby){.member = hosts.able[i].member,
-                                                         .instance = hosts.able[i].lease});
+        service_add_standby(&o, standby_of(l, k, hosts.able[i]));
     }
     return o;
 }
@@ -228,6 +265,7 @@ static struct service_record *advance(const struct look *l, const struct lock *k
         service_note_doubt(&r->status, l->unled_ms, look_time(l));
     }
     note_ends(l, k, is_new, &r->status);
+    note_cause(l, k, r);
     service_observe(r, &o, look_time(l));
     return r;
 }
@@ -249,9 +287,12 @@ static const char *holder_text(const struct lock *k, const struct service_status
 }
 
 /* Appends the state of a lock that is down, and how its last holder has left. */
-static void put_why(const struct look *l, const struct lock *k, const struct service_status *s,
+static void put_why(const struct look *l, const struct lock *k, const struct service_record *r,
                     struct buf *out)
 {
+    const struct service_status *s = &r->status;
+    const struct service_failure *failure = service_present_failure(r);
+    const bool holder_says_why = failure && k->lease && failure->at == look_time(l);
     const raft_id holder = k->holder.member;
     const struct lock_facts *f = k->facts;
 
@@ -267,14 +308,17 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
         buf_printf(out, "its holder%s%s %s", holder ? " on " : "",
                    holder ? node_label(l->node, holder).text : "", holder_text(k, s));
     }
-    if (k->end && !k->silent_ms && !s->lost_quorum) {
+    if (holder_says_why) {
+        buf_put_str(out, "; ");
+        cause_put_text(&failure->cause, node_label(l->node, holder).text, out);
+    } else if (k->end && !k->silent_ms && !s->lost_quorum) {
         buf_printf(out, ". The last change was %s ago: ",
                    human_duration_text(lock_change_age_ms(k->end, l->in->wall_ms)).text);
         lock_verdict_put_reason(k->end, node_label(l->node, k->end->previous).text, out);
     }
 }
 
-static void add_down(const struct look *l, const struct lock *k, const struct service_status *s,
+static void add_down(const struct look *l, const struct lock *k, const struct service_record *r,
                      struct problem_draft draft)
 {
     struct buf why = BUF_INIT;
@@ -284,7 +328,7 @@ static void add_down(const struct look *l, const struct lock *k, const struct se
                    : k->is_listed      ? PROBLEM_LOCK_REPAIR
                        " If it was stopped for good, take it out of locks in [cluster]."
                                   : nullptr;
-    put_why(l, k, s, &why);
+    put_why(l, k, r, &why);
     problem_add(l->list, &draft, "the service of the lock %s is down: %s",
                 problem_name(draft.subject).text, buf_str(&why));
     buf_done(&why);
@@ -298,9 +342,9 @@ static void add_service_problems(const struct look *l, const struct lock *k,
 
     if ((service_is_down(s, look_time(l)) || (s->lost_quorum && service_is_in_outage(s))) &&
         (!f->is_stuck || k->is_listed)) {
-        add_down(l, k, s, services_draft(l, s, draft));
+        add_down(l, k, r, services_draft(l, r, draft));
     } else if (s->state == SERVICE_STOPPED) {
-        draft = services_draft(l, s, draft);
+        draft = services_draft(l, r, draft);
         draft.code = PROBLEM_LOCK_STOPPED;
         problem_add(l->list, &draft, "the service of the lock %s was %s on all hosts",
                     problem_name(f->name).text, f->is_blocked ? "stopped or drained" : "stopped");

@@ -65,8 +65,8 @@ bool services_any_starts(const struct look *l);
 uint64_t outage_unled_ms(const struct look *l);
 /* Finds or adds the record of a service that this poll observes. */
 struct service_record *services_open(const struct look *l, uint64_t key);
-/* Returns the draft with the times of the service's outage, or of its stop on all hosts. */
-struct problem_draft services_draft(const struct look *l, const struct service_status *s,
+/* Returns the draft with the times and the cause of the service's outage, or of its stop. */
+struct problem_draft services_draft(const struct look *l, const struct service_record *r,
                                     struct problem_draft draft);
 /* Without a leader's report: adds the problem if the service was down when there was one. */
 void services_recall(const struct look *l, uint64_t key, struct problem_draft draft);

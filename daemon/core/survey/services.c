@@ -146,11 +146,15 @@ static const char *kind_of(const struct problem_draft *draft)
     return problem_kind_word(problem_table[draft->code].kind);
 }
 
-struct problem_draft services_draft(const struct look *l, const struct service_status *s,
+struct problem_draft services_draft(const struct look *l, const struct service_record *r,
                                     struct problem_draft draft)
 {
+    const struct service_status *s = &r->status;
+    const struct service_failure *failure = service_present_failure(r);
     const service_time now = look_time(l);
 
+    draft.cause = failure ? &failure->cause : nullptr;
+    draft.cause_member = failure ? failure->member : 0;
     draft.has_own_times = true;
     draft.follows_quorum_loss = s->lost_quorum;
     draft.has_never_run = !s->has_run && s->state != SERVICE_DOWN && !s->failures;
@@ -171,7 +175,7 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
      * outage is a consequence of that loss, and the problem of the leadership stands for it. */
     if (r && service_is_down(&r->status, look_time(l)) &&
         service_age_ms(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) > SERVICE_SETTLE_MS) {
-        draft = services_draft(l, &r->status, draft);
+        draft = services_draft(l, r, draft);
         problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
                     kind_of(&draft), problem_name(draft.subject).text);
     }
@@ -194,12 +198,15 @@ static void warn_of_no_standby(const struct look *l, const struct problem_draft 
 void services_check_standbys(const struct look *l, const struct service_record *r,
                              struct problem_draft draft, bool needs_one)
 {
+    const struct service_failure *failure = &r->last_failure;
     struct buf failed = BUF_INIT;
+    bool explains_standby = false;
     uint32_t count = 0;
 
     for (; count < r->standbys_count && r->standbys[count].has_failed; count++) {
         buf_printf(&failed, "%s%s", count ? ", " : "",
                    node_label(l->node, r->standbys[count].member).text);
+        explains_standby |= failure->cause.code && failure->member == r->standbys[count].member;
     }
     if (l->members->count > 1 && !r->standbys_count) {
         warn_of_no_standby(l, &draft, needs_one);
@@ -208,6 +215,12 @@ void services_check_standbys(const struct look *l, const struct service_record *
         draft.age_ms =
             onsets_note(l->list->onsets, problem_key(draft.code, draft.subject, 0), 0, false);
         draft.lasted_ms = UINT64_MAX;
+        if (explains_standby) {
+            draft.cause = &failure->cause;
+            draft.cause_member = failure->member;
+            buf_put_str(&failed, "; ");
+            cause_put_text(draft.cause, node_label(l->node, failure->member).text, &failed);
+        }
         problem_add(l->list, &draft, "the %s %s has failed on each standby: %s", kind_of(&draft),
                     problem_name(draft.subject).text, buf_str(&failed));
     }

@@ -110,7 +110,13 @@ const struct schema node_schemas[] = {
         FIELD("failures", F_INTEGER, "The number of consecutive runs that have failed. It returns to 0 when an instance has run for 10 s.")
         FIELD("member", INTEGER_OR_NULL, "The id of the member with the active instance.")
         FIELD("standbys", F_INTEGER | F_LIST, "The ids of up to 8 members that could take over.")
-        FIELD("failed_standbys", F_INTEGER | F_LIST, "The ids of the other waiting members, on which the service has failed."))},
+        FIELD("failed_standbys", F_INTEGER | F_LIST, "The ids of the other waiting members, on which the service has failed.")
+        FIELD("label", STRING_OR_NULL, "The `--label` of the active instance.")
+        FIELD_OF("cause", F_OBJECT | F_ABSENT, "ServiceFailure", "Its last failure, also if it is up again. Absent if this node knows none."))},
+    {"ServiceFailure", "The last failure of a service.", FIELDS(
+        ALL_OF("Cause", 0)
+        FIELD("member", INTEGER_OR_NULL, "The id of the member on which it has failed.")
+        FIELD("age_ms", F_INTEGER, "The time since then. It is 0 while the active instance keeps failing."))},
     {"ApplicationLoss", "The end of an application on a member.", FIELDS(
         FIELD("member", F_INTEGER, "The id of the member.")
         FIELD("cause", F_STRING, "`failed`, `stopped` or `lost_majority`.")

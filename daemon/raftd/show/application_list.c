@@ -25,6 +25,9 @@ struct application_copy application_copy(const struct report_status *s,
     struct application_copy copy = {.runs = cell_is_connected(c) && leads,
                                     .waits = cell_is_connected(c) && !leads};
 
+    MEMBER_EACH (m, s) { /* the last report of a silent member may no longer be true */
+        copy.waits &= m->id != member || m->answers != REPORT_NO;
+    }
     if (member == s->application.starved.member && s->application.starved.age_ms < c->lost_ms &&
         (cell_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
         copy.loss = LOSS_MAJORITY;
@@ -170,7 +173,7 @@ static void put_other_losses(const struct report_status *s, const struct applica
 static bool waits_on_voter(const struct report_status *s, const struct application_row *r,
                            const struct report_member *m)
 {
-    return m->role == RAFT_VOTER && m->answers != REPORT_NO && application_copy(s, r, m->id).waits;
+    return m->role == RAFT_VOTER && application_copy(s, r, m->id).waits;
 }
 
 /* While a program gets its name host by host, it counts as two applications. Does the other one
@@ -300,28 +303,71 @@ static void put_line(const struct report_status *s, struct buf *out)
     }
 }
 
+static void put_cause(const struct report_status *s, const struct service_failure *f,
+                      struct buf *out)
+{
+    const char *name = nullptr;
+
+    MEMBER_EACH (m, s) {
+        name = m->id == f->member ? m->label.text : name;
+    }
+    cause_put_text(&f->cause, name, out);
+}
+
+/* All applications move together, so one that has ended waits for the stop of the others. */
+static void put_awaited(const struct report_status *s, const struct application_row *r,
+                        struct buf *out)
+{
+    APPLICATION_ROW_EACH (other, s) {
+        if (r->state == APPLICATION_MOVING && other != r &&
+            !application_copy(s, r, s->public.leader).runs &&
+            application_copy(s, other, s->public.leader).runs) {
+            buf_printf(out, ". The move waits until %s has stopped",
+                       application_label(&other->column->key).text);
+            return;
+        }
+    }
+}
+
+/* The summary of a row that the table calls down says so itself. */
+static void put_outage(const struct report_status *s, const struct application_row *r,
+                       const struct service_record *record, struct buf *out)
+{
+    const struct service_failure *failure = service_present_failure(record);
+    struct application_row down = *r;
+
+    if (record->status.lost_quorum) {
+        buf_put_str(out, "is down: it stopped when the cluster had no leader. It ");
+    } else if (!r->is_down && failure) {
+        buf_put_str(out, "is down: ");
+        put_cause(s, failure, out);
+        buf_put_str(out, ". It ");
+    } else if (!r->is_down) {
+        buf_put_str(out, r->is_starting ? "is down, because no instance has passed its check. It "
+                         : r->state == APPLICATION_RUNS
+                             ? "is down until an instance has run for 10s. It "
+                             : "is down. It ");
+    }
+    down.is_down = true;
+    put_summary(s, &down, out);
+    put_awaited(s, r, out);
+    if (r->is_down && failure && !record->status.lost_quorum) {
+        buf_put_str(out, ". The cause: ");
+        put_cause(s, failure, out);
+    }
+}
+
 void application_list_put_down(const struct report_status *s, const struct table_column *column,
                                const struct service_record *record, struct buf *out)
 {
     APPLICATION_ROW_EACH (r, s) {
-        struct application_row down = *r;
-
         if (r->column != column) {
             continue;
         }
         if (s->application.rows_count > 1 || column->key.kind == KIND_NAMED) {
             buf_printf(out, "%s ", application_label(&column->key).text);
         }
-        if (record->status.lost_quorum) {
-            buf_put_str(out, "is down: it stopped when the cluster had no leader. It ");
-        } else if (!r->is_down && r->state == APPLICATION_NOWHERE) {
-            buf_put_str(out, "is down. It ");
-        } else if (!r->is_down) {
-            buf_put_str(out, r->is_starting ? "is down, because no copy has passed its check. It "
-                                            : "is down until a copy has run for 10s. It ");
-        }
-        down.is_down = true;
-        put_summary(s, &down, out);
+        put_outage(s, r, record, out);
         return;
     }
     if (column) {
@@ -454,8 +500,10 @@ static void put_copies(struct jw *j, const struct report_status *s, const struct
 
 void application_list_put(struct jw *j, const struct report_status *s)
 {
+    struct service_view view = s->application.view;
     struct buf summary = BUF_INIT;
 
+    view.is_privileged = s->is_privileged;
     jw_array(j, "applications");
     APPLICATION_ROW_EACH (r, s) {
         summary.size = 0;
@@ -470,7 +518,7 @@ void application_list_put(struct jw *j, const struct report_status *s)
         jw_u64(j, "finishes", r->finishes);
         jw_u64(j, "proving_ms", r->proving_ms);
         put_copies(j, s, r);
-        service_json_put(j, r->record, s->application.view);
+        service_json_put(j, r->record, view);
         jw_str(j, "summary", buf_str(&summary));
         jw_object_end(j);
     }

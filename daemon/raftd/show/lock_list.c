@@ -111,7 +111,8 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
     }
     lock_put_pause(j, v->node, name);
     service_json_put(j, services_find(node_services(v->node), SERVICE_LOCK, name),
-                     (struct service_view){(service_time)v->now, v->has_report});
+                     (struct service_view){v->node, (service_time)v->now,
+                                           v->access == LOCK_LIST_ALL, v->has_report});
     jw_flag(j, "service", h.is_service);
     jw_flag(j, "no_standby", h.lacks_standby);
     jw_flag(j, "leftover", h.has_leftover);

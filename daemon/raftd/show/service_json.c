@@ -12,6 +12,19 @@ static void put_standbys(struct jw *j, const char *key, const struct service_rec
     jw_array_end(j);
 }
 
+static void put_cause(struct jw *j, const struct service_failure *f, struct service_view v)
+{
+    if (!f->cause.code) {
+        return;
+    }
+    jw_object(j, "cause");
+    cause_put_fields(j, &f->cause, f->member ? node_label(v.node, f->member).text : nullptr,
+                     v.is_privileged);
+    jw_u64_or_null(j, "member", f->member != 0, f->member);
+    jw_u64(j, "age_ms", f->at < v.now ? (uint64_t)(v.now - f->at) : 0);
+    jw_object_end(j);
+}
+
 /* A service that should run cannot be confirmed to do so without a leader. */
 static enum service_state state_of(const struct service_status *s, struct service_view v)
 {
@@ -39,5 +52,7 @@ void service_json_put(struct jw *j, const struct service_record *r, struct servi
     jw_u64_or_null(j, "member", s->member != 0, s->member);
     put_standbys(j, "standbys", r, false);
     put_standbys(j, "failed_standbys", r, true);
+    jw_str_or_null(j, "label", r->label);
+    put_cause(j, &r->last_failure, v);
     jw_object_end(j);
 }

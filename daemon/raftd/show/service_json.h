@@ -4,11 +4,13 @@
 #define RAFTD_RAFTD_SHOW_SERVICE_JSON_H
 
 #include "base/jw.h"
-#include "core/health/service.h"
+#include "core/node/node.h"
 
 struct service_view {
+    const struct node *node; /* for the names of members */
     service_time now;
-    bool has_report; /* of a leader. Without one, the record is not current */
+    bool is_privileged; /* the client, so it may see the output of scripts */
+    bool has_report;    /* of a leader. Without one, the record is not current */
 };
 
 /* Adds the field `record`, unless `r` is NULL. */

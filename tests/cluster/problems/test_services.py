@@ -63,7 +63,7 @@ def test_an_application_whose_database_is_down(make_cluster, stack, tmp_path):
     wait_until(lambda: all(node.status()["health"]["status"] == "degraded" for node in nodes) and
                nodes[2].status()["applications"][0]["state"] == "starting", 30, "the cluster is degraded")
     found = [await_problem(node, "application_down", "billing", "critical") for node in nodes]
-    assert "no copy has passed its check" in found[0]["summary"] and found[0]["age_ms"] >= 10000
+    assert "its check fails on n" in found[0]["summary"] and found[0]["age_ms"] >= 10000
     assert metrics(nodes[1])['raftd_application_faulty{application="billing"}'] == 1
 
     nodes[0].ok("step-down", timeout="30s")  # neither a move nor a restart begins the time again

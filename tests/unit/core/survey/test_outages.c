@@ -11,10 +11,12 @@ static struct {
     struct survey surveys[NODES + 1];
     bool is_critical[NODES + 1]; /* the service "a", at the last look */
     bool is_unled[NODES + 1];    /* the lack of a leader is critical */
-    uint32_t alarms;             /* looks in which the service was critical */
+    bool lacks_standby[NODES + 1];
+    uint32_t alarms; /* looks in which the service was critical */
     struct application copies[NODES + 1];
     struct application_list listed; /* locks */
     uint64_t renewed;               /* this lease, through node 1; 0: none */
+    uint64_t waiting;               /* this one, too */
 } w;
 
 static void look(raft_id id)
@@ -32,10 +34,12 @@ static void look(raft_id id)
     lock_survey_take(w.rig->nodes[id], in.now, in.wall_ms, &locks);
     survey_look(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
     buf_done(&line);
-    w.is_critical[id] = w.is_unled[id] = false;
+    w.is_critical[id] = w.is_unled[id] = w.lacks_standby[id] = false;
     PROBLEM_EACH (p, &seen.problems) {
         w.is_critical[id] |= p->severity == SEVERITY_CRITICAL && strcmp(p->subject, "a") == 0;
         w.is_unled[id] |= p->severity == SEVERITY_CRITICAL && !p->subject[0];
+        w.lacks_standby[id] |=
+            p->code == PROBLEM_APPLICATION_NO_STANDBY || p->code == PROBLEM_LOCK_NO_STANDBY;
     }
     w.alarms += w.is_critical[id];
 }
@@ -55,6 +59,9 @@ static void run(mono_ms duration)
         if (w.renewed && passed % 1000 == 0) {
             rig_forget_answers(w.rig);
             (void)renew(w.rig, 1, w.renewed);
+        }
+        if (w.waiting && passed % 1000 == 0) {
+            (void)renew(w.rig, 1, w.waiting);
         }
         rig_run(w.rig, STEP_MS);
         look_on_all();
@@ -386,9 +393,13 @@ static void a_holder_that_stops_slowly_is_down_only_after_a_failure(void **state
 
 static void the_failed_checks_of_a_holder_are_a_part_of_the_delay(void **state)
 {
+    const struct instance_facts facts = {
+        .has_ended = true, .failing_ms = 7000, .cause.code = CAUSE_CHECK_EXIT};
+
     open_lock(state);
-    release(1, LOCK_END_CHECK_FAILED);
-    assert_critical_within(4000, 6000);
+    apply(lock_end_txn_with_facts(&(struct state_op){.type = STATE_OP_REVOKE, .lease = 1},
+                                  LOCK_END_CHECK_FAILED, &facts));
+    assert_critical_within(2000, 4000);
 }
 
 static void holders_that_keep_crashing_are_one_outage(void **state)
@@ -529,6 +540,148 @@ static void the_return_of_its_host_does_not_end_the_outage_of_a_holder(void **st
     assert_true(w.is_critical[2] && w.is_critical[3]);
 }
 
+/* ---- Stories for both kinds ---- */
+
+struct kind {
+    void (*open)(void **state); /* the service runs on node 1 */
+    /* The service is moved to node 2, crashes there, and returns. The unit there restarts it. */
+    void (*try_standby)(void);
+    void (*restart_standby)(void);
+    void (*run_briefly)(void); /* a new instance ends without an error, before it is up */
+};
+
+static void open_checkless_application(void **state)
+{
+    open_application(state, 0);
+}
+
+static void try_application(void)
+{
+    come(2, 0);
+    run(1000);
+    (void)hand_over(w.rig, 2);
+    run(500);
+    go(2, APPLICATION_FAILED);
+    (void)hand_over(w.rig, 1);
+    run(3000);
+    come(2, 0);
+}
+
+static void restart_application(void)
+{
+    go(2, APPLICATION_STOPPED);
+    come(2, 0);
+}
+
+/* The stream of a sidecar does not say why it ends. */
+static void run_sidecar_briefly(void)
+{
+    if (w.copies[1].is_present) {
+        go(1, APPLICATION_STOPPED);
+    }
+    come_as(1, (struct application){.rank = APPLICATION_OTHER});
+    run(1000);
+    go(1, APPLICATION_STOPPED);
+}
+
+static void try_lock(void)
+{
+    enter(2, 2);
+    release(1, LOCK_END_STOPPED);
+    enter(w.renewed = 3, 1);
+    run(500);
+    release(2, LOCK_END_DIED);
+    run(3000);
+    enter(w.waiting = 4, 2);
+}
+
+static void restart_lock(void)
+{
+    release(4, LOCK_END_STOPPED);
+    enter(w.waiting = 5, 2);
+}
+
+/* The lock is not listed, but has a file. Its first transaction has the note, as that of raftctl. */
+static void run_lock_briefly(void)
+{
+    static uint64_t lease = 10;
+    struct buf memory = BUF_INIT;
+    struct state_txn more;
+    struct contest contest;
+
+    if (w.renewed) {
+        release(w.renewed, LOCK_END_STOPPED);
+    }
+    w.listed.count = 0;
+    w.renewed = 0;
+    state_txn_init(&more);
+    notes_put(
+        state_at(w.rig, 1),
+        &(struct note){
+            .lease = ++lease, .flags = NOTE_SERVICE, .member = 1, .name = cursor_over("a", 1)},
+        &memory, &more);
+    contest_init(&contest, "a", 1, lease);
+    contest.member = 1;
+    contest.yields = true;
+    contest.more = &more;
+    apply(contest_enter(&contest, NULL, 0, TTL_S));
+    buf_done(&memory);
+    run(1000);
+    release(lease, LOCK_END_RELEASED);
+}
+
+static const struct kind application = {open_checkless_application, try_application,
+                                        restart_application, run_sidecar_briefly},
+                         lock = {open_lock, try_lock, restart_lock, run_lock_briefly};
+
+static void assert_lacks_standby(bool lacks)
+{
+    for (raft_id id = 1; id <= NODES; id++) {
+        assert_int_equal(w.lacks_standby[id], lacks);
+    }
+}
+
+static void a_failed_standby_is_a_warning_until_it_is_restarted(void **state, const struct kind *k)
+{
+    k->open(state);
+    k->try_standby();
+    run(15000);
+    assert_int_equal(rig_leader(w.rig), 1);
+    assert_lacks_standby(true);
+    run(APPLICATION_MEMORY_MS);
+    assert_lacks_standby(true);
+    k->restart_standby();
+    run(3000);
+    assert_lacks_standby(false);
+}
+
+static void a_service_that_its_unit_restarts_after_90_s_stays_down(void **state,
+                                                                   const struct kind *k)
+{
+    k->open(state);
+    for (int starts = 0; starts < 2; starts++) {
+        k->run_briefly();
+        run(starts ? 11000 : 90000);
+    }
+    assert_stays_critical(79000);
+    k->run_briefly();
+    assert_stays_critical(20000);
+}
+
+#define FOR_BOTH_KINDS(story)                                                                      \
+    static void story##_as_an_application(void **state)                                            \
+    {                                                                                              \
+        story(state, &application);                                                                \
+    }                                                                                              \
+    static void story##_as_a_lock(void **state)                                                    \
+    {                                                                                              \
+        story(state, &lock);                                                                       \
+    }
+#define BOTH_KINDS(story) rig_test(story##_as_an_application), rig_test(story##_as_a_lock)
+
+FOR_BOTH_KINDS(a_failed_standby_is_a_warning_until_it_is_restarted)
+FOR_BOTH_KINDS(a_service_that_its_unit_restarts_after_90_s_stays_down)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -557,6 +710,8 @@ int main(void)
         rig_test(a_member_that_returns_and_takes_over_raises_nothing),
         rig_test(a_new_holder_of_a_silent_member_does_not_end_an_outage),
         rig_test(the_return_of_its_host_does_not_end_the_outage_of_a_holder),
+        BOTH_KINDS(a_failed_standby_is_a_warning_until_it_is_restarted),
+        BOTH_KINDS(a_service_that_its_unit_restarts_after_90_s_stays_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

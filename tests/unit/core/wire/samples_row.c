@@ -79,6 +79,41 @@ void assert_row_equal(const struct blob *a, const struct blob *b)
     }
 }
 
+static struct blob *sample_services(struct prng *p)
+{
+    const uint32_t count = (uint32_t)prng_range(p, 0, 4);
+    const size_t size = sizeof(struct sent_services) + count * sizeof(struct service_status);
+    struct blob *blob = blob_new(size);
+    struct sent_services *sent = memset(blob->data, 0, size);
+
+    sent->term = prng_range(p, 1, 1000);
+    sent->polled_at = -(service_time)prng_range(p, 0, 1000);
+    sent->is_of_leader = prng_range(p, 0, 2);
+    for (struct service_status *s = sent->items; sent->count < count; s++, sent->count++) {
+        s->key = prng_range(p, 0, UINT64_MAX);
+        memset(s->application, 'x', prng_range(p, 0, APPLICATION_NAME_SIZE));
+        s->state = (enum service_state)prng_range(p, 0, SERVICE_STATES);
+        for (size_t i = 0; i < SERVICE_CLOCKS; i++) {
+            s->at[i] =
+                prng_range(p, 0, 2) ? SERVICE_NEVER : -(service_time)prng_range(p, 0, 1ULL << 41);
+        }
+        s->end_serial = prng_range(p, 0, UINT64_MAX);
+        s->member = (uint32_t)prng_range(p, 0, UINT32_MAX);
+        s->failures = (uint32_t)prng_range(p, 0, UINT32_MAX);
+        s->aborts = (uint32_t)prng_range(p, 0, UINT32_MAX);
+        s->startup_ms = (uint32_t)prng_range(p, 0, UINT32_MAX);
+        s->retry_ms = (uint32_t)prng_range(p, 0, UINT32_MAX);
+        s->has_run = prng_range(p, 0, 2);
+        s->has_started = prng_range(p, 0, 2);
+        s->lost_quorum = prng_range(p, 0, 2);
+        for (size_t i = prng_range(p, 0, SERVICE_STANDBYS_MAX + 1); i-- > 0;) {
+            s->failed_starts[i].member = (uint32_t)prng_range(p, 1, UINT32_MAX);
+            s->failed_starts[i].instance = prng_range(p, 0, UINT64_MAX);
+        }
+    }
+    return blob;
+}
+
 struct peer_problems sample_problems(struct prng *p)
 {
     struct peer_finding findings[PEER_FINDINGS_MAX];
@@ -98,13 +133,15 @@ struct peer_problems sample_problems(struct prng *p)
         onsets[i] = (struct told_onset){prng_range(p, 0, UINT64_MAX), prng_range(p, 0, 1ULL << 42)};
     }
     return (struct peer_problems){count ? blob_copy(findings, count * sizeof *findings) : NULL,
-                                  ages ? blob_copy(onsets, ages * sizeof *onsets) : NULL};
+                                  ages ? blob_copy(onsets, ages * sizeof *onsets) : NULL,
+                                  prng_range(p, 0, 4) ? NULL : sample_services(p)};
 }
 
 void assert_problems_equal(const struct peer_problems *a, const struct peer_problems *b)
 {
     assert_blob_equal(a->findings, b->findings);
     assert_blob_equal(a->onsets, b->onsets);
+    assert_blob_equal(a->services, b->services);
 }
 
 struct peer_links sample_links(struct prng *p)
