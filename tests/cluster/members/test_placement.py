@@ -233,6 +233,7 @@ def test_a_name_of_an_unprivileged_user_on_one_voter_restarts_no_service(trio, u
     began_ms = uptime_ms()
     wait_until(lambda: len(billing.starts()) > 1 or uptime_ms() > began_ms + 15000, 60, "a move would be due", 0.5)
     assert billing.starts() == [leader.id]
+    assert "[cluster] applications" in await_problem(leader, "application_down", "test", "warning")["advice"]
     assert not listed(leader, severity="critical")
 
 
