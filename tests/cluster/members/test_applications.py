@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -101,7 +102,7 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application runs nowhere: it failed")
     said = leader.run("health", text=True).stdout
     assert f"It waits on n{sound.id}, which is drained" in said
-    assert f"raftctl undrain on n{sound.id} " in said
+    assert re.search(rf"raftctl undrain on n{sound.id}\b", said)
     sound.ok("undrain")
     new.running()
 
