@@ -205,6 +205,8 @@ def failed_holders(http, node):
         as_contestant(node, "remove-lease", "failed", noted(node, "failed", SERVICE), reason=1,
                       facts=struct.pack("<BBIIBI", 5, 2, 0, 0, code, 2) + texts)
     assert sum("failure" in change for change in http.ask("getHistory", lock="failed")["changes"]) == 4
+    wait_until(lambda: any("cause" in problem for problem in http.ask("getHistory")["past_problems"]), 40,
+               "the history has the outage", poll_s=0.5)
     assert node.run("forget", "failed").returncode == 0
 
 
