@@ -39,12 +39,6 @@ void admin_request_done(struct admin_request *r)
     mem_free(taken.conditions);
 }
 
-struct instance_facts admin_request_facts(const struct admin_request *r)
-{
-    return instance_decode(
-        cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0));
-}
-
 void admin_reply_done(struct admin_reply *r)
 {
     blob_unref(r->message);

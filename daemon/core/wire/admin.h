@@ -99,7 +99,11 @@ void admin_request_done(struct admin_request *r);
 /* The result owns the memory of `r`, which keeps only its plain fields. */
 struct admin_request admin_request_take(struct admin_request *r);
 /* Returns the facts of the request. They are empty if it has none. */
-struct instance_facts admin_request_facts(const struct admin_request *r);
+static inline struct instance_facts admin_request_facts(const struct admin_request *r)
+{
+    return instance_decode(
+        cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0));
+}
 
 struct admin_reply {
     uint64_t id;
