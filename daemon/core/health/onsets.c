@@ -99,6 +99,10 @@ void onsets_take(struct onsets *o, const struct blob *told, uint64_t now, bool i
             continue;
         }
         struct onset *onset = find_or_add(o, t->key, since);
+        /* A leader passes the time on at once, together with the records from the same follower. */
+        if (!is_of_leader && !onset->look) {
+            onset->look = o->look ? o->look : 1;
+        }
         if (since + JITTER_MS < onset->since ||
             (is_of_leader && !o->has_new_leader && since - JITTER_MS > onset->since)) {
             onset->since = since;

@@ -117,6 +117,19 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
 
 #define ABOUT_DISK "disk: "
 
+static void append_ignored_peer(const struct node *n, char *text, size_t size)
+{
+    const raft_id id = trust_ignored_peer(n);
+    const size_t used = strlen(text);
+
+    if (id) {
+        (void)snprintf(text + used, size - used,
+                       "; %s was removed and is ignored: if you have added it "
+                       "again, repeat that raftctl add-server on this node",
+                       node_short_label(n, id).text);
+    }
+}
+
 static const char *stall_text(const struct node *n)
 {
     return n->disk.is_lost ? ABOUT_DISK "its files are lost or damaged"
@@ -227,7 +240,7 @@ static void reason_text(const struct node *n, const struct raft_view *view, stru
             silence_reason(n, view, now, text, size);
             size_t used = strlen(text);
             (void)refusals_reason(n, "; ", text + used, size - used);
-            trust_append_reason(n, text, size);
+            append_ignored_peer(n, text, size);
         }
         break;
     }

@@ -65,6 +65,7 @@ def test_a_service_that_the_loss_has_stopped_is_its_consequence(make_cluster, tm
                        "all problems have ended")
     assert not [each["summary"] for each in seen if each["severity"] == "critical" and each["code"] != "no_quorum"]
     assert [each["code"] for each in past(survivor, severity="critical")] == ["no_quorum"]
+    assert not [each for node in cluster for each in past(node, code, severity="critical")]
     outage, = past(survivor, code)
     assert outage["consequence_of"] == "no_quorum" and outage["length_ms"] >= 14000
     assert "stopped when the cluster had no leader" in outage["summary"]

@@ -1,10 +1,6 @@
 /* A removed host still has its certificate and the cluster id, and can make up the rest of a hello.
  * But a sender that our log does not list may also be the leader, added by an entry that we lack.
  * So its link stays, and each message is judged when it arrives. Raft repeats what was dropped. */
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-
 #include "core/node/internal.h"
 
 enum { ADRIFT_TIMEOUTS = 4 }; /* longer than an election takes */
@@ -148,21 +144,16 @@ bool trust_memory(const struct node *n, raft_id id)
     return is_alone || trust_peer(n, id);
 }
 
-void trust_append_reason(const struct node *n, char *text, size_t size)
+raft_id trust_ignored_peer(const struct node *n)
 {
-    size_t used = strlen(text);
-
     if (n->config.has_no_tls) {
-        return;
+        return 0;
     }
     for (uint32_t i = 0; i < n->known.count && is_adrift(n); i++) {
         raft_id id = n->known.items[i].hello.id;
         if (n->known.items[i].up && !trust_peer(n, id)) {
-            (void)snprintf(text + used, size - used,
-                           "; %s was removed and is ignored: if you have added it "
-                           "again, repeat that raftctl add-server on this node",
-                           node_short_label(n, id).text);
-            return;
+            return id;
         }
     }
+    return 0;
 }

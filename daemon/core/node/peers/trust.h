@@ -10,7 +10,7 @@ struct node;
 bool trust_peer(const struct node *n, raft_id id);
 /* Does its memory of our promises count? */
 bool trust_memory(const struct node *n, raft_id id);
-/* Names a removed node that this one ignores while it has no leader. Only with TLS. */
-void trust_append_reason(const struct node *n, char *text, size_t size);
+/* Returns a removed node that this one ignores while it has no leader, or 0. Only with TLS. */
+raft_id trust_ignored_peer(const struct node *n);
 
 #endif

@@ -147,6 +147,21 @@ static void the_advice_can_be_pasted(void **state)
     assert_non_null(strstr(list.items[2].advice, "raftctl resume NAME."));
 }
 
+/* Otherwise a member that was down gets the outages of a lost quorum before it learns of that loss. */
+static void a_new_leader_passes_on_the_times_of_a_follower_before_its_next_look(void **state)
+{
+    struct onsets survivor = {}, leader = {}, follower = {};
+
+    (void)state;
+    (void)look(&survivor, 1000, PROBLEM_LOCK_DOWN);
+    tell(&survivor, 21000, &leader, 21000, false);
+    tell(&leader, 21000, &follower, 21000, true);
+    assert_int_equal(look(&follower, 21000, PROBLEM_LOCK_DOWN)->age_ms, 20000);
+    onsets_done(&survivor);
+    onsets_done(&leader);
+    onsets_done(&follower);
+}
+
 static void a_maintenance_hides_only_what_it_causes(void **state)
 {
     static struct problem_list list;
@@ -207,6 +222,7 @@ int main(void)
         cmocka_unit_test(names_without_rights_push_nothing_out),
         cmocka_unit_test(subjects_are_escaped_or_hidden),
         cmocka_unit_test(the_advice_can_be_pasted),
+        cmocka_unit_test(a_new_leader_passes_on_the_times_of_a_follower_before_its_next_look),
         cmocka_unit_test(a_maintenance_hides_only_what_it_causes),
         cmocka_unit_test(an_explained_outage_is_only_a_warning),
     };
