@@ -107,7 +107,8 @@ struct human_label answer_label(const json_t *members, uint64_t id, const char *
 
 struct answer_name answer_name_in(const json_t *answer, uint64_t id, const char *name)
 {
-    const json_t *members = json_object_get(json_object_get(answer, "status"), "members");
+    const json_t *status = json_object_get(answer, "status");
+    const json_t *members = json_object_get(status ? status : answer, "members");
     json_t *names = json_object_get(answer, "member_names");
     char key[24];
 

@@ -43,8 +43,8 @@ struct answer_name {
     const char *text; /* borrowed; NULL: not known */
     bool has_namesake;
 };
-/* Looks a member up in an overview, or in an answer with `member_names`, also among the former
- * members. `name` is NULL unless the caller knows it already. */
+/* Looks a member up in a status, an overview or an answer with `member_names`, also among the
+ * former members. `name` is NULL unless the caller knows it already. */
 struct answer_name answer_name_in(const json_t *answer, uint64_t id, const char *name);
 
 /* Names a member as human_member() does. `members` is an array of objects with `id` and `name`, in

@@ -1,7 +1,5 @@
 #include "client/holder_text.h"
 
-#include <inttypes.h>
-
 #include "base/human.h"
 #include "base/shell.h"
 #include "client/answer.h"
@@ -12,10 +10,8 @@ bool holder_put_member(const json_t *holder, struct buf *out)
     const char *name = answer_text(holder, "member_name");
     uint64_t id = answer_number(holder, "member", 0);
 
-    if (name) {
-        terminal_safe(out, name);
-    } else if (id) {
-        buf_printf(out, "node %" PRIu64, id);
+    if (name || id) {
+        terminal_safe(out, human_member(id, name, answer_says(holder, "has_namesake")).text);
     }
     return id != 0;
 }

@@ -34,3 +34,27 @@ void service_put_outage(const json_t *record, struct buf *out)
                human_duration_text(answer_number(record, "down_ms", 0)).text);
     service_put_cause(json_object_get(record, "cause"), ": ", out);
 }
+
+/* Returns what has to precede the next label. */
+static const char *put_label(const json_t *answer, uint64_t member, const char *label,
+                             const char *before, struct buf *out)
+{
+    if (!label) {
+        return before;
+    }
+    buf_put_str(out, before);
+    terminal_printf(out, "%s on %s", label,
+                    member ? answer_label_in(answer, member, NULL).text : "an unknown member");
+    return ", ";
+}
+
+void service_put_labels(const json_t *answer, const json_t *record, const char *before,
+                        struct buf *out)
+{
+    before = put_label(answer, answer_number(record, "member", 0), answer_text(record, "label"),
+                       before, out);
+    ANSWER_FOREACH (standby, json_object_get(record, "standby_labels")) {
+        before = put_label(answer, answer_number(standby, "member", 0),
+                           answer_text(standby, "label"), before, out);
+    }
+}

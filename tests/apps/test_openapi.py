@@ -315,8 +315,9 @@ def an_application_that_has_failed(http, cluster):
     http.ask("getStatus")
     with Exec(leader, "sleep", "1d", options=["--name", "mail"]) as job:
         wait_until(lambda: "proving_ms" in http.ask("getStatus")["health"], 30, "the new copy has to last")
-        with Exec(cluster.others(leader)[0], "sleep", "1d", options=["--name", "mail"]):
+        with Exec(cluster.others(leader)[0], "sleep", "1d", options=["--name", "mail", "--label", "v1"]):
             wait_until(lambda: http.ask("getStatus")["applications"][0]["waits_on"], 30, "a standby waits")
+            wait_until(lambda: http.ask("getStatus")["applications"][0]["record"]["standby_labels"], 30, "its label")
             job.process.kill()
             wait_until(lambda: http.ask("getHistory")["changes"][-1]["application"], 30, "it moves")
 
@@ -383,9 +384,12 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     node.start()
     assert api.ask("getLock", name="kept")["since_bound"]
     api.ask("grantLease", 507, ttl="1h")
+    other.options["node.name"] = "n1"
+    other.restart()
+    wait_until(lambda: api.ask("getLock", name="kept").get("has_namesake"), 30, "two members have one name")
     http.ask("getOverview")
     node.ok("remove-server", other.id, timeout="30s")
-    assert http.ask("getOverview")["former_names"] == http.ask("getHistory", lock="kept")["former_names"] == {"2": "n2"}
+    assert http.ask("getOverview")["former_names"] == http.ask("getHistory", lock="kept")["former_names"] == {"2": "n1"}
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
     a_node_that_has_just_started(http, make_cluster(2, options=CALM))
     an_application_that_has_failed(http, make_cluster(3, options=CALM))

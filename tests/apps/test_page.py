@@ -48,7 +48,7 @@ def test_it_follows_the_cluster(browser, brisk):
         assert browser.text("#health").count("has not answered") == 1
         brisk[3].kill()
         browser.shows("#verdict", "No quorum")
-        browser.shows("#problems", "the cluster has no quorum")
+        browser.shows("#problems", "The cluster has no quorum")
         assert browser.text("#health").count("voters reachable") == 1
         browser.shows("#changes", "reached no majority")
         browser.shows("#locks", r"held\?")
@@ -145,7 +145,7 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
         assert browser.text("#job-list") == ""
         run("a" * 400, "\udcff<img src=x>", "true")
         run("report", "db2", "false")
-        browser.shows("#problems", "the job report has failed on db2")
+        browser.shows("#problems", "The job report has failed on db2")
         browser.shows("#jobs tr", r"report\s+failed: exit 1\s+db2[\s\S]*none known")
         browser.shows("#jobs tr:last-child", r"succeeded\s+\ufffd<img src=x>")
         assert "failed" in browser.driver.title
@@ -176,7 +176,7 @@ def test_the_hosts_of_a_service(browser, trio):
         noted(trio[1], "db", SERVICE | STARTS, "it restarts", units="a.mount <b>.service")
         browser.shows("#locks", r"db\s+no standby, starting[\s\S]*n1 is starting: it restarts")
         browser.shows("#lock-facts", "Units: a.mount, <b>.service")
-        browser.shows("#problems .bad", "lock db is down: its holder on n1 .*has not passed its check")
+        browser.shows("#verdict", "Healthy")  # a first start has its allowance
         noted(trio[3], "files", STUCK, "it does not stop")
         browser.shows("#locks tr", r"files\s+stuck[\s\S]*n3 is stuck: it does not stop")
         noted(trio[2], "mail", STOPPING, "it has failed")
@@ -245,7 +245,7 @@ def test_the_morning_after(browser, single):
     node.restart()
     with browser.visit(f"http://{node.http}/"):
         browser.shows("#lately", r"^1 critical problem in the last 24 hours: db, for \d+s from")
-        browser.shows("#past", r"critical\s+(the service of the lock db is|db was) down.*\s\d+s\s")
+        browser.shows("#past", r"critical\s+(The service of the lock db is|db was) down.*\s\d+s\s")
         assert browser.text("#problems") == ""
         assert browser.run("return locks.querySelectorAll('.track [data-text=down]').length") == 1
 
@@ -287,10 +287,24 @@ def test_names_that_differ_at_their_ends_or_not_at_all(browser, make_cluster):
     cut = """return [...document.querySelectorAll('#locks > tr > td, .lanes span')]
              .filter(e => e.textContent.includes('billing') && e.scrollWidth > e.clientWidth).length"""
     with browser.visit(f"http://{cluster[1].http}/"):
-        browser.shows("#locks", r"billing-01\s.*billing-02 \(node 2\), .*billing-02 \(node 3\)")
+        browser.shows("#locks", r"(?s)billing-01\s.*billing-02 \(node 2\), .*billing-02 \(node 3\)")
         for width in (900, 1200):
             browser.emulate(width, 800)
             assert browser.run(cut) == 0, width
+
+
+def test_it_shows_labels_and_causes_but_no_output(browser, trio, tmp_path):
+    leader = trio.leader()
+    standby = trio.others(leader)[0]
+    check = f"test ! -e {tmp_path}/broken || {{ echo secret; exit 7; }}"
+    options = ["--name", "billing", "--check", check, "--check-interval", "100ms", "--label", "v2"]
+    with Exec(leader, "sleep", "1d", options=options), browser.visit(f"http://{leader.http}/"):
+        browser.shows("#applications", rf"runs\s+n{leader.id} \[v2\]")
+        with Exec(standby, "sleep", "1d", options=["--name", "billing", "--label", "v1"]):
+            browser.shows("#applications", rf"n{standby.id} \[v1\]")
+        (tmp_path / "broken").touch()
+        browser.shows("#applications", rf"Down for \S+: its check fails on n{leader.id}: exit 7")
+        assert "secret" not in browser.run("return document.body.innerHTML")
 
 
 def test_it_names_the_zone_of_its_times(browser, single):

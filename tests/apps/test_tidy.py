@@ -98,7 +98,7 @@ def test_a_cited_document_has_to_be_in_the_repository(tree):
 def test_a_message_is_not_searched(tree):
     refused = ['strstr(e->message, "a; b");', 'strstr(answer_text(status, "reason"), PHRASE);',
                'strncmp(why, phrase, 4);', 'strcmp("no reason", r->why);', 'memcmp(r->message->data, "a", 1);',
-               'strstr(last_why, "/"); /* 0.9.0 */']
+               'strstr(last_why, "/"); /* 0.9.0 */', 'strcspn(error->why, ":");', "memchr(why.data, 34, why.left);"]
     allowed = ['strstr(url, "://");', 'strcmp(key, "reason");', 'strcmp(why, last->why);', '/* strstr(why, "a") */']
     (tree / "daemon/planted.c").write_text("\n".join(refused + allowed) + "\n")
     assert [int(line.split(":")[1]) for line in tidy(tree)] == [*range(1, len(refused) + 1)]

@@ -83,6 +83,7 @@ struct service_standby {
     uint64_t instance; /* changes when the waiting instance is restarted; 0: not known */
     bool is_repaired;  /* its member reports that an operator has restarted it */
     bool has_failed;   /* its member reports a failure. The record adds a failed start */
+    char label[INSTANCE_LABEL_SIZE];
 };
 
 struct service_failure {

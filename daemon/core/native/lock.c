@@ -106,6 +106,7 @@ void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
 void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks)
 {
     put_member(j, node, marks->member);
+    jw_flag(j, "has_namesake", marks->member && node_has_namesake(node, marks->member));
     jw_flag(j, "evicted", marks->is_evicted);
     jw_flag(j, "stopping", marks->is_stopping);
     jw_flag(j, "starting", marks->is_starting);

@@ -229,10 +229,13 @@ static struct service_standby standby_of(const struct look *l, const struct lock
     const struct instance_facts facts = notes_facts(&note);
     const bool reports_failure = facts.has_ended && cause_is_failure(&facts.cause);
 
-    return (struct service_standby){.member = standby.member,
+    struct service_standby found = {.member = standby.member,
                                     .instance = reports_failure ? UINT64_MAX : standby.lease,
                                     .is_repaired =
                                         note.units.left && facts.state && !reports_failure};
+
+    memcpy(found.label, facts.label, sizeof found.label);
+    return found;
 }
 
 /* A pause excuses a service, unless it is listed and known not to run. */

@@ -63,6 +63,7 @@ const struct schema data_schemas[] = {
     {"HolderDetails", "A part of other schemas.", FIELDS(
         FIELD("member", F_INTEGER | F_NULL, "The id of the member through which the holder has entered, or null if that is unknown.")
         FIELD("member_name", F_STRING | F_ABSENT, "The name of that member, if the node knows it.")
+        FLAG("has_namesake", "if another member has that name, too.")
         FLAG("evicted", "if the holder was evicted, and its lease has not ended yet.")
         FLAG("stopping", "if the holder was asked to step down, or stops its work by itself.")
         FLAG("starting", "if the holder's work does not run yet, has not passed its check yet, or is being restarted.")

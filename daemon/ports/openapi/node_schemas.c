@@ -112,6 +112,9 @@ const struct schema node_schemas[] = {
         FIELD("standbys", F_INTEGER | F_LIST, "The ids of up to 8 members that could take over.")
         FIELD("failed_standbys", F_INTEGER | F_LIST, "The ids of the other waiting members, on which the service has failed.")
         FIELD("label", STRING_OR_NULL, "The `--label` of the active instance.")
+        FIELD("standby_labels", F_OBJECT | F_LIST, "The standbys that have a `--label`, also the failed ones.")
+        FIELD("standby_labels.member", F_INTEGER, "The id of the member.")
+        FIELD("standby_labels.label", F_STRING, "The label of its instance.")
         FIELD_OF("cause", F_OBJECT | F_ABSENT, "ServiceFailure", "Its last failure, also if it is up again. Absent if this node knows none."))},
     {"ServiceFailure", "The last failure of a service.", FIELDS(
         ALL_OF("Cause", 0)

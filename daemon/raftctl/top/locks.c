@@ -253,6 +253,18 @@ void lock_put_pause_line(const json_t *answer, const json_t *row, const char *la
     buf_done(&name);
 }
 
+static void put_labels(const json_t *answer, const json_t *record, const char *prefix,
+                       struct buf *out)
+{
+    struct buf labels = BUF_INIT;
+
+    service_put_labels(answer, record, "", &labels);
+    if (labels.size) {
+        buf_printf(out, "%slabels: %s\n", prefix, buf_str(&labels));
+    }
+    buf_done(&labels);
+}
+
 static void put_hosts(const json_t *answer, const json_t *row, const char *label, struct buf *out)
 {
     const int state = has(row, "stuck") ? STUCK : state_from(row, STOPPING);
@@ -280,6 +292,7 @@ static void put_hosts(const json_t *answer, const json_t *row, const char *label
     ANSWER_FOREACH (host, json_object_get(row, "differing")) {
         put_host(answer, host, "the last resort", label, out);
     }
+    put_labels(answer, record, label, out);
     if (json_object_get(row, "preferred")) {
         buf_put_str(out, label);
         put_member(answer, json_object_get(row, "preferred"), out);

@@ -25,6 +25,20 @@ static void put_cause(struct jw *j, const struct service_failure *f, struct serv
     jw_object_end(j);
 }
 
+static void put_standby_labels(struct jw *j, const struct service_record *r)
+{
+    jw_array(j, "standby_labels");
+    for (const struct service_standby *s = r->standbys; s < r->standbys + r->standbys_count; s++) {
+        if (s->member && s->label[0]) {
+            jw_object(j, nullptr);
+            jw_u64(j, "member", s->member);
+            jw_str(j, "label", s->label);
+            jw_object_end(j);
+        }
+    }
+    jw_array_end(j);
+}
+
 /* A service that should run cannot be confirmed to do so without a leader. */
 static enum service_state state_of(const struct service_status *s, struct service_view v)
 {
@@ -53,6 +67,7 @@ void service_json_put(struct jw *j, const struct service_record *r, struct servi
     put_standbys(j, "standbys", r, false);
     put_standbys(j, "failed_standbys", r, true);
     jw_str_or_null(j, "label", r->label);
+    put_standby_labels(j, r);
     put_cause(j, &r->last_failure, v);
     jw_object_end(j);
 }

@@ -79,4 +79,5 @@ def test_members_with_one_name_can_be_told_apart(make_cluster):
     assert "Start raftd on web (node 3)," in problem["advice"] and "raftctl remove-server 3." in problem["advice"]
     assert re.search(r"^leader +web \(node 2\) ", own.run("status", text=True).stdout, re.M)
     assert "web (node 2) leads in term" in own.run("history", "--all", text=True).stdout
+    assert "on web (node 2) " in own.run("holder", "mail", text=True).stdout
     assert " web#2 " in own.run("locks", text=True).stdout

@@ -52,6 +52,27 @@ def test_health_fails_at_once_during_an_outage(trio, kind, tmp_path):
             assert node.get("/readyz").status == 200
 
 
+@pytest.mark.slow
+@KINDS
+def test_the_views_have_the_cause_of_an_outage(trio, kind, tmp_path):
+    leader = trio.leader()
+    cause = f'its check fails on n{leader.id}: exit 7, "connection refused"'
+    with outage(leader, kind, tmp_path / "works"):
+        for words in (["status"], ["top"], ["history", "--all"], *[["locks"]] * (kind == "lock")):
+            wait_until(lambda w=words: cause in said(trio.others(leader)[0], *w), 20, f"{words[0]} has the cause")
+
+
+@KINDS
+def test_the_views_have_the_label_of_each_instance(trio, kind):
+    leader = trio.leader()
+    standby = trio.others(leader)[0]
+    with checked(leader, kind, "true", "--label", "v2") as active:
+        active.running(seconds=20)
+        with checked(standby, kind, "true", "--label", "v1"):
+            wait_until(lambda: f"abels: v2 on n{leader.id}, v1 on n{standby.id}\n" in
+                       said(leader, "locks" if kind == "lock" else "status"), 20, "both labels are shown")
+
+
 @pytest.mark.smoke
 @KINDS
 def test_health_waits_for_a_service_that_is_starting(trio, kind, tmp_path):

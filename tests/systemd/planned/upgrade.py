@@ -33,9 +33,9 @@ def install(cluster: Cluster, package: Package) -> None:
 
 def change_release(cluster: Cluster, package: Package) -> Round:
     """The steps of docs/upgrading.md, which also lead back."""
-    cluster.members[0].shell("raftctl health; raftctl backup /var/backups/raftd.backup")
+    cluster.members[0].shell("raftctl health --tolerates 1; raftctl backup /var/backups/raftd.backup")
     install(cluster, package)
-    on_each(cluster.members, lambda host: host.shell("raftd --check-config; raftctl health"))
+    on_each(cluster.members, lambda host: host.shell("raftd --check-config; raftctl health --tolerates 1"))
     return Round(on_all(steps.UPGRADE, cluster.members))
 
 

@@ -59,7 +59,6 @@ let changes = [];
 
 const number = n => n?.toLocaleString("en") ?? "";
 const plural = (n, word) => `${number(n)} ${word}${n === 1 ? "" : "s"}`;
-// Only for the page's own words. A sentence from raftd may begin with a name, which keeps its case.
 const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
 const printable = text => text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "\ufffd");
 const short = text => text.replace(/^(.{60}).+/u, "$1…");
@@ -159,9 +158,11 @@ function drawTab(text, tone) {
 const isCritical = problem => problem.severity === "critical";
 const toneOf = problem => isCritical(problem) ? "bad" : "warn";
 const isOutage = ({code}) => code === "application_down" || code === "lock_down";
-// A few words for the title of the tab.
+// The sentence about a member may begin with its name, which keeps its case.
+const sentenceOf = ({kind, summary}) => kind === "member" ? printable(summary) : capital(printable(summary));
+// A few words for a heading, and for the title of the tab.
 const titleOf = problem => isOutage(problem) && problem.subject ? `${short(printable(problem.subject))} is down`
-                                                                : short(printable(problem.summary));
+                                                                : short(sentenceOf(problem));
 
 // Without a leader, the list of problems has the explanation.
 function clusterText({health, quorum: {voters, reachable}, reason}) {
@@ -195,8 +196,10 @@ function drawProblems({status: {problems = [], problems_left_out: leftOut}} = ov
   const shown = problems.slice(0, isExpanded("problems-more") ? undefined : PROBLEMS_SHOWN);
   list($("problems"), "li", shown, (row, problem, i) => {
     const summary = problem.code === "not_member" ? "this node is in no cluster" : problem.summary;  // as in raftctl
-    const parts = [[capital(problem.severity), "severity"], [printable(summary), "what"],
-                   [`for ${duration(problem.age_ms)}`, "age note"],
+    const text = sentenceOf({...problem, summary});
+    const [what, detail] = isOutage(problem) && problem.subject ? [titleOf(problem), text] : [text, ""];
+    const parts = [[capital(problem.severity), "severity"], [what, "what"],
+                   [`for ${duration(problem.age_ms)}`, "age note"], [detail, "detail"],
                    [shown[i + 1]?.advice === problem.advice ? "" : printable(problem.advice), "advice"]];
     list(row, "p", parts, (part, [text, classes]) => put(part, text, classes));
     Object.assign(row, {className: toneOf(problem), title: `${problem.code}, since ${zonedClock(problem.since_ms)}`});
@@ -208,7 +211,7 @@ function drawProblems({status: {problems = [], problems_left_out: leftOut}} = ov
 
 function pastText(problem) {
   const why = problem.consequence_of === "no_quorum" ? "the cluster had no quorum" : problem.cause?.text;
-  return printable(isOutage(problem) && problem.subject && why ? `${problem.subject} was down: ${why}` : problem.summary);
+  return isOutage(problem) && problem.subject && why ? printable(`${problem.subject} was down: ${why}`) : sentenceOf(problem);
 }
 
 // Those that have ended. The short list prefers the critical ones, which are the outages.
@@ -285,6 +288,12 @@ const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "lost the m
 const hasFailed = record => record?.state === "down" || record?.critical;
 const outageText = ({down_ms, cause}) => `Down for ${duration(down_ms)}` + (cause ? `: ${printable(cause.text)}` : "");
 
+// A member, with the label of the service's instance there.
+function instanceName(record, id) {
+  const text = id === record?.member ? record.label : record?.standby_labels?.find(({member}) => member === id)?.label;
+  return memberName(id) + (text ? ` [${printable(text)}]` : "");
+}
+
 function applicationState({state, down, finishes, record}) {
   const text = {nowhere: "runs nowhere", failing: "keeps failing"}[state] ?? state;
   if (down) return [state === "runs" ? "restarted" : text, "alarm strong bad"];
@@ -295,18 +304,18 @@ function applicationState({state, down, finishes, record}) {
 }
 
 function drawApplications({status: {applications = [], members}}) {
-  const standby = id => {
+  const standby = (record, id) => {
     const {answers, role, drained} = members.find(member => member.id === id);
-    return memberName(id) + (answers === false ? " (silent)" : role !== "voter" ? ` (${role})` : drained ? " (drained)" : "");
+    return instanceName(record, id) + (answers === false ? " (silent)" : role !== "voter" ? ` (${role})` : drained ? " (drained)" : "");
   };
   const loss = ({member, cause, age_ms}) => `${memberName(member)}: ${LOSSES[cause]} ${duration(age_ms)} ago`;
   $("application-list").hidden = !applications.length;
   table("applications", applications, app => app.label, app => [
     [app.label, app.name ? "strong" : "muted"],
     [...applicationState(app), app.summary],
-    [app.runs_on && memberName(app.runs_on)],
+    [app.runs_on && instanceName(app.record, app.runs_on)],
     [duration(app.age_ms)],
-    [app.waits_on.sort(byMember).map(standby).join(", ")],
+    [app.waits_on.sort(byMember).map(id => standby(app.record, id)).join(", ")],
     [[...hasFailed(app.record) ? [outageText(app.record)] : [], ...app.needs_lock ? ["No voter has all applications"] : [],
       ...app.losses.sort((a, b) => byMember(a.member, b.member)).map(loss)].join("\n"),
      app.down ? "bad" : app.losses.some(({cause}) => cause !== "stopped") ? "warn" : "muted"],
@@ -500,10 +509,10 @@ function fillHosts(cell, lock) {
   });
 }
 
-function waitingText({waiting, waiting_members: line = [], unready = [], differing = []}) {
+function waitingText({waiting, waiting_members: line = [], unready = [], differing = [], record}) {
   if (!line.some(Boolean)) return waiting ? plural(waiting, "client") : "";
   const marked = [...unready, ...differing];
-  const names = line.map((id, i) => memberName(id) + (marked.some(host => host.place === i + 1) ? "\u00a0(!)" : ""));
+  const names = line.map((id, i) => instanceName(record, id) + (marked.some(host => host.place === i + 1) ? "\u00a0(!)" : ""));
   return names.join(", ") + (waiting > line.length ? ` and ${number(waiting - line.length)} more` : "");
 }
 
@@ -535,6 +544,9 @@ function silenceMs(member) {
   return overview.now_ms - (changes[changes.findLastIndex(change => change.leader) + 1]?.at_ms ?? overview.now_ms);
 }
 
+const outagesOf = lock => (overview.past_problems ?? [])
+  .filter(({code, subject}) => code === "lock_down" && subject === lock.name?.replaceAll("%", "%25"));
+
 // A holder whose host is off keeps the lock until its lease expires. That time must not look as if the service ran.
 function lockSpans(lock, steps, range) {
   const split = steps.flatMap((step, i) => {
@@ -543,9 +555,7 @@ function lockSpans(lock, steps, range) {
     const lost = {...step, at_ms, tone: "lost", reason: "no sign of this holder, so the service may have been down"};
     return !ms ? [step] : at_ms > step.at_ms ? [step, lost] : [lost];
   });
-  const isOwn = ({code, subject}) => code === "lock_down" && subject === lock.name?.replaceAll("%", "%25");
-  const outages = overview.past_problems?.filter(isOwn) ?? [];
-  return [...spansOf(split, range), ...outages.flatMap(({since_ms, until_ms, summary}) => {
+  return [...spansOf(split, range), ...outagesOf(lock).flatMap(({since_ms, until_ms, summary}) => {
     const down = {at_ms: since_ms, key: "down", text: "down", tone: "bad", reason: summary};
     return spansOf([down, {at_ms: until_ms ?? overview.now_ms}], range).filter(span => span.key);
   })];
@@ -577,7 +587,7 @@ function lockCells(lock, range) {
   const older = lock.changes_cut ? [{at_ms: 0, tone: "muted", reason: "Older changes: open the lock"}] : [];
   const whole = text => [text, "", text];  // a cell may cut its text
   return [[fillName, "strong", lockName(lock)], state,
-          whole(lock.fence ? memberName(lock.member) : ""), whole(valueText(lock)),
+          whole(lock.fence ? instanceName(lock.record, lock.member) : ""), whole(valueText(lock)),
           [since, "", since && `${since}: ${age}`], whole(waitingText(lock)),
           whole(causeText(lock.changes, lock.changes.length - 1)), [cell => fillHosts(cell, lock)],
           [cell => drawTrack(cell, lockSpans(lock, [...older, ...lockSteps(lock, lock.changes)], range))]];
@@ -649,7 +659,8 @@ function drawLocks() {
   const all = allLocks();
   const shown = shownLocks(all);
   const unlisted = overview.locks_count + overview.free_locks_count - all.length;
-  const range = rangeMs("lock-ranges", Math.min(overview.now_ms, ...shown.map(lock => lock.changes[0].at_ms)));
+  const starts = shown.flatMap(lock => [lock.changes[0].at_ms, ...outagesOf(lock).map(outage => outage.since_ms)]);
+  const range = rangeMs("lock-ranges", Math.min(overview.now_ms, ...starts));
   const rows = shown.flatMap(lock => lockKey(lock) === opened.key ? [[lock], [lock, "details"]] : [[lock]]);
   const fill = (row, [lock, part]) => part ? drawDetails(row, lock) : fillRow(row, lockCells(lock, range));
   list($("locks"), "tr", rows, fill, ([lock, part = ""]) => part + lockKey(lock));
