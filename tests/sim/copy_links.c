@@ -102,14 +102,9 @@ static struct parcel *answer(struct copy *c, enum query_type to)
 
 /* ---- The leadership, as in raftd/commands/claims.c ---- */
 
-/* Returns what a checker measures if each check ends at once. */
-static uint32_t failing_ms(bool has_failed_check)
+static uint32_t failing_ms(const struct copy *c, bool has_failed_check)
 {
-    const struct check_rules *rules = &check_rules_default;
-
-    return has_failed_check
-               ? (uint32_t)(rules->failures * rules->interval_ms - rules->interval_ms / 2)
-               : 0;
+    return has_failed_check && c->program ? c->program->failing_ms : 0;
 }
 
 /* Takes what an exec with a name says about itself with each `hold`. */
@@ -129,7 +124,7 @@ static void announce(struct copy *c, const struct query *q)
     c->app.grace_ms = (uint32_t)c->supervisor.settings.grace_ms;
     c->app.start_ms = start_ms;
     node_application_set_starting(h->node, &c->app, start_ms > 0 || c->app.has_failed_check);
-    node_application_fail_check(h->node, &c->app, failing_ms(q->has_failed_check));
+    node_application_fail_check(h->node, &c->app, failing_ms(c, q->has_failed_check));
 }
 
 /* Ends the application of an exec that has closed its connection, or does not ask any more. */
@@ -207,7 +202,7 @@ static void release_claim(struct copy *c, enum ending ending)
     (void)answer(c, QUERY_RELEASE);
     host_begin(c->sim, h);
     if (c->app.is_present) {
-        node_application_fail_check(h->node, &c->app, failing_ms(ending == ENDING_CHECK_FAILED));
+        node_application_fail_check(h->node, &c->app, failing_ms(c, ending == ENDING_CHECK_FAILED));
         node_application_end(h->node, &c->app,
                              ending == ENDING_STOPPED ? APPLICATION_STOPPED : APPLICATION_FAILED);
     }

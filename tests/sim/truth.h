@@ -47,6 +47,7 @@ struct program { /* a service on one host */
     struct check_plan plan;
     sim_us check_ends_at; /* SIM_NEVER: no check runs */
     bool check_passes;
+    uint32_t failing_ms; /* as measured when its check last counted as failed */
 };
 
 struct service {

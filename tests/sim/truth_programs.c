@@ -240,6 +240,7 @@ static bool judge_check(struct program *p, struct supervisor_event *out)
     out->began = p->plan.last_at;
     out->has_failed = has_failed;
     if (has_failed) {
+        p->failing_ms = check_plan_failing_ms(&p->plan, copy_clock(p->copy));
         p->plan.has_passed = false;
         p->plan.rules.start_ms = 0;
     }
@@ -304,8 +305,7 @@ uint32_t program_start_ms(const struct program *p)
     return is_starting ? (uint32_t)check_rules_default.start_ms : 0;
 }
 
-/* Returns the facts that raftctl reports. The time of the failed checks is what a checker measures
- * if each check ends at once. */
+/* Returns the facts that raftctl reports. */
 static struct blob *facts_of(const struct program *p, const struct query *q)
 {
     const struct check_rules *rules = &check_rules_default;
@@ -317,8 +317,7 @@ static struct blob *facts_of(const struct program *p, const struct query *q)
     if (q->has_failed_check || q->is_failing || q->ending == ENDING_CHECK_FAILED) {
         facts.has_ended = !q->is_failing;
         facts.cause = (struct cause){.code = CAUSE_CHECK_EXIT, .value = 1};
-        facts.failing_ms =
-            (uint32_t)(rules->failures * rules->interval_ms - rules->interval_ms / 2);
+        facts.failing_ms = p->failing_ms;
     }
     instance_encode(&facts, &bytes);
     struct blob *blob = blob_copy(bytes.data, bytes.size);

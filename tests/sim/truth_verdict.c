@@ -39,26 +39,39 @@ static bool is_not_stopped(const struct program *p)
            (!is_unkept(p) || p->copy->life == p->host->life);
 }
 
-/* Has the service failed while one of the present processes of raftd ran? A process that starts
+/* Returns true if one of the present processes of raftd ran at that time. A process that starts
  * later, as after a power cut of all hosts, can only take the next start for a first one. */
-static bool has_known_failure(const struct truth *t, const struct service *v)
+static bool is_witnessed(const struct truth *t, sim_us at)
 {
     for (const struct sim_host *h = t->sim->hosts; h < t->sim->hosts + t->sim->knobs.hosts; h++) {
         const struct witness *w = &t->witnesses[h->id - 1];
 
-        if (host_is_up(h) && w->life == h->life && w->started_at < v->failed_at) {
+        if (host_is_up(h) && w->life == h->life && w->started_at < at) {
             return true;
         }
     }
     return false;
 }
 
+/* Any local user can start a sidecar. If it is not listed and only one host has it, it gets only a
+ * warning until a process of raftd has seen it up. */
+static bool is_lone_name(const struct truth *t, const struct service *v)
+{
+    uint32_t hosts = 0;
+
+    PROGRAM_EACH (p, v) {
+        hosts += is_not_stopped(p);
+    }
+    return !v->way->kind && !v->is_listed && hosts == 1 &&
+           !is_witnessed(t, v->answered_at - min_u64(v->answered_at, MOVE_US));
+}
+
 /* May the service be down without a critical problem? A service that is not listed may be stopped.
  * After a first start or a planned move, a copy has its --check-start. */
 static bool has_excuse(const struct truth *t, const struct service *v)
 {
-    return (!v->is_listed && !any_program(v, is_not_stopped)) ||
-           (!has_known_failure(t, v) && any_program(v, program_is_starting));
+    return (!v->is_listed && !any_program(v, is_not_stopped)) || is_lone_name(t, v) ||
+           (!is_witnessed(t, v->failed_at) && any_program(v, program_is_starting));
 }
 
 static void observe_service(struct truth *t, struct service *v)

@@ -60,7 +60,7 @@ static const uint8_t transitions[EVENTS][SERVICE_STATES] = {
 
     [WORKS]    = {UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_, UP_},
     [YOUNG]    = {STA, UP_, STA, STA, PRV, PRV, PRV, PRV, STA, STA, STA},
-    [UNHEARD]  = {UNC, UNC, UNC, UNC, MOV, MIS, DWN, PRV, UNC, UNC, UNC},
+    [UNHEARD]  = {UNC, UNC, UNC, UNC, MOV, MIS, DWN, DWN, UNC, UNC, UNC},
     [STARTS]   = {STA, STA, STA, STA, MOV, STA, DWN, STA, STA, STA, STA},
     [STOPS]    = {STA, STP, STP, STA, MOV, MIS, DWN, PRV, UNC, STA, STA},
     [ABSENT]   = {MIS, MIS, MIS, MIS, MOV, MIS, DWN, DWN, MIS, MIS, MIS},
@@ -282,11 +282,13 @@ void service_note_election(struct service_status *s, uint64_t unled_ms, service_
 
 void service_note_doubt(struct service_status *s, uint64_t unled_ms, service_time now)
 {
+    const bool may_have_run = s->state == RET || s->state == PRV;
+
     set_earliest(s, SERVICE_DOUBTED, ago(now, unled_ms));
     if (!states[s->state].is_idle) {
         step(s, UNHEARD, s->at[SERVICE_DOUBTED], now);
     }
-    s->lost_quorum |= (s->state == UNC || s->state == RET) && unled_ms > SERVICE_SETTLE_MS;
+    s->lost_quorum |= (s->state == UNC || may_have_run) && unled_ms > SERVICE_SETTLE_MS;
 }
 
 void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now)
@@ -305,6 +307,15 @@ static bool has_lasted(const struct service_status *s, const struct service_obse
     const bool needs_proof = s->failures > 1 && states[s->state].is_outage;
 
     return running_ms >= max_u64(o->settle_ms, needs_proof ? SERVICE_PROOF_MS : 0);
+}
+
+/* An instance that is restarted in place gets its allowance from that restart on. */
+static bool has_used_allowance(const struct service_status *s, const struct service_observation *o,
+                               service_time now)
+{
+    const uint64_t starting_ms = min_u64(o->running_ms, service_age_ms(s, SERVICE_WENT_DOWN, now));
+
+    return starting_ms > (o->start_ms ? o->start_ms : SERVICE_START_MS);
 }
 
 /* Returns true if the service keeps failing, and its unit is probably waiting to start it again. */
@@ -330,7 +341,7 @@ static enum event event_of(const struct service_status *s, const struct service_
     case SERVICE_PHASE_MISSING:
         return ABSENT;
     case SERVICE_PHASE_STARTS:
-        return is_doubted ? UNHEARD : STARTS;
+        return has_used_allowance(s, o, now) ? FAILED : is_doubted ? UNHEARD : STARTS;
     case SERVICE_PHASE_RUNS:
         return is_doubted ? UNHEARD : has_lasted(s, o, now) ? WORKS : YOUNG;
     case SERVICE_PHASE_STOPS:

@@ -20,6 +20,7 @@ enum {
     /* All instances can be absent for a moment, for example after a restart of raftd. A service
      * therefore counts as stopped only after this time. */
     SERVICE_RESTART_MS = 5000,
+    SERVICE_START_MS = 600000, /* the allowance for a start, if the instance reports none */
     SERVICE_STANDBYS_MAX = 8,
 };
 
@@ -137,6 +138,7 @@ struct service_observation {
     uint32_t member;             /* of the active instance */
     uint64_t running_ms;         /* the age of that instance */
     uint64_t failing_ms;         /* in SERVICE_PHASE_FAILS: it has not worked for this long */
+    uint64_t start_ms;           /* its allowance for a start; 0: not reported */
     uint64_t settle_ms;          /* it is up only when it has run for this long */
     struct instance_facts facts; /* as that instance reports them */
     bool has_check;

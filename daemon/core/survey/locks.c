@@ -165,11 +165,8 @@ static uint64_t overdue_ms(const struct look *l, const struct lock *k)
 
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
 {
-    const struct lock_facts *f = k->facts;
-    const uint64_t start_ms = k->reported.start_ms ? k->reported.start_ms : OUTAGE_START_MS;
-
     if (failing_ms || k->holder.is_failing || k->flags & NOTE_FAILED || k->holder.is_down ||
-        f->is_stuck || (f->is_starting && f->record && k->held_ms > start_ms)) {
+        k->holder.is_stuck) {
         return SERVICE_PHASE_FAILS;
     }
     if (k->holder.is_stopping || k->holder.is_evicted) {
@@ -199,6 +196,7 @@ static void observe_holder(const struct look *l, const struct lock *k,
     }
     o->facts = k->reported;
     o->running_ms = k->held_ms;
+    o->start_ms = k->reported.start_ms;
     o->has_check = k->flags & NOTE_STARTS;
     o->settle_ms = o->has_check ? 0 : SERVICE_SETTLE_MS + (was_silent ? ttl_ms : 0);
     o->is_unheard =

@@ -51,10 +51,7 @@ static inline service_time look_time(const struct look *l)
 
 /* ---- services.c: what applications and locks have in common ---- */
 
-enum {
-    OUTAGE_NEW_LEADER_MS = 3000, /* each member has seen the report of a new leader by then */
-    OUTAGE_START_MS = 600000,    /* the allowance for a start, if the instance reports none */
-};
+enum { OUTAGE_NEW_LEADER_MS = 3000 }; /* each member has seen the report of a new leader by then */
 
 /* These two enclose a poll. The first fills in what has happened to the leadership. */
 void services_begin_look(struct look *l);

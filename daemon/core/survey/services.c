@@ -65,7 +65,7 @@ static void expire_resumed(const struct look *l)
 {
     const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
 
-    if ((!l->survey->has_polled && !is_elected) || l->leader_ms > OUTAGE_START_MS) {
+    if ((!l->survey->has_polled && !is_elected) || l->leader_ms > SERVICE_START_MS) {
         memset(l->survey->resumed, 0, sizeof l->survey->resumed);
     }
 }

@@ -4,7 +4,7 @@ import contextlib
 import pytest
 from exec_jobs import announce
 from harness import CALM, wait_until
-from lock_jobs import holding, waiting
+from lock_jobs import finish, holding, waiting
 from problems import await_end, await_problem, codes, listed
 from restarted import Unit
 from sites import stays_true
@@ -120,6 +120,9 @@ def test_the_units_of_the_standbys_end_and_then_the_last_one(make_cluster, stack
 
 def test_a_listed_application_has_to_run_and_needs_a_standby(make_cluster, stack):
     nodes = trio_of(make_cluster, **{"cluster.applications": "billing"})
+    first = announce(stack, nodes[0], "billing")  # a new cluster excuses a service until its first start
+    until_app(nodes[1], lambda a: a.get("record", {}).get("state") == "up", "it is up")
+    first.close()
     await_problem(nodes[1], "application_down", "billing", "critical")
     announce(stack, nodes[0], "billing")
     await_problem(nodes[1], "application_no_standby", "billing")
@@ -154,7 +157,7 @@ def test_a_lock_whose_database_is_down(make_cluster, start, tmp_path):
     found = await_problem(nodes[2], "lock_down", "m", "critical")
     assert "its holder on n" in found["summary"] and "its check fails on n" in found["summary"]
     code, line = verdict(nodes[2])
-    assert code == 0 and line.startswith("healthy: 3 voters, tolerates 1 failure; the service of the lock m is down")
+    assert code == 1 and line.startswith("degraded: 3 voters, tolerates 1 failure; the service of the lock m is down")
 
     public = nodes[2].get("/v1/status").obj
     critical = [(p["code"], p["subject"]) for p in public["problems"] if p["severity"] == "critical"]
@@ -199,9 +202,17 @@ def test_a_lock_loses_its_standby_is_paused_and_is_stopped(make_cluster, start):
 
 def test_a_listed_lock_has_to_be_held(make_cluster, start):
     nodes = trio_of(make_cluster, **{"cluster.locks": "app/leader"})
+    gauge = 'raftd_lock_down{lock="app/leader"}'
+    await_problem(nodes[1], "lock_down", "app/leader", "warning")  # a new cluster excuses it until its first start
+    assert metrics(nodes[1])[gauge] == 1
+    first = holding(start(nodes[0], name="app/leader"))
+    await_end(nodes[1], "lock_down")
+    assert metrics(nodes[1])[gauge] == 0
+    finish(first)
     await_problem(nodes[1], "lock_down", "app/leader", "critical")
-    assert verdict(nodes[1]) == (1, "degraded: 3 voters, tolerates 1 failure; the service of the lock app/leader is "
-                                    "down: it has no holder, and no host waits for it")
+    code, line = verdict(nodes[1])
+    assert code == 1 and line.startswith("degraded: 3 voters, tolerates 1 failure; the service of the lock app/leader "
+                                         "is down: it has no holder, and no host waits for it")
     holding(start(nodes[0], name="app/leader"))
     await_problem(nodes[1], "lock_no_standby", "app/leader")
     assert verdict(nodes[1])[0] == 0

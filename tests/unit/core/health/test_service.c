@@ -94,6 +94,14 @@ static void an_ordered_move_has_the_whole_allowance(void **)
     assert_false(service_is_down(status, now));
 }
 
+static void a_restart_in_place_has_the_whole_allowance(void **)
+{
+    start_in(SECOND);
+    present.phase = SERVICE_PHASE_STARTS;
+    present.start_ms = 30 * SECOND;
+    assert_critical_after(41 * SECOND);
+}
+
 static void an_own_move_has_10_s_or_twice_the_start_up_time(void **)
 {
     start_in(SECOND);
@@ -223,6 +231,7 @@ int main()
         cmocka_unit_test(an_end_is_counted_once),
         cmocka_unit_test(a_failure_before_the_present_run_is_over),
         cmocka_unit_test(an_ordered_move_has_the_whole_allowance),
+        cmocka_unit_test(a_restart_in_place_has_the_whole_allowance),
         cmocka_unit_test(an_own_move_has_10_s_or_twice_the_start_up_time),
         cmocka_unit_test(a_first_start_keeps_its_allowance),
         cmocka_unit_test(a_restart_loop_is_down_whatever_the_status_and_the_wait),
