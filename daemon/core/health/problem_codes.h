@@ -45,9 +45,9 @@
       "An application was stopped on all hosts.", \
       "Start NAME again. If it was stopped for good, this warning ends after 10 minutes.") \
     X(APPLICATION_NO_STANDBY, "application_no_standby", APPLICATION, WARNING, 5, PROBLEM_PLANNED, \
-      "An application runs, but no other voter has it, or it has lately failed on each of them.", \
+      "An application runs, but no other voter has it, or it has failed on each of them.", \
       "Start NAME on another voter. If it has failed there and the cause is gone, restart it " \
-      "there, or wait: a failure counts for 10 minutes, and longer if it repeats.") \
+      "there. A failed start counts until then.") \
     X(APPLICATION_NAME_SHARED, "application_name_shared", MEMBER, WARNING, 5, 0, \
       "Two users run an application with the same name on one host, and only one of them counts.", \
       "On NAME, stop the program that should not have that name, or give it another one. If the instance that does not count is the right one, restart it afterwards.") \
@@ -68,7 +68,7 @@
       "When the work is done, run raftctl resume {NAME}.") \
     X(LOCK_NO_STANDBY, "lock_no_standby", LOCK, WARNING, 5, PROBLEM_PLANNED, \
       "The service under a lock runs, but no other host could take it over.", \
-      "Start the service on another host, or repair a host that raftctl locks shows as out or unfit.") \
+      "Start the service on another host, or repair a host that raftctl locks shows as out or unfit. If its start has failed on a standby and the cause is gone, restart it there.") \
     X(LOCK_FLAPS, "lock_flaps", LOCK, WARNING, 0, 0, \
       "In the last 10 minutes, 5 holders of a lock have failed, or the lock has had 60 holders.", \
       "Repair the cause that raftctl history --lock NAME shows. This warning ends within 10 minutes after that.") \

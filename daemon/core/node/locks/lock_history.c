@@ -466,22 +466,6 @@ static void drop_forgotten(struct lock_history *h, const struct state *state)
 
 /* ---- Ages ---- */
 
-/* Returns the local time of a change that this process has not seen. A time far in the future means
- * that the clock was set back since, so the change is old. */
-static uint64_t local_time_of(const struct lock_change *change, uint64_t now_ms)
-{
-    enum { SKEW_MS = 60000 }; /* between the clocks of two members */
-
-    return change->at_ms > now_ms + SKEW_MS ? 1 : max_u64(min_u64(change->at_ms, now_ms), 1);
-}
-
-uint64_t lock_change_age_ms(const struct lock_change *change, uint64_t now_ms)
-{
-    const uint64_t at_ms = change->local_ms ? change->local_ms : local_time_of(change, now_ms);
-
-    return now_ms - min_u64(at_ms, now_ms);
-}
-
 static uint64_t shifted(uint64_t at_ms, int64_t step_ms)
 {
     return (int64_t)at_ms + step_ms > 0 ? (uint64_t)((int64_t)at_ms + step_ms) : 1;
@@ -498,7 +482,8 @@ void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now
         const struct lock_log *log = h->logged[i]->log;
 
         for (struct lock_change *c = log->changes; c < log->changes + log->count; c++) {
-            c->local_ms = c->local_ms ? shifted(c->local_ms, step_ms) : local_time_of(c, now_ms);
+            c->local_ms =
+                c->local_ms ? shifted(c->local_ms, step_ms) : lock_change_guess_time(c, now_ms);
         }
     }
     h->is_dated = true;

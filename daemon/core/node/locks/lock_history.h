@@ -10,6 +10,7 @@
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
 
+#include "base/minmax.h"
 #include "core/node/locks/lock_end.h"
 #include "core/node/types.h"
 #include "core/state/state.h"
@@ -66,8 +67,23 @@ static inline bool lock_change_follows_idle(const struct lock_change *change)
     return change->cause == LOCK_END_EXPIRED && !change->ttl_ms;
 }
 
+/* Returns the local time of a change that this process has not seen. A time far in the future means
+ * that the clock was set back since, so the change is old. */
+static inline uint64_t lock_change_guess_time(const struct lock_change *change, uint64_t now_ms)
+{
+    enum { SKEW_MS = 60000 }; /* between the clocks of two members */
+
+    return change->at_ms > now_ms + SKEW_MS ? 1 : max_u64(min_u64(change->at_ms, now_ms), 1);
+}
+
 /* Returns the time since a change. `now_ms` is the wall clock. */
-uint64_t lock_change_age_ms(const struct lock_change *change, uint64_t now_ms);
+static inline uint64_t lock_change_age_ms(const struct lock_change *change, uint64_t now_ms)
+{
+    const uint64_t at_ms =
+        change->local_ms ? change->local_ms : lock_change_guess_time(change, now_ms);
+
+    return now_ms - min_u64(at_ms, now_ms);
+}
 
 struct lock_log {
     struct lock_change *changes; /* the oldest first; at least one */
