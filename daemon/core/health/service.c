@@ -5,8 +5,10 @@
 #include "base/minmax.h"
 
 enum {
-    /* Ages travel in messages, so two reports of one end can differ by this much. */
+    /* Ages travel in messages, so two reports of one end can differ by this much. They also
+     * differ by up to this part of the age, because the members' clocks have different rates. */
     JITTER_MS = 100,
+    DRIFT_PART = 16,
     /* A service in a restart loop is expected to come back for at least this long. */
     RETRY_MS_MIN = 600000,
 };
@@ -196,7 +198,8 @@ static bool is_counted(const struct service_status *s, const struct service_end 
     if (end->serial) {
         return end->serial <= s->end_serial;
     }
-    return s->at[SERVICE_ENDED] != SERVICE_NEVER && at <= s->at[SERVICE_ENDED] + JITTER_MS;
+    return s->at[SERVICE_ENDED] != SERVICE_NEVER &&
+           at <= s->at[SERVICE_ENDED] + JITTER_MS + (service_time)(end->age_ms / DRIFT_PART);
 }
 
 /* A second failed start on one member shows that a unit keeps restarting the service. */

@@ -118,14 +118,18 @@ static void note_cause(const struct look *l, const struct lock *k, struct servic
 }
 
 /* Reports the ends that the record has not counted, the oldest first. A new record gets only the
- * last end, and only if no holder has been up since. */
+ * last end, and only if the lock is free or its direct successor has not been up yet. */
 static void note_ends(const struct look *l, const struct lock *k, bool is_new,
                       struct service_status *s)
 {
     const struct lock_change *first = k->end;
 
     if (k->end && is_new) {
-        if (!k->facts->is_held || k->facts->is_starting || k->held_ms < SERVICE_PROOF_MS) {
+        const bool is_young = k->facts->is_starting || k->held_ms < SERVICE_PROOF_MS;
+        const bool is_successor =
+            lock_change_age_ms(k->end, l->in->wall_ms) < k->held_ms + SERVICE_RESTART_MS;
+
+        if (!k->facts->is_held || (is_young && is_successor)) {
             note_end(l, k, k->end, s);
         }
         s->end_serial = k->end->revision;

@@ -86,6 +86,15 @@ static void a_failure_before_the_present_run_is_over(void **)
     assert_int_equal(status->state, SERVICE_UP);
 }
 
+static void a_slower_clock_does_not_revive_a_failure(void **)
+{
+    start_in(SECOND);
+    end(SERVICE_END_FAILED);
+    begin(SERVICE_PHASE_RUNS, 5 * MINUTE);
+    service_note_end(status, &(struct service_end){.age_ms = 5 * MINUTE - SECOND}, now);
+    assert_int_equal(status->state, SERVICE_UP);
+}
+
 static void an_ordered_move_has_the_whole_allowance(void **)
 {
     start_in(SECOND);
@@ -230,6 +239,7 @@ int main()
         cmocka_unit_test(a_failure_counts_however_late_it_is_reported),
         cmocka_unit_test(an_end_is_counted_once),
         cmocka_unit_test(a_failure_before_the_present_run_is_over),
+        cmocka_unit_test(a_slower_clock_does_not_revive_a_failure),
         cmocka_unit_test(an_ordered_move_has_the_whole_allowance),
         cmocka_unit_test(a_restart_in_place_has_the_whole_allowance),
         cmocka_unit_test(an_own_move_has_10_s_or_twice_the_start_up_time),
