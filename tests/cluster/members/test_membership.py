@@ -135,7 +135,7 @@ def test_a_node_of_another_cluster_is_refused(make_cluster):
     cluster = make_cluster(3, options=CALM).formed()
     foreign = make_cluster(4).formed()[4]  # it has the id 4 in its own cluster
     message = refused(cluster, cluster[1], ["add-server", 4, foreign.address], "wrong_cluster")
-    assert re.search(r"node 4 is in cluster \w{8}\.\.\., n\d in", message), message
+    assert re.search(r"node 4 is in cluster \w{8}\.\.\., node \d in", message), message
 
 
 def test_a_removed_node_is_quiet_and_says_so(make_cluster):
