@@ -247,7 +247,7 @@ void service_note_end(struct service_status *s, const struct service_end *end, s
     } else if (s->state == UNC && s->lost_quorum) {
         step(s, ELECTION, at, now); /* a holder that gives up releases its lock as after a stop */
     } else {
-        s->retry_ms = 0;
+        s->failures = s->retry_ms = 0;
         step(s, events[end->how], at, now);
     }
 }

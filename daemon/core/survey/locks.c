@@ -68,6 +68,18 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
 
 /* ---- The runs that have ended ---- */
 
+/* Returns true if this release followed a stop at once. If an operator stops all hosts, a waiting
+ * raftctl becomes the holder for a moment, and releases the lock without having run its program. */
+static bool follows_stop(const struct lock *k, const struct lock_change *end)
+{
+    const struct lock_change *c = end;
+
+    while (c > k->facts->record->log->changes && c->cause == LOCK_END_RELEASED) {
+        c--;
+    }
+    return c->cause == LOCK_END_STOPPED && end->at_ms < c->at_ms + SERVICE_RESTART_MS;
+}
+
 /* The preferred member asks for the lock by itself. The program of a job ends by itself, too. */
 static enum service_ending ending_of(const struct lock *k, const struct lock_change *c)
 {
@@ -78,7 +90,7 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
         return SERVICE_END_OWN_MOVE;
     }
     if (c->cause == LOCK_END_RELEASED && (c->was_service || (k->is_listed && c->said_why))) {
-        return SERVICE_END_EXITED;
+        return follows_stop(k, c) ? SERVICE_END_STOPPED : SERVICE_END_EXITED;
     }
     return c->cause == LOCK_END_STOPPED ? SERVICE_END_STOPPED : SERVICE_END_ORDERED;
 }

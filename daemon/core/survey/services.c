@@ -167,6 +167,14 @@ struct problem_draft services_draft(const struct look *l, const struct service_r
     return draft;
 }
 
+/* Returns true if the leader was lost again before the service was confirmed, and no critical problem
+ * stands for that yet. */
+static bool is_lost_again(const struct look *l, const struct service_status *s)
+{
+    return s->state == SERVICE_UNCONFIRMED && s->lost_quorum &&
+           (!l->list->count || l->list->items[0].severity != SEVERITY_CRITICAL);
+}
+
 void services_recall(const struct look *l, uint64_t key, struct problem_draft draft)
 {
     const struct service_record *r = services_get(l->services, key);
@@ -177,6 +185,13 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
         service_age_ms(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) > SERVICE_SETTLE_MS) {
         draft = services_draft(l, r, draft);
         problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
+                    kind_of(&draft), problem_name(draft.subject).text);
+    } else if (r && is_lost_again(l, &r->status)) {
+        draft = services_draft(l, r, draft);
+        draft.lasted_ms = service_age_ms(&r->status, SERVICE_DOUBTED, look_time(l));
+        problem_add(l->list, &draft,
+                    "the holder of the %s %s has not been heard from since the cluster first lost "
+                    "its leader",
                     kind_of(&draft), problem_name(draft.subject).text);
     }
 }

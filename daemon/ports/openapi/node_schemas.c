@@ -107,7 +107,7 @@ const struct schema node_schemas[] = {
         FIELD("state_ms", F_INTEGER, "The time in that state.")
         FIELD("down_ms", INTEGER_OR_NULL, "The time since the service was last up. Null while it is up or paused.")
         FIELD("critical", F_BOOLEAN, "True if its outage has lasted long enough to be a critical problem.")
-        FIELD("failures", F_INTEGER, "The number of consecutive runs that have failed. It returns to 0 when an instance has run for 10 s.")
+        FIELD("failures", F_INTEGER, "The number of consecutive runs that have failed. It returns to 0 when an instance has run for 10 s, or is stopped.")
         FIELD("member", INTEGER_OR_NULL, "The id of the member with the active instance.")
         FIELD("standbys", F_INTEGER | F_LIST, "The ids of up to 8 members that could take over.")
         FIELD("failed_standbys", F_INTEGER | F_LIST, "The ids of the other waiting members, on which the service has failed.")
