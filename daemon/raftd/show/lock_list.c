@@ -247,10 +247,12 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
     jw_array(j, "locks");
     for (; has_more && rows + l->troubled.count - done < LOCK_LIST_ROWS_MAX && j->out->size < end;
          rows++) {
-        const struct lock_facts *f = done < l->troubled.count ? l->troubled.locks[done] : NULL;
-
         steps += put_lock(j, v, &line, l->changes);
-        done += f && span_order(f->name.data, f->name.left, line.first.key, line.name_size) == 0;
+        if (done < l->troubled.count) {
+            const struct cursor name = l->troubled.locks[done]->name;
+
+            done += span_order(name.data, name.left, line.first.key, line.name_size) == 0;
+        }
         memcpy(after, line.first.key, line.name_size);
         after[line.name_size] = 0; /* the lowest name after it */
         has_more = state_line_from(state, after, line.name_size + 1U, &line);
