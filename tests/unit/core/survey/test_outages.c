@@ -211,6 +211,19 @@ static void a_failure_before_a_stop_does_not_count_after_it(void **state)
     assert_no_alarm(30000);
 }
 
+static void a_stop_after_earlier_crashes_is_no_crash(void **state)
+{
+    open_application(state, START_MS);
+    for (int crashes = 0; crashes < 2; crashes++) {
+        go(1, APPLICATION_FAILED);
+        come(1, START_MS);
+        run(12000);
+    }
+    go(1, APPLICATION_STOPPED);
+    run(7000);
+    assert_false(w.is_critical[1]);
+}
+
 /* It has no rights, and its stream does not say why it ends. */
 static void a_sidecar_that_keeps_crashing_stays_down(void **state)
 {
@@ -690,6 +703,7 @@ int main(void)
         rig_test(a_restart_by_an_operator_has_its_check_start),
         rig_test(the_time_in_which_a_copy_proves_itself_is_no_outage),
         rig_test(a_failure_before_a_stop_does_not_count_after_it),
+        rig_test(a_stop_after_earlier_crashes_is_no_crash),
         rig_test(a_sidecar_that_keeps_crashing_stays_down),
         rig_test(a_copy_that_comes_and_goes_between_two_looks_was_not_stopped),
         rig_test(the_only_copy_that_dies_after_a_hand_over_was_not_stopped),
