@@ -89,10 +89,15 @@ void outage_put(const struct look *l, struct buf *out)
 static int find_stranded(struct drain *d, uint32_t target, struct cluster_view *v,
                          struct buf *names, struct ctl_error *e)
 {
+    /* Unlike `status`, the overview contains no claim for which the hand-over would have to wait. */
+    json_t *overview = drain_ask(d, (struct admin_request){.command = "overview"}, e);
+
     names->size = 0;
-    if (drain_status(d, v, e)) {
+    if (!overview) {
         return e->code;
     }
+    cluster_view_take(v, json_incref(json_object_get(overview, "status")));
+    json_decref(overview);
     const struct member_view *member = cluster_view_find(v, target);
     const struct duty_facts f = facts_of(v, v->leader);
 

@@ -108,8 +108,7 @@ def test_to_a_target_that_lags_by_50000_entries(make_cluster):
         target.start(wait=False)
         shown = wait_until(heard, 20, "the target has answered again")
         assert shown["lag"] > 50000, shown
-        # Without the option, transfer reads the status, too.
-        answer, took = timed(leader, "transfer", target.id, "--stop-services")
+        answer, took = timed(leader, "transfer", target.id)
         check_ended(answer, took, {"not_caught_up"}, leader, timeout_s=5)
         kill_traced(target)
     target.start()
