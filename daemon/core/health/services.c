@@ -81,6 +81,7 @@ void services_end_poll(struct service_table *t, uint64_t term, bool leads, servi
         t->led_since = now;
     }
     t->count = kept;
+    t->began_at = t->term ? t->began_at : now;
     t->term = term;
     t->polled_at = now;
     t->is_of_leader = leads;
@@ -111,6 +112,7 @@ struct blob *services_send(const struct service_table *t, service_time now)
     struct sent_services *sent = mem_zalloc(size);
     sent->term = t->term;
     sent->polled_at = t->polled_at - now;
+    sent->began_at = t->began_at - now;
     sent->is_of_leader = t->is_of_leader;
     for (unsigned rank = 0; sent->count < most; rank++) {
         SERVICE_RECORD_EACH (r, t) {
@@ -129,11 +131,23 @@ static const struct sent_services *contents(const struct blob *sent)
     return (const struct sent_services *)(const void *)sent->data;
 }
 
+/* A restarted member begins with an empty table. Until the others have had time to report, that
+ * table ranks below any that knows the past, however recent its last poll is. */
+static bool knows_past(const struct service_table *t, service_time now)
+{
+    return t->term && now - t->began_at >= INHERIT_MS;
+}
+
+static bool sender_knows_past(const struct sent_services *from)
+{
+    return -from->began_at >= INHERIT_MS;
+}
+
 void services_adopt(struct service_table *t, const struct blob *sent, service_time now)
 {
     enum { RECORDS_MAX = 4096 }; /* far above what a poll observes. It limits only the sender */
 
-    if (!sent) {
+    if (!sent || (knows_past(t, now) && !sender_knows_past(contents(sent)))) {
         return;
     }
     const struct sent_services *from = contents(sent);
@@ -147,6 +161,7 @@ void services_adopt(struct service_table *t, const struct blob *sent, service_ti
     }
     t->term = from->term;
     t->polled_at = from->polled_at + now;
+    t->began_at = from->began_at + now;
     t->is_of_leader = from->is_of_leader;
 }
 
@@ -161,7 +176,8 @@ void services_inherit(struct service_table *t, const struct blob *sent, uint64_t
         return;
     }
     const service_time own = has_polled ? t->inherited_at : recency(t->polled_at, t->is_of_leader);
-    if (!t->term || recency(from->polled_at + now, from->is_of_leader) > own + POLL_SLACK_MS) {
+    if (!t->term || (sender_knows_past(from) && !knows_past(t, now)) ||
+        recency(from->polled_at + now, from->is_of_leader) > own + POLL_SLACK_MS) {
         services_adopt(t, sent, now);
     }
 }

@@ -24,6 +24,7 @@ struct service_table {
     uint64_t term; /* 0: there was none */
     service_time polled_at;
     bool is_of_leader;
+    service_time began_at; /* the first poll, before which the table knows nothing */
     /* On a leader: the most recent poll of an earlier term that it has heard of. */
     service_time inherited_at;
     service_time led_since; /* its first poll in this term */
@@ -31,7 +32,7 @@ struct service_table {
 
 struct sent_services { /* the blob in a message. Its times count from the moment of sending */
     uint64_t term;
-    service_time polled_at;
+    service_time polled_at, began_at;
     bool is_of_leader;
     uint32_t count;
     struct service_status items[];
@@ -54,7 +55,8 @@ void services_end_poll(struct service_table *t, uint64_t term, bool leads, servi
 
 /* Returns one reference to the table as a struct sent_services, or NULL if it was never polled. */
 struct blob *services_send(const struct service_table *t, service_time now);
-/* Adopts the table of the leader. `sent` may be NULL. */
+/* Adopts the table of the leader, unless that has only just begun and `t` is older. `sent` may be
+ * NULL. */
 void services_adopt(struct service_table *t, const struct blob *sent, service_time now);
 /* On the new leader of `term`: adopts a follower's table if that is the most recent one from the
  * time before the election. `sent` may be NULL. */

@@ -205,7 +205,7 @@ static void observe_holder(const struct look *l, const struct lock *k,
                    node_dropped_ms_ago(l->node, member->id) < ttl_ms + SERVICE_SETTLE_MS);
 
     o->failing_ms = max_u64(k->silent_ms, overdue_ms(l, k));
-    o->is_silent = o->failing_ms > 0;
+    o->is_silent = o->failing_ms > 0 || (member && member->silent_ms && !is_renewed);
     o->phase = phase_of_holder(k, o->failing_ms);
     if (k->holder.is_failing || k->flags & NOTE_CHECK_FAILED) {
         o->failing_ms = max_u64(o->failing_ms, k->reported.failing_ms);

@@ -75,6 +75,7 @@ static Raftd__Peer__Services *services_encode(const struct blob *blob,
     raftd__peer__services__init(m);
     m->term = sent->term;
     m->age_ms = age_of(sent->polled_at);
+    m->known_ms = age_of(sent->began_at);
     m->is_of_leader = sent->is_of_leader;
     m->items = memory->service_pointers;
     for (size_t i = 0, size = 0; i < sent->count && size < BYTES_MAX; i++) {
@@ -194,7 +195,7 @@ static void service_decode(const Raftd__Peer__Service *m, struct service_status 
 /* A record of a later release, whose state is not known here, is left out. */
 static struct blob *services_decode(const Raftd__Peer__Services *m)
 {
-    if (!m || !m->term || !is_age(m->age_ms)) {
+    if (!m || !m->term || !is_age(m->age_ms) || !is_age(m->known_ms)) {
         return NULL;
     }
     const size_t most = m->n_items < SERVICES_SENT_MAX ? m->n_items : SERVICES_SENT_MAX;
@@ -202,6 +203,7 @@ static struct blob *services_decode(const Raftd__Peer__Services *m)
 
     sent->term = m->term;
     sent->polled_at = -(service_time)m->age_ms;
+    sent->began_at = -(service_time)m->known_ms;
     sent->is_of_leader = m->is_of_leader;
     for (size_t i = 0; i < most; i++) {
         const Raftd__Peer__Service *item = m->items[i];

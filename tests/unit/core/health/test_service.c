@@ -194,6 +194,7 @@ static struct service_table table_with(enum service_state state, uint64_t term, 
     r->status.state = state;
     r->status.at[SERVICE_WENT_DOWN] = at - MINUTE;
     services_end_poll(&t, term, false, at);
+    t.began_at -= MINUTE;
     return t;
 }
 
@@ -233,6 +234,26 @@ static void a_new_leader_inherits_only_a_more_recent_table(void **)
     assert_int_equal(inherited(15 * SECOND, 30 * SECOND), SERVICE_UP);
 }
 
+/* The leader was restarted, and has polled once. The follower has run through the whole outage. */
+static void a_table_that_has_just_begun_loses_to_an_older_one(void **)
+{
+    struct service_table leader = table_with(SERVICE_UP, 3, 10 * SECOND),
+                         follower = table_with(SERVICE_DOWN, 3, 5 * SECOND);
+
+    leader.began_at = leader.polled_at;
+    struct blob *report = services_send(&leader, 11 * SECOND);
+    services_adopt(&follower, report, 11 * SECOND);
+    assert_int_equal(services_get(&follower, 1)->status.state, SERVICE_DOWN);
+
+    struct blob *row = services_send(&follower, 11 * SECOND);
+    services_inherit(&leader, row, 4, 11 * SECOND);
+    assert_int_equal(services_get(&leader, 1)->status.state, SERVICE_DOWN);
+    blob_unref(report);
+    blob_unref(row);
+    services_done(&leader);
+    services_done(&follower);
+}
+
 int main()
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +270,7 @@ int main()
         cmocka_unit_test(a_stop_of_one_host_after_the_other_is_no_restart_loop),
         cmocka_unit_test(ages_survive_the_way_to_another_clock),
         cmocka_unit_test(a_new_leader_inherits_only_a_more_recent_table),
+        cmocka_unit_test(a_table_that_has_just_begun_loses_to_an_older_one),
     };
 
     return cmocka_run_group_tests(tests, nullptr, nullptr);

@@ -88,6 +88,7 @@ static struct blob *sample_services(struct prng *p)
 
     sent->term = prng_range(p, 1, 1000);
     sent->polled_at = -(service_time)prng_range(p, 0, 1000);
+    sent->began_at = sent->polled_at * 7;
     sent->is_of_leader = prng_range(p, 0, 2);
     for (struct service_status *s = sent->items; sent->count < count; s++, sent->count++) {
         s->key = prng_range(p, 0, UINT64_MAX);
