@@ -66,7 +66,7 @@ static void a_move_needs_a_voter_that_answers(void **state)
     assert_string_equal(ask(MOVE, "{'targetID':4294967298}"), bad);
     rig_kill(desk.rig, 3);
     desk_run(1000);
-    assert_has(ask(MOVE, "{'targetID':3}"), "raftd: the link to node 3 is down");
+    assert_has(ask(MOVE, "{'targetID':3}"), "raftd: the link to n3 is down");
     assert_int_equal(rig_leader(desk.rig), 1);
 }
 

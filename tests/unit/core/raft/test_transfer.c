@@ -232,7 +232,7 @@ static void a_hand_over_ends_once(void **state)
                                            5}); /* unknown reason, of a later version */
     assert_true(g.fx.transfer_ended);
     assert_int_equal(g.fx.transfer_code, -RD_ETRANSFER_FAILED);
-    assert_string_equal(g.fx.transfer_why.text, "node # declined");
+    assert_string_equal(g.fx.transfer_why.text, "@ declined");
     raft_view_get(g.r, &v);
     assert_int_equal(v.state, RAFT_CANDIDATE);
     assert_int_equal(v.term, 3);
