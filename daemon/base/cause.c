@@ -38,6 +38,7 @@ static const struct {
     [CAUSE_RAFTCTL_DIED] = {"raftctl_died", "its raftctl was killed", VALUE_NONE},
     [CAUSE_RAFTCTL_HANGS] = {"raftctl_hangs", "its raftctl stopped responding", VALUE_NONE},
     [CAUSE_SIDECAR_CLOSED] = {"sidecar_closed", "its sidecar disconnected", VALUE_NONE},
+    [CAUSE_UNREADY] = {"unready", "it is not ready to start", VALUE_NONE},
 };
 
 void cause_copy_text(char *field, size_t size, struct cursor text)

@@ -31,6 +31,7 @@ enum cause_code {
     CAUSE_RAFTCTL_DIED,   /* raftctl was killed while its program ran */
     CAUSE_RAFTCTL_HANGS,  /* raftctl has stopped renewing its claim */
     CAUSE_SIDECAR_CLOSED, /* a sidecar has closed its stream, which gives no reason */
+    CAUSE_UNREADY,        /* no host can take the lock. output: the reason of one of them */
     CAUSE_CODES,
 };
 

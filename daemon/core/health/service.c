@@ -377,7 +377,7 @@ static void note_presence(struct service_status *s, const struct service_observa
         set_earliest(s, SERVICE_LEFT, now);
     }
     if (o->is_silent) {
-        set_earliest(s, SERVICE_DOUBTED, now);
+        set_earliest(s, SERVICE_DOUBTED, ago(now, o->idle_ms));
     } else if (!o->is_unheard && (o->phase != SERVICE_PHASE_STOPS || s->state != UNC)) {
         s->at[SERVICE_DOUBTED] = SERVICE_NEVER;
     }

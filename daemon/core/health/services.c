@@ -81,7 +81,6 @@ void services_end_poll(struct service_table *t, uint64_t term, bool leads, servi
         t->led_since = now;
     }
     t->count = kept;
-    t->began_at = t->term ? t->began_at : now;
     t->term = term;
     t->polled_at = now;
     t->is_of_leader = leads;
@@ -165,19 +164,26 @@ void services_adopt(struct service_table *t, const struct blob *sent, service_ti
     t->is_of_leader = from->is_of_leader;
 }
 
-/* The next poll repeats the change of the leader on the adopted table. */
+bool services_may_be_inherited(const struct service_table *t, uint64_t term, service_time now)
+{
+    return t->term < term || now < t->led_since + INHERIT_MS;
+}
+
+/* If the adopted table is of an earlier term, the next poll repeats the change of the leader on it. */
 void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,
                       service_time now)
 {
     const struct sent_services *from = sent ? contents(sent) : nullptr;
     const bool has_polled = t->term == term;
 
-    if (!from || from->term >= term || (has_polled && now > t->led_since + INHERIT_MS)) {
+    if (!from || from->term > term || (has_polled && now > t->led_since + INHERIT_MS)) {
         return;
     }
     const service_time own = has_polled ? t->inherited_at : recency(t->polled_at, t->is_of_leader);
-    if (!t->term || (sender_knows_past(from) && !knows_past(t, now)) ||
-        recency(from->polled_at + now, from->is_of_leader) > own + POLL_SLACK_MS) {
+    const bool is_more_recent =
+        !t->term || recency(from->polled_at + now, from->is_of_leader) > own + POLL_SLACK_MS;
+
+    if ((sender_knows_past(from) && !knows_past(t, now)) || (from->term < term && is_more_recent)) {
         services_adopt(t, sent, now);
     }
 }

@@ -24,10 +24,10 @@ struct service_table {
     uint64_t term; /* 0: there was none */
     service_time polled_at;
     bool is_of_leader;
-    service_time began_at; /* the first poll, before which the table knows nothing */
+    service_time began_at; /* the table knows nothing of the time before this */
     /* On a leader: the most recent poll of an earlier term that it has heard of. */
     service_time inherited_at;
-    service_time led_since; /* its first poll in this term */
+    service_time led_since; /* this member's first poll in the present term */
 };
 
 struct sent_services { /* the blob in a message. Its times count from the moment of sending */
@@ -58,6 +58,8 @@ struct blob *services_send(const struct service_table *t, service_time now);
 /* Adopts the table of the leader, unless that has only just begun and `t` is older. `sent` may be
  * NULL. */
 void services_adopt(struct service_table *t, const struct blob *sent, service_time now);
+/* Returns true if a follower of the leader of `term` should still send its table to that leader. */
+bool services_may_be_inherited(const struct service_table *t, uint64_t term, service_time now);
 /* On the new leader of `term`: adopts a follower's table if that is the most recent one from the
  * time before the election. `sent` may be NULL. */
 void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,

@@ -128,8 +128,14 @@ static bool read_note(void *reading, const struct note *n)
     if (n->flags & NOTE_OUTSIDE && n->flags & NOTE_STUCK) {
         add_leftover(r, n);
     } else if (n->flags & NOTE_OUTSIDE && !is_only_paused && add_member(r, n->member)) {
+        const struct instance_facts facts = notes_facts(n);
+
         r->hosts->has_outsider = true;
         add_unready(r->hosts, n->flags & NOTE_DRAINED ? drained : out);
+        if (!(n->flags & NOTE_DRAINED) && n->why.left &&
+            !(facts.has_ended && cause_is_failure(&facts.cause))) {
+            r->hosts->unfit = out;
+        }
     }
     return ++r->notes < LOCK_HOSTS_MAX;
 }

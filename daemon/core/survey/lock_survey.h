@@ -43,6 +43,7 @@ struct lock_hosts {
     } able[LOCK_HOSTS_MAX]; /* the standbys */
     uint32_t unready_count;
     struct lock_unready unready[LOCK_UNREADY_MAX];
+    struct lock_unready unfit; /* one that is out for another reason than a failed run, or zeros */
     uint32_t differing_count;
     struct lock_differing differing[LOCK_UNREADY_MAX];
 };

@@ -205,7 +205,9 @@ static void observe_holder(const struct look *l, const struct lock *k,
                    node_dropped_ms_ago(l->node, member->id) < ttl_ms + SERVICE_SETTLE_MS);
 
     o->failing_ms = max_u64(k->silent_ms, overdue_ms(l, k));
-    o->is_silent = o->failing_ms > 0 || (member && member->silent_ms && !is_renewed);
+    o->idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, k->lease);
+    o->is_silent = o->failing_ms > 0 || (was_silent && !is_renewed) ||
+                   (k->is_supervised && o->idle_ms > ttl_ms / 2);
     o->phase = phase_of_holder(k, o->failing_ms);
     if (k->holder.is_failing || k->flags & NOTE_CHECK_FAILED) {
         o->failing_ms = max_u64(o->failing_ms, k->reported.failing_ms);
@@ -272,6 +274,32 @@ static struct service_observation observe(const struct look *l, const struct loc
     return o;
 }
 
+/* Returns a host that cannot take this free lock for a reason of its own, such as a mistake in its
+ * lock file, or zeros. */
+static struct lock_unready unfit_host(const struct look *l, const struct lock *k)
+{
+    struct lock_hosts hosts;
+
+    if (!k->facts->is_blocked) {
+        return (struct lock_unready){};
+    }
+    lock_hosts_read(l->node, l->in->now, k->facts->name, &hosts);
+    return hosts.unfit;
+}
+
+/* Makes the reason of such a host the cause of an outage in which no run has failed. */
+static void note_unfit_host(const struct look *l, const struct lock *k, struct service_record *r)
+{
+    const struct service_failure *failure = service_present_failure(r);
+    const struct lock_unready host = unfit_host(l, k);
+    struct cause cause = {.code = CAUSE_UNREADY};
+
+    if (host.state && (!failure || failure->cause.code == CAUSE_UNREADY)) {
+        cause_copy_text(cause.output, sizeof cause.output, host.why);
+        service_note_cause(r, &cause, host.member, 0, look_time(l));
+    }
+}
+
 static struct service_record *advance(const struct look *l, const struct lock *k, uint64_t key)
 {
     const bool is_new = !services_get(l->services, key);
@@ -284,6 +312,7 @@ static struct service_record *advance(const struct look *l, const struct lock *k
     note_ends(l, k, is_new, &r->status);
     note_cause(l, k, r);
     service_observe(r, &o, look_time(l));
+    note_unfit_host(l, k, r);
     return r;
 }
 
@@ -309,7 +338,8 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
 {
     const struct service_status *s = &r->status;
     const struct service_failure *failure = service_present_failure(r);
-    const bool holder_says_why = failure && k->lease && failure->at == look_time(l);
+    const bool is_reported_now = failure && failure->at == look_time(l);
+    const struct lock_unready unfit = unfit_host(l, k);
     const raft_id holder = k->holder.member;
     const struct lock_facts *f = k->facts;
 
@@ -325,9 +355,15 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
         buf_printf(out, "its holder%s%s %s", holder ? " on " : "",
                    holder ? node_label(l->node, holder).text : "", holder_text(k, s));
     }
-    if (holder_says_why) {
+    if (unfit.public_why.left) {
+        char reason[CAUSE_OUTPUT_SIZE];
+
+        cause_copy_text(reason, sizeof reason, unfit.public_why);
+        buf_printf(out, " (%s: %s)", node_label(l->node, unfit.member).text, reason);
+    }
+    if (is_reported_now) {
         buf_put_str(out, "; ");
-        cause_put_text(&failure->cause, node_label(l->node, holder).text, out);
+        cause_put_text(&failure->cause, node_label(l->node, failure->member).text, out);
     } else if (k->end && !k->silent_ms && !s->lost_quorum) {
         buf_printf(out, ". The last change was %s ago: ",
                    human_duration_text(lock_change_age_ms(k->end, l->in->wall_ms)).text);

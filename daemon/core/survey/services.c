@@ -38,8 +38,11 @@ static void find_change(struct look *l)
     }
     l->is_first = !t->term;
     l->unled_ms = is_new_term || (leads && l->survey->was_partial) ? gap_ms : 0;
-    l->follows_election = t->term && (l->unled_ms > SERVICE_SETTLE_MS + SURVEY_LOOK_MS ||
-                                      (is_new_term && !node_was_handed_over(l->node)));
+    /* If a poll and a term were missed, an election has preceded the last hand-over. */
+    const bool has_missed_term = l->public.term > t->term + 1 && l->unled_ms > SURVEY_LOOK_MS;
+    l->follows_election =
+        t->term && (l->unled_ms > SERVICE_SETTLE_MS + SURVEY_LOOK_MS || has_missed_term ||
+                    (is_new_term && !node_was_handed_over(l->node)));
     l->follows_hand_over = t->term && is_new_term && !l->follows_election;
 }
 
@@ -101,6 +104,9 @@ void services_begin_look(struct look *l)
         expire_resumed(l);
         find_change(l);
         l->services->polls++;
+        if (l->services->term == 0) {
+            l->services->began_at = look_time(l) - (service_time)l->unled_ms;
+        }
     }
     onsets->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
 }
@@ -175,15 +181,27 @@ static bool is_lost_again(const struct look *l, const struct service_status *s)
            (!l->list->count || l->list->items[0].severity != SEVERITY_CRITICAL);
 }
 
+/* Returns how much of an outage counts on a member without a leader. That member cannot see whether
+ * a young instance has kept running, so the time since its last poll counts. */
+static uint64_t recalled_ms(const struct look *l, const struct service_status *s)
+{
+    const service_time polled_at = l->services->polled_at;
+
+    return s->state == SERVICE_PROVING
+               ? service_counted_ms(s, polled_at) + (uint64_t)(look_time(l) - polled_at)
+               : service_counted_ms(s, look_time(l));
+}
+
 void services_recall(const struct look *l, uint64_t key, struct problem_draft draft)
 {
     const struct service_record *r = services_get(l->services, key);
 
     /* An instance gives up its claim just before its member notices that the leader is gone. Such an
      * outage is a consequence of that loss, and the problem of the leadership stands for it. */
-    if (r && service_is_down(&r->status, look_time(l)) &&
+    if (r && recalled_ms(l, &r->status) >= SERVICE_CRITICAL_MS &&
         service_age_ms(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) > SERVICE_SETTLE_MS) {
         draft = services_draft(l, r, draft);
+        draft.lasted_ms = recalled_ms(l, &r->status);
         problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
                     kind_of(&draft), problem_name(draft.subject).text);
     } else if (r && is_lost_again(l, &r->status)) {

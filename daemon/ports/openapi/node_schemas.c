@@ -115,7 +115,7 @@ const struct schema node_schemas[] = {
         FIELD("standby_labels", F_OBJECT | F_LIST, "The standbys that have a `--label`, also the failed ones.")
         FIELD("standby_labels.member", F_INTEGER, "The id of the member.")
         FIELD("standby_labels.label", F_STRING, "The label of its instance.")
-        FIELD_OF("cause", F_OBJECT | F_ABSENT, "ServiceFailure", "Its last failure, also if it is up again. Absent if this node knows none."))},
+        FIELD_OF("cause", F_OBJECT | F_ABSENT, "ServiceFailure", "Its last failure. While it is not up, only a failure since it went down. Absent if this node knows none."))},
     {"ServiceFailure", "The last failure of a service.", FIELDS(
         ALL_OF("Cause", 0)
         FIELD("member", INTEGER_OR_NULL, "The id of the member on which it has failed.")
@@ -408,7 +408,7 @@ const struct schema node_schemas[] = {
     {"Cause", "Why an instance of a service has failed. On the admin socket, privileged users also get `output`, the last line of a script.", FIELDS(
         FIELD("code", F_STRING, "A stable word: `exit`, `signal`, `not_started`, `daemonized`, `check_exit`, `check_signal`, `check_timeout`, `check_not_run`, "
               "`unit_failed`, `unit_timeout`, `unit_stopped`, `address_taken`, `attach_timeout`, `claim_lost`, `raftctl_died`, `raftctl_hangs`, "
-              "`sidecar_closed`, `stopped` or `other`.")
+              "`sidecar_closed`, `unready`, `stopped` or `other`.")
         FIELD("text", F_STRING, "The cause as a clause for people.")
         FIELD("status", F_INTEGER | F_ABSENT, "The exit status of the program, the check or the unit.")
         FIELD("signal", F_INTEGER | F_ABSENT, "The signal that has killed it.")

@@ -14,7 +14,7 @@ static void put_standbys(struct jw *j, const char *key, const struct service_rec
 
 static void put_cause(struct jw *j, const struct service_failure *f, struct service_view v)
 {
-    if (!f->cause.code) {
+    if (!f || !f->cause.code) {
         return;
     }
     jw_object(j, "cause");
@@ -68,6 +68,7 @@ void service_json_put(struct jw *j, const struct service_record *r, struct servi
     put_standbys(j, "failed_standbys", r, true);
     jw_str_or_null(j, "label", r->label);
     put_standby_labels(j, r);
-    put_cause(j, &r->last_failure, v);
+    /* Beside an outage, a failure from before that outage would be taken for its cause. */
+    put_cause(j, s->at[since] == SERVICE_NEVER ? &r->last_failure : service_present_failure(r), v);
     jw_object_end(j);
 }

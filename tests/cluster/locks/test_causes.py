@@ -119,6 +119,45 @@ def test_the_result_of_a_unit_is_shown(hosts):
         assert words in text and "the holder died" not in text
 
 
+@pytest.mark.slow
+@needs_namespaces
+@needs_cgroups
+def test_a_mistake_in_the_lock_file_is_shown(hosts):
+    host = hosts[0]
+    host.write("unit = db.service\n")
+    first = host.serve()
+    wait_until(lambda: record(host.node, "lock").get("state") == "up", 30, "the service is up")
+    first.process.terminate()
+    first.wait()
+    host.write("unit = db.service\nchekc = true\n")
+    assert host.serve().wait() == FAILED  # after the restart by its unit, it waits outside the queue
+    host.clean_up()
+    host.serve()
+    found, = wait_until(lambda: past(host.node, "lock_down", "m"), 40, "the history has the outage", poll_s=0.2)
+    assert found["cause"]["code"] == "unready"
+    for text in (printed(host.node, "status"), printed(host.node, "history", "--all")):
+        assert "chekc" in text
+    assert "chekc" not in host.node.get("/v1/status").text
+
+
+@pytest.mark.slow
+@KINDS
+def test_an_earlier_failure_is_not_the_cause_of_a_later_outage(make_cluster, stack, tmp_path, kind):
+    leader, follower = listing(make_cluster, kind)
+    (works := tmp_path / "works").touch()
+    with contextlib.ExitStack() as running:
+        run(running, leader, kind, script=f"while test -e {works}; do sleep 0.05; done; exit 3")
+        works.unlink()
+        await_problem(follower, CODES[kind], "billing", "critical")
+        works.touch()
+        for node in (leader, follower):
+            wait_until(lambda: record(node, kind).get("state") == "up", 60, "it is up again")
+        wait_until(lambda: CODES[kind] not in str(follower.status()["problems"]), 30, "the problem has ended")
+        assert record(follower, kind)["cause"]["status"] == 3
+    await_problem(follower, CODES[kind], "billing", "critical")
+    assert (record(follower, kind).get("cause") or {}).get("status") != 3
+
+
 @needs_nobody
 @pytest.mark.parametrize("option, public", [("--ready", "--ready fails"), ("--attach", "--attach gets no answer")])
 def test_the_reason_of_a_standby_has_a_public_form(node, start, option, public):

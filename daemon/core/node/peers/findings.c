@@ -125,7 +125,9 @@ struct peer_problems findings_tell(const struct node *n)
 {
     const raft_id self = n->config.raft.id;
     const bool leads = view_of(n).state == RAFT_LEADER;
-    const bool sends_services = leads || n->findings.services.term < view_of(n).term;
+    const bool sends_services =
+        leads ||
+        services_may_be_inherited(&n->findings.services, view_of(n).term, (service_time)n->now);
     struct peer_finding told[PEER_FINDINGS_MAX];
     uint32_t count = 0;
 

@@ -194,7 +194,7 @@ static struct service_table table_with(enum service_state state, uint64_t term, 
     r->status.state = state;
     r->status.at[SERVICE_WENT_DOWN] = at - MINUTE;
     services_end_poll(&t, term, false, at);
-    t.began_at -= MINUTE;
+    t.began_at = at - MINUTE;
     return t;
 }
 
