@@ -78,13 +78,49 @@ static void put_loss(const char *before, struct application_copy copy, struct bu
                human_duration_text(copy.loss_ms).text);
 }
 
+static bool has_no_instance(const struct report_status *s, const struct application_row *r)
+{
+    MEMBER_EACH (m, s) {
+        const struct application_copy copy = application_copy(s, r, m->id);
+
+        if (copy.runs || copy.waits) {
+            return false;
+        }
+    }
+    return r->state == APPLICATION_NOWHERE;
+}
+
+/* Returns the instance on `member` as the sentences describe it. If no host has an instance, a
+ * failure from before the present outage is left out, because it would be taken for the cause. */
+static struct application_copy described_instance(const struct report_status *s,
+                                                  const struct application_row *r, raft_id member)
+{
+    struct application_copy copy = application_copy(s, r, member);
+
+    if (copy.loss == LOSS_FAILED && r->record && service_is_in_outage(&r->record->status) &&
+        has_no_instance(s, r) &&
+        copy.loss_ms > SERVICE_SETTLE_MS + service_age_ms(&r->record->status, SERVICE_WENT_DOWN,
+                                                          s->application.view.now)) {
+        copy.loss = LOSS_NONE;
+    }
+    return copy;
+}
+
 static void put_state(const struct report_status *s, const struct application_row *r,
                       struct buf *out)
 {
-    const struct application_copy own = application_copy(s, r, s->public.leader);
+    const struct application_copy own = described_instance(s, r, s->public.leader);
 
     buf_put_str(out, verb_of(r));
     if (r->state == APPLICATION_UNKNOWN) {
+        return;
+    }
+    if (has_no_instance(s, r)) {
+        buf_put_str(out, ": no instance is connected");
+        if (own.loss) {
+            put_loss(". It", own, out);
+            buf_printf(out, " on the leader, %s", s->leader.label.text);
+        }
         return;
     }
     if (r->finishes > 1) {
@@ -155,7 +191,7 @@ static void put_other_losses(const struct report_status *s, const struct applica
                              struct buf *out)
 {
     MEMBER_EACH (m, s) {
-        const struct application_copy copy = application_copy(s, r, m->id);
+        const struct application_copy copy = described_instance(s, r, m->id);
         const bool is_said = m->id == s->public.leader || (copy.waits && !obstacle_of(s, m));
 
         if (copy.loss == LOSS_MAJORITY) {
@@ -250,9 +286,8 @@ static void put_remedy(const struct report_status *s, const struct application_r
         buf_put_str(out, ". No voter has all applications: start it on the leader, or run it "
                          "with raftctl lock");
     } else if (r->column->is_expected && !is_known(s, r)) {
-        buf_put_str(out, ". No member reports that name. Start it on the leader, or correct "
-                         "[cluster] applications in raftd.conf");
-    } else if (!put_verdict(s, r, out)) {
+        buf_put_str(out, ". If its name is wrong, correct [cluster] applications in raftd.conf");
+    } else if (!has_no_instance(s, r) && !put_verdict(s, r, out)) {
         buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
                                     : ". Start it on the leader");
     }
@@ -329,7 +364,8 @@ static void put_awaited(const struct report_status *s, const struct application_
     }
 }
 
-/* The summary of a row that the table calls down says so itself. */
+/* The cause comes first, because a pager shows only the beginning of the text. Without a cause, the
+ * summary of a row that the table calls down says so itself. */
 static void put_outage(const struct report_status *s, const struct application_row *r,
                        const struct service_record *record, struct buf *out)
 {
@@ -338,7 +374,7 @@ static void put_outage(const struct report_status *s, const struct application_r
 
     if (record->status.lost_quorum) {
         buf_put_str(out, "is down: it stopped when the cluster had no leader. It ");
-    } else if (!r->is_down && failure) {
+    } else if (failure) {
         buf_put_str(out, "is down: ");
         put_cause(s, failure, out);
         buf_put_str(out, ". It ");
@@ -349,12 +385,9 @@ static void put_outage(const struct report_status *s, const struct application_r
                              : "is down. It ");
     }
     down.is_down = true;
+    down.record = record;
     put_summary(s, &down, out);
     put_awaited(s, r, out);
-    if (r->is_down && failure && !record->status.lost_quorum) {
-        buf_put_str(out, ". The cause: ");
-        put_cause(s, failure, out);
-    }
 }
 
 void application_list_put_down(const struct report_status *s, const struct table_column *column,

@@ -38,6 +38,7 @@ void show_problems(struct server *s, const struct lock_survey *locks, bool shows
     struct survey_result result;
     struct buf line = BUF_INIT;
 
+    out->application.view = (struct service_view){.node = s->node, .now = (service_time)s->now};
     survey_look(&s->problems.survey, s->node, &in, &result, &line);
     s->problems.steps = locks->steps;
     out->problems = result.problems;
@@ -51,8 +52,7 @@ void show_problems(struct server *s, const struct lock_survey *locks, bool shows
     h->by = result.members.by;
     h->age_ms = h->by ? result.members.age_ms : REPORT_UNKNOWN;
     memcpy(h->differences, result.differences, sizeof h->differences);
-    out->application.view = (struct service_view){
-        .node = s->node, .now = (service_time)s->now, .has_report = !result.problems.is_partial};
+    out->application.view.has_report = !result.problems.is_partial;
     application_list_add_records(out, node_services(s->node), result.applications_down);
     note_start(s, h, &line);
     (void)snprintf(h->line, sizeof h->line, "%s", buf_str(&line));

@@ -33,7 +33,7 @@ static const struct {
     [VOTER_UNKNOWN] = {"unknown", NULL},
     [VOTER_NO_BETTER] = {"no_better", NULL},
     [VOTER_PACED] = {"paced", "moves for users without rights pause for another %"},
-    [VOTER_PAUSES] = {"pauses", "the leadership has moved often, so the next move comes in %"},
+    [VOTER_PAUSES] = {"pauses", "frequent moves have delayed the next one for another %"},
     [VOTER_WAITS] = {"waits", "the move to @ waits for another %"},
     [VOTER_PREFERRED] = {"preferred", NULL},
     [VOTER_TRY] = {"try", NULL},

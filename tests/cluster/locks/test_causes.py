@@ -1,6 +1,7 @@
 """Why a service has failed: `exec` and `lock` report it, and all members show it. Only privileged users see the output
 of a script."""
 import contextlib
+import os
 import signal
 
 import pytest
@@ -100,6 +101,44 @@ def test_the_exit_status_of_a_program_is_shown(make_cluster, stack, tmp_path, ki
     run(stack, leader, kind, script=f"while test -e {works}; do sleep 0.05; done; exit 3")
     works.unlink()
     assert_shown(follower, kind, {"code": "exit", "status": 3}, f"its program ended on n{leader.id}: exit 3")
+
+
+@pytest.mark.slow
+def test_the_problem_of_an_application_begins_with_its_cause_and_has_it_once(make_cluster, stack, tmp_path):
+    leader, follower = listing(make_cluster, "exec")
+    (database := tmp_path / "database").touch()
+    run(stack, leader, "exec", options=[*checked(database), "--check-start", "1s"])
+    wait_until(lambda: record(leader, "exec").get("state") == "up", 30, "the check has passed")
+    database.unlink()
+    await_problem(follower, "application_down", "billing", "critical")
+    cause = f"its check fails on n{leader.id}: exit 7"
+    first, problem = follower.run("health", "--plugin", text=True).stdout.splitlines()[:2]
+    assert first.startswith(f"RAFTD CRITICAL - the application billing is down: {cause}. ")
+    assert f'{cause}, "{OUTPUT}"' in problem
+    assert (problem.count(cause), problem.count(OUTPUT)) == (1, 1) and "Find the cause" not in problem
+
+
+@pytest.mark.slow
+def test_a_quick_failover_shows_its_cause_until_a_later_outage_without_any_instance(make_cluster, stack):
+    leader, follower = listing(make_cluster, "exec")
+    first = run(stack, leader, "exec", script="ulimit -c 0; exec sleep 1d")
+    second = stack.enter_context(contextlib.closing(Unit(follower, "billing")))
+    wait_until(lambda: record(leader, "exec").get("standbys"), 30, "it has a standby")
+    os.kill(first.job.commands()[0].pid, signal.SIGSEGV)
+    second.runs()
+    assert "restart billing on each standby" in await_problem(follower, "application_no_standby", "billing")["advice"]
+    for node in leader.cluster:
+        words = f". Last failure: its program was killed on n{leader.id}: signal {signal.SIGSEGV:d}"
+        wait_until(lambda node=node: words in printed(node, "status"), 10, "status has the signal")
+    wait_until(lambda: record(follower, "exec")["failures"] == 0, 30, "the new instance has lasted")
+
+    first.stop()
+    second.stop()
+    for node in leader.cluster:
+        found = await_problem(node, "application_down", "billing", "critical")
+        assert "billing runs nowhere: no instance is connected. It stopped " in found["summary"]
+        assert "failed" not in found["summary"]
+        assert "systemctl status" in found["advice"] and "roll back" not in found["advice"]
 
 
 @pytest.mark.slow

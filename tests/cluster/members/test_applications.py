@@ -99,7 +99,8 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     wait_until(lambda: told_of(sound)["drained"], 10, "the leader knows that it is drained")
     old.signal(signal.SIGTERM)
     assert missing.wait() == 127
-    all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application runs nowhere: it failed")
+    all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application is down: its program cannot be started "
+                     f"on n{broken.id}: No such file or directory. It runs nowhere: it failed")
     said = leader.run("health", text=True).stdout
     assert f"It waits on n{sound.id}, which is drained" in said
     assert re.search(rf"raftctl undrain on n{sound.id}\b", said)
@@ -215,7 +216,8 @@ def test_the_views_show_a_program_that_keeps_failing(node, run_exec):
     for _ in range(2):
         assert run_exec(node, "false").wait() == 1
     run_exec(node).running()
-    assert "the application keeps failing on n1" in node.run("health", text=True).stdout
+    said = node.run("health", text=True).stdout
+    assert "the application is down: its program ended on n1: exit 1. It keeps failing on n1" in said
 
 
 # ---- The program finishes ----
