@@ -35,6 +35,14 @@ void service_put_outage(const json_t *record, struct buf *out)
     service_put_cause(json_object_get(record, "cause"), ": ", out);
 }
 
+void service_put_if_down(const json_t *record, struct buf *out)
+{
+    if (service_has_failed(record)) {
+        buf_put_str(out, ". The service is down");
+        service_put_cause(json_object_get(record, "cause"), ": ", out);
+    }
+}
+
 /* Returns what has to precede the next label. */
 static const char *put_label(const json_t *answer, uint64_t member, const char *label,
                              const char *before, struct buf *out)

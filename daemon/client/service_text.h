@@ -21,6 +21,10 @@ bool service_has_failed(const json_t *record);
 /* Appends "is down for 42s" and the cause. */
 void service_put_outage(const json_t *record, struct buf *out);
 
+/* Appends ". The service is down" and the cause, if service_has_failed(). The text has no duration,
+ * so it stays the same while a command waits. */
+void service_put_if_down(const json_t *record, struct buf *out);
+
 /* Appends `before` and the labels of the instances: "v2 on web1, v1 on web2". Appends nothing if no
  * instance has a label. `answer` has the names of the members, as for answer_name_in(). */
 void service_put_labels(const json_t *answer, const json_t *record, const char *before,

@@ -8,6 +8,7 @@ import pytest
 from exec_jobs import FAILED, Exec
 from harness import CALM, as_nobody, wait_until
 from lock_jobs import holding, waiting
+from maintenance import maintain
 from needs import needs_cgroups, needs_namespaces
 from problems import await_problem, past
 from releases import change_to
@@ -139,6 +140,21 @@ def test_a_quick_failover_shows_its_cause_until_a_later_outage_without_any_insta
         assert "billing runs nowhere: no instance is connected. It stopped " in found["summary"]
         assert "failed" not in found["summary"]
         assert "systemctl status" in found["advice"] and "roll back" not in found["advice"]
+
+
+@pytest.mark.slow
+def test_maintain_says_why_the_service_that_it_waits_for_is_down(make_cluster, stack, tmp_path):
+    leader, follower = listing(make_cluster, "lock")
+    (database := tmp_path / "database").touch()
+    run(stack, leader, "lock", options=checked(database))
+    wait_until(lambda: record(leader, "lock").get("state") == "up", 30, "the check has passed")
+    stack.enter_context(contextlib.closing(Unit(follower, "billing", kind="lock", options=checked(database))))
+    wait_until(lambda: record(leader, "lock")["standbys"], 30, "it has a standby")
+    database.unlink()
+    await_problem(follower, "lock_down", "billing", "critical")
+    command = maintain(leader, "--", "true")
+    stack.callback(command.kill)
+    command.says(f"yet on n{follower.id}. The service is down: its check fails on n").says(f'exit 7, "{OUTPUT}"')
 
 
 @pytest.mark.slow

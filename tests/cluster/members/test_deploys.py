@@ -150,7 +150,8 @@ def test_the_sound_host_takes_over_after_the_first_start_that_fails_its_check(no
     web = service(nodes, kind="checked")
     for node in nodes[1:]:
         web.deploy(node, "bad").ends()
-    web.deploy(sound, "bad").ends(125, "to pass its check. If it does not, this member takes over")
+    refused = web.deploy(sound, "bad").ends(125, "to pass its check. If it does not, this member takes over")
+    assert "so this member leads again. Cause: its check fails on n" in refused.text
     wait_until(lambda: web.starts()[-1] == (sound.id, "good"), 30, "the sound copy runs")
     assert len({node for node, version in web.starts() if version == "bad"}) == 1
     assert [change["motive"] for change in nodes[1].ok("history")["changes"]][-2:] == ["maintain"] * 2
