@@ -16,7 +16,7 @@ enum cause_code {
     CAUSE_STOPPED,        /* by an operator, or for a move. This is no failure */
     CAUSE_EXIT,           /* value: the program's exit status, which may be 0 */
     CAUSE_SIGNAL,         /* value: the signal that has killed the program */
-    CAUSE_NOT_STARTED,    /* value: the errno of exec() */
+    CAUSE_NOT_STARTED,    /* value: the errno of exec(). output: the program's file */
     CAUSE_DAEMONIZED,     /* the program has exited with 0, and left processes behind */
     CAUSE_CHECK_EXIT,     /* value: the check's exit status */
     CAUSE_CHECK_SIGNAL,   /* value: the signal that has killed the check */

@@ -172,7 +172,7 @@ static void report_leftovers(struct program *p, const struct resource_context *c
     resource_report_cause(r, &(struct cause){.code = CAUSE_DAEMONIZED});
 }
 
-static struct cause cause_of(const struct job *j, enum ending ending)
+static struct cause cause_of(const struct job *j, enum ending ending, const char *program)
 {
     if (ending == ENDING_STOPPED) {
         return (struct cause){.code = CAUSE_STOPPED};
@@ -181,8 +181,11 @@ static struct cause cause_of(const struct job *j, enum ending ending)
         return (struct cause){.code = CAUSE_RAFTCTL_DIED};
     }
     if (j->not_run || j->failure) {
-        return (struct cause){.code = CAUSE_NOT_STARTED,
+        struct cause cause = {.code = CAUSE_NOT_STARTED,
                               .value = (uint32_t)(j->not_run ? j->not_run : j->failure)};
+
+        cause_copy_text(cause.output, sizeof cause.output, cursor_over(program, strlen(program)));
+        return cause;
     }
     return (struct cause){.code = j->signal ? CAUSE_SIGNAL : CAUSE_EXIT,
                           .value = (uint32_t)(j->signal ? j->signal : j->status)};
@@ -190,7 +193,8 @@ static struct cause cause_of(const struct job *j, enum ending ending)
 
 static void report_end(struct resource *r, const struct resource_context *c)
 {
-    const struct cause cause = cause_of(&c->job, ending_of(c));
+    const struct cause cause =
+        cause_of(&c->job, ending_of(c), supervisor_program_name(c->supervisor));
 
     r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
     r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;

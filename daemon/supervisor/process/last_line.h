@@ -12,10 +12,11 @@ struct last_line { /* only its beginning. All zeros: there is none yet */
     char text[LINE_SIZE];
     size_t size;
     bool is_complete;
+    bool is_cut; /* it was too long, so `text` ends with an ellipsis */
 };
 
 void last_line_take(struct last_line *line, const char *text, size_t size); /* the next output */
-/* Returns the line without a character that was cut. It borrows from `line`. */
+/* Returns the line, which borrows from `line`. */
 struct cursor last_line_text(const struct last_line *line);
 /* Appends a comma and the line in quotes, if there is a line. */
 void last_line_quote(const struct last_line *line, struct buf *out);

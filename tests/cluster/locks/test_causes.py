@@ -142,6 +142,15 @@ def test_a_quick_failover_shows_its_cause_until_a_later_outage_without_any_insta
         assert "systemctl status" in found["advice"] and "roll back" not in found["advice"]
 
 
+@needs_nobody
+def test_privileged_users_see_which_file_cannot_be_started(make_cluster, stack):
+    leader, follower = listing(make_cluster, "exec")
+    assert stack.enter_context(Exec(leader, "/nowhere/app", options=["--name", "billing"])).wait(30) == 127
+    wait_until(lambda: 'No such file or directory, "/nowhere/app"' in printed(follower, "status"), 30, "it is named")
+    assert "/nowhere/app" not in follower.get("/v1/status").text
+    assert "/nowhere/app" not in follower.run("status", text=True, prefix=as_nobody()).stdout
+
+
 @pytest.mark.slow
 def test_maintain_says_why_the_service_that_it_waits_for_is_down(make_cluster, stack, tmp_path):
     leader, follower = listing(make_cluster, "lock")

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -74,6 +75,20 @@ static void quotes_the_last_line_with_each_kind_of_output(void **state)
                             output == RUNNER_TWO_PIPES ? "exit status 0, \"a?b\""
                                                        : "exit status 0, \"c\"");
     }
+}
+
+static void ends_a_line_that_was_cut_with_an_ellipsis(void **state)
+{
+    char expected[2 * LINE_SIZE];
+
+    (void)state;
+    (void)snprintf(expected, sizeof expected, "exit status 0, \"%0199d\"", 0);
+    assert_string_equal(run(TASK(SHELL("printf '%0199d \\n' 0"))), expected);
+    (void)snprintf(expected, sizeof expected, "exit status 0, \"%0196d...\"", 0);
+    assert_string_equal(run(TASK(SHELL("printf '%0200d' 0"))), expected);
+    (void)snprintf(expected, sizeof expected, "exit status 0, \"%0195d...\"", 0);
+    assert_string_equal(run(TASK(SHELL("printf '%0195d\\303\\244 and more' 0"))), expected);
+    assert_string_equal(run(TASK(SHELL("printf '%0300d\\nnext' 0"))), "exit status 0, \"next\"");
 }
 
 static void gives_input_and_environment_and_keeps_all_output(void **state)
@@ -165,6 +180,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quotes_the_last_line_with_each_kind_of_output),
+        cmocka_unit_test(ends_a_line_that_was_cut_with_an_ellipsis),
         cmocka_unit_test(gives_input_and_environment_and_keeps_all_output),
         cmocka_unit_test(says_why_it_cannot_start),
         cmocka_unit_test(ends_a_script_at_its_limit),
