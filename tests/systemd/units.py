@@ -377,7 +377,7 @@ def failed_unit(hosts: Hosts) -> str:
     """The host says why it is out, and returns by itself."""
     with redis(hosts) as (holder, observer), drop_in(holder, REDIS, "[Service]\nRestart=no\n"):
         holder.run("pkill", "-KILL", "-x", "redis-server")
-        said = await_status(holder, f"^waiting outside the queue: {REDIS} is failed")
+        said = await_status(holder, f"^waiting outside the queue: {REDIS} has failed")
         observer.await_move(holder)
         await_holder(hosts)
         hosts[0].ctl("transfer", holder.id(), "--lock", "db")

@@ -91,8 +91,8 @@ static void judge_down(struct life *l, const struct unit *u, const struct life_r
     const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
 
     if (unit_has_failed(u) || (!l->has_worked && !may_idle && !rules->is_optional)) {
-        SAY(out, LIFE_HAS_FAILED, "%s is %s (%s): see systemctl status %s", u->id, u->active,
-            u->result, shell_operand(u->id).text);
+        SAY(out, LIFE_HAS_FAILED, "%s %s %s (%s): see systemctl status %s", u->id,
+            unit_has_failed(u) ? "has" : "is", u->active, u->result, shell_operand(u->id).text);
     } else if (l->has_worked && !rules->is_on_demand) {
         SAY(out, LIFE_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id,
             shell_operand(u->id).text);
