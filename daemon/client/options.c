@@ -378,18 +378,32 @@ static bool is_month(const char *text)
            !strcasecmp(word, "monthly") || !strcasecmp(word, "mo");
 }
 
+bool options_may_mean_months(const char *duration)
+{
+    return strcmp(duration + strspn(duration, "0123456789. "), "M") == 0;
+}
+
 static void take_duration(struct parser *p, const struct option *o, const char *text,
                           uint64_t *number)
 {
     const bool is_long = o->low >= 1000;
+    const bool is_history = o == &ctl_options[OPT_SINCE];
+    const char *examples = is_history ? "30m, 12h or 7d"
+                           : is_long  ? "15m, 24h, 7d or month"
+                                      : "500ms or 2s";
     uint64_t v = 0;
 
+    if (is_history && options_may_mean_months(text)) {
+        MISTAKE(p, "the unit M of --since could mean minutes, or months as for systemd: write m, "
+                   "or days as in 30d");
+        return;
+    }
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
         MISTAKE(p,
                 "%s%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
                 "h with its unit, as in %s",
                 dashes(p), o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
-                o->high / 3600000, is_long ? "15m, 24h, 7d or month" : "500ms or 2s");
+                o->high / 3600000, examples);
         return;
     }
     *number = v;

@@ -199,4 +199,7 @@ const char *options_label(const struct invocation *inv);
 bool options_allow_unsupervised(const struct invocation *inv);
 bool options_waive_barrier(const struct invocation *inv);
 
+/* Returns true if the unit of `duration` is M, which means minutes here and months for systemd. */
+bool options_may_mean_months(const char *duration);
+
 #endif

@@ -1,7 +1,5 @@
 #include "raftctl/commands.h"
 
-#include <string.h>
-
 #include "raftctl/top/runs.h"
 #include "supervisor/once.h"
 
@@ -12,7 +10,7 @@ static const char *mistake_of(const struct invocation *inv)
     const bool has_command = inv->rest[0] != NULL;
     const char *every = inv->text[OPT_EVERY];
 
-    if (every && strcmp(every + strspn(every, "0123456789. "), "M") == 0) {
+    if (every && options_may_mean_months(every)) {
         return "the unit M of --every could mean minutes, or months as for systemd: write m or "
                "month";
     }

@@ -92,6 +92,9 @@ def test_since_leaves_out_what_had_ended_before(single):
     wait_until(lambda: not node.ok("history", "--since", "1s")["changes"], 20, "the election is over a second ago")
     node.ok("undrain")
     assert "no change in the last 1s" in said(node, "history", "--since", "1s")
+    for wrong, words in ("1M", "could mean minutes, or months"), ("yesterday", "as in 30m, 12h or 7d"):
+        refused = node.run("history", "--since", wrong, text=True)
+        assert refused.returncode == 2 and words in refused.stderr
     assert node.ok("history", "--since", "1h")["changes"] == node.ok("history")["changes"] != []
     assert re.search(r"drain,.*\n.*undrain,", said(node, "history", "--all", "--since", "1h"))
     wait_until(lambda: not node.ok("history", "--all", "--since", "1s")["orders"], 20, "both commands are older")
