@@ -3,7 +3,11 @@
 #include "base/log.h"
 #include "base/minmax.h"
 
-enum { REACHED_MS = 60000, DESCRIPTORS_KEPT = 2048 };
+enum {
+    REACHED_MS = 60000,
+    DESCRIPTORS_KEPT_MIN = 64, /* raftd uses about 40 without any client */
+    DESCRIPTORS_KEPT_MAX = 2048,
+};
 
 void client_limit_reach(struct client_limit *limit, const char *room, mono_ms now)
 {
@@ -17,5 +21,7 @@ void client_limit_reach(struct client_limit *limit, const char *room, mono_ms no
 
 uint64_t client_limit_descriptors(uint64_t descriptors)
 {
-    return descriptors - min_u64(descriptors / 8, DESCRIPTORS_KEPT);
+    const uint64_t least = min_u64(descriptors / 2, DESCRIPTORS_KEPT_MIN);
+
+    return descriptors - min_u64(max_u64(descriptors / 8, least), DESCRIPTORS_KEPT_MAX);
 }

@@ -75,9 +75,9 @@ def test_a_burst_of_writes_waits_for_room(make_cluster, stack):
 
 
 def test_at_the_limit_of_descriptors(make_cluster, stack):
-    """256 descriptors leave 196 connections, and 21 guests with gRPC."""
+    """288 descriptors leave 196 connections, and 21 guests with gRPC."""
     cluster = make_cluster(1, api=True, options=CALM)
-    cluster[1].wrapper = ["prlimit", "--nofile=256"]
+    cluster[1].wrapper = ["prlimit", "--nofile=288"]
     node = cluster[1].start()
     node.wrapped = False  # prlimit has become raftd
     cluster.settled()
