@@ -112,6 +112,7 @@ class WithoutApt:
         self.bin.mkdir()
         programs = {path.name: path for folder in ("/sbin", "/usr/sbin", "/bin", "/usr/bin")
                     for path in pathlib.Path(folder).glob("*") if not path.name.startswith(("apt", "dpkg"))}
+        programs |= {name: shutil.which(name) for name in ("cc", "gcc")}  # the system's own may be too old
         for name, path in programs.items():
             (self.bin / name).symlink_to(path)
         self.env = {**os.environ, "PATH": str(self.bin)}
