@@ -94,7 +94,8 @@ static void observe_service(struct truth *t, struct service *v)
     const bool is_excused = has_excuse(t, v) && !v->failed_at && !v->was_moved && v->way->kind &&
                             !any_program(v, is_unkept);
     if (now < t->faulty_at + TRUTH_LIMIT_US ||
-        (!is_excused && (v->has_trouble || v->failed_at || now > v->owed_since + MOVE_US))) {
+        (!is_excused &&
+         (v->has_trouble || v->failed_at || v->was_moved || now > v->owed_since + MOVE_US))) {
         v->unwell_at = now;
     }
     if (now > v->owed_since + TRUTH_LIMIT_US && !v->is_counted) {

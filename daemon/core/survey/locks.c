@@ -300,12 +300,22 @@ static void note_unfit_host(const struct look *l, const struct lock *k, struct s
     }
 }
 
+/* Returns true if the holder may have ended with its member. A client that has gone to another member
+ * shows that by keeping the lock for longer than its TTL. */
+static bool may_have_ended(const struct look *l, const struct lock *k)
+{
+    const struct node_member_health *member = look_member(l, k->holder.member);
+
+    return k->lease && member && member->silent_ms && member->silent_ms <= 1000 * k->lease->ttl_s;
+}
+
 static struct service_record *advance(const struct look *l, const struct lock *k, uint64_t key)
 {
     const bool is_new = !services_get(l->services, key);
-    const struct service_observation o = observe(l, k);
+    struct service_observation o = observe(l, k);
     struct service_record *r = services_open(l, key);
 
+    o.is_silent |= service_is_in_outage(&r->status) && may_have_ended(l, k);
     if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
         service_note_doubt(&r->status, l->unled_ms, look_time(l));
     }
