@@ -15,7 +15,7 @@ VALUE = "v" * 100_000
 def is_shown_as_low(node):
     """Does `status` show that the disk is low? Not during a hand-over, which a low disk can cause."""
     shown = node.run("status", text=True).stdout
-    return "degraded: " in shown and "): disk low (" in shown and "\ndisk      low, " in shown
+    return "degraded: " in shown and ": disk low (" in shown and "\ndisk      low, " in shown
 
 
 def put_until_refused(cluster, via, acked, most=300):
