@@ -118,7 +118,8 @@ def test_del_prefix_skips_the_keys_of_locks(node, start):
     assert node.ok("holder", "m")["fence"] == first.fence
     assert node.ok("del", "--prefix", "m/", "--force")["deleted"] == 2
     assert first.wait() == LOST
-    holding(second)
+    # If the holder's key goes first, the waiter acquires the lock before its own key is deleted.
+    wait_until(lambda: second.commands() or second.process.poll() == LOST, 30, "the waiter has had the lock")
 
 
 def test_a_waiter_can_be_removed_and_a_holder_can_change_its_value(api_node):

@@ -26,6 +26,11 @@ RESTORE = [STOP[0], *blocks("Restore from a backup")[:2]]
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount")
 
 
+def delete(directory):
+    """A running raftd may add a file while its directory is being deleted."""
+    wait_until(lambda: shutil.rmtree(directory, ignore_errors=True) or not directory.exists(), 10, "it is deleted")
+
+
 def scrubbing(cluster):
     for node in cluster:
         node.env |= AT_ONCE
@@ -88,7 +93,7 @@ def restore(cluster, source, is_confirmed=True):
 
 def replace_by_copy(data):
     subprocess.run(["cp", "-a", data, f"{data}.copy"], check=True)
-    shutil.rmtree(data)
+    delete(data)
     os.rename(f"{data}.copy", data)
 
 
@@ -142,7 +147,7 @@ def test_the_first_write_after_a_swap_waits_for_the_original_files(single):
         batch.send("put late 1")
         await_problem(node, "files_lost", "n1")
         assert data_of(node, "--stale") == done
-        shutil.rmtree(node.data)
+        delete(node.data)
         os.rename(f"{node.data}.old", node.data)
         await_end(node, "files_lost")
         done |= {"late": "1"} if "revision" in batch.line(60) else {}
@@ -155,7 +160,7 @@ def test_the_first_write_after_a_swap_waits_for_the_original_files(single):
 def test_a_leader_that_loses_its_files_hands_over_and_is_rebuilt(brisk):
     lost = brisk.leader()
     done = write(lost, 5, "a")
-    shutil.rmtree(lost.data)
+    delete(lost.data)
     others = brisk.others(lost)
     for node in brisk:
         await_problem(node, "files_lost", f"n{lost.id}", "critical")
@@ -181,7 +186,7 @@ def test_all_members_lose_their_files(brisk, has_leader):
     older = made.rename(series / re.sub(r"-\d{4}", "-2020", made.name, count=1))
     done = write(leader, 20, "a")
     for node in [*brisk.others(leader), leader]:
-        shutil.rmtree(node.data)
+        delete(node.data)
         await_problem(leader, "files_lost", f"n{node.id}")
     if not has_leader:
         for node in brisk.others(leader):
@@ -360,7 +365,7 @@ def test_a_copy_up_of_overlayfs_is_no_loss(small_disks, make_cluster, tmp_path):
         subprocess.run(["chmod", "-R", "u+w", node.data], check=True)
         await_scrubs(node, 10)
         assert data_of(node) == done
-        shutil.rmtree(node.data)
+        delete(node.data)
         await_problem(node, "files_lost", "n1")
     finally:
         subprocess.run(["umount", "-l", merged], check=True)
