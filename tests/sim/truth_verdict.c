@@ -39,6 +39,13 @@ static bool is_not_stopped(const struct program *p)
            (!is_unkept(p) || p->copy->life == p->host->life);
 }
 
+/* Returns true if the instance has used up its --check-start. Its next check has yet to find that. */
+static bool is_overdue(const struct program *p)
+{
+    return p->service->way->has_check && program_is_active(p) && !p->plan.has_passed &&
+           !program_is_starting(p);
+}
+
 /* Returns true if one of the present processes of raftd ran at that time. A process that starts
  * later, as after a power cut of all hosts, can only take the next start for a first one. */
 static bool is_witnessed(const struct truth *t, sim_us at)
@@ -88,7 +95,7 @@ static void observe_service(struct truth *t, struct service *v)
         v->was_moved &= any_program(v, program_is_starting);
         return;
     }
-    v->failed_at = t->is_planned ? 0 : v->failed_at;
+    v->failed_at = t->is_planned ? 0 : any_program(v, is_overdue) ? now : v->failed_at;
     v->owed_since = has_excuse(t, v) ? now : v->owed_since;
     /* raftd cannot tell the stop of a sidecar from its crash. */
     const bool is_excused = has_excuse(t, v) && !v->failed_at && !v->was_moved && v->way->kind &&
