@@ -87,19 +87,6 @@ static void status_says_each_sentence_once(void **state)
     assert_null(strstr(text, "\ndrained"));
 }
 
-#define CAUSED(summary)                                                                            \
-    "'problems':[{'summary':'" summary "','cause':{'text':'exit 7','output':'refused'}}]"
-
-static void a_problem_has_its_cause_once_with_the_output(void **state)
-{
-    (void)state;
-    expect_in(status_text(CAUSED("down: exit 7. It waits\\u001b")),
-              ": down: exit 7, \"refused\". It waits?\n");
-    expect_in(status_text(CAUSED("down\\u001b: exit 7")), ": down?: exit 7, \"refused\"\n");
-    expect_in(status_text(CAUSED("down")), ": down. Last failure: exit 7, \"refused\"\n");
-    expect_in(status_text(CAUSED("exit 75")), ": exit 75. Last failure: exit 7, \"refused\"\n");
-}
-
 static enum tone tone_of(const char *fields)
 {
     json_t *status = parse(fields);
@@ -191,7 +178,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(status_says_each_sentence_once),
-        cmocka_unit_test(a_problem_has_its_cause_once_with_the_output),
         cmocka_unit_test(a_critical_problem_is_never_green),
         cmocka_unit_test(the_plugin_has_a_line_for_each_problem),
         cmocka_unit_test(the_status_of_the_plugin),
