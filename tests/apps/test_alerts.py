@@ -166,7 +166,7 @@ def test_services(make_cluster, tmp_path):
                "all have a note")
     assert firing(tmp_path, before, scrape([node])) == {
         "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockLeftover", "RaftdLockWithoutHolder",
-        "RaftdLockNotReady", "RaftdCriticalProblem"}
+        "RaftdLockNotReady", "RaftdCriticalProblem", "RaftdDegraded"}
 
 
 def test_a_member_that_stays_drained(make_cluster, tmp_path):
@@ -270,7 +270,7 @@ def test_a_problem_without_an_earlier_alert(make_cluster, tmp_path):
     assert re.findall(r"^raftd_problem{.*critical.*", cluster[1].get("/metrics").text, re.M) == [
         'raftd_problem{code="lock_down",subject="",severity="critical"} 1']
     assert firing(tmp_path, warned, scrape(cluster)) == {
-        "RaftdWarning", "RaftdCriticalProblem", "RaftdLockWithoutHolder"}
+        "RaftdWarning", "RaftdCriticalProblem", "RaftdLockWithoutHolder", "RaftdDegraded"}
 
 
 def test_each_alert_has_a_test():
