@@ -1,11 +1,13 @@
 /* maintain_look.h - collects the facts on which `maintain` decides, and puts the obstacles of each
- * planned step into words. Threads: one. */
+ * planned step into words, in maintain_words.c. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_MAINTAIN_LOOK_H
 #define RAFTD_RAFTCTL_MAINTAIN_MAINTAIN_LOOK_H
 
 #include "raftctl/maintain/clients.h"
 #include "raftctl/maintain/permit.h"
 #include "raftctl/maintain/rules/duties.h"
+
+#define OUT_OF_TOUCH "this member is not in touch with the cluster: %s"
 
 struct look {
     struct drain drain;
@@ -28,6 +30,7 @@ struct look {
 };
 
 void look_done(struct look *l);
+uint64_t look_unsteady_wait_ms(void); /* the longest wait for an unsteady voter */
 
 /* Sets the facts about the cluster. While the member is drained, this also moves its locks. */
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
