@@ -39,7 +39,7 @@ static bool write_until_led(struct sim *s, struct sim_host *via, raft_term term,
         if (s->open_count < SIM_OPEN_MAX) {
             client_probe(s, via);
         }
-        (void)sim_run_until(s, s->now + sim_timeouts(s, 1.0 / WRITES_PER_T), NULL);
+        (void)sim_run_until(s, s->now + sim_timeouts(s, 1.0 / (double)WRITES_PER_T), NULL);
     }
     return s->commits[s->commits_count - 1].term > term;
 }

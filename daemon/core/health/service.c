@@ -77,17 +77,17 @@ static const struct {
     bool is_idle;   /* no client expects an answer, so a later outage begins anew */
     bool is_outage; /* the time in this state counts towards the critical problem */
 } states[SERVICE_STATES] = {
-    [RET] = {"retired", .is_idle = true},
-    [UP_] = {"up"},
-    [STP] = {"stopping"},
-    [STA] = {"starting"},
-    [MOV] = {"moving", .is_outage = true},
-    [MIS] = {"missing", .is_outage = true},
-    [DWN] = {"down", .is_outage = true},
-    [PRV] = {"proving", .is_outage = true},
-    [UNC] = {"unconfirmed"},
-    [OFF] = {"stopped", .is_idle = true},
-    [PAU] = {"paused", .is_idle = true},
+    [RET] = {.word = "retired", .is_idle = true},
+    [UP_] = {.word = "up"},
+    [STP] = {.word = "stopping"},
+    [STA] = {.word = "starting"},
+    [MOV] = {.word = "moving", .is_outage = true},
+    [MIS] = {.word = "missing", .is_outage = true},
+    [DWN] = {.word = "down", .is_outage = true},
+    [PRV] = {.word = "proving", .is_outage = true},
+    [UNC] = {.word = "unconfirmed"},
+    [OFF] = {.word = "stopped", .is_idle = true},
+    [PAU] = {.word = "paused", .is_idle = true},
 };
 /* clang-format on */
 
