@@ -143,7 +143,7 @@ def test_clang_tidy_leaves_out_only_what_has_passed(tree, tmp_path_factory, monk
         return sorted(log.read_text().split())
 
     outside = tmp_path_factory.mktemp("outside")
-    log, both = outside / "clang-tidy.log", ["a.c", "b.c"]
+    log, both = outside / "clang-tidy-22.log", ["a.c", "b.c"]
     (outside / "clang-tidy-22").write_text(CLANG_TIDY)
     (outside / "clang-tidy-22").chmod(0o755)
     monkeypatch.setenv("PATH", str(outside), prepend=os.pathsep)
