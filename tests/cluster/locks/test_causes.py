@@ -115,7 +115,7 @@ def test_the_problem_of_an_application_begins_with_its_cause_and_has_it_once(mak
     cause = f"its check fails on n{leader.id}: exit 7"
     first, problem = follower.run("health", "--plugin", text=True).stdout.splitlines()[:2]
     assert first.startswith(f"RAFTD CRITICAL - the application billing is down: {cause}. ")
-    assert f'{cause}, "{OUTPUT}"' in problem
+    assert f'Output: "{OUTPUT}"' in problem
     assert (problem.count(cause), problem.count(OUTPUT)) == (1, 1) and "Find the cause" not in problem
 
 
