@@ -57,7 +57,7 @@ def test_a_renewal_by_invite(make_cluster):
     second.ok("reload")
     problem = await_problem(first, "certificate_last_day", "web2", "critical")
     assert "raftctl invite web2 --renew" in problem["advice"] and "certificate_expires" not in codes(first)
-    assert first.status()["health"]["status"] == "degraded"
+    wait_until(lambda: first.status()["health"]["status"] == "degraded", 20, "the members are linked again")
     works(second, "join", line=works(first, "invite", "web2", "--renew"))
     await_end(first, "certificate_last_day")
 
