@@ -253,6 +253,20 @@ def test_an_application_does_not_wait_on_a_member_that_is_off(make_cluster, tmp_
         assert f"n{third.id}" not in application(second, "billing", waits_on=[second.id])["summary"]
 
 
+def test_a_sidecar_that_is_soon_stopped_on_all_hosts_is_not_down(make_cluster):
+    cluster = make_cluster(3, options=CALM).formed()
+    first = leader_of(cluster)
+    second = cluster.others(first)[0]
+    with contextlib.ExitStack() as stack:
+        sidecars = [announce(stack, node, "billing") for node in (first, second)]
+        application(first, "billing", runs_on=first.id, waits_on=[second.id])
+        sidecars[0].close()
+        application(second, "billing", runs_on=second.id)
+        sidecars[1].close()
+        wait_until(lambda: second.status()["applications"][0]["record"]["state"] == "stopped", 20, "it is stopped")
+        assert second.status()["health"]["status"] == "healthy"
+
+
 def test_history_and_status_agree_on_a_killed_sidecar(make_cluster, tmp_path):
     with contextlib.ExitStack() as stack:
         first, second, _ = Service("exec", make_cluster, stack, tmp_path).form()
