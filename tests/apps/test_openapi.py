@@ -196,6 +196,8 @@ def a_move(api, http, node, tmp_path):
             assert node.ok("step-down", "--lock", "moved", "--no-wait")
             wait_until(lambda: any(change.get("killed") for change in http.ask("getHistory", lock="moved")["changes"]),
                        30, "the history has the kill")
+            # A successor that is killed before it has a guardian keeps the lock for its TTL.
+            wait_until(lambda: node.ctl("holder", "moved").code, 30, "the successor has released the lock")
 
 
 def failed_holders(http, node):
