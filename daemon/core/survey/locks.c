@@ -287,7 +287,8 @@ static struct lock_unready unfit_host(const struct look *l, const struct lock *k
     return hosts.unfit;
 }
 
-/* Makes the reason of such a host the cause of an outage in which no run has failed. */
+/* Makes the reason of such a host the cause of an outage in which no run has failed, for as long as
+ * that reason holds. */
 static void note_unfit_host(const struct look *l, const struct lock *k, struct service_record *r)
 {
     const struct service_failure *failure = service_present_failure(r);
@@ -297,6 +298,8 @@ static void note_unfit_host(const struct look *l, const struct lock *k, struct s
     if (host.state && (!failure || failure->cause.code == CAUSE_UNREADY)) {
         cause_copy_text(cause.output, sizeof cause.output, host.why);
         service_note_cause(r, &cause, host.member, 0, look_time(l));
+    } else if (!host.state && r->last_failure.cause.code == CAUSE_UNREADY) {
+        r->last_failure = (struct service_failure){};
     }
 }
 
