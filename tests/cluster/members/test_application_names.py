@@ -78,7 +78,7 @@ def test_exec_says_that_a_job_needs_no_name(node, stack):
     assert warns("--name", "a", "--", "true")
     assert not warns("--name", "a", "--", "false")
     assert not warns("--", "true") and not warns("--name", "a", "--wait-timeout", "9s", "--", "true")
-    job = named(stack, node, "a", "sh", "-c", "trap 'exit 0' TERM; echo trapped >&2; sleep 1d & wait")
+    job = named(stack, node, "a", "sh", "-c", "trap 'exit 0' TERM; sleep 1d & echo trapped >&2; wait")
     job.said("trapped")
     job.signal(signal.SIGTERM)
     assert job.wait() == 0 and "--name" not in job.err
