@@ -150,8 +150,10 @@ def test_a_flapping_lock_shows_that_its_holder_stops(single, start, tmp_path):
     node = single[1]
     for _ in range(5):
         node.run("lock", "m", "--", "false")
+    wait_until(lambda: "record" in node.ok("locks")["free_locks"][0], 30, "raftd has noticed the outage")
     start(node, command=("sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; sleep 1d"))
     wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+    wait_until(lambda: "record" not in node.ok("locks")["locks"][0], 30, "the outage is over")
     waiting(start(node))
     node.ok("step-down", "--lock", "m", "--no-wait")
     shows(node, "FLAPPING,stopping")
