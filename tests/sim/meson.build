@@ -24,6 +24,10 @@ foreach seed : ['10003660', '10053698', '10068025', '10077588', '10077719', '300
     '400054845', '400129005', '500144593']
   tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, '--level-1'], 'suite': 'sim'}}
 endforeach
+foreach seed : ['9108500986', '9108501196', '9108501291', '9108600081', '9108600198', '9108800134', '9108900555',
+    '9108900754', '9109000641', '9109000964']
+  tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, '--truth'], 'suite': 'sim'}}
+endforeach
 foreach seed : ['900003078', '900090239', '3396256270646']
   tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, '--no-contests'], 'suite': 'sim'}}
 endforeach
