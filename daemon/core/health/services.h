@@ -61,7 +61,8 @@ void services_adopt(struct service_table *t, const struct blob *sent, service_ti
 /* Returns true if a follower of the leader of `term` should still send its table to that leader. */
 bool services_may_be_inherited(const struct service_table *t, uint64_t term, service_time now);
 /* On the new leader of `term`: adopts a follower's table if that is the most recent one from the
- * time before the election. `sent` may be NULL. */
+ * time before the election, or if `t` has only just begun and that table is older. `sent` may be
+ * NULL. */
 void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,
                       service_time now);
 /* Returns how often a follower needs the leader's table, whatever the election timeout is. */

@@ -236,7 +236,7 @@ static enum service_phase phase_of_free(const struct lock *k, const struct lock_
     return is_wanted ? SERVICE_PHASE_MISSING : SERVICE_PHASE_GONE;
 }
 
-/* A raftctl that outlasts a failure reports it until it is restarted, and takes a new lease whenever
+/* A raftctl that survives a failure reports it until it is restarted, and takes a new lease whenever
  * it rejoins the queue. Any other raftctl keeps its lease for as long as it waits. */
 static struct service_standby standby_of(const struct look *l, const struct lock *k,
                                          struct lock_standby standby)
