@@ -106,6 +106,24 @@ static void enter(struct node *n, const struct raft_member *member, struct peer_
     t->edits++;
 }
 
+/* Passes the name of an invitation on to the member that has taken it up, because that member has
+ * another store and session. Its first hello replaces the name. */
+static void keep_invited_names(struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < n->names.count; i++) {
+        const struct member_name *row = &n->names.rows[i];
+        const struct raft_member *member = membership_find(m, row->id);
+
+        if (member && membership_is_invitation(&row->store) && !name_of(&n->names, member) &&
+            !membership_is_invitation(&member->store) &&
+            !membership_tombstone(m, row->id, &row->store)) {
+            enter(n, member, row->name);
+        }
+    }
+}
+
 /* Drops the rows of nodes that are no members, and whose removal is not on record. */
 static void forget_strangers(struct node *n)
 {
@@ -182,6 +200,7 @@ void names_turn(struct node *n)
         return;
     }
     n->names.reviewed = mark;
+    keep_invited_names(n);
     forget_strangers(n);
     const struct raft_view view = view_of(n);
     for (uint32_t i = 0; i < m->members_count; i++) {

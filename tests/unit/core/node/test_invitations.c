@@ -60,6 +60,37 @@ static void a_node_that_starts_later_becomes_a_voter(void **state)
     rig_done(&g);
 }
 
+static void omit_name(raft_id id, struct node_config *c)
+{
+    (void)id;
+    c->name[0] = '\0';
+}
+
+/* A follower can get the entry that takes up the invitation before any hello with the new member's
+ * name. Here, that name never arrives. */
+static void the_invited_name_stays_until_the_member_reports_its_own(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change c = rig_add(4);
+
+    rig_grow(&g, 5, 3);
+    rig_kill(&g, 4);
+    c.kind = PEER_CHANGE_INVITE;
+    memcpy(c.name, "web4", sizeof "web4");
+    assert_code(rig_do(&g, 3, &c), 0);
+    g.configure = omit_name;
+    rig_empty(&g, 4);
+    rig_run(&g, 3000);
+    assert_false(is_open(&g, 3, 4));
+    assert_string_equal(node_member_name(g.nodes[3], 4), "web4");
+    g.configure = nullptr;
+    rig_restart(&g, 4);
+    rig_run(&g, 3000);
+    assert_string_equal(node_member_name(g.nodes[3], 4), "n4");
+    rig_done(&g);
+}
+
 static void an_invited_learner_stays_one(void **state)
 {
     (void)state;
@@ -280,6 +311,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_that_starts_later_becomes_a_voter),
+        cmocka_unit_test(the_invited_name_stays_until_the_member_reports_its_own),
         cmocka_unit_test(an_invited_learner_stays_one),
         cmocka_unit_test(a_second_data_directory_is_refused),
         cmocka_unit_test(a_withdrawn_invitation_lets_no_node_in),
