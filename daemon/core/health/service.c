@@ -237,7 +237,7 @@ void service_note_end(struct service_status *s, const struct service_end *end, s
     }
     s->end_serial = max_u64(s->end_serial, end->serial);
     s->at[SERVICE_ENDED] = at;
-    s->at[SERVICE_LEFT] = SERVICE_NEVER;
+    s->at[SERVICE_LEFT] = s->at[SERVICE_HEARD] = SERVICE_NEVER;
     s->has_started = false;
     s->aborts += end->how == SERVICE_END_STOPPED && !was_up;
     if (is_failure(s, end, was_up)) {

@@ -21,6 +21,7 @@ enum {
      * therefore counts as stopped only after this time. */
     SERVICE_RESTART_MS = 5000,
     SERVICE_START_MS = 600000, /* the allowance for a start, if the instance reports none */
+    SERVICE_REFRESH_MS = 2000, /* a follower gets the leader's records at least this often */
     SERVICE_STANDBYS_MAX = 8,
 };
 
@@ -53,6 +54,7 @@ enum service_clock { /* indexes of service_status.at. The numbers are in the pee
                      SERVICE_LEFT,    /* the last instance disappeared from all hosts */
                      SERVICE_ENDED,   /* the last run ended */
                      SERVICE_FAILED,  /* the last run failed */
+                     SERVICE_HEARD,   /* a leader got the last sign of life of the instance */
                      SERVICE_CLOCKS,
 };
 

@@ -190,12 +190,12 @@ void services_inherit(struct service_table *t, const struct blob *sent, uint64_t
 
 uint32_t services_refresh_ms(const struct service_table *t)
 {
-    enum { CHANGING_MS = 500, STEADY_MS = 2000 };
+    enum { CHANGING_MS = 500 };
 
     SERVICE_RECORD_EACH (r, t) {
         if (r->status.at[SERVICE_WENT_DOWN] != SERVICE_NEVER) {
             return CHANGING_MS;
         }
     }
-    return t->count ? STEADY_MS : UINT32_MAX;
+    return t->count ? SERVICE_REFRESH_MS : UINT32_MAX;
 }

@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "core/native/lock.h"
 #include "core/node/locks/lock_verdict.h"
+#include "core/state/own.h"
 #include "core/survey/look.h"
 
 struct lock { /* all that the adapter needs to know of one lock */
@@ -15,6 +16,7 @@ struct lock { /* all that the adapter needs to know of one lock */
     uint32_t flags;                  /* of the holder's note */
     bool is_listed;
     bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
+    bool renews_often;  /* its holder renews four times in each TTL, as raftctl does */
     uint64_t held_ms;   /* since the last change */
     uint64_t silent_ms; /* of a supervised holder's member; 0: it answers */
     const struct lock_change *end; /* of the last holder; NULL: none is known */
@@ -62,6 +64,7 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
                      .end = log ? end_before(log, after) : nullptr};
     const struct node_member_health *member = look_member(l, k.holder.member);
 
+    k.renews_often = k.is_supervised || own_contestant(state, lease).yields;
     k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
     return k;
 }
@@ -161,22 +164,37 @@ static void note_ends(const struct look *l, const struct lock *k, bool is_new,
 
 /* ---- The present ---- */
 
-/* Returns the age of the holder's last sign of life if the next one is overdue, and otherwise 0. A
- * new leader gives each lease its whole TTL again, so the lock is still held then. raftctl renews
- * after a quarter of the TTL. If it has not renewed for half a TTL and its member has dropped out, it
- * has probably ended with that member. */
-static uint64_t overdue_ms(const struct look *l, const struct lock *k)
-{
-    const uint64_t ttl_ms = 1000 * k->lease->ttl_s;
-    const uint64_t dropped_ms = node_dropped_ms_ago(l->node, k->holder.member);
-    const uint64_t idle_ms =
-        node_lease_is_renewed(l->node, k->lease) ? 0 : node_lease_idle_ms(l->node, k->lease);
+/* The record on a follower can lack the renewals of this last period. */
+enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SURVEY_LOOK_MS };
 
-    if (k->is_supervised && idle_ms > ttl_ms / 2 &&
-        dropped_ms < min_u64(k->held_ms, idle_ms + ttl_ms)) {
-        return max_u64(dropped_ms, idle_ms);
+/* Notes the holder's last renewal, which only the leader knows. A time that no leader has updated
+ * for longer than the lease could last is dropped, because a leader of 0.9.0 reports none. */
+static void note_renewal(const struct look *l, const struct lock *k, struct service_status *s)
+{
+    const uint64_t age_ms = k->lease ? node_lease_renewed_ms_ago(l->node, k->lease) : UINT64_MAX;
+
+    if (age_ms != UINT64_MAX) {
+        s->at[SERVICE_HEARD] = look_time(l) - (service_time)age_ms;
+    } else if (k->lease && node_lease_is_renewed(l->node, k->lease) &&
+               service_age_ms(s, SERVICE_HEARD, look_time(l)) >
+                   1000 * k->lease->ttl_s + RECORD_LAG_MS) {
+        s->at[SERVICE_HEARD] = SERVICE_NEVER;
     }
-    return idle_ms > ttl_ms ? idle_ms : 0;
+}
+
+/* Returns for how long the holder has not renewed a lease that the present leader has inherited, or
+ * 0 for any other lease, which expires in time. A new leader gives each lease its whole TTL again, so
+ * a dead holder keeps the lock for longer. A renewal that the record lacks does no harm only if the
+ * next one follows soon. */
+static uint64_t idle_ms_of(const struct look *l, const struct lock *k,
+                           const struct service_status *s)
+{
+    const uint64_t heard_ms = k->renews_often ? service_age_ms(s, SERVICE_HEARD, look_time(l)) : 0;
+
+    return node_lease_is_renewed(l->node, k->lease)
+               ? 0
+               : max_u64(node_lease_idle_ms(l->node, k->lease),
+                         heard_ms - min_u64(heard_ms, RECORD_LAG_MS));
 }
 
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
@@ -195,7 +213,7 @@ static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing
  * while their client gave up. A holder without a check may not even know that it holds the lock. If
  * its member was silent, it may have died while it waited, and only its TTL shows that. */
 static void observe_holder(const struct look *l, const struct lock *k,
-                           struct service_observation *o)
+                           const struct service_status *s, struct service_observation *o)
 {
     const struct node_member_health *member = look_member(l, k->holder.member);
     const uint64_t ttl_ms = 1000 * k->lease->ttl_s;
@@ -204,10 +222,10 @@ static void observe_holder(const struct look *l, const struct lock *k,
         member && (member->silent_ms ||
                    node_dropped_ms_ago(l->node, member->id) < ttl_ms + SERVICE_SETTLE_MS);
 
-    o->failing_ms = max_u64(k->silent_ms, overdue_ms(l, k));
-    o->idle_ms = is_renewed ? 0 : node_lease_idle_ms(l->node, k->lease);
+    o->idle_ms = idle_ms_of(l, k, s);
+    o->failing_ms = max_u64(k->silent_ms, o->idle_ms > ttl_ms ? o->idle_ms : 0);
     o->is_silent = o->failing_ms > 0 || (was_silent && !is_renewed) ||
-                   (k->is_supervised && o->idle_ms > ttl_ms / 2);
+                   (k->renews_often && o->idle_ms > ttl_ms / 2);
     o->phase = phase_of_holder(k, o->failing_ms);
     if (k->holder.is_failing || k->flags & NOTE_CHECK_FAILED) {
         o->failing_ms = max_u64(o->failing_ms, k->reported.failing_ms);
@@ -255,7 +273,8 @@ static struct service_standby standby_of(const struct look *l, const struct lock
 }
 
 /* A pause excuses a service, unless it is listed and known not to run. */
-static struct service_observation observe(const struct look *l, const struct lock *k)
+static struct service_observation observe(const struct look *l, const struct lock *k,
+                                          const struct service_status *s)
 {
     struct service_observation o = {.member = k->holder.member};
     struct lock_hosts hosts;
@@ -264,7 +283,7 @@ static struct service_observation observe(const struct look *l, const struct loc
     if (k->facts->is_paused && !(k->is_listed && (k->holder.is_down || !k->lease))) {
         o.phase = SERVICE_PHASE_PAUSED;
     } else if (k->lease) {
-        observe_holder(l, k, &o);
+        observe_holder(l, k, s, &o);
     } else {
         o.phase = phase_of_free(k, &hosts);
     }
@@ -315,15 +334,18 @@ static bool may_have_ended(const struct look *l, const struct lock *k)
 static struct service_record *advance(const struct look *l, const struct lock *k, uint64_t key)
 {
     const bool is_new = !services_get(l->services, key);
-    struct service_observation o = observe(l, k);
     struct service_record *r = services_open(l, key);
+    const bool was_in_outage = service_is_in_outage(&r->status);
 
-    o.is_silent |= service_is_in_outage(&r->status) && may_have_ended(l, k);
     if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
         service_note_doubt(&r->status, l->unled_ms, look_time(l));
     }
     note_ends(l, k, is_new, &r->status);
     note_cause(l, k, r);
+    note_renewal(l, k, &r->status);
+
+    struct service_observation o = observe(l, k, &r->status);
+    o.is_silent |= was_in_outage && may_have_ended(l, k);
     service_observe(r, &o, look_time(l));
     note_unfit_host(l, k, r);
     return r;

@@ -62,6 +62,17 @@ static mono_ms expiry_of(const struct node *n, const struct state_lease *lease)
     return timer ? timer->at : inherited_expiry(n, lease);
 }
 
+mono_ms node_lease_renewed_ms_ago(const struct node *n, const struct state_lease *lease)
+{
+    const struct timer *timer = timers_find(&n->leases.timers, lease->id);
+    const mono_ms ttl_ms = lease->ttl_s * 1000;
+
+    if (!timer || timer->at == REVOKING || lease->ended || stopwatch_of(n, lease)) {
+        return UINT64_MAX;
+    }
+    return ttl_ms - min_u64(ttl_ms, mono_left(lease_clock(n), timer->at));
+}
+
 void leases_free(struct node *n)
 {
     for (uint32_t i = 0; i < n->leases.asks_count; i++) {

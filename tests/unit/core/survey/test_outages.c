@@ -451,6 +451,20 @@ static void a_hand_over_is_no_outage_of_a_holder_that_proves_itself(void **state
     assert_no_alarm(2500);
 }
 
+/* The next leader gives its lease another TTL. Each member restarts, so only the record knows when
+ * the last renewal was. */
+static void restarts_of_all_members_do_not_hide_a_dead_holder(void **state)
+{
+    open_lock(state);
+    note(1, 0);
+    w.renewed = 0;
+    restart(3);
+    run(6000);
+    restart(1);
+    restart(2);
+    assert_critical_within(3000, 7500);
+}
+
 static void open_port(raft_id id, struct node_config *c)
 {
     (void)id;
@@ -714,6 +728,7 @@ int main(void)
         rig_test(the_failed_checks_of_a_holder_are_a_part_of_the_delay),
         rig_test(holders_that_keep_crashing_are_one_outage),
         rig_test(a_holder_has_to_renew_after_a_time_without_a_leader),
+        rig_test(restarts_of_all_members_do_not_hide_a_dead_holder),
         rig_test(a_hand_over_does_not_hide_a_frozen_holder),
         rig_test(an_election_does_not_hide_a_holder_that_has_never_renewed),
         rig_test(a_holder_that_renews_late_is_up_under_a_new_leader),
