@@ -473,7 +473,7 @@ static struct health judge_led(const struct health_facts *f, const struct proble
     MEMBER_EACH (m, f) {
         if (m->is_maintained) {
             buf_printf(line, "; %s is in maintenance",
-                       text_of(m->name)[0] ? m->name : human_node_text(m->id, NULL).text);
+                       human_member(m->id, m->name, m->has_namesake).text);
         }
     }
     h.remark_size = put_part(f->moves && !reason_of_disk(f) ? f->reason : NULL, line);

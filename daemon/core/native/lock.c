@@ -80,6 +80,7 @@ static void put_member(struct jw *j, const struct node *node, raft_id id)
     if (name[0]) {
         jw_str(j, "member_name", name);
     }
+    jw_flag(j, "has_namesake", id && node_has_namesake(node, id));
 }
 
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
@@ -106,7 +107,6 @@ void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
 void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks)
 {
     put_member(j, node, marks->member);
-    jw_flag(j, "has_namesake", marks->member && node_has_namesake(node, marks->member));
     jw_flag(j, "evicted", marks->is_evicted);
     jw_flag(j, "stopping", marks->is_stopping);
     jw_flag(j, "starting", marks->is_starting);

@@ -76,11 +76,13 @@ const struct schema data_schemas[] = {
     {"Pause", "From `raftctl pause` until `raftctl resume`, a lock does not move, and its service may be down.", FIELDS(
         FIELD("member", F_INTEGER | F_NULL, "The id of the only member that may hold the lock, or null if the lock stays free.")
         FIELD("member_name", F_STRING | F_ABSENT, "The name of that member, if the node knows it.")
+        FLAG("has_namesake", "if another member has that name, too.")
         FIELD_OF("last", F_OBJECT | F_ABSENT, "LastHolder", "Only if the lock stays free, and its last holder is known.")
         FIELD("since_ms", F_INTEGER, "When the pause began, in milliseconds since 1970."))},
     {"LastHolder", "The member that goes first after `raftctl resume`.", FIELDS(
         FIELD("member", F_INTEGER, "Its id.")
-        FIELD("member_name", F_STRING | F_ABSENT, "Its name, if the node knows it."))},
+        FIELD("member_name", F_STRING | F_ABSENT, "Its name, if the node knows it.")
+        FLAG("has_namesake", "if another member has that name, too."))},
     {"Holder", "The client that holds a lock.", FIELDS(
         LOCK_NAME
         FIELD("value", F_BYTES, "The value that the holder has given.")
