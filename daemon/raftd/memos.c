@@ -44,7 +44,9 @@ static bool restore_problems(struct server *s, const struct buf *in)
     survey_resume(&s->problems.survey, &s->past);
     orders_merge(&s->orders, &rest, 0, NULL, NULL);
     s->memos[MEMO_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
-    return !rest.bad;
+    const bool is_intact = !rest.bad;
+    past_problems_decode(&s->failures, &rest); /* a file of 0.9.0 has none */
+    return is_intact;
 }
 
 /* One byte needs no sum. */
@@ -83,6 +85,7 @@ static void encode_problems(const struct server *s, struct buf *out)
 {
     past_problems_encode(&s->past, out);
     orders_encode(&s->orders, 0, out);
+    past_problems_encode(&s->failures, out);
 }
 
 static void encode_drained(const struct server *s, struct buf *out)
@@ -114,7 +117,7 @@ static const struct {
                      "known copies of data directories are forgotten", .needs_cluster = true},
     [MEMO_ADDRESSES] = {"addresses", ADDRESS_BOOK_BYTES_MAX, restore_addresses, encode_addresses,
                         "the last addresses of host names are forgotten", .needs_cluster = false},
-    [MEMO_PROBLEMS] = {"problems", PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
+    [MEMO_PROBLEMS] = {"problems", 2 * PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
                        encode_problems, "a part of the history of problems and orders is lost",
                        .needs_cluster = true, .pause_ms = 1000, .bytes_per_ms = 16},
     [MEMO_BACKUP] = {"backup", SERVER_BACKUP_MEMO_BYTES, raftd_backup_result_restore,
@@ -130,7 +133,8 @@ static uint64_t edits_of(const struct server *s, enum memo m)
                                    [MEMO_DRAINED] = s->drain_requests,
                                    [MEMO_COPIES] = node_copies_edits(s->node),
                                    [MEMO_ADDRESSES] = s->book.edits,
-                                   [MEMO_PROBLEMS] = s->past.edits + s->orders.edits,
+                                   [MEMO_PROBLEMS] =
+                                       s->past.edits + s->orders.edits + s->failures.edits,
                                    [MEMO_BACKUP] = s->backup.edits};
 
     return edits[m];

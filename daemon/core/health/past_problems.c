@@ -315,6 +315,24 @@ void past_problems_follow(struct past_problems *h, const struct past_look *look)
     }
 }
 
+void past_problems_add_failure(struct past_problems *h, const struct problem *failure,
+                               uint64_t wall_ms, uint64_t same_ms)
+{
+    const struct past_problem item = {.code = failure->code,
+                                      .is_minor = failure->is_minor,
+                                      .since_ms = before(wall_ms, failure->age_ms),
+                                      .has_ended = true};
+
+    PAST_EACH (p, h) {
+        if (is_about(p, failure->code, 0, failure->subject) && p->cause &&
+            p->cause->code == failure->cause.code && p->cause_member == failure->cause_member &&
+            max_u64(p->since_ms, item.since_ms) - min_u64(p->since_ms, item.since_ms) <= same_ms) {
+            return;
+        }
+    }
+    h->edits += append(h, item, failure) != NULL;
+}
+
 void past_problems_stop(struct past_problems *h)
 {
     PAST_EACH (p, h) {

@@ -100,6 +100,7 @@ struct service_record {
     /* Each member takes the rest from its own last observation: */
     uint64_t poll; /* the number of that poll */
     struct service_failure last_failure;
+    service_time listed_at;          /* the last poll that found a critical outage */
     char label[INSTANCE_LABEL_SIZE]; /* of the active instance */
     uint32_t standbys_count;
     struct service_standby standbys[SERVICE_STANDBYS_MAX];

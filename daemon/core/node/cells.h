@@ -55,6 +55,7 @@ struct application { /* a copy on this host */
     const char *name;  /* NULL or empty: it has none. Only node_application_begin() reads it */
     uint32_t command;  /* of an exec: a hash of its words; 0: not told */
     uint32_t user;     /* of an exec: its uid. All streams count as one further user */
+    uint32_t pid;      /* of an exec; 0: not known */
     bool is_present;
     bool is_ignored;  /* another user had its name when it connected */
     bool is_starting; /* node_application_set_starting() */
@@ -211,6 +212,10 @@ struct application_cell {
      * operator has restarted or replaced it. Time alone does not clear this. */
     bool needs_repair;
     bool has_run; /* an instance was connected while this member led */
+    /* Its last instance was an exec that nobody stopped: it failed or lost its claim. Unlike a loss,
+     * this also covers an end without a majority or after the leadership. */
+    bool has_given_up;
+    uint32_t pid; /* of its last exec, which survives a restart of raftd; 0: not known */
 };
 extern const struct application_cell application_cell_empty;
 void application_cell_age(struct application_cell *c, mono_ms ms);

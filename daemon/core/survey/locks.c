@@ -475,7 +475,10 @@ static void find_of_lock(const struct look *l, const struct lock_facts *f)
         return;
     }
     if (is_service(l, &k, key)) {
-        add_service_problems(l, &k, advance(l, &k, key), draft);
+        struct service_record *r = advance(l, &k, key);
+
+        services_note_failure(l, r, &draft);
+        add_service_problems(l, &k, r, draft);
     }
     add_if(l, f->is_stuck, PROBLEM_LOCK_STUCK, f->name,
            "is stuck: its holder cannot stop its work");

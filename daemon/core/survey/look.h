@@ -67,6 +67,9 @@ struct problem_draft services_draft(const struct look *l, const struct service_r
                                     struct problem_draft draft);
 /* Without a leader's report: adds the problem if the service was down when there was one. */
 void services_recall(const struct look *l, uint64_t key, struct problem_draft draft);
+/* Puts the last failure of the service into the history, unless a listed outage stands for it. */
+void services_note_failure(const struct look *l, struct service_record *r,
+                           const struct problem_draft *draft);
 /* Adds the warning of the draft if the service has failed on each standby, or if it has no standby
  * although it needs one. */
 void services_check_standbys(const struct look *l, const struct service_record *r,

@@ -1,5 +1,6 @@
 /* Advances the records of the services in each poll, and makes the problems of both kinds from them.
  * applications.c and locks.c are the adapters that feed the records. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"
@@ -171,6 +172,32 @@ struct problem_draft services_draft(const struct look *l, const struct service_r
                            ? (uint32_t)min_u64(service_age_ms(s, SERVICE_RESUMED, now), UINT32_MAX)
                            : 0;
     return draft;
+}
+
+void services_note_failure(const struct look *l, struct service_record *r,
+                           const struct problem_draft *draft)
+{
+    const struct service_failure *f = &r->last_failure;
+    const service_time now = look_time(l);
+
+    if (service_is_down(&r->status, now)) {
+        r->listed_at = now;
+    }
+    if (!l->in->failures || !f->cause.code ||
+        (!r->status.failures && r->status.state != SERVICE_DOWN) ||
+        f->at + SERVICE_CRITICAL_MS < now || f->at <= r->listed_at + SURVEY_LOOK_MS) {
+        return;
+    }
+    struct problem failure = {.code = draft->code,
+                              .is_minor = draft->is_minor,
+                              .age_ms = (uint64_t)(now - f->at),
+                              .cause = f->cause,
+                              .cause_member = f->member};
+
+    memcpy(failure.subject, problem_name(draft->subject).text, sizeof failure.subject);
+    (void)snprintf(failure.text, sizeof failure.text, "the %s %s failed", kind_of(draft),
+                   failure.subject);
+    past_problems_add_failure(l->in->failures, &failure, l->in->wall_ms, SERVICE_CRITICAL_MS);
 }
 
 /* Returns true if the leader was lost again before the service was confirmed, and no critical problem

@@ -46,6 +46,8 @@ struct survey_input {
     bool hides_locks;                      /* as in struct problem_list */
     const struct application_list *listed; /* [cluster] locks; may be NULL */
     const struct lock_survey *locks;       /* lock_survey_take() */
+    struct past_problems
+        *failures; /* gets each failure of a service that no outage covers; may be NULL */
     enum peer_disk disk;
     uint64_t free_bytes, reserve_bytes; /* of that disk, or HEALTH_UNKNOWN */
     /* Appends where an application that is down has failed and waits, and why it does not move. May

@@ -32,6 +32,8 @@ static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
     m->start_ms = e->cell.start_ms;
     m->needs_repair = e->cell.needs_repair;
     m->has_run = e->cell.has_run;
+    m->gave_up = e->cell.has_given_up;
+    m->pid = e->cell.pid;
 }
 
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
@@ -108,6 +110,8 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .failed_again = m->failed_again,
                                             .needs_repair = m->needs_repair,
                                             .has_run = m->has_run,
+                                            .has_given_up = m->gave_up,
+                                            .pid = m->pid,
                                             .start_ms = m->start_ms}};
     field_copy_text(&m->name, e->key.name);
     e->facts = instance_decode(cursor_over(m->facts.data, m->facts.len));

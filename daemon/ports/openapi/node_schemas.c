@@ -350,6 +350,7 @@ const struct schema node_schemas[] = {
         FIELD_OF("changes", F_OBJECT | F_LIST, "LeaderChange", "Up to 256 changes, the oldest first.")
         FIELD("member_names", F_NAMES, "The names of the members, by id.")
         FIELD_OF("past_problems", F_OBJECT | F_LIST, "PastProblem", "Up to 136 problems, the oldest first.")
+        FIELD_OF("failures", F_OBJECT | F_LIST, "PastProblem", "Up to 72 failures of services, also those that a quick failover has ended. Each has its cause, and the length 0.")
         FIELD_OF("orders", F_OBJECT | F_LIST, "Order", "Up to 64 orders, the oldest first."))},
     {"PastProblem", "A problem that a node has seen.", FIELDS(
         FIELD("code", F_STRING, "As in the problems of the status.")

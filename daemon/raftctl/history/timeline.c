@@ -1,4 +1,4 @@
-/* `history --all`: the problems, the orders and the changes of the leader in one order of time. */
+/* `history --all`: the problems, the failures, the orders and the changes of the leader in one order of time. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -60,6 +60,13 @@ static void put_problem(const json_t *answer, const json_t *problem, struct buf 
     }
 }
 
+static void put_failure(const json_t *answer, const json_t *failure, struct buf *out)
+{
+    (void)answer;
+    buf_printf(out, "%s failed", answer_or_dash(failure, "subject"));
+    service_put_cause(json_object_get(failure, "cause"), ": ", out);
+}
+
 static void put_result(const json_t *order, struct buf *out)
 {
     const char *error = answer_text(order, "error");
@@ -106,7 +113,7 @@ static void put_change(const json_t *answer, const json_t *change, struct buf *o
         buf_put_str(out, "no leader is known");
     }
     if (json_is_integer(json_object_get(change, "gap_ms"))) {
-        buf_printf(out, ", after a gap of %s", length_of(change, "gap_ms").text);
+        buf_printf(out, ", after %s without a leader", length_of(change, "gap_ms").text);
     }
     buf_printf(out, ": %s", answer_or_dash(change, "reason"));
 }
@@ -119,6 +126,7 @@ static const struct {
     void (*put)(const json_t *answer, const json_t *row, struct buf *out);
 } sources[] = {{"orders", "at_ms", "order", put_order},
                {"changes", "at_ms", "leader", put_change},
+               {"failures", "since_ms", "failure", put_failure},
                {"past_problems", "since_ms", NULL, put_problem}};
 
 /* Returns a new array of {at_ms, kind, text}, the oldest first. */
@@ -203,8 +211,8 @@ void timeline_render(const struct result *r, struct buf *out)
         return;
     }
     render_history(r, out);
-    if (terminal_columns() && (json_array_size(json_object_get(r->answer, "past_problems")) ||
-                               json_array_size(json_object_get(r->answer, "orders")))) {
-        buf_put_str(out, "raftctl history --all also has the problems and the orders\n");
+    if (terminal_columns()) {
+        buf_put_str(out,
+                    "GAP is only the changeover. For outages and orders: raftctl history --all\n");
     }
 }

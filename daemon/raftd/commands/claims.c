@@ -143,6 +143,7 @@ static int begin_instance(struct server *s, struct admin_call *call, const struc
                               .name = exec->name,
                               .command = exec->command,
                               .user = exec->uid,
+                              .pid = exec->pid,
                               .client = exec->client,
                               .is_privileged = is_privileged};
     const int code = node_application_begin(s->node, &app);

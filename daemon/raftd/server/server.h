@@ -252,6 +252,7 @@ struct server {
     struct server_shown shown;
     struct leader_history leaders;
     struct past_problems past;
+    struct past_problems failures; /* of services, each without a length */
     struct orders orders;
     struct server_lock_history lock_history;
     struct server_memo memos[MEMOS];

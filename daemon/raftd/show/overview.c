@@ -91,6 +91,7 @@ static void put_history(const struct server *s, bool has_rights, struct buf *out
     show_members(s, &members);
     report_history(out, &s->leaders, &members, mono_wall_ms());
     show_past_problems(s, has_rights, PAST_PROBLEMS_MAX, out);
+    show_failures(s, has_rights, out);
     show_orders(s, has_rights, out);
 }
 

@@ -99,6 +99,19 @@ void show_past_problems(const struct server *s, bool has_rights, uint32_t most, 
     jw_object_end(&j);
 }
 
+void show_failures(const struct server *s, bool has_rights, struct buf *out)
+{
+    const struct past_problems *failures = &s->failures;
+    struct jw j = jw_reopen(out);
+
+    jw_array(&j, "failures");
+    for (uint32_t i = 0; i < failures->count; i++) {
+        put_problem(&j, s, &failures->items[i], has_rights);
+    }
+    jw_array_end(&j);
+    jw_object_end(&j);
+}
+
 static void put_order(struct jw *j, const struct server *s, const struct order *o, bool has_rights)
 {
     const bool is_hidden = o->names_lock && !has_rights && !s->config->http_show_locks;

@@ -28,6 +28,7 @@ void show_problems(struct server *s, const struct lock_survey *locks, bool shows
                                     .hides_locks = !shows_locks,
                                     .listed = &s->config->locks,
                                     .locks = locks,
+                                    .failures = &s->failures,
                                     .disk = server_disk(s),
                                     .free_bytes = out->free_bytes,
                                     .reserve_bytes = out->reserve_bytes,

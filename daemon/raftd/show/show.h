@@ -58,6 +58,7 @@ bool show_lock_history_public(void *server, struct cursor name, struct buf *out)
 void show_past_turn(struct server *s); /* after each look at the problems */
 /* These two add a field to the object at the end of `out`. `most` limits the ended problems of each rank. */
 void show_past_problems(const struct server *s, bool has_rights, uint32_t most, struct buf *out);
+void show_failures(const struct server *s, bool has_rights, struct buf *out);
 void show_orders(const struct server *s, bool has_rights, struct buf *out);
 
 /* lock_log_lines.c: after each turn. */

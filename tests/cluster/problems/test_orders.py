@@ -41,7 +41,7 @@ def test_each_member_knows_who_ordered_a_step_down(trio):
         assert re.search(rf"order has succeeded command=step-down user=.*{USER}.* name=n{giver.id} ", node.log_text())
     lines = giver.run("history", "--all", text=True).stdout.splitlines()
     assert re.search(rf" order +step-down, by .*{USER} on n{giver.id}: succeeded in \d", lines[-2])
-    assert re.search(r" leader +n\d leads in term \d+, after a gap of .* handed over", lines[-1])
+    assert re.search(r" leader +n\d leads in term \d+, after .* without a leader: .* handed over", lines[-1])
     assert "step-down" not in giver.run("history", text=True).stdout
 
 

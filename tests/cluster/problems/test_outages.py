@@ -199,11 +199,30 @@ def test_a_deploy_leaves_a_crashing_version_on_the_only_standby(service):
                    40, "the standby is a warning")
         assert service.record(node)["failed_standbys"] == [standby.id]
 
+    standby.restart()
+    wait_until(lambda: service.record(first)["failed_standbys"] == service.record(standby).get("failed_standbys") ==
+               [standby.id], 30, "the restart of raftd has repaired nothing")
+
     broken.stop()
     service.start(standby)
     for node in nodes:
         wait_until(lambda: service.record(node)["standbys"] == [standby.id], 30, "the standby is replaced")
         await_end(node, service.no_standby)
+
+
+def test_the_history_has_the_cause_of_a_quick_failover(service):
+    first, *others = nodes = service.form()
+    crash = service.dir / "crash"
+    service.start(first, script=f"until rm {crash} 2>/dev/null; do sleep 0.1; done; exit 3").runs()
+    service.start(others[0])
+    wait_until(lambda: service.is_up(first, standbys=1), 30, "it is up, and another instance waits")
+    crash.touch()
+    for node in nodes:
+        [failure] = wait_until(lambda: node.ok("history", "--all")["failures"], 30, "the history has the failure")
+        assert (failure["subject"], failure["cause"]["status"]) == ("billing", 3)
+    others[1].restart()
+    assert f"billing failed: its program ended on n{first.id}: exit 3" in \
+        others[1].run("history", "--all", text=True).stdout
 
 
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftd")

@@ -14,6 +14,7 @@ static struct {
     bool lacks_standby[NODES + 1];
     uint32_t alarms; /* looks in which the service was critical */
     struct application copies[NODES + 1];
+    uint32_t pids;
     struct application_list listed; /* locks */
     uint64_t renewed;               /* this lease, through node 1; 0: none */
     uint64_t waiting;               /* this one, too */
@@ -131,6 +132,7 @@ static void come_as(raft_id id, struct application copy)
 {
     w.copies[id] = copy;
     w.copies[id].name = "a";
+    w.copies[id].pid = copy.pid ? copy.pid : ++w.pids;
     assert_int_equal(node_application_begin(w.rig->nodes[id], &w.copies[id]), 0);
     node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_ms > 0);
     w.rig->woken[id] = true;
@@ -682,6 +684,56 @@ static void a_failed_standby_is_a_warning_until_it_is_restarted(void **state, co
     assert_lacks_standby(false);
 }
 
+/* The waiting exec survives the restart of its raftd. */
+static void a_restart_of_raftd_repairs_no_standby(void **state)
+{
+    open_checkless_application(state);
+    try_application();
+    run(15000);
+    restart(2);
+    come_as(2, (struct application){.is_exec = true, .pid = w.copies[2].pid});
+    run(15000);
+    assert_lacks_standby(true);
+    restart(2); /* as after a reboot, which also replaces the instance */
+    come(2, 0);
+    run(15000);
+    assert_lacks_standby(false);
+}
+
+static void lose_claim(raft_id id)
+{
+    node_application_explain_end(w.rig->nodes[id], &w.copies[id], CAUSE_CLAIM_LOST);
+    go(id, APPLICATION_FAILED);
+}
+
+/* No unit restarts the exec, and [cluster] applications does not list it. */
+static void an_application_that_loses_its_claim_with_the_quorum_is_down(void **state)
+{
+    open_checkless_application(state);
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    run(1000);
+    lose_claim(1);
+    lose_quorum(1000);
+    run(25000);
+    assert_stays_critical(60000);
+}
+
+static void a_lost_claim_is_no_failed_start(void **state)
+{
+    open_checkless_application(state);
+    come(2, 0);
+    run(1000);
+    (void)hand_over(w.rig, 2);
+    run(500);
+    lose_claim(2);
+    (void)hand_over(w.rig, 1);
+    run(3000);
+    come(2, 0);
+    run(APPLICATION_MEMORY_MS);
+    assert_lacks_standby(false);
+}
+
 static void a_service_that_its_unit_restarts_after_90_s_stays_down(void **state,
                                                                    const struct kind *k)
 {
@@ -713,6 +765,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         rig_test(a_crash_is_critical_after_10_s),
+        rig_test(a_restart_of_raftd_repairs_no_standby),
+        rig_test(an_application_that_loses_its_claim_with_the_quorum_is_down),
+        rig_test(a_lost_claim_is_no_failed_start),
         rig_test(the_failed_checks_are_a_part_of_the_delay),
         rig_test(a_restart_by_an_operator_has_its_check_start),
         rig_test(the_time_in_which_a_copy_proves_itself_is_no_outage),

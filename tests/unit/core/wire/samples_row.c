@@ -54,6 +54,8 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->cell.is_starting = prng_chance(p, 500000);
     e->cell.has_crashed = prng_chance(p, 500000);
     e->cell.failed_again = prng_chance(p, 500000);
+    e->cell.has_given_up = prng_chance(p, 500000);
+    e->cell.pid = (uint32_t)sample_number(p);
     e->cell.start_ms = (uint32_t)sample_number(p);
     e->cell.ailed_ms = (uint32_t)sample_number(p);
 }
