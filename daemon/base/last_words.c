@@ -72,7 +72,7 @@ void last_words_say(const char *words)
         put_last(&l, "\"}\n");
     } else {
         put_last(&l, state.program);
-        put_last(&l, ": ");
+        put_last(&l, state.program[0] ? ": " : "");
         put_last(&l, words);
         put_last(&l, "\n");
     }

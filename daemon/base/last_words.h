@@ -11,7 +11,7 @@ typedef ssize_t last_words_put(const void *text, size_t size);
 /* Waits, unless stderr is a file that this process opened itself. */
 last_words_put last_words_put_plain;
 
-void last_words_name(const char *program); /* a literal; at first it is "raftd" */
+void last_words_name(const char *program); /* a literal, or ""; at first it is "raftd" */
 /* As the log is configured. Before that the line is plain text, and waits until it is read. */
 void last_words_init(bool journal, bool json, last_words_put *put);
 

@@ -29,6 +29,7 @@ static struct {
     enum log_format format;
     bool journal;
     last_words_put *put;
+    log_receiver *receiver;
 } log_state = {.level = LOG_INFO, .put = last_words_put_plain};
 
 static struct {
@@ -105,6 +106,11 @@ void log_flush(void)
 void log_set_level(enum log_level level)
 {
     log_state.level = level;
+}
+
+void log_divert(log_receiver *receiver)
+{
+    log_state.receiver = receiver;
 }
 
 bool log_level_by_name(const char *name, enum log_level *out)
@@ -276,6 +282,11 @@ void log_write(enum log_level level, const char *room, const char *message, ...)
         return;
     }
     va_start(args, message);
+    if (log_state.receiver) {
+        log_state.receiver(message, args);
+        va_end(args);
+        return;
+    }
     format_line(&line, level, room, message, args);
     va_end(args);
     (void)pthread_mutex_lock(&sink.mutex);

@@ -20,6 +20,7 @@
 #ifndef RAFTD_BASE_LOG_H
 #define RAFTD_BASE_LOG_H
 
+#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -50,6 +51,10 @@ void log_use_thread(uint32_t wait_ms);
 void log_flush(void);
 [[noreturn]] void log_exit(int status); /* log_flush(), then _exit() */
 void log_set_level(enum log_level level);
+/* From now on, `receiver` gets the message and the fields of each line, up to LOG_END, and nothing is
+ * written. Call it before there is a second thread. */
+typedef void log_receiver(const char *message, va_list fields);
+void log_divert(log_receiver *receiver);
 bool log_level_by_name(const char *name, enum log_level *out); /* "info", "WARN" */
 const char *log_level_name(enum log_level level);
 

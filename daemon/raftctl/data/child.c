@@ -2,25 +2,69 @@
 
 #include <errno.h>
 #include <grp.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/last_words.h"
 #include "base/log.h"
 #include "client/error.h"
 #include "store/offline.h"
 
-#define STORE_LINE "store: "
+enum { REASON_SIZE = 4096 };
 
 struct shared { /* memory that the child writes and the parent reads */
     bool done;  /* the job has returned */
     int code;
+    char reason[REASON_SIZE]; /* the first error that it has logged */
     uint8_t answer[];
 };
 
 /* ---- The child ---- */
+
+static char *logged_reason; /* for keep_reason(), which gets no argument */
+
+static void put_field(const struct log_field *f, struct buf *out)
+{
+    if (f->kind == LOG_KIND_STR) {
+        buf_printf(out, "%s %s", f->key, f->text);
+    } else if (f->kind == LOG_KIND_I64) {
+        buf_printf(out, "%s %" PRId64, f->key, (int64_t)f->number);
+    } else {
+        buf_printf(out, "%s %" PRIu64, f->key, f->number);
+    }
+}
+
+/* Keeps the first error as "message (key value, key value): advice". The field `cause` already says
+ * what `error` and `free_bytes` mean. */
+static void keep_reason(const char *message, va_list args)
+{
+    struct buf details = BUF_INIT;
+    const char *advice = "";
+
+    for (struct log_field f = va_arg(args, struct log_field); f.kind != LOG_KIND_END;
+         f = va_arg(args, struct log_field)) {
+        if ((f.kind == LOG_KIND_STR && !(f.text && f.text[0])) || strcmp(f.key, "error") == 0 ||
+            strcmp(f.key, "free_bytes") == 0) {
+            continue;
+        }
+        if (strcmp(f.key, "do") == 0) {
+            advice = f.text;
+        } else {
+            buf_put_str(&details, details.size ? ", " : " (");
+            put_field(&f, &details);
+        }
+    }
+    if (!logged_reason[0]) {
+        (void)snprintf(logged_reason, REASON_SIZE, "%s%s%s%s%s", message, buf_str(&details),
+                       details.size ? ")" : "", advice[0] ? ": " : "", advice);
+    }
+    buf_done(&details);
+}
 
 static void become_owner(const char *data_dir)
 {
@@ -35,118 +79,52 @@ static void become_owner(const char *data_dir)
 }
 
 [[noreturn]] static void run(const char *data_dir, child_job *job, const void *arg,
-                             struct shared *shared, int log_fd)
+                             struct shared *shared, int stderr_fd)
 {
-    if (dup2(log_fd, STDERR_FILENO) < 0) {
+    if (dup2(stderr_fd, STDERR_FILENO) < 0) {
         _exit(1);
     }
     become_owner(data_dir);
     log_set_level(LOG_ERROR); /* a warning is not the reason of a failure */
+    logged_reason = shared->reason;
+    log_divert(keep_reason);
+    last_words_name("");
     store_offline_begin();
     shared->code = job(arg, shared->answer);
     shared->done = true;
     _exit(0);
 }
 
-/* ---- What the store logs, as a sentence ---- */
+/* ---- Its parent ---- */
 
-struct field { /* key=value or key="a value" in a line of the log */
-    const char *key, *value;
-    int key_size, value_size;
-};
-
-/* Returns the place behind the field. NULL: there is none. */
-static const char *next_field(const char *at, struct field *out)
+/* Appends the first error that the child has logged, or else how it has ended. A child that exits from
+ * a signal handler cannot log, and writes its last words to stderr. */
+static void read_reason(int stderr_fd, const struct shared *shared, int status, struct buf *out)
 {
-    at += strspn(at, " ");
-    size_t key_size = strcspn(at, " =");
-    if (at[key_size] != '=') {
-        return NULL;
-    }
-    const char *value = at + key_size + 1;
-    bool quoted = *value == '"';
-    value += quoted;
-    size_t size = strcspn(value, quoted ? "\"" : " ");
-    *out = (struct field){at, value, (int)key_size, (int)size};
-    return value + size + (quoted && value[size]);
-}
+    char words[REASON_SIZE] = "";
 
-/* The length of the text before the fields, which begin with the first word that contains =. */
-static size_t message_size(const char *line)
-{
-    size_t to_equals = strcspn(line, "=");
-
-    if (!line[to_equals]) {
-        return to_equals;
-    }
-    while (to_equals > 0 && line[to_equals] != ' ') {
-        to_equals--;
-    }
-    return to_equals;
-}
-
-static bool is_key(const struct field *f, const char *key)
-{
-    return strlen(key) == (size_t)f->key_size && strncmp(f->key, key, strlen(key)) == 0;
-}
-
-/* "what key=value do="this"" becomes "what (key value): this". */
-static void put_sentence(const char *line, struct buf *out)
-{
-    size_t size = message_size(line);
-    const char *at = line + size;
-    const char *before = " (";
-    struct field advice = {0};
-    struct field f;
-
-    buf_put(out, line, size);
-    while ((at = next_field(at, &f)) != NULL) {
-        if (is_key(&f, "do")) {
-            advice = f;
-        } else if (!is_key(&f, "error") &&
-                   !is_key(&f, "free_bytes")) { /* "cause" has the same as a text */
-            buf_printf(out, "%s%.*s %.*s", before, f.key_size, f.key, f.value_size, f.value);
-            before = ", ";
-        }
-    }
-    buf_printf(out, "%s%s%.*s", *before == ',' ? ")" : "", advice.value ? ": " : "",
-               advice.value_size, advice.value ? advice.value : "");
-}
-
-/* The first line that the store logged, without time and level; or how the child ended. */
-static void read_reason(int log_fd, const struct shared *shared, int status, struct buf *out)
-{
-    char text[4096];
-    ssize_t size = pread(log_fd, text, sizeof text - 1, 0);
-
-    text[size > 0 ? size : 0] = 0;
-    char *line = strstr(text, STORE_LINE);
-    if (line) {
-        line += strlen(STORE_LINE);
-        line[strcspn(line, "\n")] = 0;
-        put_sentence(line, out);
-    } else if (shared->done) {
-        return;
+    if (shared->reason[0] || shared->done) {
+        buf_printf(out, "%.*s", REASON_SIZE, shared->reason);
     } else if (WIFSIGNALED(status)) {
         buf_printf(out, "the files are damaged: signal %d ended the process that read them",
                    WTERMSIG(status));
+    } else if (pread(stderr_fd, words, sizeof words - 1, 0) > 0) {
+        buf_put(out, words, strcspn(words, "\n"));
     } else {
         buf_printf(out, "the process that read the files ended with status %d",
                    WEXITSTATUS(status));
     }
 }
 
-/* ---- Its parent ---- */
-
 int child_run(const char *data_dir, child_job *job, const void *arg, void *answer,
               size_t answer_size, struct buf *reason)
 {
     size_t size = sizeof(struct shared) + answer_size;
-    int log_fd = memfd_create("raftctl-child", MFD_CLOEXEC);
+    int stderr_fd = memfd_create("raftctl-child", MFD_CLOEXEC);
     struct shared *shared =
         mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
-    if (log_fd < 0 || shared == MAP_FAILED) {
+    if (stderr_fd < 0 || shared == MAP_FAILED) {
         return -errno;
     }
     pid_t pid = fork();
@@ -154,18 +132,18 @@ int child_run(const char *data_dir, child_job *job, const void *arg, void *answe
         return -errno;
     }
     if (pid == 0) {
-        run(data_dir, job, arg, shared, log_fd);
+        run(data_dir, job, arg, shared, stderr_fd);
     }
     int status = 0;
     (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
     bool is_full = WIFEXITED(status) && WEXITSTATUS(status) == RD_EXIT_DISK_FULL;
     int code = shared->done ? shared->code : is_full ? -RD_EDISK_FULL : -RD_ECORRUPT;
-    read_reason(log_fd, shared, status, reason);
+    read_reason(stderr_fd, shared, status, reason);
     if (answer_size) {
         memcpy(answer, shared->answer, answer_size);
     }
     (void)munmap(shared, size);
-    (void)close(log_fd);
+    (void)close(stderr_fd);
     return code;
 }
 
