@@ -85,9 +85,7 @@ static enum start_verdict ask_raftd(const struct drain *d, const struct launch *
     for (const char *line = buf_str(&output); r.end.status > 0 && *line;) {
         const size_t size = strcspn(line, "\n");
 
-        if (!memmem(line, size, "warning: ", strlen("warning: "))) {
-            buf_printf(message, "%s%.*s", message->size ? "; " : "", (int)size, line);
-        }
+        buf_printf(message, "%s%.*s", message->size ? "; " : "", (int)size, line);
         line += size + (line[size] != 0);
     }
     buf_done(&output);
