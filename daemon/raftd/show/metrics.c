@@ -254,11 +254,23 @@ static void put_cpu(struct buf *out, const struct metric *m, const struct metric
 
 /* ---- One series for each problem ---- */
 
-/* Hidden subjects are equal, and a member may lack several links. A series must not come twice. */
-static bool is_repeated(const struct problem_list *list, const struct problem *p)
+/* A member with a namesake has its label as the subject, so that each has its own series. */
+static const char *subject_of(const struct report_members *members, const struct problem *p)
 {
-    for (const struct problem *q = list->items; q < p; q++) {
-        if (q->code == p->code && q->severity == p->severity && !strcmp(q->subject, p->subject)) {
+    for (const struct report_member *m = members->rows; m < members->rows + members->count; m++) {
+        if (m->id == p->member && m->name[0] && strcmp(m->label.text, m->name) != 0) {
+            return m->label.text;
+        }
+    }
+    return p->subject;
+}
+
+/* Hidden subjects are equal, and a member may lack several links. A series must not come twice. */
+static bool is_repeated(const struct report_status *s, const struct problem *p)
+{
+    for (const struct problem *q = s->problems.items; q < p; q++) {
+        if (q->code == p->code && q->severity == p->severity &&
+            !strcmp(subject_of(&s->members, q), subject_of(&s->members, p))) {
             return true;
         }
     }
@@ -268,9 +280,10 @@ static bool is_repeated(const struct problem_list *list, const struct problem *p
 static void put_problems(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     PROBLEM_EACH (p, &v->status.problems) {
-        if (!is_repeated(&v->status.problems, p)) {
+        if (!is_repeated(&v->status, p)) {
             buf_printf(out, "%s{code=\"%s\",subject=\"", m->name, problem_table[p->code].word);
-            for (const char *c = p->subject; *c; c++) { /* it has the %XX of put_label() already */
+            /* A subject already has the %XX of put_label(). */
+            for (const char *c = subject_of(&v->status.members, p); *c; c++) {
                 buf_printf(out, "%s%c", *c == '"' || *c == '\\' ? "\\" : "", *c);
             }
             buf_printf(out, "\",severity=\"%s\"} 1\n", problem_severity_word(p->severity));

@@ -81,6 +81,9 @@ def test_only_privileged_users_see_the_output_of_a_check(make_cluster, stack, tm
     assert_shown(follower, kind, {"code": "check_exit", "status": 7, "output": OUTPUT},
                  f"its check fails on n{leader.id}: exit 7", f'"{OUTPUT}"')
 
+    problem = follower.run("health", "--plugin", text=True).stdout.splitlines()[1]
+    assert (problem.count("exit 7"), problem.count(OUTPUT)) == (1, 1), problem
+
     commands = [["status"], ["health"], ["locks"], ["history"], ["history", "--all"],
                 ["history", "--lock", "billing"]]
     paths = ["/v1/status", "/v1/overview", "/v1/history", "/v1/history?lock=billing", "/metrics",

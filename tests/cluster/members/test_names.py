@@ -4,10 +4,12 @@ import re
 import peer
 import pytest
 from admin_socket import AdminSocket
+from exec_jobs import Exec
 from gateway import Client
 from harness import wait_until
 from problems import await_problem
 from viewing import SERVICE, noted
+from views import metrics
 
 FILE = "log/names"
 LONG = "2" + "x" * 63
@@ -81,3 +83,7 @@ def test_members_with_one_name_can_be_told_apart(make_cluster):
     assert "web (node 2) leads in term" in own.run("history", "--all", text=True).stdout
     assert "on web (node 2) " in own.run("holder", "mail", text=True).stdout
     assert " web#2 " in own.run("locks", text=True).stdout
+    assert 'raftd_problem{code="member_silent",subject="web (node 3)",severity="warning"}' in metrics(own)
+    with Exec(twin, "sleep", "1d", lock="spool") as holder:
+        holder.running()
+        assert "paused on web (node 2)" in own.run("pause", "spool", text=True).stdout
