@@ -71,6 +71,7 @@ struct application { /* a copy on this host */
     /* Only the daemon uses these: */
     uint64_t client;    /* the number of its connection */
     bool is_privileged; /* its user, whatever its rank is */
+    bool had_claim;     /* at any `hold`, so it owes a release */
     bool delays_stop;   /* raftd is stopping, and gives its program the long grace */
 };
 

@@ -127,6 +127,7 @@ static void answer_hold(struct server *s, struct slot *slot)
     }
     tell_claim(s, slot->call, &now);
     admin_call_application(slot->call)->has_claim = now.is_leader;
+    admin_call_application(slot->call)->had_claim |= now.is_leader;
     hold.counts = node_application_counts(s->node, admin_call_application(slot->call));
     report_hold(&s->json, &now, &hold);
     commands_reply(s, slot, &s->json);
@@ -233,14 +234,16 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
-/* A holder that leaves without a release was killed. */
+/* A holder that leaves without a release was killed. If its claim has already expired, it has given up
+ * on a raftd that did not answer in time. */
 void commands_client_gone(void *server, uint64_t client, struct application *app)
 {
     struct server *s = server;
     const bool was_killed = commands_holds(s, client);
 
-    if (was_killed) {
-        node_application_explain_end(s->node, app, CAUSE_RAFTCTL_DIED);
+    if (was_killed || app->had_claim) {
+        node_application_explain_end(s->node, app,
+                                     was_killed ? CAUSE_RAFTCTL_DIED : CAUSE_CLAIM_LOST);
     }
     node_application_end(s->node, app, was_killed ? APPLICATION_FAILED : APPLICATION_STOPPED);
     holders_end_exec(&s->holders, client, s->now);

@@ -5,7 +5,7 @@ import threading
 import time
 
 import pytest
-from exec_jobs import announce
+from exec_jobs import Exec, announce
 from harness import CALM, SLOWDOWN, wait_until
 from problems import await_end, await_problem, listed, past
 from restarted import SOUND, Unit
@@ -270,6 +270,19 @@ def test_an_application_does_not_wait_on_a_member_that_is_off(make_cluster, tmp_
         service.start_on([first, second, third])
         third.kill()
         assert f"n{third.id}" not in application(second, "billing", waits_on=[second.id])["summary"]
+
+
+def test_an_unlisted_application_that_loses_its_claim_in_a_stall_is_down(make_cluster):
+    cluster = make_cluster(3).formed()
+    first = leader_of(cluster)
+    with Exec(first, "sleep", "1d", options=["--name", "billing"]) as job:
+        wait_until(lambda: all([row.get("record", {}).get("state") for row in node.status()["applications"]] == ["up"]
+                               for node in cluster), 30, "all members see it up")
+        first.pause()
+        job.wait(30)
+        first.resume()
+    for node in cluster:
+        await_problem(node, "application_down", "billing", "critical", seconds=30)
 
 
 def test_a_sidecar_that_is_soon_stopped_on_all_hosts_is_not_down(make_cluster):
