@@ -584,16 +584,22 @@ static void open_checkless_application(void **state)
     open_application(state, 0);
 }
 
-static void try_application(void)
+static void try_until(enum cause_code end)
 {
     come(2, 0);
     run(1000);
     (void)hand_over(w.rig, 2);
     run(500);
+    node_application_explain_end(w.rig->nodes[2], &w.copies[2], end);
     go(2, APPLICATION_FAILED);
     (void)hand_over(w.rig, 1);
     run(3000);
     come(2, 0);
+}
+
+static void try_application(void)
+{
+    try_until(CAUSE_OTHER);
 }
 
 static void restart_application(void)
@@ -700,12 +706,6 @@ static void a_restart_of_raftd_repairs_no_standby(void **state)
     assert_lacks_standby(false);
 }
 
-static void lose_claim(raft_id id)
-{
-    node_application_explain_end(w.rig->nodes[id], &w.copies[id], CAUSE_CLAIM_LOST);
-    go(id, APPLICATION_FAILED);
-}
-
 /* No unit restarts the exec, and [cluster] applications does not list it. */
 static void an_application_that_loses_its_claim_with_the_quorum_is_down(void **state)
 {
@@ -713,7 +713,7 @@ static void an_application_that_loses_its_claim_with_the_quorum_is_down(void **s
     rig_kill(w.rig, 2);
     rig_kill(w.rig, 3);
     run(1000);
-    lose_claim(1);
+    go(1, APPLICATION_FAILED);
     lose_quorum(1000);
     run(25000);
     assert_stays_critical(60000);
@@ -722,14 +722,7 @@ static void an_application_that_loses_its_claim_with_the_quorum_is_down(void **s
 static void a_lost_claim_is_no_failed_start(void **state)
 {
     open_checkless_application(state);
-    come(2, 0);
-    run(1000);
-    (void)hand_over(w.rig, 2);
-    run(500);
-    lose_claim(2);
-    (void)hand_over(w.rig, 1);
-    run(3000);
-    come(2, 0);
+    try_until(CAUSE_CLAIM_LOST);
     run(APPLICATION_MEMORY_MS);
     assert_lacks_standby(false);
 }
