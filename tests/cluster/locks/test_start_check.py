@@ -87,7 +87,8 @@ def test_the_program_of_another_user_does_not_run_as_root(node, tmp_path):
     show_unit(node, "/proc/self/cwd/raftd", more=f"User=nobody\nWorkingDirectory={tmp_path}")
     tmp_path.chmod(0o755)
     (tmp_path / "raftd").write_text(
-        '#!/bin/sh\necho "no warning: the user is $(id -un), and the variable ${RAFTCTL_MAINTAIN_DIR-is unset}"\nexit 78\n')
+        '#!/bin/sh\necho "no warning: the user is $(id -un), '
+        'and the variable ${RAFTCTL_MAINTAIN_DIR-is unset}"\nexit 78\n')
     (tmp_path / "raftd").chmod(0o755)
     is_refused(node, "the user is nobody, and the variable is unset")
 
