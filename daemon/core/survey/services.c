@@ -200,12 +200,15 @@ void services_note_failure(const struct look *l, struct service_record *r,
     past_problems_add_failure(l->in->failures, &failure, l->in->wall_ms, SERVICE_CRITICAL_MS);
 }
 
-/* Returns true if the leader was lost again before the service was confirmed, and no critical problem
- * stands for that yet. */
-static bool is_lost_again(const struct look *l, const struct service_status *s)
+/* Returns true if this member's lack of a leader is critical, so that it stands for all services. */
+static bool lacks_leader_critically(const struct problem_list *list)
 {
-    return s->state == SERVICE_UNCONFIRMED && s->lost_quorum &&
-           (!l->list->count || l->list->items[0].severity != SEVERITY_CRITICAL);
+    PROBLEM_EACH (p, list) {
+        if (p->severity == SEVERITY_CRITICAL && problem_table[p->code].flags & PROBLEM_IS_HEAD) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns how much of an outage counts on a member without a leader. That member cannot see whether
@@ -231,13 +234,13 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
         draft.lasted_ms = recalled_ms(l, &r->status);
         problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
                     kind_of(&draft), problem_name(draft.subject).text);
-    } else if (r && is_lost_again(l, &r->status)) {
+    } else if (r && r->status.state == SERVICE_UNCONFIRMED && !lacks_leader_critically(l->list)) {
         draft = services_draft(l, r, draft);
         draft.lasted_ms = service_age_ms(&r->status, SERVICE_DOUBTED, look_time(l));
-        problem_add(l->list, &draft,
-                    "the holder of the %s %s has not been heard from since the cluster first lost "
-                    "its leader",
-                    kind_of(&draft), problem_name(draft.subject).text);
+        problem_add(
+            l->list, &draft,
+            "the holder of the %s %s had not been heard from when this member last had a leader",
+            kind_of(&draft), problem_name(draft.subject).text);
     }
 }
 
