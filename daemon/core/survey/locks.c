@@ -197,6 +197,15 @@ static uint64_t idle_ms_of(const struct look *l, const struct lock *k,
                          heard_ms - min_u64(heard_ms, RECORD_LAG_MS));
 }
 
+/* Returns true if the holder's last renewal is from the time when it waited. raftctl starts its
+ * program only after a renewal as the holder, so it may have died in the queue. */
+static bool has_only_waited(const struct look *l, const struct lock *k,
+                            const struct service_status *s)
+{
+    return k->renews_often &&
+           service_age_ms(s, SERVICE_HEARD, look_time(l)) > k->held_ms + SURVEY_LOOK_MS;
+}
+
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
 {
     if (failing_ms || k->holder.is_failing || k->flags & NOTE_FAILED || k->holder.is_down ||
@@ -234,7 +243,9 @@ static void observe_holder(const struct look *l, const struct lock *k,
     o->running_ms = k->held_ms;
     o->start_ms = k->reported.start_ms;
     o->has_check = k->flags & NOTE_STARTS;
-    o->settle_ms = o->has_check ? 0 : SERVICE_SETTLE_MS + (was_silent ? ttl_ms : 0);
+    o->settle_ms = o->has_check               ? 0
+                   : has_only_waited(l, k, s) ? UINT64_MAX
+                                              : SERVICE_SETTLE_MS + (was_silent ? ttl_ms : 0);
     o->is_unheard =
         !is_renewed || (l->leader_ms < OUTAGE_NEW_LEADER_MS && k->held_ms > l->leader_ms);
     o->survives_ms = ttl_ms + (is_renewed ? l->leader_ms : 0);
