@@ -315,8 +315,15 @@ void past_problems_follow(struct past_problems *h, const struct past_look *look)
     }
 }
 
+/* The output is not compared, because a script may print a new text in each run. */
+static bool is_same_cause(const struct cause *a, const struct cause *b)
+{
+    return a->code == b->code && a->value == b->value && strcmp(a->unit, b->unit) == 0 &&
+           strcmp(a->result, b->result) == 0;
+}
+
 void past_problems_add_failure(struct past_problems *h, const struct problem *failure,
-                               uint64_t wall_ms, uint64_t same_ms)
+                               uint64_t wall_ms, uint64_t same_ms, bool ignores_member)
 {
     const struct past_problem item = {.code = failure->code,
                                       .is_minor = failure->is_minor,
@@ -325,7 +332,8 @@ void past_problems_add_failure(struct past_problems *h, const struct problem *fa
 
     PAST_EACH (p, h) {
         if (is_about(p, failure->code, 0, failure->subject) && p->cause &&
-            p->cause->code == failure->cause.code && p->cause_member == failure->cause_member &&
+            is_same_cause(p->cause, &failure->cause) &&
+            (ignores_member || p->cause_member == failure->cause_member) &&
             max_u64(p->since_ms, item.since_ms) - min_u64(p->since_ms, item.since_ms) <= same_ms) {
             return;
         }

@@ -61,9 +61,10 @@ struct past_look {
 
 void past_problems_follow(struct past_problems *h, const struct past_look *look);
 /* Records a failure of a service as a problem without a length. It is left out if the history has the
- * same failure on the same member within `same_ms`, so each poll may report it again. */
+ * same cause within `same_ms`, so each poll may report it again. A cause on another member is the same
+ * only if `ignores_member`. */
 void past_problems_add_failure(struct past_problems *h, const struct problem *failure,
-                               uint64_t wall_ms, uint64_t same_ms);
+                               uint64_t wall_ms, uint64_t same_ms, bool ignores_member);
 void past_problems_stop(struct past_problems *h); /* before the last save */
 void past_problems_done(struct past_problems *h);
 enum past_rank past_problem_rank(const struct past_problem *p);

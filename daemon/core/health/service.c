@@ -410,6 +410,24 @@ static void note_success(struct service_status *s, const struct service_observat
     s->has_run = true;
 }
 
+/* Takes the cause that the active instance reports. A check that fails within the allowance of a
+ * start is no failure, so it explains an outage only until it passes. */
+static void take_cause(struct service_record *r, const struct service_observation *o,
+                       service_time now)
+{
+    const bool fails = o->phase == SERVICE_PHASE_FAILS;
+
+    r->obstacle = (struct service_failure){};
+    if (r->status.state != DWN || (!fails && o->facts.has_ended)) {
+        return;
+    }
+    if (!fails && cause_is_of_check(&o->facts.cause)) {
+        r->obstacle = (struct service_failure){o->facts.cause, o->member, now};
+    } else {
+        service_note_cause(r, &o->facts.cause, o->member, 0, now);
+    }
+}
+
 void service_observe(struct service_record *r, const struct service_observation *o,
                      service_time now)
 {
@@ -427,10 +445,7 @@ void service_observe(struct service_record *r, const struct service_observation 
     if (is_overdue(s, o, now)) {
         step(s, OVERDUE, now, now);
     }
-    /* A check that fails within the allowance of a start is no failure, but does explain an outage. */
-    if (s->state == DWN && (o->phase == SERVICE_PHASE_FAILS || !o->facts.has_ended)) {
-        service_note_cause(r, &o->facts.cause, o->member, 0, now);
-    }
+    take_cause(r, o, now);
     memcpy(r->label, o->facts.label, sizeof r->label);
     take_standbys(r, o);
 }
@@ -454,7 +469,7 @@ bool service_is_in_outage(const struct service_status *s)
 
 const struct service_failure *service_present_failure(const struct service_record *r)
 {
-    const struct service_failure *f = &r->last_failure;
+    const struct service_failure *f = r->obstacle.cause.code ? &r->obstacle : &r->last_failure;
 
     return f->cause.code && f->at + JITTER_MS >= r->status.at[SERVICE_WENT_DOWN] ? f : nullptr;
 }

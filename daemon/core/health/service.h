@@ -100,7 +100,10 @@ struct service_record {
     /* Each member takes the rest from its own last observation: */
     uint64_t poll; /* the number of that poll */
     struct service_failure last_failure;
-    service_time listed_at;          /* the last poll that found a critical outage */
+    /* What keeps the service down in that poll, although no run has failed because of it. */
+    struct service_failure obstacle;
+    service_time unfit_since; /* a host has been unable to take the lock since then; 0: none is */
+    service_time listed_at;   /* the last poll that found a critical outage */
     char label[INSTANCE_LABEL_SIZE]; /* of the active instance */
     uint32_t standbys_count;
     struct service_standby standbys[SERVICE_STANDBYS_MAX];
@@ -182,7 +185,8 @@ const char *service_state_word(enum service_state state);
 uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now);
 /* Returns true if the service is not up and has no excuse for that. */
 bool service_is_in_outage(const struct service_status *s);
-/* Returns the last failure if it belongs to the present outage, and otherwise NULL. */
+/* Returns the most recent cause of the present outage: the obstacle, or else the last failure if it
+ * belongs to that outage. NULL: none is known. */
 const struct service_failure *service_present_failure(const struct service_record *r);
 /* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. */
 uint64_t service_counted_ms(const struct service_status *s, service_time now);

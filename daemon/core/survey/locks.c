@@ -304,32 +304,29 @@ static struct service_observation observe(const struct look *l, const struct loc
     return o;
 }
 
-/* Returns a host that cannot take this free lock for a reason of its own, such as a mistake in its
- * lock file, or zeros. */
+/* Returns a host that cannot take this lock for a reason of its own, such as a mistake in its lock
+ * file, or zeros. */
 static struct lock_unready unfit_host(const struct look *l, const struct lock *k)
 {
     struct lock_hosts hosts;
 
-    if (!k->facts->is_blocked) {
-        return (struct lock_unready){};
-    }
     lock_hosts_read(l->node, l->in->now, k->facts->name, &hosts);
     return hosts.unfit;
 }
 
-/* Makes the reason of such a host the cause of an outage in which no run has failed, for as long as
- * that reason holds. */
+/* Makes the reason of such a host the cause of the outage while each host is out, unless a run has
+ * failed since that reason appeared. */
 static void note_unfit_host(const struct look *l, const struct lock *k, struct service_record *r)
 {
     const struct service_failure *failure = service_present_failure(r);
     const struct lock_unready host = unfit_host(l, k);
-    struct cause cause = {.code = CAUSE_UNREADY};
 
-    if (host.state && (!failure || failure->cause.code == CAUSE_UNREADY)) {
-        cause_copy_text(cause.output, sizeof cause.output, host.why);
-        service_note_cause(r, &cause, host.member, 0, look_time(l));
-    } else if (!host.state && r->last_failure.cause.code == CAUSE_UNREADY) {
-        r->last_failure = (struct service_failure){};
+    if (!host.state || !r->unfit_since) {
+        r->unfit_since = host.state ? look_time(l) : 0;
+    }
+    if (host.state && k->facts->is_blocked && (!failure || failure->at < r->unfit_since)) {
+        r->obstacle = (struct service_failure){{.code = CAUSE_UNREADY}, host.member, look_time(l)};
+        cause_copy_text(r->obstacle.cause.output, sizeof r->obstacle.cause.output, host.why);
     }
 }
 
@@ -372,7 +369,7 @@ static const char *holder_text(const struct lock *k, const struct service_status
                ? "has not renewed its lease under the present leader"
            : k->holder.is_failing   ? "fails its check, and no other host is better"
            : k->flags & NOTE_FAILED ? "has failed, and is still stopping"
-           : k->facts->is_starting  ? "has not passed its check yet"
+           : k->facts->is_starting  ? "is starting"
            : k->facts->is_moving    ? "is stopping"
            : s->failures > 1        ? "has not run for 10s yet"
                                     : "has only just begun";
@@ -392,6 +389,10 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
     if (s->lost_quorum) {
         buf_put_str(out, "it stopped when the cluster had no leader. Now ");
     }
+    if (is_reported_now && f->is_starting && !k->silent_ms && !cause_is_of_check(&failure->cause)) {
+        cause_put_text(&failure->cause, node_label(l->node, failure->member).text, out);
+        return; /* the holder only waits for a restart of what has failed */
+    }
     if (f->is_paused) {
         buf_put_str(out, "it is paused");
     } else if (!f->is_held) {
@@ -401,7 +402,7 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
         buf_printf(out, "its holder%s%s %s", holder ? " on " : "",
                    holder ? node_label(l->node, holder).text : "", holder_text(k, s));
     }
-    if (unfit.public_why.left) {
+    if (f->is_blocked && unfit.public_why.left) {
         char reason[CAUSE_OUTPUT_SIZE];
 
         cause_copy_text(reason, sizeof reason, unfit.public_why);

@@ -177,15 +177,17 @@ struct problem_draft services_draft(const struct look *l, const struct service_r
 void services_note_failure(const struct look *l, struct service_record *r,
                            const struct problem_draft *draft)
 {
-    const struct service_failure *f = &r->last_failure;
+    const struct service_failure *f =
+        r->obstacle.cause.code == CAUSE_UNREADY ? &r->obstacle : &r->last_failure;
     const service_time now = look_time(l);
+    const bool is_down = service_is_down(&r->status, now);
 
-    if (service_is_down(&r->status, now)) {
+    if (is_down) {
         r->listed_at = now;
     }
     if (!l->in->failures || !f->cause.code ||
         (!r->status.failures && r->status.state != SERVICE_DOWN) ||
-        f->at + SERVICE_CRITICAL_MS < now || f->at <= r->listed_at + SURVEY_LOOK_MS) {
+        f->at + SERVICE_CRITICAL_MS < now || (!is_down && f->at <= r->listed_at + SURVEY_LOOK_MS)) {
         return;
     }
     struct problem failure = {.code = draft->code,
@@ -197,7 +199,10 @@ void services_note_failure(const struct look *l, struct service_record *r,
     memcpy(failure.subject, problem_name(draft->subject).text, sizeof failure.subject);
     (void)snprintf(failure.text, sizeof failure.text, "the %s %s failed", kind_of(draft),
                    failure.subject);
-    past_problems_add_failure(l->in->failures, &failure, l->in->wall_ms, SERVICE_CRITICAL_MS);
+    /* A critical outage has its own line, so each of its causes is recorded only once. */
+    const uint64_t outage_ms = is_down ? service_age_ms(&r->status, SERVICE_WENT_DOWN, f->at) : 0;
+    past_problems_add_failure(l->in->failures, &failure, l->in->wall_ms,
+                              SERVICE_CRITICAL_MS + outage_ms, is_down);
 }
 
 /* Returns true if this member's lack of a leader is critical, so that it stands for all services. */

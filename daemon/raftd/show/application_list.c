@@ -58,8 +58,16 @@ static bool shows_start(const struct application_row *r)
     return r->state == APPLICATION_RUNS && r->is_starting;
 }
 
-static const char *verb_of(const struct application_row *r)
+/* APPLICATION_FAILING outlasts the failures, so the words say what has happened since the last one. */
+static const char *verb_of(const struct report_status *s, const struct application_row *r)
 {
+    const struct application_cell *own = cell_of(s, r, s->public.leader);
+
+    if (r->state == APPLICATION_FAILING && own->lost_ms >= SERVICE_RESTART_MS) {
+        return !cell_is_connected(own) ? "has not been restarted"
+               : r->is_starting        ? "is starting"
+                                       : "has run for less than 10s";
+    }
     return shows_start(r) ? "is starting" : verbs[r->state];
 }
 
@@ -111,7 +119,7 @@ static void put_state(const struct report_status *s, const struct application_ro
 {
     const struct application_copy own = described_instance(s, r, s->public.leader);
 
-    buf_put_str(out, verb_of(r));
+    buf_put_str(out, verb_of(s, r));
     if (r->state == APPLICATION_UNKNOWN) {
         return;
     }
@@ -330,7 +338,7 @@ static void put_line(const struct report_status *s, struct buf *out)
         if (is_first || r->needs_lock) {
             put_summary(s, r, out);
         } else {
-            buf_put_str(out, verb_of(r));
+            buf_put_str(out, verb_of(s, r));
         }
     }
     if (out->size == 0 && all->state > APPLICATION_NONE) { /* only the leader knows of it */

@@ -208,6 +208,84 @@ def test_a_mistake_in_the_lock_file_is_shown(hosts):
 
 
 @pytest.mark.slow
+@needs_namespaces
+@needs_cgroups
+def test_a_mistake_in_the_lock_file_replaces_the_failure_of_a_unit(hosts):
+    host = hosts[0]
+    host.write("unit = db.service\n")
+    (host.dir / "broken").write_text("ActiveState=failed\nResult=exit-code\nExecMainStatus=2\n")
+    first = host.serve()
+    await_problem(host.node, "lock_down", "m", "critical")
+    first.process.terminate()
+    first.wait()
+    host.write("unit = db.service\nchekc = true\n")
+    assert host.serve().wait() == FAILED
+    host.clean_up()
+    host.serve()
+    wait_until(lambda: "chekc" in printed(host.node, "status"), 10, "status has the mistake")
+    assert "chekc" in record(host.node, "lock")["cause"]["output"]
+    assert "chekc" in printed(host.node, "history", "--all")
+    assert "chekc" not in host.node.get("/v1/status").text + host.node.get("/v1/history").text
+
+
+@pytest.mark.slow
+@needs_namespaces
+@needs_cgroups
+def test_the_problem_of_a_lock_begins_with_the_crash_of_its_unit(hosts):
+    host = hosts[0]
+    host.write("unit = db.service\ncheck = false\n")
+    (host.dir / "broken").write_text("ActiveState=failed\nResult=exit-code\nExecMainStatus=1\n")
+    host.serve()
+    wait_until(lambda: failures(host.node), 30, "the first start has failed")
+    (host.dir / "broken").unlink()
+    (host.dir / "properties.db.service").unlink()
+    wait_until(lambda: "on n1 is starting; its check fails" in printed(host.node, "health"), 30, "it is down")
+    (host.dir / "properties.db.service").write_text(
+        "ActiveState=activating\nSubState=auto-restart\nResult=exit-code\nExecMainStatus=2\n")
+    wait_until(lambda: "the lock m is down: its unit db.service failed on n1: exit 2" in printed(host.node, "health"),
+               15, "the cause comes first")
+    (host.dir / "properties.db.service").unlink()  # so that the unit can be stopped
+
+
+@pytest.mark.slow
+@KINDS
+def test_the_history_has_each_later_cause_of_an_outage_once(make_cluster, stack, tmp_path, kind):
+    def statuses():
+        return [each["cause"].get("status") for each in follower.ok("history", "--all")["failures"]]
+
+    leader, follower = listing(make_cluster, kind)
+    (status := tmp_path / "status").write_text("3")
+    unit = stack.enter_context(contextlib.closing(Unit(leader, "billing", f"exit $(cat {status})", kind=kind)))
+    await_problem(follower, CODES[kind], "billing", "critical")
+    for value in (78, 5):
+        (new := tmp_path / "new").write_text(str(value))
+        new.replace(status)
+        wait_until(lambda value=value: value in statuses(), 20, f"the history has exit {value}")
+    starts = len(unit.starts())
+    wait_until(lambda: len(unit.starts()) > starts + 1, 30, "it has failed again")
+    assert [each for each in statuses() if each != 3] == [78, 5]
+
+
+@pytest.mark.slow
+def test_the_views_follow_the_repair_of_a_program_that_has_crashed(make_cluster, stack, tmp_path):
+    def says(words):
+        wait_until(lambda: words in printed(leader, "health"), 15, f"health says that it {words}")
+
+    leader, _ = listing(make_cluster, "exec")
+    options = ["--name", "billing", *checked(database := tmp_path / "database")]
+    for _ in range(2):
+        assert stack.enter_context(Exec(leader, "sh", "-c", "exit 3", options=options)).wait(30) == 3
+    says(f"has not been restarted on n{leader.id}, where it failed")
+    stack.enter_context(Exec(leader, "sleep", "1d", options=options))
+    says(f"its check fails on n{leader.id}: exit 7. It is starting on n{leader.id}")
+    database.touch()
+    says(f"has run for less than 10s on n{leader.id}")
+    wait_until(lambda: record(leader, "exec")["state"] == "up", 30, "it is up")
+    assert record(leader, "exec")["cause"]["status"] == 3
+    assert "exit 7" not in str(leader.ok("history", "--all")["failures"])
+
+
+@pytest.mark.slow
 @KINDS
 def test_an_earlier_failure_is_not_the_cause_of_a_later_outage(make_cluster, stack, tmp_path, kind):
     leader, follower = listing(make_cluster, kind)
