@@ -81,6 +81,61 @@ static enum value_kind value_kind_of(const struct cause *c)
     return strcmp(c->result, "exit-code") == 0 ? VALUE_STATUS : VALUE_NONE;
 }
 
+/* systemd exits with these statuses if it cannot set up a process: see systemd.exec(5). */
+static void put_systemd_status(uint32_t status, struct buf *out)
+{
+    enum { FIRST = 200, EXEC = 203, LAST = 245 };
+    static const char *const steps[LAST - FIRST + 1] = {[200 - FIRST] = "WorkingDirectory=",
+                                                        [201 - FIRST] = "Nice=",
+                                                        [202 - FIRST] = "the file descriptors",
+                                                        [204 - FIRST] = "memory",
+                                                        [205 - FIRST] = "a Limit setting",
+                                                        [206 - FIRST] = "OOMScoreAdjust=",
+                                                        [207 - FIRST] = "the signal mask",
+                                                        [208 - FIRST] = "StandardInput=",
+                                                        [209 - FIRST] = "StandardOutput=",
+                                                        [210 - FIRST] = "RootDirectory=",
+                                                        [211 - FIRST] = "the I/O priority",
+                                                        [212 - FIRST] = "TimerSlackNSec=",
+                                                        [213 - FIRST] = "SecureBits=",
+                                                        [214 - FIRST] = "CPU scheduling",
+                                                        [215 - FIRST] = "CPUAffinity=",
+                                                        [216 - FIRST] = "Group=",
+                                                        [217 - FIRST] = "User=",
+                                                        [218 - FIRST] = "the capabilities",
+                                                        [219 - FIRST] = "the control group",
+                                                        [220 - FIRST] = "the session",
+                                                        [221 - FIRST] = "the confirmation",
+                                                        [222 - FIRST] = "StandardError=",
+                                                        [224 - FIRST] = "PAMName=",
+                                                        [225 - FIRST] = "the network namespace",
+                                                        [226 - FIRST] = "the sandbox or its paths",
+                                                        [227 - FIRST] = "NoNewPrivileges=",
+                                                        [228 - FIRST] = "the system call filter",
+                                                        [229 - FIRST] = "SELinuxContext=",
+                                                        [230 - FIRST] = "Personality=",
+                                                        [231 - FIRST] = "AppArmorProfile=",
+                                                        [232 - FIRST] = "RestrictAddressFamilies=",
+                                                        [233 - FIRST] = "RuntimeDirectory=",
+                                                        [235 - FIRST] = "the owner of a socket",
+                                                        [236 - FIRST] = "SmackProcessLabel=",
+                                                        [237 - FIRST] = "the keyring",
+                                                        [238 - FIRST] = "StateDirectory=",
+                                                        [239 - FIRST] = "CacheDirectory=",
+                                                        [240 - FIRST] = "LogsDirectory=",
+                                                        [241 - FIRST] = "ConfigurationDirectory=",
+                                                        [242 - FIRST] = "NUMAPolicy=",
+                                                        [243 - FIRST] = "the credentials",
+                                                        [244 - FIRST] = "the BPF restrictions",
+                                                        [245 - FIRST] = "MemoryKSM="};
+
+    if (status == EXEC) {
+        buf_put_str(out, " (systemd cannot execute the command)");
+    } else if (status >= FIRST && status <= LAST && steps[status - FIRST]) {
+        buf_printf(out, " (systemd cannot set up %s)", steps[status - FIRST]);
+    }
+}
+
 void cause_put_text(const struct cause *c, const char *member, struct buf *out)
 {
     if (is_of_unit(c)) {
@@ -96,6 +151,9 @@ void cause_put_text(const struct cause *c, const char *member, struct buf *out)
         break;
     case VALUE_STATUS:
         buf_printf(out, ": exit %" PRIu32, c->value);
+        if (is_of_unit(c)) {
+            put_systemd_status(c->value, out);
+        }
         break;
     case VALUE_SIGNAL:
         buf_printf(out, ": signal %" PRIu32, c->value);

@@ -53,6 +53,7 @@ for unit; do
     esac
 done
 """
+JOURNALCTL = '#!/bin/sh\ncat "$HOST/journal"\n'
 ENTER = """mount --bind "$HOST/run" /run && mount --bind "$HOST/lib" /usr/local/lib &&
     mount --bind "$HOST/etc" /etc/systemd &&
     mount --bind "$HOST/init" /proc/1/cgroup && mount --bind "$CGROUPS" /sys/fs/cgroup && exec "$@" """
@@ -71,8 +72,9 @@ class Host:
             (directory / name).mkdir(parents=True)
         (directory / "log").touch()
         (directory / "init").write_text(f"0::/{self.root.path}/init.scope\n")
-        (directory / "systemctl").write_text(SYSTEMCTL)
-        (directory / "systemctl").chmod(0o755)
+        for name, script in (("systemctl", SYSTEMCTL), ("journalctl", JOURNALCTL)):
+            (directory / name).write_text(script)
+            (directory / name).chmod(0o755)
         self.env = {"HOST": str(directory), "CGROUPS": str(cgroups.MOUNT), "RUNTIME_DIRECTORY": "/run/raftd-lock/m",
                     "GROUP": f"/sys/fs/cgroup/{self.root.path}/system.slice/db.service",
                     "PATH": f"{directory}:{os.environ['PATH']}"}

@@ -103,5 +103,26 @@ def stop_by_hand(hosts: Hosts) -> str:
     return "the history has no death"
 
 
+def mistakes_in_a_unit(hosts: Hosts) -> str:
+    """Another host shows the cause. The unit is not enabled, so systemd forgets it after a skipped start."""
+    host, viewer = hosts[:2]
+    mistakes = {"User=nobdy": "Failed at step USER", "Group=nobdy": "Failed at step GROUP",
+                "WorkingDirectory=/nowhere": "Failed at step CHDIR",
+                "ReadWritePaths=/nowhere": "/nowhere: No such file",
+                "EnvironmentFile=/nowhere": "Failed to load environment files",
+                "[Unit]\nConditionPathExists=/nowhere": "ConditionPathExists=/nowhere",
+                "ExecStart=\nExecStart=/nowhere": "exit 203 (systemd cannot execute the command)"}
+    try:
+        stories.prepare(host, "unit = app\n", {})
+        for line, words in mistakes.items():
+            host.unit("app.service", f"[Service]\nType=exec\nExecStart=/bin/sleep infinity\n{line}\n")
+            host.run("systemctl", "start", stories.LOCK)
+            wait_until(lambda: words in viewer.shell("raftctl status"), 30, f"status has '{words}'")
+            host.shell(f"systemctl stop {stories.LOCK}; systemctl reset-failed")
+    finally:
+        stories.clean_up(host, {"app.service": ""})
+    return f"status has the cause of {len(mistakes)} mistakes"
+
+
 TESTS: list[Callable[[Hosts], str]] = [restart_loop, hanging_start, reexec_during_a_start, hanging_standby,
-                                       idle_service_of_a_socket, escaped_groups, stop_by_hand]
+                                       idle_service_of_a_socket, escaped_groups, stop_by_hand, mistakes_in_a_unit]

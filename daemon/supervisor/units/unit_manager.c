@@ -16,6 +16,7 @@
 #include "client/output.h"
 #include "supervisor/process/subprocess.h"
 #include "supervisor/units/drop_in.h"
+#include "supervisor/units/journal.h"
 #include "supervisor/units/mount_users.h"
 #include "supervisor/units/packages.h"
 #include "supervisor/units/systemctl.h"
@@ -30,6 +31,8 @@ struct unit_manager {
     bool has_ended;
     struct agenda_chores chores;
     struct unit_manager_report report; /* the last one */
+    char why[UNIT_WHY_SIZE];           /* of that report, before explain_failure() */
+    uint64_t opened_at_ms; /* on the wall clock; 0: this process has not opened the gate */
     struct systemctl look, action;
     struct agenda_event acted; /* `has_changed` and `is_foreign` */
     const char *why_sealed;    /* "": not by this process */
@@ -186,6 +189,7 @@ bool unit_manager_kill(const struct unit_manager_task *task)
 static void treat_gate(struct unit_manager *s, enum chore_type chore)
 {
     if (chore == CHORE_OPEN) {
+        s->opened_at_ms = mono_wall_ms();
         finish(s, gate_open(s->dir), "open the gate");
     } else if (chore == CHORE_CLOSE) {
         gate_close(s->dir);
@@ -224,18 +228,32 @@ static void list_units(const struct team *t, struct unit_manager_units *out)
     out->companions += out->text[out->companions] == ' ';
 }
 
+/* If a unit has ended without an exit status or a signal, only the journal has the reason. */
+static void explain_failure(const struct unit_manager *s, struct agenda_report *r)
+{
+    if (r->news != AGENDA_FAILED || r->cause.code != CAUSE_UNIT_FAILED || r->cause.value) {
+        return;
+    }
+    TEAM_EACH (&s->agenda.team, slot) {
+        if (strcmp(slot->unit.id, r->cause.unit) == 0 && unit_is_at_rest(&slot->unit)) {
+            journal_quote(slot->unit.id, s->opened_at_ms, r->why, sizeof r->why);
+        }
+    }
+}
+
 /* Repeated reports must not fill the socket of a raftctl that is frozen. */
 static void report(struct unit_manager *s, enum chore_type chore)
 {
     const struct agenda_report *next = &s->chores.report, *last = &s->report.agenda;
     const bool is_repeated = s->report.number == s->task.last.number && next->news == last->news &&
-                             next->is_paused == last->is_paused &&
-                             strcmp(next->why, last->why) == 0;
+                             next->is_paused == last->is_paused && strcmp(next->why, s->why) == 0;
     int unread = 0;
 
     (void)chore;
     s->report.number = s->task.last.number;
     s->report.agenda = *next;
+    memcpy(s->why, next->why, sizeof s->why);
+    explain_failure(s, &s->report.agenda);
     list_units(&s->agenda.team, &s->report.units);
     if (!is_repeated || (ioctl(s->socket, SIOCOUTQ, &unread) == 0 && !unread)) {
         (void)send(s->socket, &s->report, sizeof s->report, MSG_NOSIGNAL);

@@ -186,6 +186,19 @@ def test_the_result_of_a_unit_is_shown(hosts):
         assert words in text and "the holder died" not in text
 
 
+@needs_namespaces
+@needs_cgroups
+def test_the_journal_explains_a_unit_that_has_no_exit_status(hosts):
+    host = hosts[0]
+    host.write("unit = db.service\n")
+    (host.dir / "broken").touch()
+    (host.dir / "journal").write_text("db.service: No such user\ndb.service: Failed at step USER\n")
+    host.serve()
+    wait_until(lambda: "db.service: No such user; Failed at step USER" in
+               [change["failure"].get("output") for change in failures(host.node)], 30, "the history quotes it")
+    assert "No such user" not in host.node.get("/v1/history?lock=m").text
+
+
 @pytest.mark.slow
 @needs_namespaces
 @needs_cgroups

@@ -64,6 +64,17 @@ static void test_the_result_of_a_unit_says_what_its_value_means(void **state)
     assert_string_equal(text_of(&c, ""), "its unit db.service failed: oom-kill");
     memcpy(c.result, "exit-code", sizeof "exit-code");
     assert_string_equal(text_of(&c, ""), "its unit db.service failed: exit 9");
+    c.value = 203;
+    assert_string_equal(
+        text_of(&c, ""),
+        "its unit db.service failed: exit 203 (systemd cannot execute the command)");
+    c.value = 217;
+    assert_string_equal(text_of(&c, ""),
+                        "its unit db.service failed: exit 217 (systemd cannot set up User=)");
+    c.value = 223;
+    assert_string_equal(text_of(&c, ""), "its unit db.service failed: exit 223");
+    c = (struct cause){.code = CAUSE_EXIT, .value = 203};
+    assert_string_equal(text_of(&c, ""), "its program ended: exit 203");
 }
 
 static void test_only_the_json_for_privileged_users_has_the_output(void **state)
