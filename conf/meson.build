@@ -39,9 +39,17 @@ endif
 
 # raftctl finds the standing checks relative to its own file, so that the same program works below any prefix.
 checks = fs.parent(places['BINDIR']) / 'share/raftd'
-install_data('maintain.d/patroni', 'examples/lavinmq-check.sh', rename: ['patroni', 'lavinmq'],
-  install_dir: checks / 'maintain.d')
-install_data('examples/patroni-check.py', install_dir: checks)
+install_data('maintain.d/patroni', install_dir: checks / 'maintain.d')
+
+# Programs are not installed as documentation, because a host may leave that out. The examples link to them.
+foreach source, program : {
+    'lavinmq-check.sh': checks / 'maintain.d/lavinmq',
+    'lavinmq-first.sh': places['SHAREDIR'] / 'lavinmq-first.sh',
+    'patroni-check.py': checks / 'patroni-check.py',
+    'patroni-first.py': places['SHAREDIR'] / 'patroni-first.py'}
+  install_data('examples' / source, rename: fs.name(program), install_dir: fs.parent(program))
+  meson.add_install_script('link-examples', program, docdir / 'examples' / source)
+endforeach
 
 # An existing configuration is never replaced. The sample is always installed.
 install_data('raftd.conf', install_dir: places['SHAREDIR'])

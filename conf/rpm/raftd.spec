@@ -13,6 +13,9 @@
 %global source_date_epoch_from_changelog 0
 %global use_source_date_epoch_as_buildtime 1
 
+# `rpm --excludedocs` leaves out only what %%files marks as documentation, and keeps what users run, load or copy.
+%global __docdir_path /usr/share/man
+
 Name: raftd
 Version: %{raftd_version}
 Release: 1
@@ -52,7 +55,13 @@ cp -a "%{raftd_tree}/." "%{buildroot}"
 /usr/share/bash-completion/completions/raftctl
 /usr/share/fish/vendor_completions.d/raftctl.fish
 /usr/share/zsh/site-functions/_raftctl
-%doc /usr/share/doc/raftd
+%dir /usr/share/doc/raftd
+/usr/share/doc/raftd/ansible
+/usr/share/doc/raftd/examples
+/usr/share/doc/raftd/grafana
+/usr/share/doc/raftd/prometheus
+%doc /usr/share/doc/raftd/*.md
+%doc /usr/share/doc/raftd/pictures
 %doc /usr/share/man/man*/*
 %license /usr/share/licenses/raftd
 
