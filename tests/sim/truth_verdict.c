@@ -73,19 +73,12 @@ static bool is_lone_name(const struct truth *t, const struct service *v)
            !is_witnessed(t, v->answered_at - min_u64(v->answered_at, MOVE_US));
 }
 
-/* The allowance begins with the claim, a moment before the program is started. */
-static bool has_allowance(const struct program *p)
-{
-    return program_is_starting(p) || (p->service->way->has_check && is_not_stopped(p) &&
-                                      !is_unkept(p) && p->copy->supervisor.phase == PHASE_STARTING);
-}
-
 /* May the service be down without a critical problem? A service that is not listed may be stopped.
  * After a first start or a planned move, a copy has its --check-start. */
 static bool has_excuse(const struct truth *t, const struct service *v)
 {
     return (!v->is_listed && !any_program(v, is_not_stopped)) || is_lone_name(t, v) ||
-           (!is_witnessed(t, v->failed_at) && any_program(v, has_allowance));
+           (!is_witnessed(t, v->failed_at) && any_program(v, program_is_starting));
 }
 
 static void observe_service(struct truth *t, struct service *v)

@@ -262,7 +262,7 @@ void service_note_cause(struct service_record *r, const struct cause *cause, uin
     }
 }
 
-/* A listed service keeps the allowance of its first start, however late that start comes. */
+/* Returns true if the service should run, and raftd has never seen it up. */
 static bool awaits_first_start(const struct service_status *s)
 {
     return s->state == MIS && !s->has_run;
@@ -364,7 +364,7 @@ static bool is_overdue(const struct service_status *s, const struct service_obse
     if (s->state == UNC) {
         return service_age_ms(s, SERVICE_DOUBTED, now) > o->survives_ms;
     }
-    return service_is_down(s, now) && !awaits_first_start(s);
+    return service_is_down(s, now) && !(o->is_new_cluster && awaits_first_start(s));
 }
 
 /* Sets the clocks that follow the observation directly. */

@@ -148,6 +148,7 @@ struct service_observation {
     uint64_t settle_ms;          /* it is up only when it has run for this long */
     struct instance_facts facts; /* as that instance reports them */
     bool has_check;
+    bool is_new_cluster;  /* a first start keeps its allowance, however late it comes */
     bool is_silent;       /* its member does not answer, or its own sign of life is overdue */
     uint64_t idle_ms;     /* the age of its last sign of life, if that is known */
     bool is_unheard;      /* it has shown no sign of life under the present leader */

@@ -287,7 +287,8 @@ static struct service_standby standby_of(const struct look *l, const struct lock
 static struct service_observation observe(const struct look *l, const struct lock *k,
                                           const struct service_status *s)
 {
-    struct service_observation o = {.member = k->holder.member};
+    struct service_observation o = {.member = k->holder.member,
+                                    .is_new_cluster = l->list->context.is_new_cluster};
     struct lock_hosts hosts;
 
     lock_hosts_read(l->node, l->in->now, k->facts->name, &hosts);

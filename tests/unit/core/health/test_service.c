@@ -126,15 +126,20 @@ static void an_own_move_has_10_s_or_twice_the_start_up_time(void **)
     assert_in_range(service_age_ms(status, SERVICE_WENT_DOWN, now), 70 * SECOND, 72 * SECOND);
 }
 
-static void a_first_start_keeps_its_allowance(void **)
+/* In any other cluster, the missing service is a critical problem, which a mere start does not end. */
+static void a_late_first_start_keeps_its_allowance_in_a_new_cluster(void **)
 {
-    record = (struct service_record){.status = service_new(1, now)};
-    begin(SERVICE_PHASE_MISSING, MINUTE);
-    assert_true(service_is_down(status, now));
-    begin(SERVICE_PHASE_STARTS, SECOND);
-    service_note_own_move(status, now);
-    run(30 * SECOND);
-    assert_false(service_is_down(status, now));
+    for (int is_new = 0; is_new < 2; is_new++) {
+        record = (struct service_record){.status = service_new(1, now)};
+        begin(SERVICE_PHASE_MISSING, 0);
+        present.is_new_cluster = is_new;
+        run(MINUTE);
+        assert_true(service_is_down(status, now));
+        begin(SERVICE_PHASE_STARTS, SECOND);
+        service_note_own_move(status, now);
+        run(30 * SECOND);
+        assert_int_equal(service_is_down(status, now), !is_new);
+    }
 }
 
 /* Each start would otherwise get a new allowance, and each wait would count as a stop. */
@@ -264,7 +269,7 @@ int main()
         cmocka_unit_test(an_ordered_move_has_the_whole_allowance),
         cmocka_unit_test(a_restart_in_place_has_the_whole_allowance),
         cmocka_unit_test(an_own_move_has_10_s_or_twice_the_start_up_time),
-        cmocka_unit_test(a_first_start_keeps_its_allowance),
+        cmocka_unit_test(a_late_first_start_keeps_its_allowance_in_a_new_cluster),
         cmocka_unit_test(a_restart_loop_is_down_whatever_the_status_and_the_wait),
         cmocka_unit_test(an_operator_can_stop_a_restart_loop),
         cmocka_unit_test(a_stop_of_one_host_after_the_other_is_no_restart_loop),
