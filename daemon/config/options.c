@@ -130,8 +130,9 @@ const struct option option_table[OPTIONS] = {
      "new path: --socket, or RAFTCTL_SOCKET.",
      0, 0, FIELD(admin_socket), OPTION_TEXT, 0},
     {"admin", "mode", "0666",
-     "Permissions of the socket, in octal. Each local user who can open it may ask for the "
-     "leader. Keys, values and changes need root, the user of the daemon, or the group below.",
+     "Permissions of the socket, in octal. The owner needs write permission. Each local user who "
+     "can open it may ask for the leader. Keys, values and changes need root, the user of the "
+     "daemon, or the group below.",
      0, 0, FIELD(admin_mode), OPTION_MODE, OPTION_ACCESS},
     {"admin", "group", "raftd",
      "Members of this group, a name or a number, may see data and make changes. Empty: no group. "

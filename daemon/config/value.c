@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 #include "base/err.h"
 #include "base/human.h"
@@ -374,8 +375,14 @@ static int set_mode(const char *value, struct config *c, struct buf *why)
     if (digits < 3 || digits > 4 || value[digits] || mode > 0777) {
         return buf_fail(
             why, -RD_EINVALID,
-            "\"%.300s\" is not a mode; write octal permissions from 0000 to 0777, such as 0660",
+            "\"%.300s\" is not a mode; write octal permissions from 0200 to 0777, such as 0660",
             value);
+    }
+    if (!(mode & S_IWUSR)) {
+        return buf_fail(why, -RD_EINVALID,
+                        "\"%s\" does not let raftd's own user connect to the socket; write octal "
+                        "permissions such as 0660, and in YAML put them in quotes",
+                        value);
     }
     c->admin_mode = mode;
     return 0;

@@ -123,16 +123,26 @@ static void modes(void **state)
     assert_takes("admin", "mode", "0660", "0660");
     assert_int_equal(config.admin_mode, 0660);
     assert_takes("admin", "mode", "600", "0600");
-    assert_takes("admin", "mode", "0000", "0000");
+    assert_takes("admin", "mode", "0200", "0200");
     assert_takes("admin", "mode", "0777", "0777");
     static const char *const bad[] = {"0668", "66", "00660", "1777", "rw", "0x1f", "-600", "660 "};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         char reason[128];
         (void)snprintf(
             reason, sizeof reason,
-            "\"%s\" is not a mode; write octal permissions from 0000 to 0777, such as 0660",
+            "\"%s\" is not a mode; write octal permissions from 0200 to 0777, such as 0660",
             bad[i]);
         assert_refuses("admin", "mode", bad[i], reason);
+    }
+    /* YAML turns an unquoted 0660, 0640 and 0777 into the first three. */
+    static const char *const without_owner[] = {"432", "416", "511", "0066", "0000"};
+    for (size_t i = 0; i < sizeof without_owner / sizeof without_owner[0]; i++) {
+        char reason[160];
+        (void)snprintf(reason, sizeof reason,
+                       "\"%s\" does not let raftd's own user connect to the socket; write octal "
+                       "permissions such as 0660, and in YAML put them in quotes",
+                       without_owner[i]);
+        assert_refuses("admin", "mode", without_owner[i], reason);
     }
 }
 
@@ -336,7 +346,7 @@ static const char *const released[][4] = {
     {"storage", "log_keep_entries", "1", "1"},
     {"storage", "state_max_bytes", "1G", "1G"},
     {"admin", "mode", "660", "0660"},
-    {"admin", "mode", "0000", "0000"},
+    {"admin", "mode", "0200", "0200"},
     {"admin", "group", "", ""},
     {"http", "listen", "unix:/run/x y", "unix:/run/x y"},
     {"http", "max_watchers", "0", "0"},
