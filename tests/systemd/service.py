@@ -187,3 +187,22 @@ def backup_timer(hosts: Hosts) -> str:
     expect(modes == ["raftd:raftd 700", "raftd:raftd 600"], modes)
     host.run("raftctl", "check", f"{directory}/{file.name}")
     return f"wrote {file.name}"
+
+
+def environment_file(hosts: Hosts) -> str:
+    """The unit also has the drop-in that the manual shows for port 53."""
+    host = hosts[1]
+    file, pid = host.root / "etc/default/raftd", host.show("MainPID")
+    host.unit("raftd.service.d/variables.conf", "[Service]\nEnvironmentFile=/etc/default/raftd\n"
+              "CapabilityBoundingSet=CAP_NET_BIND_SERVICE\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n")
+    for text, reason in (("", "is missing"), ("RAFTD_LOG_LEVEL=loud\n", "RAFTD_LOG_LEVEL"),
+                         ("RAFTD_NODE_DATA_DIR=/srv/raftd\n", "RAFTD_NODE_DATA_DIR has changed")):
+        if text:
+            file.write_text(text)
+        said = host.fails("raftctl maintain --wait-timeout 3s -- systemctl restart raftd")
+        expect(reason in said and host.show("MainPID") == pid, said)
+    file.write_text("RAFTD_LOG_LEVEL=info\n")
+    host.shell("raftctl maintain -- systemctl restart raftd")
+    expect(host.show("MainPID") != pid, "maintain restarts raftd")
+    host.shell("rm /etc/default/raftd /etc/systemd/system/raftd.service.d/variables.conf; systemctl daemon-reload")
+    return "a missing file, a wrong value and another data directory were found before the restart"

@@ -9,6 +9,7 @@
 #include "base/accounts.h"
 #include "base/fd.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "client/answer.h"
 #include "raftctl/maintain/host.h"
 
@@ -65,6 +66,29 @@ static json_t *words_of_process(pid_t pid, const char *name)
     return words;
 }
 
+static json_t *environment_of_process(pid_t pid)
+{
+    json_t *environment = json_object(), *variables = words_of_process(pid, "environ");
+
+    ANSWER_FOREACH (variable, variables) {
+        assign(environment, json_string_value(variable));
+    }
+    json_decref(variables);
+    return environment;
+}
+
+bool launch_changes(const struct launch *launch, const char *variable)
+{
+    json_t *running = environment_of_process(launch->pid);
+    const char *before = answer_text(running, variable),
+               *after = answer_text(launch->environment, variable);
+    const bool differs =
+        json_object_size(running) && strcmp(before ? before : "", after ? after : "") != 0;
+
+    json_decref(running);
+    return differs;
+}
+
 /* Sets `path` to the program's file. Returns true if the process runs an earlier file of that name. */
 static bool read_program(pid_t pid, char path[PATH_MAX])
 {
@@ -94,6 +118,7 @@ static void launch_done(struct launch *launch)
     mem_free(launch->program);
     mem_free(launch->directory);
     mem_free(launch->groups);
+    buf_done(&launch->mistake);
     json_decref(launch->words);
     json_decref(launch->environment);
 }
@@ -146,12 +171,7 @@ void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group
     (void)snprintf(path, sizeof path, "/proc/%d/cwd", pid);
     launch.directory = mem_strdup(path);
     launch.words = words_of_process(pid, "cmdline");
-    launch.environment = json_object();
-    json_t *variables = words_of_process(pid, "environ");
-    ANSWER_FOREACH (variable, variables) {
-        assign(launch.environment, json_string_value(variable));
-    }
-    json_decref(variables);
+    launch.environment = environment_of_process(pid);
     if (accounts_user(NULL, user, &account) == 0) {
         launch.groups = accounts_groups_of(&account, &launch.groups_count);
     }
@@ -161,22 +181,26 @@ void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group
 /* ---- The environment of a unit ---- */
 
 /* Appends one word without its quotes and backslashes, up to an unquoted character of `ends`. Blanks
- * around the value of an assignment are dropped. Returns the rest of the text. */
+ * around the value of an assignment are dropped. As in systemd, a quote within an unquoted value is
+ * an ordinary character. Returns the rest of the text. */
 static const char *unquote(const char *at, const char *ends, struct buf *out)
 {
     size_t size = 0; /* without trailing blanks */
     char quote = 0;
+    bool is_value = false, is_unquoted_value = false;
 
     for (; *at && (quote || !strchr(ends, *at)); at++) {
         const bool is_blank = !quote && strchr(" \t\r", *at);
 
-        if (quote ? *at == quote : *at == '"' || *at == '\'') {
+        if (quote ? *at == quote : !is_unquoted_value && strchr("\"'", *at)) {
             quote = (char)(quote ? 0 : *at);
         } else if (*at == '\\' && at[1] && quote != '\'') {
             at++;
             buf_put(out, at, *at != '\n');
         } else if (!is_blank || (size && out->data[size - 1] != '=')) {
             buf_put_u8(out, (uint8_t)*at);
+            is_unquoted_value |= is_value && !quote && !is_blank;
+            is_value |= *at == '=';
         }
         size = is_blank ? size : out->size;
     }
@@ -197,32 +221,59 @@ static void assign_all(json_t *environment, const char *text, const char *separa
     buf_done(&word);
 }
 
-/* The shell expands the wildcards that EnvironmentFile= allows. */
-static void assign_file(json_t *environment, const char *pattern, uint64_t limit_ms)
+static bool is_utf8(json_t *variables)
 {
-    static const char script[] = "IFS=; for file in $0; do cat \"$file\"; echo; done 2>/dev/null";
-    struct buf text = BUF_INIT;
+    const char *name;
+    json_t *value;
 
-    (void)host_ask((const char *[]){"sh", "-c", script, pattern, NULL}, limit_ms, &text);
-    assign_all(environment, buf_str(&text), "\n");
+    json_object_foreach(variables, name, value)
+    {
+        if (!utf8_is_valid(name, strlen(name)) ||
+            !utf8_is_valid(json_string_value(value), json_string_length(value))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Adds the variables of one EnvironmentFile=, whose wildcards the shell expands. systemd skips an
+ * optional file that it cannot load, and does not start a unit that requires such a file. */
+static void assign_file(struct launch *launch, const json_t *file, uint64_t limit_ms)
+{
+    static const char script[] =
+        "IFS=; s=0; for file in $0; do cat \"$file\" || s=1; echo; done 2>/dev/null; exit $s";
+    const char *pattern = answer_text(file, "pattern");
+    json_t *variables = json_object();
+    struct buf text = BUF_INIT;
+    const int code = host_ask((const char *[]){"sh", "-c", script, pattern, NULL}, limit_ms, &text);
+
+    assign_all(variables, buf_str(&text), "\n");
+    const bool is_text = is_utf8(variables);
+    if (is_text) {
+        (void)json_object_update(launch->environment, variables);
+    }
+    if ((code || !is_text) && !answer_says(file, "is_optional") && !launch->mistake.size) {
+        buf_printf(&launch->mistake, "its EnvironmentFile=%s %s. Correct the file or the unit",
+                   pattern, code ? "is missing or cannot be read" : "is not UTF-8");
+    }
+    json_decref(variables);
     buf_done(&text);
 }
 
 /* As in systemd, the files override Environment=, which overrides the manager's variables. */
-static json_t *environment_of(const json_t *unit, uint64_t limit_ms)
+static void find_environment(const json_t *unit, struct launch *launch, uint64_t limit_ms)
 {
-    json_t *environment = json_pack("{s:s}", "PATH", SYSTEMD_PATH);
     struct buf text = BUF_INIT;
 
+    launch->environment = json_pack("{s:s}", "PATH", SYSTEMD_PATH);
     if (host_ask((const char *[]){"systemctl", "show-environment", NULL}, limit_ms, &text) == 0) {
-        assign_all(environment, buf_str(&text), "\n");
+        assign_all(launch->environment, buf_str(&text), "\n");
     }
-    assign_all(environment, answer_or_dash(unit, "Environment"), " ");
+    assign_all(launch->environment, answer_or_dash(unit, "Environment"), " ");
     ANSWER_FOREACH (file, json_object_get(unit, "files")) {
-        assign_file(environment, json_string_value(file), limit_ms);
+        assign_file(launch, file, limit_ms);
     }
     buf_done(&text);
-    return environment;
 }
 
 /* ---- Units. Each is an object with the properties that `systemctl show` prints ---- */
@@ -305,11 +356,14 @@ static bool find_account(const json_t *unit, struct launch *launch)
     return is_known;
 }
 
-/* A check with other files or fewer capabilities than the unit has could refuse by mistake. */
+/* A check with other files or fewer capabilities than the unit has could refuse by mistake. No
+ * check binds a port, so the capability for port 53 makes no difference. */
 static bool can_imitate(const json_t *unit)
 {
+    const char *capabilities = property(unit, "AmbientCapabilities");
+
     return !*property(unit, "RootDirectory") && !*property(unit, "RootImage") &&
-           !*property(unit, "AmbientCapabilities");
+           (!*capabilities || strcmp(capabilities, "cap_net_bind_service") == 0);
 }
 
 static void add_unit(struct launches *l, const json_t *unit, uint64_t limit_ms)
@@ -329,7 +383,7 @@ static void add_unit(struct launches *l, const json_t *unit, uint64_t limit_ms)
         launch.unit = mem_strdup(property(unit, "Id"));
         launch.directory = mem_strdup(directory ? directory : "/");
         launch.words = words_of_unit(between(start, "argv[]=", " ; flags=", &part), launch.pid);
-        launch.environment = environment_of(unit, limit_ms);
+        find_environment(unit, &launch, limit_ms);
     }
     add(l, &launch);
     buf_done(&part);
@@ -343,7 +397,9 @@ static void read_property(json_t *unit, const char *line)
     if (strstr(line, "EnvironmentFiles=") == line) {
         (void)between(line, "=", " (ignore_errors=", &path);
         (void)json_array_append_new(json_object_get(unit, "files"),
-                                    text_of(buf_str(&path), path.size));
+                                    json_pack("{s:o,s:b}", "pattern",
+                                              text_of(buf_str(&path), path.size), "is_optional",
+                                              strstr(line, " (ignore_errors=yes)") != NULL));
     } else {
         assign(unit, line);
     }

@@ -7,12 +7,15 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/buf.h"
+
 struct launch {          /* It owns all that it points to. Its texts need not be UTF-8 */
     char *unit;          /* NULL: systemd does not manage the process */
     char *program;       /* a path, or a name in the PATH of `environment` */
     char *directory;     /* the working directory */
     json_t *words;       /* an array, from argv[0] on */
     json_t *environment; /* an object */
+    struct buf mistake;  /* why systemd would not get as far as the program; empty: it would */
     uid_t user;
     gid_t group, *groups;
     uint32_t groups_count;
@@ -33,6 +36,9 @@ void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group
 void launches_done(struct launches *l);
 
 bool launch_runs(const struct launch *launch, const char *name); /* compares the program's name */
+/* Returns true if the next start gives the variable another value than the running process has. If
+ * the environment of that process cannot be read, it returns false. */
+bool launch_changes(const struct launch *launch, const char *variable);
 /* Returns true if the file that this process runs has been deleted or replaced. */
 bool launch_is_outdated(pid_t pid);
 

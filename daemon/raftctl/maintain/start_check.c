@@ -150,20 +150,46 @@ static enum start_verdict ask(const struct drain *d, const struct launch *launch
 {
     const char *name = launch->unit ? launch->unit : "raftd";
     struct buf message = BUF_INIT;
-    const enum start_verdict verdict = (is_raftd ? ask_raftd : ask_raftctl)(d, launch, &message);
+    const enum start_verdict verdict =
+        launch->mistake.size ? START_REFUSED
+                             : (is_raftd ? ask_raftd : ask_raftctl)(d, launch, &message);
 
-    if (verdict == START_UNKNOWN) {
+    if (launch->mistake.size) {
+        terminal_printf(why, "systemd would not start %s again: %.*s", name,
+                        (int)launch->mistake.size, (const char *)launch->mistake.data);
+    } else if (verdict == START_UNKNOWN) {
         terminal_printf(why, "%s has not said whether it would start %s: %s", launch->program, name,
                         buf_str(&message));
     } else if (verdict == START_REFUSED) {
-        terminal_printf(why, "the installed %s would not start %s again: %s%s", launch->program,
-                        name, buf_str(&message),
-                        launch->needs_reload ? ". The unit's files have changed, so first run "
-                                               "systemctl daemon-reload"
-                                             : "");
+        terminal_printf(why, "the installed %s would not start %s again: %s", launch->program, name,
+                        buf_str(&message));
+    }
+    if (verdict == START_REFUSED && launch->needs_reload) {
+        buf_put_str(why, ". The unit's files have changed, so first run systemctl daemon-reload");
     }
     buf_done(&message);
     return verdict;
+}
+
+/* Only the running raftd can check these settings against its data, its ports and the other members.
+ * It reads raftd.conf again for that, but it does not see a new value of a variable. */
+static enum start_verdict compare_variables(const struct launch *launch, struct buf *why)
+{
+    static const char *const variables[] = {
+        "RAFTD_NODE_DATA_DIR", "RAFTD_NODE_LISTEN", "RAFTD_CLUSTER_NAME", "RAFTD_ADMIN_SOCKET",
+        "RAFTD_HTTP_LISTEN",   "RAFTD_API_LISTEN",  "RAFTD_DNS_LISTEN",   "RAFTD_TLS_CERT",
+        "RAFTD_TLS_KEY",       "RAFTD_TLS_CA",      "RAFTD_TLS_OPTIONAL"};
+
+    for (size_t i = 0; launch->unit && i < sizeof variables / sizeof variables[0]; i++) {
+        if (launch_changes(launch, variables[i])) {
+            terminal_printf(why,
+                            "%s has changed in the environment of %s, where raftd cannot check it "
+                            "before a restart. Undo that change, and make it in raftd.conf",
+                            variables[i], launch->unit);
+            return START_UNKNOWN;
+        }
+    }
+    return START_ACCEPTED;
 }
 
 /* All zeros if there is no connection. The process id is 0 for a raftd in another namespace. */
@@ -200,6 +226,11 @@ enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct b
 
         if (!is_raftd || is_outdated || !raftd_has_mistake) {
             verdict = ask(d, launch, is_raftd, why);
+        }
+    }
+    for (uint32_t i = 0; i < launches.count && verdict == START_ACCEPTED; i++) {
+        if (launches.all[i].pid == raftd.pid) {
+            verdict = compare_variables(&launches.all[i], why);
         }
     }
     launches_done(&launches);

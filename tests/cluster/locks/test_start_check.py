@@ -26,7 +26,7 @@ def is_refused(node, words):
     """--force is for clusters with fewer than three voters, so it must not override the refusal."""
     refusal = maintain(node, "--force", *AT_ONCE, "--", "true").ends(REFUSED, words)
     assert "would not start" in refusal.text and is_untouched(node)
-    return maintain(node, "--force", "--dry-run").ends(1, "would refuse: the installed")
+    return maintain(node, "--force", "--dry-run").ends(1, "would refuse: ")
 
 
 def goes(node, *words):
@@ -80,6 +80,43 @@ def test_raftd_is_checked_with_the_variables_of_its_unit(node):
     is_refused(node, "RAFTD_API_OPEN=yes")
     show_unit(node, *words, pid=node.process.pid, more="Environment=RAFTD_API_LISTEN=127.0.0.1:2379 RAFTD_API_OPEN=yes")
     goes(node)
+
+
+@pytest.mark.parametrize(("text", "more", "refusal"), [
+    (b"RAFTD_LOG_LEVEL=loud\n", "", "RAFTD_LOG_LEVEL"),
+    (b"RAFTD_LOG_LEVEL=loud\n", "AmbientCapabilities=cap_net_bind_service", "RAFTD_LOG_LEVEL"),
+    (b"OWNER=O'Neill\nRAFTD_LOG_LEVEL=loud\n", "", "RAFTD_LOG_LEVEL"),
+    (b"OWNER=Ren\xe9\n", "", "raftd.env is not UTF-8"),
+    (None, "", "raftd.env is missing")], ids=["value", "port-53", "apostrophe", "latin-1", "missing"])
+def test_a_mistake_in_the_environment_file_of_raftd_is_found(node, tmp_path, text, more, refusal):
+    file = tmp_path / "raftd.env"
+    if text:
+        file.write_bytes(text)
+    show_unit(node, RAFTD, "-c", node.conf, pid=node.process.pid,
+              more=f"EnvironmentFiles={file} (ignore_errors=no)\n{more}")
+    is_refused(node, refusal)
+    file.write_bytes(b"# Ren\xe9\nRAFTD_LOG_LEVEL='info'\n")
+    maintain(node, "--force", "--dry-run").ends()
+
+
+@pytest.mark.parametrize("line", ["RAFTD_DNS_LISTEN=192.0.2.1:5353", "RAFTD_DNS_LISTN={address}"])
+def test_a_changed_variable_that_raftd_cannot_check_keeps_maintain_waiting(trio, tmp_path, line):
+    """The installed raftd accepts both lines. But this host does not have the address, and the name is misspelt."""
+    node, file = trio.others(trio.leader())[0], tmp_path / "raftd.env"
+    address = f"{trio.address}:{trio.new_ports(1)[0]}"
+    node.env = {"RAFTD_DNS_LISTEN": address}
+    node.restart()
+    show_unit(node, RAFTD, "-c", node.conf, pid=node.process.pid, more=f"EnvironmentFiles={file} (ignore_errors=no)")
+    file.write_text(f"RAFTD_DNS_LISTEN={address}\nRAFTD_LOG_LEVEL=debug\n")
+    maintain(node, "--", "true").ends(0, "this member is back")
+    file.write_text(line.format(address=address) + "\n")
+    wait_until(lambda: "RAFTD_DNS_LISTEN has changed" in maintain(node, "--dry-run").ends(1).text, 30, "it would wait")
+
+
+def test_an_optional_environment_file_may_be_missing(node, tmp_path):
+    show_unit(node, RAFTD, "-c", node.conf, pid=node.process.pid,
+              more=f"EnvironmentFiles={tmp_path}/raftd.env (ignore_errors=yes)")
+    maintain(node, "--force", "--dry-run").ends()
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="needs root")
