@@ -32,10 +32,18 @@ def hooks(hosts: Hosts) -> str:
     return "a hook followed the leader"
 
 
-def install_leader_app(host: Host, program: str, options: str = "") -> None:
+def leader_app(host: Host, program: str, options: str = "", user: str = "nobody", group: str = "nogroup") -> str:
+    """The installed example, as a user would edit it. That of 0.9.0 has User= instead of setpriv."""
     text = (host.root / "usr/share/doc/raftd/examples/leader-app.service").read_text()
-    host.unit("leader-app.service", text.replace("-- /usr/bin/app", f"{options}-- {program}")
-              .replace("User=app", "User=nobody"))
+    for old, new in (("--reuid=app --regid=app", f"--reuid={user} --regid={group}"), ("User=app", f"User={user}"),
+                     ("-x /usr/bin/app", f"-x {program.split()[0]}"), ("%N -- ", f"%N {options} -- "),
+                     ("/usr/bin/app", program)):
+        text = text.replace(old, new)
+    return text
+
+
+def install_leader_app(host: Host, program: str, options: str = "") -> None:
+    host.unit("leader-app.service", leader_app(host, program, options))
 
 
 def application(hosts: Hosts) -> str:
@@ -65,17 +73,31 @@ exec sleep infinity
 """
 
 
+def set_socket_mode(hosts: Hosts, old: str, new: str) -> None:
+    for host in hosts:
+        host.edit((old, new))
+        host.run("systemctl", "restart", "raftd")
+        host.ctl("wait", "--for", "caught-up")
+
+
 def rights_of_an_app(hosts: Hosts) -> str:
-    """The application of the installed example cannot write a key, evict a holder, or read the node's key."""
-    host = hosts[0]
-    (host.root / "usr/local/bin/curious-app").write_text(CURIOUS_APP)
-    (host.root / "usr/local/bin/curious-app").chmod(0o755)
-    install_lock_app(host, "/usr/local/bin/curious-app")
-    host.run("systemctl", "start", "lock-app")
-    said = wait_until(lambda: host.run("cat", "/tmp/tried", check=False), 30, "the application has run")
-    host.run("systemctl", "stop", "lock-app")
-    expect(["permission" in line.lower() for line in said.splitlines()] == [True] * 3, said)
-    return "put, evict and node.key are refused"
+    """The installed units and examples connect, even if only the group may use the socket. With either mode, their
+    applications cannot write a key, evict a holder, or read the node's key."""
+    for modes in (("#mode = 0666", "mode = 0660"), ("mode = 0660", "#mode = 0666")):
+        set_socket_mode(hosts, *modes)
+        leader_id = hosts[0].ctl("leader")["leader"]["id"]
+        host = next(x for x in hosts if x.id() == leader_id)
+        host.run("systemctl", "restart", "raftd-wait-online", "raftd-backup")
+        (host.root / "usr/local/bin/curious-app").write_text(CURIOUS_APP)
+        (host.root / "usr/local/bin/curious-app").chmod(0o755)
+        install_lock_app(host, "/usr/local/bin/curious-app")
+        install_leader_app(host, "/usr/local/bin/curious-app")
+        for unit in ("lock-app", "leader-app"):
+            host.run("systemctl", "start", unit)
+            said = wait_until(lambda: host.run("cat", "/tmp/tried", check=False), 30, f"{unit} has run its application")
+            host.shell(f"systemctl stop {unit}; rm /tmp/tried")
+            expect(["permission" in line.lower() for line in said.splitlines()] == [True] * 3, said)
+    return "with the modes 0660 and 0666, the units connect, and put, evict and node.key are refused"
 
 
 def lock(hosts: Hosts) -> str:

@@ -8,6 +8,7 @@ import shutil
 import databases
 import lavinmq
 import units
+from applications import leader_app
 from harness import ROOT, SLOWDOWN
 from hosts import Host, Hosts
 from planned import clients
@@ -106,9 +107,7 @@ class Exec(Server):
     port = 7002
 
     def install(self, host: Host) -> None:
-        text = (host.root / DOCUMENTS / "examples" / self.unit).read_text()
-        write(host, {self.unit: text.replace("/usr/bin/app", f"{SERVER} exec {self.port}")
-                                    .replace("User=app", "User=nobody")})
+        write(host, {self.unit: leader_app(host, f"{SERVER} exec {self.port}")})
 
     def clients(self) -> list[Client]:
         return [Writer(self.record, to_server(host.address, self.port)) for host in self.hosts]

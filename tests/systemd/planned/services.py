@@ -3,6 +3,7 @@ import pathlib
 import shutil
 
 import units
+from applications import leader_app
 from hosts import Host, Hosts
 from planned.clients import Client, Writer, to_server
 from planned.kinds import DOCUMENTS, Kind, write
@@ -51,10 +52,8 @@ class Exec(Service):
 
     def install(self, host: Host) -> None:
         super().install(host)
-        text = (host.root / DOCUMENTS / "examples/leader-app.service").read_text()
         options = f"--check '{self.check}' --check-start {CHECK_START_S}s"
-        write(host, {self.unit: text.replace("-- /usr/bin/app", f"{options} -- {self.program}")
-                                    .replace("User=app", "User=root")})
+        write(host, {self.unit: leader_app(host, self.program, options, "root", "root")})
 
 
 class Sidecar(Service):
